@@ -1,8 +1,8 @@
-//! Reads. A query goes one way: [`plan`] makes a scan of it, [`gather`] has owners [`scan`] and
-//! merges their records, [`resolve`] applies the lens with what [`curation`] knows, and `api` shows
-//! the answer.
+//! The read path. [`plan`] turns a query into a scan request, [`gather`] has owners [`scan`] and
+//! merges their records, [`resolve`] applies the lens with context from [`curation`], and `api`
+//! renders the answer.
 //!
-//! [`query`] takes a query along that way, or a shortcut. [`views`] are the other reads.
+//! [`query`] drives these steps, or takes a shortcut. [`views`] holds the other kinds of read.
 
 pub(crate) mod curation;
 pub(crate) mod error;

@@ -1,4 +1,4 @@
-//! From the plan of a query to the scan that owners are asked for. It reads nothing.
+//! Translates a query plan into the scan request sent to owners. Does no I/O.
 
 use api::database::{ClaimFilter, Consistency, QueryPlan, QuestionSelection, ValidAt};
 use model::lens::Rule;
@@ -11,15 +11,15 @@ use storage::reference::ReferenceAnchor;
 /// Which claims on a question are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum WantedClaims {
-    /// Of a large question those that an answer needs.
+    /// For a large question, only the claims that can affect its answer.
     ThatCount,
-    /// The same of one question, with more room for it than where others are read as well.
+    /// Like `ThatCount`, but with higher limits, for a large question that is read by itself.
     ThatCountAlone,
-    /// All, and each vote if votes count: an error if they are too many.
+    /// All claims, and individual votes if the lens uses them. Fails if there are too many.
     All,
 }
 
-/// The scan that a page of a query begins with.
+/// Builds the scan request for a query's next `limit` questions after `after`.
 pub(crate) fn request(
     plan: &QueryPlan,
     (now, as_of): (Stamp, Stamp),
@@ -39,13 +39,14 @@ pub(crate) fn request(
         abridge: true,
         is_large: false,
         only_differing: false,
-        // A voter has one voice on a question, whosever claims it votes on.
+        // Votes need every agent's claims, because a voter counts only once per question.
         agent: plan.filter.agent.filter(|_| votes(plan) == VoteForm::None),
         valid: valid_moments(plan, now, as_of),
     }
 }
 
-/// In which form the votes are needed for an answer: of several owners each knows but a part.
+/// Chooses the form in which to read votes. `consistency=all` needs individual votes, because each
+/// owner may have only some.
 pub(crate) fn votes(plan: &QueryPlan) -> VoteForm {
     let counts_votes = plan.reads_votes || plan.rule() == Some(Rule::VoteAwareConsensus);
     match (counts_votes, plan.consistency) {
@@ -55,7 +56,7 @@ pub(crate) fn votes(plan: &QueryPlan) -> VoteForm {
     }
 }
 
-/// When claims must hold for an answer whose time lies between these.
+/// Returns the valid times that matter for an answer whose own time lies between `now` and `as_of`.
 fn valid_moments(plan: &QueryPlan, now: Stamp, as_of: Stamp) -> ValidMoments {
     match plan.valid_at {
         ValidAt::Any => ValidMoments::Any,
@@ -65,7 +66,7 @@ fn valid_moments(plan: &QueryPlan, now: Stamp, as_of: Stamp) -> ValidMoments {
     }
 }
 
-/// The narrowest way to the questions that are asked for.
+/// Picks the most selective index for the requested questions.
 fn selector(selection: &QuestionSelection, filter: &ClaimFilter) -> ScanSelector {
     let QuestionSelection {
         subject,
@@ -110,7 +111,7 @@ fn selector(selection: &QuestionSelection, filter: &ClaimFilter) -> ScanSelector
     }
 }
 
-/// The place in a list behind all questions on a subject.
+/// Returns a cursor that sorts after all questions on `subject`.
 pub(crate) fn behind(subject: &Subject) -> Option<Question> {
     Some(Question {
         subject: subject.clone(),

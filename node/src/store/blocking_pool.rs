@@ -1,6 +1,6 @@
 //! Limits how many reads may block on the disk at once.
 //!
-//! Further reads wait for a place, but no longer than their requests last.
+//! Further reads wait for a slot until their request is cancelled.
 
 use node_world::{BlockingWorkers, BrokenWork};
 use std::sync::Arc;
@@ -22,13 +22,13 @@ impl BlockingPool {
         }
     }
 
-    /// How many reads can compute at the same time.
+    /// Returns the number of reads that can use a CPU core at the same time.
     pub(crate) fn parallelism(&self) -> usize {
         self.workers.parallelism()
     }
 
-    /// Runs `read` once there is a place for it. Its argument turns true when the caller no longer
-    /// waits, so that it may end early.
+    /// Runs `read` once a slot is free. Its flag is set if the caller cancels, so that it can stop
+    /// early.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         read: impl FnOnce(&AtomicBool) -> T + Send + 'static,

@@ -1,5 +1,5 @@
-//! Judges a wall clock that has jumped against the monotonic clock: either it was set, or the
-//! machine was paused.
+//! Decides whether to trust a wall clock that has jumped relative to the monotonic clock: either it
+//! was set, or the machine was paused.
 //!
 //! The machine itself cannot tell the two apart: while a virtual machine is paused, none of its
 //! clocks advances, and then the wall clock is corrected in one step. So the other nodes decide.
@@ -23,7 +23,7 @@ const PAUSED_MS_MAX: i64 = 31 * 24 * 3_600_000;
 /// The results of the clock checks so far.
 #[derive(Debug)]
 pub(crate) struct ClockWatch {
-    /// The report of other nodes at the last check.
+    /// The other nodes' report on this clock, as of the last check.
     word: ClockReport,
     /// The size of the jump when it was first seen, and the monotonic time of that check.
     jumped: Option<(i64, u64)>,
@@ -39,8 +39,8 @@ impl Default for ClockWatch {
 }
 
 impl ClockWatch {
-    /// Checks both clocks; `word` is the last report of other nodes. Returns the condition of the
-    /// clock, and whether that report is from before a jump and no longer counts.
+    /// Checks both clocks, given the other nodes' latest report `word`. Returns the clock's health,
+    /// and whether that report predates a jump and must be discarded.
     pub(crate) fn look(
         &mut self,
         clock: &mut HybridClock,

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use storage::store::{StoreError, StoreMaintenance, StoreReader};
 
-/// How often to check whether a segment is due, unless somebody waits for it.
+/// Interval between checks for a segment to compact, unless one is requested sooner.
 const EVERY: Duration = Duration::from_secs(15);
 
 /// Compacts until the node stops.
@@ -63,8 +63,8 @@ fn close_gaps(maintenance: &mut StoreMaintenance, state: &NodeState) {
     }
 }
 
-/// Pauses for a multiple of the time since the last pause; not once the work is abandoned, for then
-/// the node is stopping.
+/// Returns a closure that sleeps for a multiple of the time worked since its last call. It does not
+/// sleep once `abandoned` is set, since the node is then stopping.
 fn rests(abandoned: &AtomicBool, workers: &BlockingWorkers, clock: &dyn NodeClock) -> impl FnMut() {
     let mut began = clock.monotonic();
     move || {

@@ -1,5 +1,5 @@
-//! The data that this node lost and has not got back yet: records that it knows of and cannot read,
-//! whole segments of its log, and records of which it knows only the number.
+//! Tracks data that this node lost and has not recovered: known records that are unreadable,
+//! missing log segments, and records known only by their count.
 //!
 //! The scrubber finds the first, opening the log the second, and [`super::loss_watch`] the third.
 //! The other nodes restore all three. Records beyond the limit of this list are found again by a
@@ -13,10 +13,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use storage::store::OpenReport;
 
-/// The most damaged records in the list.
+/// Maximum number of damaged records tracked at once.
 const DAMAGED_MAX: usize = 65_536;
-/// How long to wait before other nodes are asked for a record again: at first, and at most. The
-/// time doubles with each request.
+/// Initial and maximum backoff between requests for a damaged record. It doubles with each request.
 const RESTS: (Millis, Millis) = (Millis(1_000), Millis(60_000));
 
 /// The lost data of a node.
@@ -31,9 +30,9 @@ pub(crate) struct DamagedParts {
 /// Segments of the log that are missing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct MissingSegments {
-    /// How many.
+    /// Number of missing segments.
     pub(crate) missing: usize,
-    /// How many of their records the index knows; an index that was rebuilt may know none.
+    /// Number of indexed records in the missing segments. May be zero after an index rebuild.
     pub(crate) records: u64,
     /// Whether other nodes have returned all records that they had of these segments.
     is_restored: bool,
@@ -42,9 +41,9 @@ pub(crate) struct MissingSegments {
 #[derive(Debug)]
 struct LostRecords {
     home: Home,
-    /// When other nodes are asked for it next.
+    /// When to next request the record from other nodes.
     due: Millis,
-    /// How long to wait after that.
+    /// The backoff after the next request.
     rest: Millis,
 }
 
@@ -85,7 +84,7 @@ impl DamagedParts {
             .for_each(|segments| segments.is_restored = true);
     }
 
-    /// Whether there are missing segments that later starts need not know of any more.
+    /// Whether the missing segments have been restored, and can be forgotten permanently.
     pub(crate) fn may_close_gaps(&self) -> bool {
         self.lost().is_some_and(|segments| segments.is_restored)
     }
@@ -100,17 +99,18 @@ impl DamagedParts {
         lock(&self.loss).clone()
     }
 
-    /// Sets them.
+    /// Sets or clears the summary of records that the store has lost.
     pub(super) fn set_loss(&self, loss: Option<OwnLoss>) {
         *lock(&self.loss) = loss.map(Arc::new);
     }
 
-    /// What the cluster has decided about them; `None` before the node knows its cluster.
+    /// Returns the cluster's decisions on this node's losses; `None` until the node knows its
+    /// cluster.
     pub(super) fn decisions(&self) -> Option<LossDecisions> {
         *lock(&self.decisions)
     }
 
-    /// Sets that.
+    /// Stores the cluster's decisions on this node's losses.
     pub(crate) fn set_decisions(&self, decisions: LossDecisions) {
         *lock(&self.decisions) = Some(decisions);
     }
@@ -139,7 +139,8 @@ impl DamagedParts {
         }
     }
 
-    /// Up to `limit` records that are due, the longest due first. They are due again after a wait.
+    /// Returns up to `limit` records to request now, most overdue first, and schedules their next
+    /// retry.
     pub(crate) fn take_due(&self, now: Millis, limit: usize) -> BTreeMap<RecordId, Home> {
         let mut all = self.lock();
         let mut due: Vec<_> = all.iter_mut().filter(|(_, lost)| lost.due <= now).collect();

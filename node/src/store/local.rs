@@ -1,7 +1,8 @@
 //! This node's own store, as its tasks use it: the verifier checks signatures, the writer makes all
 //! changes, and the read pool runs reads.
 //!
-//! It knows no other node. Every call waits until the work is done, or the node stops.
+//! This module never contacts other nodes. Every call waits until its work is done, or the node
+//! stops.
 
 use crate::metrics::NodeMetrics;
 use crate::store::blocking_pool::BlockingPool;
@@ -26,32 +27,31 @@ use storage::log::LogPosition;
 use storage::store::{IncomingRecord, MergeOutcome, StampError, Stamper, StoreReader, StoreState};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 
-/// The most attempts to get a stamp, each with a higher ceiling; more than one attempt means a race
-/// with other writes.
+/// Maximum number of attempts to get a stamp, raising the ceiling after each. Repeats come from
+/// races with other writes.
 const STAMP_ATTEMPTS_MAX: usize = 16;
 
-/// The right to have records on their way to disks. Dropping it makes room for others.
+/// Reserves room in the write queue for some records, until it is dropped.
 pub(crate) type WritePermit = OwnedSemaphorePermit;
 
-/// A handle on this node's store. Clones are the same store.
+/// A handle to this node's store. Clones share the store.
 #[derive(Clone, Debug)]
 pub(crate) struct LocalStore {
     pub(crate) reader: StoreReader,
     pub(crate) verifier: mpsc::Sender<Submission>,
-    /// A permit for each record that is on its way to a disk; a batch of more than all of them
-    /// takes all.
+    /// One permit per record being written. A batch larger than the whole queue takes all permits.
     pub(crate) queued: Arc<Semaphore>,
     pub(crate) queued_max: usize,
     pub(crate) writer: WriterQueue,
     pub(crate) blocking_pool: BlockingPool,
     pub(crate) stamper: Stamper,
     pub(crate) state: Arc<NodeState>,
-    /// What searches ask.
+    /// The text index, which serves searches.
     pub(crate) text: Arc<TextIndex>,
 }
 
 impl LocalStore {
-    /// Waits for room for so many records.
+    /// Waits until the write queue has room for `records` records.
     pub(crate) async fn permit(&self, records: usize) -> Result<WritePermit, SubmitError> {
         let weight = u32::try_from(records.min(self.queued_max)).unwrap_or(u32::MAX);
         Arc::clone(&self.queued)
@@ -88,8 +88,8 @@ impl LocalStore {
         passed.await.ok().ok_or_else(stopping)
     }
 
-    /// Stores records under the stamps that they have. One answer each, in their order, once all
-    /// are durable.
+    /// Stores records under their existing stamps. Returns one outcome each, in order, once all are
+    /// durable.
     pub(crate) async fn merge(
         &self,
         incoming: Vec<IncomingRecord>,
@@ -106,8 +106,8 @@ impl LocalStore {
         done.await.ok().ok_or_else(stopping)?
     }
 
-    /// Takes over what is left of records that were erased elsewhere, if this node has nothing of
-    /// them.
+    /// Stores the tombstones of records erased on other nodes, if this node does not know those
+    /// records.
     pub(crate) async fn take_erasures(
         &self,
         erasures: Vec<ErasedRecord>,
@@ -118,8 +118,7 @@ impl LocalStore {
         done.await.ok().ok_or_else(stopping)?
     }
 
-    /// Carries out erasures that were ordered for the whole cluster; each with whether this node
-    /// owns the home.
+    /// Applies cluster-wide erasures. Each flag says whether this node owns the record's partition.
     pub(crate) async fn carry_out_erasures(
         &self,
         orders: Vec<(ErasedRecord, bool)>,
@@ -130,16 +129,16 @@ impl LocalStore {
         done.await.ok().ok_or_else(stopping)?
     }
 
-    /// Forgets hints, durably.
+    /// Durably deletes hints.
     pub(crate) async fn discharge(&self, hints: Vec<(Home, RecordId)>) -> Result<(), SubmitError> {
         let (reply, done) = oneshot::channel();
         self.send(WriterJob::Discharge { hints, reply }).await?;
         done.await.ok().ok_or_else(stopping)?
     }
 
-    /// Durably gives up the records that this node holds of a home as an owner. The condition is
-    /// that their sum is exactly `held`, and that `newest` has the table of `epoch` all the while.
-    /// Returns whether they were given up.
+    /// Durably drops the records that this node holds as an owner of a partition, provided that
+    /// their checksum equals `held` and `newest` stays at placement `epoch`. Returns whether it
+    /// dropped them.
     pub(crate) async fn drop_home(
         &self,
         home: Home,
@@ -159,7 +158,8 @@ impl LocalStore {
         done.await.ok().ok_or_else(stopping)?
     }
 
-    /// Lets [`StoreReader::close`] go up to `until`. If this fails, the caller will ask again.
+    /// Raises the clock ceiling so that [`StoreReader::close`] can advance to `until`. Errors are
+    /// ignored, since the caller retries.
     pub(crate) async fn raise_ceiling(&self, until: Stamp) {
         let (reply, done) = oneshot::channel();
         if self
@@ -171,7 +171,7 @@ impl LocalStore {
         }
     }
 
-    /// Raises the log to a version of the formats, durably; asking again is harmless.
+    /// Durably raises the log's format version. Idempotent.
     pub(crate) async fn raise_version(&self, version: u16) -> Result<(), SubmitError> {
         let (reply, done) = oneshot::channel();
         self.send(WriterJob::RaiseVersion { version, reply })
@@ -179,7 +179,7 @@ impl LocalStore {
         done.await.ok().ok_or_else(stopping)?
     }
 
-    /// As many stamps as asked for, ascending.
+    /// Issues `count` stamps in ascending order.
     pub(crate) async fn stamps(&self, count: usize) -> Result<Vec<Stamp>, SubmitError> {
         let mut stamps = Vec::with_capacity(count);
         for _ in 0..count {
@@ -216,7 +216,7 @@ impl LocalStore {
         Err(SubmitError::Overloaded)
     }
 
-    /// The greatest stamp that this node gave or took over.
+    /// Returns the highest stamp that this node has issued or received.
     pub(crate) fn last_stamp(&self) -> Stamp {
         self.stamper.last()
     }
@@ -229,15 +229,14 @@ impl LocalStore {
                 ?word,
                 "other nodes have a new report on this machine's clock"
             );
-            // Check now: the report is about the clock that they saw, not about one that jumps a
-            // moment later.
-            // Full: the writer looks at the clock by itself.
+            // Check now, before the clock that the peers saw can jump. If the queue is full, the
+            // writer is busy and checks the clock anyway.
             self.writer.try_send(WriterJob::CheckClock).ok();
         }
     }
 
-    /// Why no stamps are given although the clock seems in order: other nodes last found it wrong,
-    /// or have not reported on it yet.
+    /// Explains why no stamps are issued although the clock seems healthy: peers found it wrong, or
+    /// have not confirmed it yet. `None` if it is trusted.
     pub(crate) fn clock_unconfirmed(&self) -> Option<String> {
         let why = match self.state.clock_word() {
             ClockReport::Right | ClockReport::Alone => return None,
@@ -257,7 +256,7 @@ impl LocalStore {
         self.read_until(|reader, _| read(reader)).await
     }
 
-    /// The same, but the read can see when its caller no longer waits.
+    /// Runs a read in the read pool, passing it a flag that is set if the caller cancels.
     pub(crate) async fn read_until<T: Send + 'static>(
         &self,
         read: impl FnOnce(&StoreReader, &AtomicBool) -> T + Send + 'static,
@@ -278,13 +277,12 @@ impl LocalStore {
         self.state.disk_full()
     }
 
-    /// Notes a problem of this node, with the sentence that operators read; `None` means that it is
-    /// over.
+    /// Raises a finding for operators with the message `what`, or clears it if `what` is `None`.
     pub(crate) fn notice(&self, code: Code, what: Option<String>) {
         self.state.notice(code, what);
     }
 
-    /// The facts on this node itself.
+    /// Collects this node's own health facts, from which findings are derived.
     pub(crate) fn facts(&self) -> NodeFacts {
         let mut facts = self.state.facts();
         let state = self.reader.state();
@@ -320,13 +318,13 @@ impl LocalStore {
         &self.state.damaged
     }
 
-    /// Has the missing segments of the log forgotten, if the index names no record in them.
+    /// Schedules the missing log segments to be forgotten, provided that no indexed record is in
+    /// them.
     pub(crate) fn give_up_missing_segments(&self) {
         self.state.damaged.restored();
         self.state.compaction_due.notify_one();
     }
 
-    /// The metrics of the node.
     pub(crate) fn metrics(&self) -> &NodeMetrics {
         &self.state.metrics
     }
@@ -341,12 +339,12 @@ impl LocalStore {
         self.state.watch_stored()
     }
 
-    /// The reader, for reads that need no disk, or hardly any.
+    /// Returns the store's reader, for reads that do little or no disk I/O.
     pub(crate) fn reader(&self) -> &StoreReader {
         &self.reader
     }
 
-    /// Whether the index is whole. Until then there are neither stamps nor answers.
+    /// Whether the index is complete. Until it is, the node issues no stamps and serves no reads.
     pub(crate) fn is_indexed(&self) -> bool {
         matches!(self.reader.state(), StoreState::Ready)
     }
@@ -364,14 +362,14 @@ impl LocalStore {
     }
 }
 
-/// The answer to a write when the node is stopping.
+/// Returns the error that a write gets while the node is stopping.
 pub(crate) fn stopping() -> SubmitError {
     SubmitError::NotReady {
         what: "the node is stopping".to_owned(),
     }
 }
 
-/// The finding for a node with more records than its index engine suits.
+/// Returns a finding if the node has more records than its index engine is suited for.
 fn outgrown(engine: IndexEngine, records: u64) -> Option<(Code, String)> {
     let max = engine.records_max().filter(|max| records > *max)?;
     let what = format!("it has more than the {max} records that the {engine} index suits");

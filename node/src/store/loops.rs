@@ -1,5 +1,4 @@
-//! The loops of a node's store, each on a thread of its own: those that verify signatures, the one
-//! that writes, and the one that maintains.
+//! Starts the store's threads: the signature verifiers, the writer and the maintenance worker.
 
 use crate::settings::Settings;
 use crate::store::blocking_pool::BlockingPool;
@@ -22,14 +21,13 @@ use std::sync::Arc;
 use storage::store::{OpenReport, StoreWriter};
 use tokio::sync::{Semaphore, mpsc, watch};
 
-/// The most submissions that wait for the verifier; `write.queue_max` bounds their records.
+/// Capacity of the verifier's queue, in submissions. `write.queue_max` bounds their records.
 const VERIFIER_JOBS_MAX: usize = 8192;
-/// The most jobs that wait for the writer: enough to fill two commits.
+/// Capacity of the writer's queue: enough jobs to fill two commits.
 const WRITER_JOBS_MAX: usize = 2048;
-/// The most reads that block on the disk at once; with the bytes of a page it bounds the memory
-/// that queries take.
+/// Maximum number of concurrent blocking reads. With the page size limit, this bounds query memory.
 const READS_IN_FLIGHT_MAX: usize = 16;
-/// Where the text index is, below `data_dir`.
+/// The text index's folder, relative to `data_dir`.
 const TEXT_INDEX_FOLDER: &str = "search";
 
 /// Starts the loops of a node: the verifier's, the writer and the maintenance worker. Returns them
@@ -154,7 +152,7 @@ pub(crate) fn start_text_index(
     world.workers.start("text-index", work, panicked).map(Some)
 }
 
-/// Its library has threads of its own, which no simulation can hold still.
+/// Whether the text indexer can run. The simulation cannot control its library's own threads.
 fn has_indexer(workers: &BlockingWorkers) -> bool {
     matches!(workers, BlockingWorkers::Threads)
 }

@@ -1,9 +1,9 @@
-//! Finds the records that are gone with a part of the log, and follows their return.
+//! Detects records lost with a part of the log, and tracks their recovery.
 //!
-//! At each start, and after each rebuild of the index, the store is compared with its last
-//! [tally](super::tally). A tally that it falls short of goes into the file `losses`. It stays
-//! there until other nodes have sent the records back, or an operator has accepted the loss. This
-//! module fetches nothing: anti-entropy does.
+//! At each start, and after each rebuild of the index, the store's record counts are compared with
+//! its last [tally](super::tally). If records are missing, that tally is saved in the file `losses`
+//! until other nodes have sent them back, or an operator has accepted the loss. Anti-entropy does
+//! the fetching.
 
 use crate::founding_file::{self, KeptError};
 use crate::store::state::NodeState;
@@ -18,35 +18,36 @@ use std::sync::Arc;
 use storage::disk::{Disk, is_full};
 use storage::store::StoreReader;
 
-/// The file, below the data folder: the tallies that the store falls short of, one after the other.
+/// The file in the data folder that lists the tallies (record counts) which the store no longer
+/// meets.
 pub(crate) const FILE: &str = "losses";
-/// The most tallies that are kept. Beyond that the two newest become one.
+/// Maximum number of tallies kept. Further ones are merged into the newest.
 const TALLIES_MAX: usize = 16;
 /// Missing records are overdue once none has come back for this long. After a start, the first
 /// comparison with other owners takes some seconds.
 const OVERDUE_AFTER: Millis = Millis(10_000);
-/// The pause after a count, at least, and as a multiple of the time that the count took: appends
-/// wait for it.
+/// The pause between counts, which block appends: a minimum, and a multiple of the last count's
+/// duration.
 const PAUSE: (Millis, u64) = (Millis(200), 50);
 
-/// What the cluster has decided about this node's losses.
+/// The cluster's decisions that affect this node's lost records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LossDecisions {
-    /// The homes that the node still has to keep.
+    /// The partitions that the node must still keep.
     pub(crate) kept: HomeSet,
     /// An operator has accepted the losses up to this stamp.
     pub(crate) accepted: Option<Stamp>,
 }
 
-/// The records that this node misses.
+/// A summary of the records that this node has lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct OwnLoss {
     pub(crate) loss: RecordLoss,
-    /// Whether none of them has come back for a while.
+    /// Whether no lost record has been recovered for `OVERDUE_AFTER`.
     pub(crate) is_overdue: bool,
 }
 
-/// Watches over the records of one store, as a part of its maintenance.
+/// Detects lost records by comparing the store with its saved counts. Runs as part of maintenance.
 #[derive(Debug)]
 pub(crate) struct LossWatch {
     tally: Arc<TallyFile>,
@@ -55,23 +56,23 @@ pub(crate) struct LossWatch {
     disk: Arc<dyn Disk>,
     data_dir: PathBuf,
     ledger: LossLedger,
-    /// The tallies as the file has them.
+    /// The tallies as last written to the `losses` file.
     saved: Vec<RecordTally>,
     count_at: Millis,
 }
 
-/// The tallies that a store falls short of, and by how much.
+/// The earlier record counts that the store no longer meets, and how many records are missing.
 #[derive(Debug, Default)]
 struct LossLedger {
-    /// Each has only the homes that lack records.
+    /// The unmet tallies, each reduced to the partitions that lack records.
     tallies: Vec<RecordTally>,
     /// How many records were missing at the last count, and since when.
     missing: (u64, Millis),
 }
 
 impl LossWatch {
-    /// Begins to watch. `counted_before` is of an index that was ahead of the log: it knows more
-    /// than a tally that is missing, or that a power failure took back.
+    /// Starts watching. `counted_before` holds the counts of an index that was ahead of the log,
+    /// which reveal losses even if the tally is missing or was rolled back by a power failure.
     pub(crate) fn start(
         (tally, reader, state): (Arc<TallyFile>, StoreReader, Arc<NodeState>),
         (disk, data_dir): (Arc<dyn Disk>, PathBuf),
@@ -107,8 +108,8 @@ impl LossWatch {
         watch
     }
 
-    /// Compares a new index with the tally, and counts what is still missing. Cheap while nothing
-    /// is.
+    /// Compares a new index with the tally, and recounts the missing records. Cheap if there are
+    /// none.
     pub(crate) fn look(&mut self) {
         let index = self.reader.index_number();
         let last = self.tally.to_compare_with(index);
@@ -136,7 +137,7 @@ impl LossWatch {
                 .tally
                 .resume(index, after_loss.unwrap_or(until).max(until)),
             (Ok(()), None) => {}
-            // The tally stays as it is, so the next start finds the same again.
+            // The tally is unchanged, so the next start detects the same loss.
             (Err(error), _) => {
                 tracing::debug!(error = &error as &dyn Error, "cannot record lost records")
             }
@@ -158,8 +159,8 @@ impl LossWatch {
         }
     }
 
-    /// Writes the file if a loss has begun or ended. A home that is whole again is found so by the
-    /// next start, too.
+    /// Writes the `losses` file if a loss has begun or ended. Partial recovery is not saved, since
+    /// the next start recounts anyway.
     fn save(&mut self) -> Result<(), KeptError> {
         let tallies = &self.ledger.tallies;
         let is_saved = |tally: &RecordTally| self.saved.iter().any(|old| old.until == tally.until);
@@ -185,7 +186,7 @@ impl LossWatch {
 struct Uncountable;
 
 impl LossLedger {
-    /// Adds a tally that the store may fall short of.
+    /// Adds a tally to check the store against.
     fn add(&mut self, tally: RecordTally) {
         if tally.counts.is_empty() {
             return;
@@ -202,7 +203,7 @@ impl LossLedger {
         }
     }
 
-    /// Forgets what was accepted, and the homes that have moved to other nodes.
+    /// Forgets accepted losses, and partitions that have moved to other nodes.
     fn apply(&mut self, LossDecisions { kept, accepted }: LossDecisions) {
         self.tallies.retain(|tally| Some(tally.until) > accepted);
         for tally in &mut self.tallies {
@@ -210,8 +211,8 @@ impl LossLedger {
         }
     }
 
-    /// Counts the missing records, and forgets the homes that are whole. `held` says how many
-    /// records of a home the store has up to a stamp.
+    /// Counts the missing records, and forgets partitions that are complete again. `held` returns
+    /// the number of a partition's records in the store, up to a stamp.
     fn count(
         &mut self,
         held: impl Fn(Home, Stamp) -> Option<u64>,
@@ -267,8 +268,8 @@ mod tests {
         ledger
     }
 
-    /// How many records are missing in how many homes, and whether they are overdue, if the two
-    /// homes have records with these stamps.
+    /// Given the stamps held in two partitions, returns the number of missing records, the number
+    /// of affected partitions, and whether the loss is overdue.
     fn missing(ledger: &mut LossLedger, held: [&[u64]; 2], now: u64) -> Option<(u64, usize, bool)> {
         let held = |home: Home, until: Stamp| {
             let stamps = held[usize::from(home.number())].iter();

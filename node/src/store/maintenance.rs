@@ -21,22 +21,22 @@ use storage::store::{StoreMaintenance, StoreReader};
 use tokio::sync::mpsc::error::TryRecvError;
 use tokio::sync::mpsc::{Receiver, WeakSender};
 
-/// The most damaged places that are remembered as holding no needed record; the others are examined
-/// in every pass.
+/// Maximum number of damaged log ranges remembered as holding no needed record. Any others are
+/// examined in every pass.
 const HEALED_MAX: usize = 4_096;
-/// How often the index is compared with the log without a reason for doubt.
+/// Interval between routine checks of the index against the log.
 const COMPARED_EVERY: Duration = Duration::from_secs(24 * 3_600);
-/// How often the worker looks for something to do by itself.
+/// How often an idle worker polls for work.
 const PERIOD: Duration = Duration::from_millis(250);
-/// The worker measures once in this many periods: once a second.
+/// Number of polling periods between measurements, which makes one per second.
 const PERIODS_A_ROUND: u64 = 4;
 /// How many bytes of the log are scrubbed at a time: this takes a millisecond, so it hardly delays
 /// requests.
 const SCRUBBED_AT_ONCE: u64 = 256 << 10;
-/// How much time the scrubber makes up for at most after it fell behind.
+/// Maximum lag that the scrubber tries to catch up on.
 const SCRUB_BEHIND_MAX: Duration = Duration::from_secs(2);
 
-/// The maintenance of one node.
+/// Runs a store's background work: preparing segments, rebuilding the index and scrubbing the log.
 #[derive(Debug)]
 pub(crate) struct MaintenanceWorker {
     pub(crate) maintenance: StoreMaintenance,
@@ -48,7 +48,7 @@ pub(crate) struct MaintenanceWorker {
     pub(crate) workers: BlockingWorkers,
     pub(crate) wal_dir: PathBuf,
     pub(crate) db_dir: PathBuf,
-    /// How fast the log is re-read; 0 for not at all.
+    /// The rate at which the log is re-read to find damage; 0 disables scrubbing.
     pub(crate) scrub_bytes_per_second: u64,
     /// How many bytes are due to be scrubbed, and when that was computed.
     pub(crate) to_scrub: (u64, Duration),
@@ -58,10 +58,10 @@ pub(crate) struct MaintenanceWorker {
     pub(crate) spare: Option<SpareJob>,
     /// When the index was last compared with the log, or the node started.
     pub(crate) compared_at: Duration,
-    /// Damaged places that hold no needed record: segment, generation, start and end.
+    /// Damaged log ranges that hold no needed record: segment, generation, start and end.
     pub(crate) healed: BTreeSet<(u32, u32, u32, u32)>,
-    /// The damage that opening the log found, until it is examined: other nodes are asked at once
-    /// for the records there.
+    /// Damage found while opening the log and not yet examined. Its records are requested from
+    /// other nodes without waiting for the scrubber.
     pub(crate) found_at_start: Vec<LogDamage>,
     pub(crate) losses: LossWatch,
 }
@@ -154,7 +154,7 @@ impl MaintenanceWorker {
 
     fn round(&mut self, period: u64) {
         if let Some(writer) = self.writer.upgrade() {
-            // Full: the writer looks at the clock by itself.
+            // If the queue is full, the writer is busy and checks the clock anyway.
             writer.try_send(WriterJob::CheckClock).ok();
         }
         self.losses

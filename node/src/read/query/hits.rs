@@ -1,9 +1,9 @@
-//! One page of a search: goes down the ranking, and keeps each question at the rank of its best
-//! claim that counts.
+//! Builds one page of search hits, ranking each question by its best claim that is still in force.
 //!
-//! An index does not know which claims count. So a question is answered when it first comes up. If
-//! its claim no longer counts, the question waits for the rank of its best claim that does. If a
-//! better claim counts, the question was on an earlier page.
+//! The text index does not know which claims are in force, so a question is resolved when it first
+//! appears in the ranking. If the matching claim is no longer in force, the question moves down to
+//! the rank of its best claim that is. If a higher-ranked claim is in force, the question was on an
+//! earlier page.
 
 use crate::read::query::QueryCoordinator;
 use crate::read::query::pages::{PAGE_PERIODS, answer_page, whole_timelines};
@@ -21,16 +21,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
-/// A page ends early, with a cursor, after so many matches.
+/// A page ends early, with a cursor, after examining this many matches.
 const MATCHES_MAX: usize = 8_192;
-/// The most matches that are fetched at once.
+/// Maximum number of matches fetched at once.
 const BATCH_MAX: NonZeroUsize = NonZeroUsize::new(1_024).unwrap();
-/// Among how many of the claims on a question the best one is looked for.
+/// Maximum number of a question's claims considered when picking its best match.
 const CANDIDATES_MAX: usize = 16 * ClaimSearch::IDS_MAX;
-/// The most questions that are answered at once.
+/// Maximum number of questions resolved concurrently.
 const IN_FLIGHT_MAX: usize = 8;
 
-/// The questions that a search finds, each answered under these terms.
+/// Runs a search, and resolves each question found with the query options in `terms`.
 pub(crate) async fn hit_page(
     queries: &Arc<QueryCoordinator>,
     plan: SearchPlan,
@@ -57,7 +57,7 @@ impl PageRequest<'_> {
     async fn page(mut self) -> Result<HitPage, ReadError> {
         let limit = self.plan.limit.get();
         let is_first_page = self.plan.search.below.is_none();
-        // Some matching claims were replaced since.
+        // Fetch extra matches, since some matching claims may have been replaced.
         self.plan.limit = self.plan.limit.saturating_add(limit);
         let mut batch = search(&self.queries.gatherer, self.plan.clone()).await?;
         let mut page = HitPage {
@@ -81,7 +81,7 @@ impl PageRequest<'_> {
                 .retain(|found| seen.insert(found.question.clone()));
             let mut rest = batch.found.as_slice();
             loop {
-                // No question is asked while those before it may be enough.
+                // Resolve only as many questions as could fill the page.
                 let least = if matches > 2 * limit {
                     IN_FLIGHT_MAX
                 } else {
@@ -97,7 +97,7 @@ impl PageRequest<'_> {
                 let answered = stream::iter(asked).buffered(IN_FLIGHT_MAX);
                 let answered: Vec<_> = answered.try_collect().await?;
                 waiting.extend(answered.into_iter().flatten().map(|it| (it.best.rank, it)));
-                // No question that is still to come ranks above this.
+                // No remaining question can rank above this.
                 let unseen = rest.first().map(|next| next.rank).or(end);
                 while page.hits.len() < limit
                     && let Some(best) = waiting.last_entry().filter(|it| Some(*it.key()) >= unseen)
@@ -127,8 +127,8 @@ impl PageRequest<'_> {
         }
     }
 
-    /// Answers a question that comes up for the first time on this page. Nothing if no matching
-    /// claim counts, or one of an earlier page.
+    /// Resolves a question on its first appearance in this page. Returns `None` if no matching
+    /// claim is in force, or if the question belongs to an earlier page.
     async fn answer(
         &self,
         found: &FoundClaim,
@@ -137,7 +137,8 @@ impl PageRequest<'_> {
         let question = self.terms.on(&found.question);
         let mut page = answer_page(self.queries, question.clone().unrelayed()).await?;
         let mut answers = page.answers.clone();
-        // Regardless of validity, each year outdates the one before. It still counts in its own.
+        // With validity ignored, each year's claim replaces the previous one. Resolve each period
+        // too, since the replaced claim is still in force in its own.
         if page.next_period.is_some()
             || question.valid_at == ValidAt::Any && answers.iter().any(|it| it.is_dated())
         {
@@ -177,7 +178,7 @@ impl PageRequest<'_> {
         }))
     }
 
-    /// The claims that count in one of these answers and may match, each once: the latest first.
+    /// Returns the distinct ids of the candidates in `answers` that may match, latest period first.
     fn matching(&self, answers: &[Arc<ResolvedQuestion>]) -> Vec<RecordId> {
         let mut known = BTreeSet::new();
         let candidates = answers
@@ -190,8 +191,9 @@ impl PageRequest<'_> {
             .collect()
     }
 
-    /// The present or else the latest period, with its best claim, if that has the words as well as
-    /// `best` has. Else `best`, in its latest period.
+    /// Picks the claim and period to display. Prefers the current (or else latest) period, if its
+    /// best claim matches the search words as well as `best` does. Otherwise uses `best` in its
+    /// latest period.
     async fn period_to_show<'p>(
         &self,
         best: &FoundClaim,
@@ -216,8 +218,8 @@ impl PageRequest<'_> {
         Ok((best.rank.id, with_best.max_by_key(nearness)))
     }
 
-    /// Whether a claim meets the conditions that can be told here. An index compares only copies of
-    /// vectors, and lets through some that are not near enough.
+    /// Whether a claim passes the search's id and similarity conditions. The index compares only
+    /// approximate vectors, so it may return claims that are not similar enough.
     fn may_match(&self, claim: &ClaimView) -> bool {
         let search = &self.plan.search;
         let is_among = |[first, last]: &[RecordId; 2]| (*first..=*last).contains(&claim.id);
@@ -226,7 +228,7 @@ impl PageRequest<'_> {
             && near.is_none_or(|near| near.fits_body(&claim.assertion))
     }
 
-    /// Whether a claim of an answer lies in the range of amounts, if the search has one.
+    /// Whether a claim's value is within the search's numeric range, or the search has none.
     fn has_amount(&self, claim: &ClaimView, answer: &ResolvedQuestion) -> bool {
         self.plan.amounts.as_ref().is_none_or(|range| {
             let stated = claim.assertion.meta.get(UNIT_META_KEY).unwrap_or_default();
@@ -241,7 +243,7 @@ impl PageRequest<'_> {
         })
     }
 
-    /// The one of these claims on a question that fits best, if any fits.
+    /// Returns the highest-ranked match among the claims `ids` on a question, if any matches.
     async fn best_of(
         &self,
         question: &Question,

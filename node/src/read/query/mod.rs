@@ -1,5 +1,4 @@
-//! Takes a query from its plan to its answers, by a shortcut where there is one: a cached answer,
-//! or one that an owner relays.
+//! Executes query plans, using a cached answer or one relayed by an owner where possible.
 
 pub(crate) mod hits;
 mod nearest;
@@ -35,14 +34,15 @@ use std::sync::Arc;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-/// How many questions are gathered at once where only some conflicts are wanted.
+/// Number of questions gathered per batch when a query filters by conflict.
 const SIFTED_QUESTIONS: NonZeroUsize = NonZeroUsize::new(1_000).unwrap();
-/// How often that is done for one page. It may then be empty, and another one follow.
+/// Maximum number of batches per page when filtering by conflict. A page may thus be empty and
+/// still have a successor.
 const SIFTINGS_MAX: usize = 16;
-/// A relayed answer is late after so many times its owner's usual latency. If even the nearest
-/// owner is slow, the cause is load, and to fetch the claims as well would multiply it.
+/// A relayed answer is late after this multiple of its owner's usual latency. If even the nearest
+/// owner is slow, the cause is load, and fetching the claims as well would make that worse.
 const HEDGE_LATENCIES: u32 = 4;
-/// How many times `read.hedge_ms` that may be at most.
+/// Upper bound on the wait before hedging a relayed answer, as a multiple of `read.hedge_ms`.
 const HEDGE_STRETCH_MAX: u32 = 10;
 
 /// Answers queries. Clones share their caches and limits.
@@ -53,13 +53,13 @@ pub(crate) struct QueryCoordinator {
     replica: Arc<LocalReplica>,
     answers: Arc<AnswerCache>,
     small_questions: Arc<ReadBatcher>,
-    /// Held while a large question is read by itself, so that one at a time takes so much memory.
+    /// Allows only one very large question to be read at a time, to bound memory use.
     large_questions: Arc<Semaphore>,
     started: Millis,
 }
 
 impl QueryCoordinator {
-    /// With nothing cached yet.
+    /// Creates a coordinator with empty caches.
     pub(crate) fn new(node: Arc<LocalNode>, replica: Arc<LocalReplica>) -> Self {
         Self {
             gatherer: Arc::new(ClaimGatherer::new(Arc::clone(&node), Arc::clone(&replica))),
@@ -72,7 +72,7 @@ impl QueryCoordinator {
         }
     }
 
-    /// The coordinator for one request with these tokens.
+    /// Returns a coordinator for one request, whose reads reflect the writes in `tokens`.
     pub(crate) fn after_writes(&self, tokens: &JoinedTokens) -> Self {
         Self {
             gatherer: Arc::new(self.gatherer.after_writes(tokens)),
@@ -85,10 +85,11 @@ impl QueryCoordinator {
         if plan.selection.conflicts.is_some() {
             return Box::pin(self.sifted(plan)).await;
         }
-        // An answer does not tell the claims that a filter passed over from its candidates.
+        // An answer does not distinguish its candidates from claims that a filter skipped.
         let is_filtered = plan.filter != ClaimFilter::default() || plan.selection.near.is_some();
         if plan.valid_at == ValidAt::Latest && plan.selection.is_one_question() && !is_filtered {
-            // Most questions have an answer now, and that one may be cached or relayed.
+            // Try the present first: most questions have an answer there, which may be cached or
+            // relayed.
             let now = Box::new(QueryPlan {
                 valid_at: ValidAt::AsOf,
                 ..plan.clone()
@@ -101,12 +102,12 @@ impl QueryCoordinator {
         self.by_any_way(plan).await
     }
 
-    /// Goes over questions until a page has enough with the conflicts that are wanted.
+    /// Reads batches of questions until enough match the plan's conflict filter to fill a page.
     async fn sifted(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
         let mut page = self.by_any_way(plan).await?;
         for _ in 1..SIFTINGS_MAX {
             let left = NonZeroUsize::new(plan.limit.get().saturating_sub(page.answers.len()));
-            // To fill up a long page would gather many questions that the next one gathers again.
+            // Topping up a long page would gather many questions that the next page gathers again.
             let left = left.filter(|_| page.answers.len() < SIFTED_QUESTIONS.get() / 2);
             let (Some(limit), Some(_), None) = (left, &page.next, page.next_period) else {
                 break;
@@ -131,14 +132,14 @@ impl QueryCoordinator {
 
     async fn with_aliases(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
         self.replica.must_answer()?;
-        // Before aliases are looked up: the stable time must not cover one that comes in between.
+        // Read this before the aliases, so that it cannot cover an alias that arrives in between.
         let stable_at = self.replica.global_stable_at();
         let Some(plain) = self.without_aliases(plan).await? else {
             return self.with_votes(plan).await;
         };
         let page = self.with_votes(&plain).await?;
-        // The question has no other name, but its values may: also those of an answer that was
-        // left out for its verdict.
+        // The question has no alias, but its reference values may, even in an answer that the
+        // conflict filter dropped.
         if page.has_references() || plan.selection.conflicts.is_some() {
             let aliases = self
                 .gatherer
@@ -154,8 +155,8 @@ impl QueryCoordinator {
         })
     }
 
-    /// The same plan without aliases, if it is about one question that has no other name. Its
-    /// answer may then be cached or relayed.
+    /// Returns the plan with aliases turned off, so that its answer can be cached or relayed.
+    /// `None` unless the plan is for one question that has no other name.
     async fn without_aliases(&self, plan: &QueryPlan) -> Result<Option<QueryPlan>, ReadError> {
         let selection = &plan.selection;
         let (Some(subject), Some(predicate), None, None) = (
@@ -184,7 +185,7 @@ impl QueryCoordinator {
         }))
     }
 
-    /// Whether a rule takes a question together with others, which may have other names.
+    /// Whether a rule resolves this question together with others, which may have aliases.
     async fn has_companions(
         &self,
         question: Question,
@@ -198,7 +199,7 @@ impl QueryCoordinator {
         found.await
     }
 
-    /// One page, read again with votes if the default lens of a question counts them.
+    /// Reads one page, and reads it again with votes if a question's default lens needs them.
     async fn with_votes(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
         match self.one_page(plan).await? {
             page if lacks_votes(plan, &page) => {}
@@ -232,7 +233,8 @@ impl QueryCoordinator {
         Box::pin(self.gather_and_resolve(plan.clone(), wanted)).await
     }
 
-    /// Answers one page with the help of others, if there are any.
+    /// Answers one page without the answer cache: from a relayed answer, or by gathering the
+    /// claims.
     async fn from_others(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
         if plan.selection.is_ranked() {
             return Box::pin(self.nearest(plan.clone())).await;
@@ -247,8 +249,7 @@ impl QueryCoordinator {
             }
             return Ok(page);
         };
-        // The claims on the question need not be transferred, unless the other node fails or is
-        // slow to answer.
+        // Fetch the claims themselves only if the owner fails or is slow to respond.
         let hedge = self.node.settings.read_hedge;
         let usual = self.node.peers.latency(ask.0).unwrap_or_default();
         let hedge = (usual * HEDGE_LATENCIES).clamp(hedge, hedge * HEDGE_STRETCH_MAX);
@@ -265,7 +266,7 @@ impl QueryCoordinator {
         }
     }
 
-    /// The same from what is said on the questions, wherever it is.
+    /// Answers one page by gathering the records from their owners and resolving them here.
     async fn gather_and_resolve(
         &self,
         mut plan: QueryPlan,
@@ -297,7 +298,7 @@ impl QueryCoordinator {
         found.await
     }
 
-    /// Whether this node may answer for a home without asking anybody.
+    /// Whether this node may answer for a partition from its own store.
     fn reads_by_itself(&self, home: Home) -> bool {
         let reads = || {
             self.node
@@ -308,8 +309,7 @@ impl QueryCoordinator {
     }
 }
 
-/// Whether somebody wants to see all that an agent ever said on a question: to take it back, for
-/// one.
+/// Whether the query lists all of one agent's claims on a question, for example to retract them.
 fn lists_all_of_an_agent(plan: &QueryPlan) -> bool {
     plan.rule() == Some(Rule::None)
         && plan.filter.agent.is_some()

@@ -12,16 +12,17 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 impl QueryCoordinator {
-    /// One page of the questions with claims that look like what the plan asks for.
+    /// Returns one page of the questions whose claims are most similar to the plan's vector or
+    /// image.
     pub(super) async fn nearest(
         self: &Arc<Self>,
         plan: QueryPlan,
     ) -> Result<AnswerPage, ReadError> {
         let limit = plan.limit.get();
         let after = plan.after.clone();
-        // One more tells whether another page follows, and some may have been replaced since.
+        // Add one to detect a next page, and double that because some claims may be replaced.
         let few = (limit + 1) * 2;
-        // Owners know neither filters nor where a page begins.
+        // Owners apply neither filters nor cursors, so those need the full result.
         let may_do = few < FOUND_MAX && after.is_none() && plan.filter == ClaimFilter::default();
         let ask = |wanted| {
             let all = QueryPlan {
@@ -58,8 +59,8 @@ impl QueryCoordinator {
     }
 }
 
-/// How many answers no other question can beat, if owners sent their `wanted` nearest. Owners go by
-/// all claims, also by those that no longer count.
+/// Counts the answers that no unseen question can outrank, given that owners sent their `wanted`
+/// nearest. Owners rank by all claims, including those no longer in force.
 fn certain(page: &AnswerPage, wanted: usize) -> usize {
     let answers = page.answers.iter();
     let mut found_by: Vec<_> = answers
@@ -77,7 +78,7 @@ fn certain(page: &AnswerPage, wanted: usize) -> usize {
     answers.filter(|answer| likeness(answer) >= unseen).count()
 }
 
-/// How like the nearest claim of an answer is that counts.
+/// Returns the highest similarity among an answer's candidate claims.
 fn likeness(answer: &ResolvedQuestion) -> Option<Millionths> {
     answer.candidates().filter_map(|claim| claim.likeness).max()
 }

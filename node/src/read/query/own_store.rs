@@ -1,7 +1,7 @@
 //! Answers one question from this node's own store: from the cache, or in the read pool.
 //!
-//! Small questions that come together share one trip to the pool. A large one is then read by
-//! itself, so that they do not wait for it.
+//! Small questions that arrive together are read in one batch. A large question is read separately
+//! afterwards, so that it does not delay them.
 
 use crate::read::gather::owners::older;
 use crate::read::gather::page::empty_page;
@@ -17,25 +17,25 @@ use node_transport::batching::{OpenBatch, RequestBatcher};
 use std::sync::Arc;
 use storage::store::StoreReader;
 
-/// The most questions that one thread of the pool reads in a row: about a millisecond.
+/// Maximum number of questions in one batch: about a millisecond of work.
 const BATCH_QUESTIONS_MAX: usize = 16;
 
-/// The small questions that wait for the read pool.
+/// Batches the small questions that are waiting for the read pool.
 pub(super) type ReadBatcher =
     RequestBatcher<Arc<UncachedQuestion>, ReadResult, BATCH_QUESTIONS_MAX>;
 type ReadResult = Result<CacheableAnswer, ReadError>;
 
-/// What this node's store says on a question.
+/// The result of trying to answer a question from the local store.
 pub(super) enum OwnAnswer {
-    /// Of a question with too many claims the page says only that it is abridged.
+    /// The answer. If the question has too many claims, the page only marks it as abridged.
     Page(Box<AnswerPage>),
-    /// It is not [`QuestionSize::Small`], and only such a one was to be answered.
+    /// The read was limited to [`QuestionSize::Small`], and the question is larger.
     TooLarge,
-    /// The query is of another kind, or is better put to others.
+    /// The local shortcut does not apply; use the general read path.
     None,
 }
 
-/// A question whose answer has to be made.
+/// A question that missed the answer cache and must be resolved.
 #[derive(Debug)]
 pub(super) struct UncachedQuestion {
     key: String,
@@ -45,7 +45,8 @@ pub(super) struct UncachedQuestion {
 }
 
 impl QueryCoordinator {
-    /// The answer to one question that is cached, or may be, if this node reads its home by itself.
+    /// Answers a cacheable single-question query locally, if this node may answer for its
+    /// partition.
     pub(super) async fn from_own_store(
         self: &Arc<Self>,
         plan: &QueryPlan,
@@ -71,8 +72,7 @@ impl QueryCoordinator {
                 self.replica.global_age_ms(),
             ),
         };
-        // Before the standing is looked up: the stable time must not cover a ruling made in
-        // between.
+        // Read this before the standing, so that it cannot cover a ruling made in between.
         let stable_at = (self.replica.stable_at(&homes)).min(self.replica.global_stable_at());
         let standing = self.node.standing(now);
         let mut page = Box::new(AnswerPage {

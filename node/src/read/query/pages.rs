@@ -1,4 +1,5 @@
-//! A page as a client gets it: within the subjects of its key, and with what it may lack.
+//! Builds the page that a client gets: restricted to its access key's subjects, and flagged if it
+//! may be incomplete.
 
 use crate::read::gather::page::empty_page;
 use crate::read::query::QueryCoordinator;
@@ -8,18 +9,18 @@ use model::search::SubjectPart;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
-/// The most further pages that are read for the periods of one question.
+/// Maximum number of extra pages read to complete one question's periods.
 const PERIOD_PAGES_MAX: usize = 10;
-/// The most periods on each of them.
+/// Maximum number of periods per page when reading whole timelines.
 pub(crate) const PAGE_PERIODS: NonZeroUsize = NonZeroUsize::new(20_000).unwrap();
 
-/// One page of a query.
+/// Answers one page of a query, within the subjects that its access key may read.
 pub(crate) async fn answer_page(
     queries: &Arc<QueryCoordinator>,
     plan: QueryPlan,
 ) -> Result<AnswerPage, ReadError> {
     let selection = &plan.selection;
-    // The nearest claims have one order whatever they are about.
+    // A similarity query has one ranking across all subjects, so it cannot be split.
     let is_list = selection.subject.is_none() && selection.near.is_none();
     match is_list
         .then(|| selection.within.parts(selection.prefix.as_ref()))
@@ -30,7 +31,8 @@ pub(crate) async fn answer_page(
     }
 }
 
-/// A page of periods that ends with the last one of a question, unless that has too many.
+/// Reads a page of periods, and extends it to the end of its last question's timeline unless that
+/// is too long.
 pub(crate) async fn whole_timelines(
     queries: &Arc<QueryCoordinator>,
     plan: QueryPlan,
@@ -52,7 +54,7 @@ pub(crate) async fn whole_timelines(
     Ok(page)
 }
 
-/// One page over several parts of all subjects, which are in order.
+/// Fills one page from several subject ranges, which must be in ascending order.
 async fn over_parts(
     queries: &Arc<QueryCoordinator>,
     plan: QueryPlan,
@@ -88,7 +90,7 @@ async fn of_one_part(
     queries: &Arc<QueryCoordinator>,
     plan: QueryPlan,
 ) -> Result<AnswerPage, ReadError> {
-    // A part of a list does not tell the other names that it has read.
+    // A part of a list does not report the aliases that it read, so any partition may matter.
     let subject = plan.selection.subject.as_ref();
     let home = subject
         .filter(|_| plan.selection.part_of.is_none())

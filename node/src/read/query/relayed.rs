@@ -19,8 +19,8 @@ use serde_json::value::RawValue;
 use std::sync::Arc;
 
 impl QueryCoordinator {
-    /// Which node is best asked for the answer to a plan, and for which; `None` if it is not one
-    /// that nodes answer for each other.
+    /// Picks the nearest eligible owner to resolve a query, and builds its request. Returns `None`
+    /// if the query cannot be relayed, or there is no such owner.
     pub(super) fn whom_to_ask_for_an_answer(
         &self,
         plan: &QueryPlan,
@@ -33,7 +33,7 @@ impl QueryCoordinator {
         else {
             return None;
         };
-        // While earlier releases may be in the cluster, its default is the same for all questions.
+        // While earlier releases may be in the cluster, all questions share one default lens.
         let settings = self.node.standing(Stamp::MAX).lenses;
         let inherited = (settings.version == LensVersion::V4).then_some(settings.default_lens);
         let question = Question {
@@ -43,7 +43,7 @@ impl QueryCoordinator {
         let plain = QueryPlan {
             limit: plan.limit,
             detail: plan.detail,
-            // From version 6 on, an answer is the same with and without.
+            // From lens version 6 on, `statements` makes no difference to the answer.
             statements: plan.statements && settings.version >= LensVersion::V6,
             ..QueryPlan::by_default(question.clone(), plan.lens)
         };
@@ -71,7 +71,7 @@ impl QueryCoordinator {
         ))
     }
 
-    /// The answer that another node gives its clients; nothing if it gives none.
+    /// Asks another node for a rendered answer. Returns `None` if it fails or declines.
     pub(super) async fn answer_of_another(
         &self,
         (node, request): (NodeId, RelayedQuestion),
@@ -111,8 +111,8 @@ impl QueryCoordinator {
         })
     }
 
-    /// The answers that another node is to give its clients. Of several questions the large ones
-    /// are deferred, so that the others do not wait for them.
+    /// Resolves questions that another node has relayed here. In a batch, large questions are
+    /// deferred so that they do not delay the others.
     pub(crate) async fn answers_for_another(
         self: &Arc<Self>,
         AnswerRequest(questions): AnswerRequest,
@@ -147,7 +147,7 @@ impl QueryCoordinator {
     }
 }
 
-/// The answer on a page, if it has one whose freshness is known.
+/// Encodes a page's answer for relaying. `None` if it has no answer, or its freshness is unknown.
 fn to_wire(page: &AnswerPage, brief: bool) -> Option<WireAnswer> {
     let answer = page.answers.first().filter(|it| !it.claims.is_empty())?;
     let detail = match brief {

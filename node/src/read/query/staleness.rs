@@ -1,4 +1,4 @@
-//! The age of answers: marks those of a zone that is cut off, and holds them to a client's bound.
+//! Staleness of answers: flags those from a zone that is cut off, and enforces `max_staleness`.
 
 use crate::read::query::QueryCoordinator;
 use crate::replica::stable_time::CUTOFF_BACK_MS;
@@ -7,7 +7,8 @@ use api::database::{AnswerPage, Consistency, QueryPlan, ReadError};
 use std::sync::Arc;
 use tokio::time::timeout;
 
-/// For so long after its start, a node that has not compared its global records yet asks for them.
+/// For this long after it starts, a node fetches global records on demand if anti-entropy has not
+/// compared them yet.
 const STARTING_MAX: Millis = Millis(10_000);
 
 impl QueryCoordinator {
@@ -26,7 +27,7 @@ impl QueryCoordinator {
         }
         let mut page = self.query(&plan).await?;
         if let Some(silence) = self.node.zone_silence() {
-            // Two owners in this zone stay in sync with each other, and both miss the same.
+            // Owners within a cut-off zone stay in sync with each other, yet miss the same writes.
             page.freshness_ms = (page.freshness_ms)
                 .filter(|_| self.node.has_reached_other_zone())
                 .map(|ms| ms.max(silence.0 + CUTOFF_BACK_MS));
@@ -46,8 +47,8 @@ impl QueryCoordinator {
         Box::pin(self.query(&plan)).await
     }
 
-    /// Whether anti-entropy leaves the global records too old: at a node that has just started, or
-    /// at their owner while the other one is down.
+    /// Whether the global records must be fetched because anti-entropy has not kept them fresh
+    /// enough. This happens just after a start, or on their owner while the other owner is down.
     fn needs_global_age(&self, bound_ms: Option<u64>) -> bool {
         let age_ms = || self.replica.global_age_ms();
         let is_starting = self.node.now() < self.started + STARTING_MAX && age_ms().is_none();
@@ -55,9 +56,9 @@ impl QueryCoordinator {
         is_starting || (bound_ms.is_some_and(is_beyond) && self.node.zone_silence().is_none())
     }
 
-    /// If this fails, the answer tells the old age.
+    /// Fetches missing global records from other nodes. On failure, answers report the old age.
     async fn renew_global_age(&self, bound_ms: Option<u64>) {
-        // At least one other node must answer.
+        // At least one other node must respond.
         let silent_max = usize::from(self.node.member_ids().len() > 2);
         if self.node.down().len() > silent_max || self.replica.must_answer().is_err() {
             return;

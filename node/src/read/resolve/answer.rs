@@ -1,4 +1,4 @@
-//! Makes the `result` of a query from the records on its questions, whichever nodes sent them.
+//! Builds the `result` of a query from the records on its questions, whichever nodes sent them.
 
 use crate::read::error::ContextError;
 use crate::read::gather::page::GatheredPage;
@@ -14,14 +14,13 @@ use model::record::Validity;
 use std::sync::Arc;
 use storage::store::StoreReader;
 
-/// A page ends once its periods have so many claims together. A claim counts in each of its
-/// periods.
+/// A page ends once its periods total this many claims. A claim is counted once per period.
 const PERIOD_CLAIMS_MAX: usize = 20_000;
 
-/// How many claims the periods of a question may have together, where only its worst is shown.
+/// Maximum total number of claims examined when looking for a question's most contested period.
 const SIFTED_CLAIMS_MAX: usize = 1_000_000;
 
-/// The answers to gathered questions.
+/// Resolves gathered questions into a page of answers.
 pub(crate) fn resolve_page(
     gathered: GatheredPage,
     plan: &QueryPlan,
@@ -104,7 +103,7 @@ impl FillingPage<'_> {
         });
     }
 
-    /// Returns the first period for which there is no room.
+    /// Adds an answer for each period of a question. Returns the first period that did not fit.
     fn add_periods(
         &mut self,
         loaded: &LoadedQuestion<'_>,
@@ -175,7 +174,7 @@ impl FillingPage<'_> {
     }
 
     fn is_full(&self) -> bool {
-        // The nearest are cut once they are sorted.
+        // Similarity results are truncated later, after sorting.
         !self.plan.selection.is_ranked() && self.page.answers.len() >= self.plan.limit.get()
             || self.period_claims >= PERIOD_CLAIMS_MAX
     }

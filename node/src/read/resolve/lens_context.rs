@@ -1,8 +1,8 @@
-//! Loads the context that a lens needs beside the claims on a question, from this node's own copy
-//! of the global home.
+//! Loads the context that a lens needs in addition to a question's claims, from this node's copy of
+//! the global partition.
 //!
-//! It decides only which authors count; the lens draws the conclusions. Each fact is looked up once
-//! per page of answers.
+//! This module decides only whose statements are authorised; the lens draws the conclusions. Each
+//! fact is looked up once per page of answers.
 
 use crate::read::curation::aliases::FollowedAliases;
 use crate::read::curation::curated::{said_by, withdrawals};
@@ -29,36 +29,36 @@ use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{IdLookup, StoreReader};
 use storage::stored::StoredRecord;
 
-/// What surrounds the claims of one page of answers.
+/// Loads and memoises sources, rules, trust and other context for one page of answers.
 #[derive(Debug)]
 pub(crate) struct ClaimContext<'a> {
     reader: &'a StoreReader,
     caches: &'a ReadCaches,
-    /// The standing on all subjects.
+    /// The cluster-wide standing of authors, not narrowed to any subject.
     ruled: Arc<AuthorStanding>,
-    /// That on the subject of the last question. All that was looked up follows from its curators.
+    /// The standing on the last question's subject. All memoised values depend on its curators.
     standing: Arc<AuthorStanding>,
     pub(crate) as_of: Stamp,
     sources: BTreeMap<RecordId, Option<KnownSource>>,
     epochs: BTreeMap<RecordId, Option<RecordId>>,
     /// The titles of the sources, which may be empty, with their authors.
     titles: BTreeMap<RecordId, (String, Vec<AgentId>)>,
-    /// What the definition of each predicate says.
+    /// The memoised definition of each predicate.
     definitions: BTreeMap<Predicate, DefinedTerms>,
     rules: RuleLookup,
-    /// Rules that count although nobody has signed them.
+    /// Unsigned rules to treat as in force, for a dry run.
     trial: &'a [PredicateRule],
-    /// Of agents whose trust is not that of everybody at the start.
+    /// The memoised trust of each agent; `None` if it still has the initial value.
     trust: BTreeMap<AgentId, Option<Millionths>>,
     learned: LearnedLookup,
     editions: EditionLookup,
-    /// Whether the store is known to have no gold standard, and nobody watches for one.
+    /// True if gold standards need no look-up: the store has none, and the reader is not watched.
     lacks_gold: bool,
     aliases: Option<&'a FollowedAliases>,
 }
 
 impl<'a> ClaimContext<'a> {
-    /// Nothing is looked up yet. Records accepted after `as_of` are not seen.
+    /// Creates an empty context that ignores records accepted after `as_of`.
     pub(crate) fn new(
         (reader, caches): (&'a StoreReader, &'a ReadCaches),
         standing: Arc<AuthorStanding>,
@@ -85,25 +85,25 @@ impl<'a> ClaimContext<'a> {
         }
     }
 
-    /// The same for questions that hold the claims under all their names. The gold standards under
-    /// each name count, and the definition of the preferred predicate.
+    /// Makes the context follow aliases: gold standards under every name apply, as does the
+    /// preferred predicate's definition.
     pub(crate) fn following(self, aliases: &'a FollowedAliases) -> Self {
         let aliases = Some(aliases);
         Self { aliases, ..self }
     }
 
-    /// The same as if curators had just signed these rules.
+    /// Makes the context apply the `trial` rules, as if curators had just signed them.
     pub(crate) fn trying(self, trial: &'a [PredicateRule]) -> Self {
         Self { trial, ..self }
     }
 
-    /// Whether nothing that was looked up changes by the mere passing of time.
+    /// Whether everything loaded so far is independent of the clock. Trust is not, since it decays.
     pub(crate) fn lasts(&self) -> bool {
         self.trust.values().all(Option::is_none)
     }
 
-    /// What is known beside the claims of `found`: all up to this time, in their order there. Each
-    /// gets the source of the edition that confirms it.
+    /// Builds the lens context for a question. `claims` must be all claims of `found` up to
+    /// `as_of`, in the same order. A claim that an edition confirms gets that edition's source.
     pub(crate) fn of(
         &mut self,
         claims: &mut [StoredClaim<'_>],
@@ -230,8 +230,8 @@ impl<'a> ClaimContext<'a> {
         Ok(())
     }
 
-    /// The title of the source of a claim, if it was looked up and one of the claim's authors
-    /// signed it. Anybody can name any source, and must not be told its title for that.
+    /// Returns the title of a claim's source, if it is loaded and one of the claim's `authors`
+    /// signed it. Anyone can cite any source, so citing alone must not reveal its title.
     pub(crate) fn title(
         &self,
         source: Option<RecordId>,
@@ -242,7 +242,7 @@ impl<'a> ClaimContext<'a> {
             .then(|| title.clone())
     }
 
-    /// Whether an edition has made claims rest on a source that they do not name.
+    /// Whether an edition may attribute claims to `source` that do not cite it themselves.
     pub(crate) fn has_confirmed_claims(&mut self, source: RecordId) -> Result<bool, ContextError> {
         let standing = Arc::clone(&self.standing);
         let view = self.edition_view(&standing);
@@ -325,7 +325,8 @@ impl<'a> ClaimContext<'a> {
         Ok(source.is_some_and(|source| source.withdrawn_by.is_some()))
     }
 
-    /// The claims whose source, which was looked up, none of their authors is known to have signed.
+    /// Returns the claims that cite a source which none of their authors is known to have signed.
+    /// The sources must already be loaded.
     fn citations(&self, claims: &[StoredClaim<'_>]) -> BTreeSet<RecordId> {
         let cites = |claim: &&StoredClaim<'_>| {
             claim.source.is_some_and(|source| {
@@ -340,7 +341,7 @@ impl<'a> ClaimContext<'a> {
         claims.iter().filter(cites).map(|claim| claim.id).collect()
     }
 
-    /// Forgets what was looked up, if a question has other curators than the one before.
+    /// Clears the memoised context if `question` has different curators from the previous one.
     fn turn_to(&mut self, question: &Question) {
         if self.ruled.prefix_curators.is_empty() {
             return;
@@ -393,7 +394,7 @@ impl<'a> ClaimContext<'a> {
             return Err(ContextError::Damaged(position.to_string()));
         }
         let withdrawn_by = withdrawn.records.first().map(StoredRecord::id);
-        // Of a source that is not known only a curator's word is.
+        // If the source's record is missing, only a curator's retraction of it can be known.
         let class = signed.map(|signed| SourceClass::from(&signed.body.source_class));
         let identity = signed.map_or(SourceIdentity(id.0), |signed| {
             SourceIdentity::of(&id, signed.body.url.as_str(), signed.body.title.as_str())
@@ -426,7 +427,7 @@ impl<'a> ClaimContext<'a> {
         Ok(successor)
     }
 
-    /// How far an agent is trusted, if outcomes changed it.
+    /// Returns an agent's trust, or `None` if no outcome has changed it.
     fn trusted(&mut self, agent: AgentId) -> Result<Option<Millionths>, ContextError> {
         if let Some(known) = self.trust.get(&agent) {
             return Ok(*known);
@@ -440,7 +441,7 @@ impl<'a> ClaimContext<'a> {
         Ok(trusted)
     }
 
-    /// What the votes on the claims come to, counted already or here.
+    /// Returns each claim's vote tally: counted from `judgements`, or else as the owner counted it.
     fn polls(
         &self,
         found: &ScannedQuestion,
@@ -468,7 +469,8 @@ impl<'a> ClaimContext<'a> {
         }
     }
 
-    /// A record of the global home, if it is here and was accepted in time.
+    /// Reads a record of the global partition. `None` if it is absent or was accepted after
+    /// `as_of`.
     fn global(&self, id: RecordId) -> Result<Option<StoredRecord>, ContextError> {
         match self.reader.get(&id)? {
             IdLookup::Found(record) => Ok(Some(record)
@@ -478,8 +480,8 @@ impl<'a> ClaimContext<'a> {
         }
     }
 
-    /// The first record of the global home that refers to something and was signed by one of
-    /// `authors` or a curator.
+    /// Returns the earliest global record by one of `authors` or a curator that refers to `to` by
+    /// `relation`.
     fn first_that_counts(
         &self,
         to: ReferenceAnchor,
@@ -511,7 +513,7 @@ fn has_meta(record: &StoredRecord, key: &str) -> bool {
     (record.assertion()).is_some_and(|it| it.body.meta.pairs().any(|(name, _)| name == key))
 }
 
-/// The retraction of a claim, or of a retraction, if this is one.
+/// Converts a retraction record to the form that lenses use. `None` for other kinds of record.
 fn retracted(record: &StoredRecord) -> Option<ClaimRetraction> {
     let retraction = &record.retraction()?.body;
     Some(ClaimRetraction {

@@ -1,4 +1,4 @@
-//! Applies lenses to gathered records. It asks no other node.
+//! Applies lenses to gathered records, without contacting other nodes.
 
 pub(crate) mod answer;
 pub(crate) mod answer_cache;

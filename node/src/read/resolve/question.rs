@@ -35,8 +35,8 @@ pub(crate) struct LoadedQuestion<'a> {
 }
 
 impl<'a> LoadedQuestion<'a> {
-    /// Nothing if the plan does not ask for the question, or for any of its claims. `found` has
-    /// each id once.
+    /// Loads a question's claims and context. Returns `None` if the plan excludes the question or
+    /// all its claims. `found` must have no duplicate ids.
     pub(crate) fn load(
         plan: &'a QueryPlan,
         terms: LensTerms,
@@ -74,7 +74,8 @@ impl<'a> LoadedQuestion<'a> {
         let chosen = move |claim: &StoredClaim<'_>| {
             passes(&plan.filter, claim) && alike.as_ref().is_none_or(|it| it.contains(&claim.id))
         };
-        // The source of a claim is known with its context.
+        // The source filter must wait for the context, since an edition may change a claim's
+        // source.
         if claims.is_empty() || plan.filter.source.is_none() && !claims.iter().any(&chosen) {
             return Ok(None);
         }
@@ -85,7 +86,7 @@ impl<'a> LoadedQuestion<'a> {
         if plan.lens.is_none_or(|lens| lens.rule.heeds_decisions()) {
             claim_context.add_gold_and_learning(&mut context, &found.question)?;
         }
-        // A gold standard passes no filter on claims.
+        // A filter on claims excludes gold standards.
         let only_without = ClaimFilter {
             without: plan.filter.without,
             ..ClaimFilter::default()
@@ -104,7 +105,8 @@ impl<'a> LoadedQuestion<'a> {
         }))
     }
 
-    /// Notes in the context which source it shares with its companions.
+    /// Chooses the source that this question shares with its companions, and stores it in the
+    /// context.
     fn choose_joint_sources(&mut self, context: &mut ClaimContext<'_>) -> Result<(), ContextError> {
         let Some(joint) = &mut self.context.joint else {
             return Ok(());
@@ -114,7 +116,7 @@ impl<'a> LoadedQuestion<'a> {
             let is_meant =
                 |it: &Question| context.preferred(&it.predicate) == context.preferred(name);
             let mut all = std::iter::once(self.found).chain(&self.found.companions);
-            // Two names of the rule may be aliases of each other.
+            // Two predicates of the rule may be aliases of each other.
             if !questions.iter().any(|it| is_meant(it.question()))
                 && let Some(found) = all.find(|it| is_meant(&it.question))
             {
@@ -140,31 +142,32 @@ impl<'a> LoadedQuestion<'a> {
         &self.found.question
     }
 
-    /// Whether a claim has a validity.
+    /// Whether any claim has a bounded validity period.
     pub(crate) fn is_dated(&self) -> bool {
         self.claims.iter().any(|claim| claim.validity.is_bounded())
     }
 
-    /// Its first claim, if all state the same and no lens is needed to tell that this holds.
+    /// Returns the first claim if all claims agree, and no lens is needed to see that their value
+    /// wins.
     pub(crate) fn unanimous_claim(&self) -> Option<&StoredClaim<'a>> {
         self.how().unanimous_claim(&self.claims, &self.context)
     }
 
-    /// What the `meta` of the claim at a position has under a key.
+    /// Returns the `meta` value for `key` of the claim at index `at`.
     pub(crate) fn meta(&self, at: usize, key: &str) -> Option<&'a str> {
         let mut pairs = self.records.get(at)?.assertion()?.body.meta.pairs();
         pairs.find_map(|(name, text)| (name == key).then_some(text))
     }
 
-    /// What each author says last in each cell.
+    /// Returns each author's latest statement in each cell.
     pub(crate) fn statements(&self) -> Vec<CellStatement<'a>> {
         let archives = self.records.iter().copied();
         let archives = archives.filter_map(|record| Some(&record.assertion()?.body));
         cell_statements(&self.claims, archives, &self.context, self.terms.as_of)
     }
 
-    /// The claims that count at some time, period by period and in the order of their lists. Each
-    /// is given as a statement of its own, by its first author.
+    /// Returns the claims that are in force in some period, by period and then in list order. Each
+    /// comes with a single-claim statement by its first author.
     pub(crate) fn counting_claims(&self) -> Vec<(CellStatement<'a>, StoredClaim<'a>)> {
         let periods = self.timeline().stated_periods();
         let counting = periods.into_iter().flat_map(|mut period| {
@@ -180,7 +183,7 @@ impl<'a> LoadedQuestion<'a> {
         counting.filter_map(stated).collect()
     }
 
-    /// Whether its default lens counts votes, which were not read.
+    /// Whether the question's default lens needs votes that were not read.
     pub(crate) fn lacks_votes(&self) -> bool {
         votes(self.plan) == VoteForm::None
             && self.how().lens_in(&self.context).rule == Rule::VoteAwareConsensus
@@ -204,7 +207,7 @@ impl<'a> LoadedQuestion<'a> {
         self.shown(self.views(0..self.claims.len()), resolution, sources)
     }
 
-    /// The answer in a period of its timeline.
+    /// Resolves the question for one period of its timeline.
     pub(crate) fn answer_in(
         &self,
         timeline: &QuestionTimeline<'_>,
@@ -227,7 +230,7 @@ impl<'a> LoadedQuestion<'a> {
             .collect()
     }
 
-    /// A resolution of these claims in this context, as an answer.
+    /// Builds the displayed answer from a lens's resolution and the decoded claims.
     pub(crate) fn shown(
         &self,
         mut claims: Vec<ClaimView>,
@@ -266,7 +269,7 @@ impl<'a> LoadedQuestion<'a> {
     }
 }
 
-/// What the retractions say that took claims out of an answer.
+/// Returns the reason given by each retraction that excluded a claim from the answer.
 fn retraction_reasons(
     resolution: &Resolution,
     found: &ScannedQuestion,
@@ -305,7 +308,7 @@ fn view(record: &StoredRecord, near: Option<&SimilarityQuery>) -> Option<ClaimVi
     })
 }
 
-/// A claim with the date and the source of the edition that confirms it, if one does.
+/// Gives a claim the date and source of the edition that confirms it, if there is one.
 fn confirmed(mut view: ClaimView, context: &LensContext) -> ClaimView {
     if let Some(confirmation) = context.confirmations.get(&view.id) {
         let claim = &mut view.assertion;

@@ -1,5 +1,5 @@
-//! The **companions** of a question: the others on its subject that a rule takes from the same
-//! source. Whoever has found a question adds them before it is resolved.
+//! A question's **companions** are the other questions on its subject that a rule answers from the
+//! same source. Callers must attach them to a scanned question before resolving it.
 //!
 //! A question whose claims all agree needs none, since any source gives the same answer.
 
@@ -14,20 +14,20 @@ use model::record::{Predicate, PredicateRule};
 use model::{Question, Stamp};
 use storage::store::StoreReader;
 
-/// Names the companions of questions, by the rules of one time.
+/// Finds the questions that must be resolved together, under the rules in force at one time.
 pub(crate) struct CompanionFinder<'a> {
     view: RuleView<'a>,
     rules: RuleLookup,
 }
 
-/// Whether the answer to a question could depend on companions. It looks nothing up.
+/// Whether a question's answer could depend on companions. Does not read the store.
 pub(crate) fn may_need_companions(plan: &QueryPlan, found: &ScannedQuestion) -> bool {
     plan.rule().is_none_or(|rule| rule == Rule::Evidence)
         && !state_one_value(found.claims.iter().map(|held| &held.record))
 }
 
 impl<'a> CompanionFinder<'a> {
-    /// One that follows no aliases.
+    /// Creates a finder that follows no aliases.
     pub(crate) fn new(
         reader: &'a StoreReader,
         caches: &'a ReadCaches,
@@ -46,7 +46,7 @@ impl<'a> CompanionFinder<'a> {
         Self { view, rules }
     }
 
-    /// The same with aliases, and as if curators had just signed some rules.
+    /// Makes the finder follow `aliases`, and apply the unsigned `trial` rules.
     pub(crate) fn under(
         mut self,
         aliases: &'a FollowedAliases,
@@ -56,7 +56,8 @@ impl<'a> CompanionFinder<'a> {
         self
     }
 
-    /// The companions that a question has if its claims differ, under their preferred predicates.
+    /// Returns the questions that a rule resolves together with this one, under their preferred
+    /// predicates.
     pub(crate) fn of(&mut self, question: &Question) -> Result<Vec<Question>, ContextError> {
         let Some(joint) = self.rules.on(self.view, question)?.joint else {
             return Ok(Vec::new());
@@ -71,7 +72,7 @@ impl<'a> CompanionFinder<'a> {
         Ok(others.map(on_subject).collect())
     }
 
-    /// Those that a question needs, and has yet to get.
+    /// Returns the companions that a question needs but does not have yet.
     pub(crate) fn missing(
         &mut self,
         plan: &QueryPlan,
@@ -85,7 +86,7 @@ impl<'a> CompanionFinder<'a> {
         Ok(missing)
     }
 
-    /// Gives each question on one subject its companions from among the others.
+    /// Attaches each question's companions, taken from `questions`, which are all on one subject.
     pub(crate) fn pick(
         &mut self,
         plan: &QueryPlan,
@@ -103,7 +104,8 @@ impl<'a> CompanionFinder<'a> {
         Ok(())
     }
 
-    /// Adds them from this node's own store, where their subject has no other name.
+    /// Reads a question's missing companions from the local store. The subject must have no
+    /// aliases.
     pub(crate) fn read(
         &mut self,
         plan: &QueryPlan,

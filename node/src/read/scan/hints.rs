@@ -1,9 +1,9 @@
 //! Scans this node's hints for records on some questions, since no owner may have those records
 //! yet.
 //!
-//! Hints are not indexed by question, so the scan reads all hints of the requested homes, up to a
-//! limit. A read with `consistency=all` asks for hints before it asks the owners. A hint is
-//! discharged only once every owner has the record, so the read finds it in one of the two places.
+//! Hints are not indexed by question, so the scan reads all hints of the requested partitions, up
+//! to a limit. A read with `consistency=all` asks for hints before it asks the owners. A hint is
+//! dropped only once every owner has the record, so the read finds it in one of the two places.
 
 use crate::read::scan::{SCAN_BYTES_MAX, ScanError, ScanResult, ScannedQuestion, ScannedRecord};
 use model::record::{Predicate, Subject};
@@ -15,18 +15,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use storage::store::{ReadError, StoreReader};
 use storage::stored::StoredRecord;
 
-/// The most hints that one scan goes over; more is an error that says so. Of one home, if only one
-/// is asked for.
+/// A scan fails if it must read more hints than this. A scan of one partition reads only that
+/// partition's hints.
 pub(crate) const HINTS_READ_MAX: usize = 20_000;
-/// The most bytes of retractions and votes among them: they travel in one message.
+/// Maximum size of the hinted retractions and votes in a scan, which must fit in one message.
 const LOOSE_BYTES_MAX: u64 = 1 << 20;
 /// How many hints are read at once.
 const HINTS_A_PAGE: usize = 1_024;
 
-/// Scans the hints of this node. `abandoned` is looked at between pages.
+/// Scans this node's hints, checking `abandoned` between pages.
 ///
-/// Of an agent all questions are found, whichever agents made the claims: an answer needs the
-/// claims of others too.
+/// A scan by agent returns all questions, whoever made the claims: an answer also needs other
+/// agents' claims.
 pub(crate) fn scan_hints(
     reader: &StoreReader,
     request: &ScanRequest,
@@ -75,12 +75,12 @@ pub(crate) fn scan_hints(
     kept.scanned()
 }
 
-/// The first questions, with what is kept of them.
+/// Collects the hinted records on the first `limit` questions, within a size limit.
 struct KeptHints {
     limit: usize,
     claims: BTreeMap<Question, Vec<StoredRecord>>,
     bytes: u64,
-    /// The first question that there was no room for; none of those after it is here.
+    /// The first question that did not fit. It and all later questions are left out.
     end: Option<Question>,
     loose: Vec<StoredRecord>,
     loose_bytes: u64,
@@ -159,14 +159,14 @@ fn length(record: &StoredRecord) -> u64 {
     record.archive().len() as u64
 }
 
-/// The home that is asked for, if it is one.
+/// Returns the request's partition, if it names exactly one.
 fn only(request: &ScanRequest) -> Option<Home> {
     let mut homes = request.homes.iter();
     homes.next().filter(|_| homes.next().is_none())
 }
 
-/// Whether a hint concerns a claim, on a question that it does not name: a retraction, or a vote if
-/// votes are wanted.
+/// Whether a hint is a retraction, or a vote that the request needs. These name a claim, but not
+/// its question.
 fn is_wanted_loose(request: &ScanRequest, record: &StoredRecord) -> bool {
     record.home() != Home::GLOBAL
         && (record.retraction().is_some()

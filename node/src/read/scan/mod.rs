@@ -38,52 +38,53 @@ use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{self, IdLookup, PostedRecords, PostingsEnd, StoreReader, answers};
 use storage::stored::StoredRecord;
 
-/// Up to so many claims on one question are read whole. Of more, an author's earlier claims are
-/// left out, if that is all that changes: they are no candidates.
+/// A question with at most this many claims is read in full. Beyond that, authors' replaced claims
+/// are skipped where that cannot change the answer.
 const WHOLE_CLAIMS_MAX: usize = 1_000;
-/// The same in bytes.
+/// A question whose claims take at most this many bytes is read in full.
 const WHOLE_BYTES_MAX: u64 = 4 << 20;
-/// The most claims on one question that a read takes whole; more are an error.
+/// A read that needs all claims on a question fails if there are more than this.
 pub(crate) const QUESTION_CLAIMS_MAX: usize = ScanLimits::SHARED.claims;
-/// How many claims by one agent are read that supersede one and the same.
+/// Maximum number of superseding claims read per claim and agent.
 const SUCCESSORS_MAX: usize = 100;
-/// The most bytes of claims that one scan of several questions holds in memory, on each core.
+/// Maximum size of the claims that a scan of several questions holds in memory, per core.
 pub(crate) const SCAN_BYTES_MAX: u64 = ScanLimits::SHARED.bytes;
-/// The most questions that one scan looks at. A scan that finds few ends there, and says that there
-/// may be more.
+/// Maximum number of questions that one scan examines. It then returns a cursor, however few
+/// matched.
 const SCAN_LOOKS_MAX: usize = 20_000;
 
-/// How many votes are read where only the newest are wanted.
+/// Number of votes read when only the newest are requested.
 pub(crate) const VOTES_NEWEST: usize = 100;
 
-/// How much a scan takes. If a question exceeds the limits, its newest claims count if the caller
-/// accepts that; otherwise the scan fails.
+/// Size limits of a scan. If a question exceeds them, only its newest claims are read if the caller
+/// allows that; otherwise the scan fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ScanLimits {
-    /// The most claims on a question that count.
+    /// Maximum number of claims read for one question.
     pub(crate) claims: usize,
-    /// The most bytes of them.
+    /// Maximum size of one question's claims.
     claims_bytes: u64,
-    /// The most bytes in all: the rest is for retractions and votes. A scan ends before the
-    /// question that would exceed it.
+    /// Maximum total size, including retractions and votes. A scan ends before the question that
+    /// would exceed it.
     pub(crate) bytes: u64,
 }
 
 impl ScanLimits {
-    /// Many such scans are made at a time.
+    /// Limits for ordinary scans, many of which run concurrently.
     const SHARED: Self = Self {
         claims: 100_000,
         claims_bytes: 24 << 20,
         bytes: 32 << 20,
     };
-    /// A coordinator asks for one at a time. Resolved, such a question takes some 400 MB.
+    /// Limits for one large question, which takes about 400 MB to resolve. A coordinator runs one
+    /// such scan at a time.
     const ALONE: Self = Self {
         claims: 200_000,
         claims_bytes: 96 << 20,
         bytes: 128 << 20,
     };
 
-    /// Those of a request.
+    /// Returns the limits that apply to `request`.
     pub(crate) fn of(request: &ScanRequest) -> Self {
         if request.is_large {
             Self::ALONE
@@ -93,12 +94,12 @@ impl ScanLimits {
     }
 }
 
-/// What a node keeps beside its store, so that it finds faster. It never changes what is found.
+/// Caches that speed up reads of a node's store. They never change a result.
 #[derive(Debug)]
 pub(crate) struct ReadCaches {
-    /// A question with more claims is answered from what each author said last.
+    /// A question with more claims than this is answered from each author's latest statement.
     pub(crate) whole_claims_max: usize,
-    /// Without it, vectors are read from the log.
+    /// The text index. If `None`, vectors are read from the log.
     pub(crate) text: Option<Arc<TextIndex>>,
     pub(crate) polls: VoteCounts,
     pub(crate) outcomes: CuratedOutcomes,
@@ -123,30 +124,28 @@ impl Default for ReadCaches {
     }
 }
 
-/// A record as a node holds it.
+/// A record found by a scan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ScannedRecord {
-    /// The record.
     pub(crate) record: StoredRecord,
-    /// Whether it is held for its owners only.
+    /// Whether the node holds the record only as a hint for its owners.
     pub(crate) hint: bool,
 }
 
-/// A question and what a node knows of it.
+/// A question, and the records that a scan found for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ScannedQuestion {
-    /// The question.
     pub(crate) question: Question,
-    /// The claims, the retractions of them, and the votes on them if they were asked for whole.
+    /// The claims and their retractions, plus individual votes if those were requested.
     pub(crate) claims: Vec<ScannedRecord>,
-    /// Where the first damaged claim lies, for people. An answer without it might be another one.
+    /// The log position of the first damaged record, for display. If set, an answer might be wrong.
     pub(crate) damaged: Option<String>,
-    /// What the votes on the claims come to, if that was asked for.
+    /// Each claim's vote tally, if tallies were requested.
     pub(crate) polls: BTreeMap<RecordId, VotePoll>,
-    /// How many older claims are left out, since more is said than a scan takes.
+    /// Number of older claims left out because the question exceeds the scan's limits.
     pub(crate) left_out: u64,
-    /// The other questions on its subject that a rule takes from the same source. No scan finds
-    /// them: see [`companions`].
+    /// Other questions on this subject that a rule answers from the same source. Scans leave this
+    /// empty: see [`companions`].
     pub(crate) companions: Vec<Self>,
 }
 
@@ -167,13 +166,13 @@ impl ScannedQuestion {
         }
     }
 
-    /// Its records, and those of its companions.
+    /// Iterates over the records of this question and its companions.
     pub(crate) fn all_records(&self) -> impl Iterator<Item = &StoredRecord> {
         let all = std::iter::once(self).chain(&self.companions);
         all.flat_map(|it| &it.claims).map(|held| &held.record)
     }
 
-    /// Takes what is said on another question as if it was said on this one.
+    /// Merges another question's records into this one.
     pub(crate) fn join(&mut self, other: Self) {
         self.claims.extend(other.claims);
         self.damaged = self.damaged.take().or(other.damaged);
@@ -181,37 +180,37 @@ impl ScannedQuestion {
         self.left_out += other.left_out;
     }
 
-    /// The bytes that its claims take.
+    /// Returns the total size of the question's records.
     pub(crate) fn bytes(&self) -> u64 {
         self.claims.iter().map(|held| length(&held.record)).sum()
     }
 }
 
-/// What a scan found.
+/// The questions and records that a scan found.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ScanResult {
-    /// In ascending order of the question.
+    /// The questions found, in ascending order.
     pub(crate) found: Vec<ScannedQuestion>,
-    /// Up to where it looked, if there may be more questions after it.
+    /// The last question scanned, from which to resume. `None` if the scan reached the end.
     pub(crate) looked_to: Option<Question>,
-    /// Of hints: retractions of claims, and votes on them, whose question is not known here.
+    /// Hinted retractions and votes, whose question this node does not know.
     pub(crate) loose: Vec<StoredRecord>,
 }
 
-/// Why a scan was not made.
+/// Why a scan failed.
 #[derive(Debug)]
 pub(crate) enum ScanError {
-    /// The store did not answer.
+    /// Reading the store failed.
     Read(store::ReadError),
-    /// The caller no longer waits for it.
+    /// The caller cancelled the scan.
     Abandoned,
-    /// More hints would have to be gone over than [`HINTS_READ_MAX`].
+    /// The scan would read more than [`HINTS_READ_MAX`] hints.
     TooManyHints,
     /// A hint is damaged on disk, and its question is unknown.
     DamagedHint,
-    /// The text index did not answer.
+    /// Searching the text index failed.
     Search(search::SearchError),
-    /// The text index lacks more vectors than a search reads from the log.
+    /// Too many vectors are still unindexed to read them from the log.
     LoadingVectors,
 }
 
@@ -243,8 +242,7 @@ impl From<store::ReadError> for ScanError {
     }
 }
 
-/// Scans this node's store: what it owns, or what it keeps for others. `abandoned` is looked at
-/// between questions.
+/// Scans this node's own records or, if requested, its hints. Checks `abandoned` between questions.
 pub(crate) fn scan(
     reader: &StoreReader,
     caches: &ReadCaches,
@@ -302,7 +300,7 @@ pub(crate) fn scan(
                         bytes_left = bytes_left.saturating_sub(found.bytes());
                         scanned.found.push(found);
                     }
-                    // There is room for it in a scan of its own.
+                    // Stop here; the question may fit in the next scan.
                     Err(store::ReadError::TooLarge(_) | store::ReadError::TooMany(_))
                         if bytes_left < bytes_max =>
                     {
@@ -314,7 +312,7 @@ pub(crate) fn scan(
             }
             looks += 1;
             after = Some(question);
-            // The nearest are one page, however many there are.
+            // A similarity scan returns all its results in one page.
             let is_full = !is_ranked && scanned.found.len() == limit;
             if is_full || looks == SCAN_LOOKS_MAX {
                 scanned.looked_to = after;
@@ -329,13 +327,13 @@ pub(crate) fn scan(
 
 /// Where a scan takes its questions from.
 enum QuestionSource<'a> {
-    /// They were all found beforehand.
+    /// A precomputed set of questions.
     Listed(BTreeSet<Question>),
     Index(&'a QuestionSelector),
 }
 
-/// The questions with claims that curators have set aside, released since or not. Cost: a look at
-/// each of these claims.
+/// Returns the questions with claims that curators have ever quarantined, even if since released.
+/// Reads each such claim.
 fn quarantined(
     reader: &StoreReader,
     standing: &AuthorStanding,
@@ -362,7 +360,7 @@ fn quarantined(
     Ok(questions)
 }
 
-/// The first of these questions behind one of them.
+/// Returns the first `limit` questions that sort after `after`.
 fn behind(questions: &BTreeSet<Question>, after: Option<&Question>, limit: usize) -> Vec<Question> {
     let from = after.map_or(Bound::Unbounded, Bound::Excluded);
     questions
@@ -372,7 +370,8 @@ fn behind(questions: &BTreeSet<Question>, after: Option<&Question>, limit: usize
         .collect()
 }
 
-/// The claims on a question that an answer needs, and how many others there are that would count.
+/// Reads the claims needed to answer a question. Also returns the number of claims left out because
+/// of size limits.
 fn needed(
     (reader, caches): (&StoreReader, &ReadCaches),
     question: &Question,
@@ -398,14 +397,15 @@ fn needed(
                 let found = with_successors((reader, standing), about, claims, is_missed)?;
                 return Ok((found, 0));
             }
-            // A claim of several counts as long as one of them has said nothing newer.
+            // A co-signed claim depends on its other authors' newer claims, so read those too.
             Ok(_) | Err(store::ReadError::TooLarge(_) | store::ReadError::TooMany(_)) => {}
             Err(error) => return Err(error),
         }
     }
     if !request.abridge {
         let found = match (whole(QUESTION_CLAIMS_MAX, bytes_max), request.votes) {
-            // An agent that has since voted on other claims is counted here all the same.
+            // Read only the requested claim. Its tally then includes voters who have since voted on
+            // another claim.
             (
                 Err(store::ReadError::TooLarge(_) | store::ReadError::TooMany(_)),
                 VoteForm::Newest(claim),
@@ -443,13 +443,14 @@ fn needed(
         }
     }
     let (claims, left_out) = reader.newest_claims(question, as_of, limits.0, limits.1)?;
-    // An author's newest claims are there, but a curator's may be cut before what they supersede.
+    // Truncation keeps each author's newest claims, but may drop a curator's claim while keeping
+    // the one that it supersedes.
     let is_missed = |agent: &&AgentId| left_out > 0 && standing.curators.contains(agent);
     let found = with_successors((reader, standing), (question, as_of), claims, is_missed)?;
     Ok((found, left_out))
 }
 
-/// One claim on a question, if it is one.
+/// Reads a single claim by id. The result is empty unless it is a claim on `question`.
 fn only(
     reader: &StoreReader,
     claim: &RecordId,
@@ -464,8 +465,8 @@ fn only(
     Ok(found)
 }
 
-/// Some of the claims on a question, with what supersedes them. An agent `is_missed` if not all
-/// that it says is among them.
+/// Extends a subset of a question's claims with the claims that supersede them. `is_missed` is true
+/// for agents whose claims may not all be in the subset.
 fn with_successors(
     (reader, standing): (&StoreReader, &AuthorStanding),
     (question, as_of): (&Question, Stamp),
@@ -501,7 +502,7 @@ fn with_successors(
     Ok(claims)
 }
 
-/// The claims on one question, with what else is wanted of them.
+/// Reads the claims on one question, with their retractions and any requested votes.
 pub(crate) fn claims(
     (reader, caches): (&StoreReader, &ReadCaches),
     question: &Question,
@@ -522,8 +523,8 @@ pub(crate) fn claims(
     })
 }
 
-/// Adds the retractions of some claims, and the votes on them that are wanted. The standing is that
-/// on their subject.
+/// Adds the retractions and requested votes for the `found` claims. `standing` must already be
+/// narrowed to their subject.
 fn with_judgements(
     ClaimSweep {
         reader,
@@ -602,7 +603,7 @@ fn with_judgements(
     })
 }
 
-/// Takes a vote on a claim.
+/// Adds a vote on `claim` to the tally.
 pub(crate) fn take(ballots: &mut VoteCount, vote: &StoredRecord, claim: &StoredRecord) {
     if let Some((signed, claim)) = vote.vote().zip(claim.assertion()) {
         ballots.take(

@@ -1,4 +1,4 @@
-//! Which of the scanned questions and claims a query asks for.
+//! Filters scanned questions and claims by a query's conditions.
 
 use crate::read::scan::ScannedQuestion;
 use api::database::{ClaimFilter, QueryPlan, QuestionSelection};
@@ -7,7 +7,8 @@ use model::{AgentId, RecordId};
 use std::collections::BTreeSet;
 use storage::stored::StoredRecord;
 
-/// Whether something is to be said of a question.
+/// Whether a scanned question belongs in the result: the plan selects it, and it has a matching or
+/// damaged claim.
 pub(crate) fn is_answered(plan: &QueryPlan, found: &ScannedQuestion) -> bool {
     let QuestionSelection {
         subject,
@@ -18,7 +19,7 @@ pub(crate) fn is_answered(plan: &QueryPlan, found: &ScannedQuestion) -> bool {
         quarantined,
         ..
     } = &plan.selection;
-    // Whatever it is about.
+    // These scans may return any subject, so the prefix is checked here.
     let is_listed = near.is_some() || *quarantined;
     let name = &found.question.subject;
     let is_asked = within.contains(name)
@@ -47,7 +48,7 @@ pub(crate) fn is_answered(plan: &QueryPlan, found: &ScannedQuestion) -> bool {
     is_asked && (found.damaged.is_some() || found.claims.iter().any(|held| passes(&held.record)))
 }
 
-/// The claims that look like what the plan asks for, if it does.
+/// Returns the claims that meet the plan's similarity condition, or `None` if it has none.
 pub(crate) fn alike(plan: &QueryPlan, found: &ScannedQuestion) -> Option<BTreeSet<RecordId>> {
     let near = plan.selection.near.as_ref()?;
     let records = found.claims.iter().map(|held| &held.record);

@@ -1,8 +1,8 @@
-//! Finds the questions of this node with claims that are like a vector or an image.
+//! Finds this node's questions with claims similar to a vector or an image.
 //!
-//! The text index has small copies of the vectors, and the claims that came since its last commit
-//! are read from the log. Both only say where to look: the coordinator reads the claims and
-//! measures them exactly ([`SimilarityQuery::likeness`]).
+//! The text index holds compressed vectors, and claims newer than its last commit are read from the
+//! log. Both only yield candidates: the coordinator reads the claims and computes their exact
+//! similarity ([`SimilarityQuery::likeness`]).
 
 use crate::read::scan::ScanError;
 use crate::store::text_index::TextIndex;
@@ -18,13 +18,14 @@ use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::StoreReader;
 use storage::stored::StoredRecord;
 
-/// The most questions that one search finds: those with the nearest claims.
+/// Maximum number of questions that one similarity search returns.
 pub(crate) const FOUND_MAX: usize = 1_024;
-/// The most claims that a search reads from the log: with 768 elements, in a fifth of a second.
+/// Maximum number of unindexed claims that a search reads from the log: about 200 ms of work with
+/// 768 dimensions.
 const TAIL_CLAIMS_MAX: usize = 4_096;
 
-/// The `wanted` questions of these homes with the claims that are nearest, ascending. Cost: a pass
-/// over all copies, and a read of the claims with a vector or an image that the index lacks.
+/// Returns the `wanted` questions with the most similar claims in the given partitions, in question
+/// order. Scans all indexed vectors, and reads every unindexed claim with a vector or image.
 pub(crate) fn nearest_questions(
     (reader, index): (&StoreReader, Option<&TextIndex>),
     (near, scope): (&SimilarityQuery, &QuestionScope),
@@ -71,7 +72,7 @@ pub(crate) fn nearest_questions(
     Ok(nearest)
 }
 
-/// The likeness and the question of a claim that is near enough.
+/// Returns a claim's similarity and question, or `None` if it is not similar enough.
 fn measured(record: &StoredRecord, near: &SimilarityQuery) -> Option<(f32, Question)> {
     let claim = &record.assertion()?.body;
     let likeness = near

@@ -1,7 +1,8 @@
-//! Finds claims that stand regardless of other records. If an author's newest statement has such a
-//! claim, its earlier statements are replaced and need not be read.
+//! Finds claims that are certainly in force. If an author's newest statement has such a claim, its
+//! earlier statements are replaced and need not be read.
 //!
-//! It errs on one side only: it may miss a claim that stands.
+//! The check is conservative: it may miss a claim that is in force, but never accepts one that is
+//! not.
 
 use crate::read::curation::curated::said_by;
 use model::lens::{AuthorStanding, StoredClaim};
@@ -13,18 +14,18 @@ use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{Coverage, IdLookup, ReadError, StoreReader};
 use storage::stored::StoredRecord;
 
-/// Looks up what may take claims out of an answer.
+/// Checks claims for anything that could exclude them from an answer.
 pub(crate) struct StandingClaims<'a> {
     reader: &'a StoreReader,
     standing: &'a AuthorStanding,
     as_of: Stamp,
     valid: ValidMoments,
-    /// By source and epoch: whether it still counts.
+    /// Memoises whether each source or epoch is still in force.
     known: BTreeMap<RecordId, bool>,
 }
 
 impl<'a> StandingClaims<'a> {
-    /// As of a time, for an answer about these moments.
+    /// Creates a checker for an answer as of `as_of`, about the `valid` times.
     pub(crate) fn new(
         reader: &'a StoreReader,
         standing: &'a AuthorStanding,
@@ -40,7 +41,7 @@ impl<'a> StandingClaims<'a> {
         }
     }
 
-    /// At which of the moments asked about one of these claims stands.
+    /// Returns the requested valid times at which some claim of `statement` is certainly in force.
     pub(crate) fn cover(&mut self, statement: &[StoredRecord]) -> Result<Coverage, ReadError> {
         let mut covered = Coverage::NONE;
         for record in statement {
@@ -70,13 +71,13 @@ impl<'a> StandingClaims<'a> {
         }
     }
 
-    /// Whether nothing takes a claim out of an answer.
+    /// Whether a claim is certainly not excluded from an answer.
     fn counts(&mut self, claim: &StoredClaim<'_>) -> Result<bool, ReadError> {
         let is_active = match claim.lifecycle {
             Lifecycle::Proposed | Lifecycle::UnderReview | Lifecycle::Approved => true,
             Lifecycle::Deprecated | Lifecycle::Rejected => false,
         };
-        // A claim that is dated too far ahead counts as older than it says.
+        // A claim dated too far in the future is treated as older than its timestamp.
         if !is_active || claim.clamped_timestamp() != claim.timestamp {
             return Ok(false);
         }
@@ -103,7 +104,7 @@ impl<'a> StandingClaims<'a> {
         Ok(true)
     }
 
-    /// Whether a source or an epoch still counts.
+    /// Whether a source or epoch has never been retracted or superseded.
     fn still_counts(&mut self, id: RecordId, relation: ReferenceKind) -> Result<bool, ReadError> {
         if let Some(counts) = self.known.get(&id) {
             return Ok(*counts);
@@ -117,7 +118,7 @@ impl<'a> StandingClaims<'a> {
         Ok(counts)
     }
 
-    /// Whether one of `authors` or a curator says something of a record in this relation.
+    /// Whether a record by one of `authors` or a curator refers to `id` by `relation`.
     fn is_judged(
         &self,
         id: RecordId,

@@ -16,12 +16,12 @@ use storage::store::{
 };
 use storage::stored::StoredRecord;
 
-/// A scan that finds few questions ends after about so many claims, and says that more may follow.
+/// A scan returns a cursor after passing about this many claims, however few questions matched.
 const SCAN_CLAIMS_MAX: usize = 65_536;
-/// About how many it lists at a time.
+/// Approximate number of claims listed from the index per batch.
 const LISTED_CLAIMS: usize = 2_048;
 
-/// A request, and the store that it is put to.
+/// A scan request, with the store and caches to run it against.
 #[derive(Clone, Copy)]
 pub(crate) struct ClaimSweep<'a> {
     pub(crate) reader: &'a StoreReader,
@@ -31,7 +31,8 @@ pub(crate) struct ClaimSweep<'a> {
 }
 
 impl<'a> ClaimSweep<'a> {
-    /// `None` unless the request is for all claims on its subjects.
+    /// Runs the scan in one pass. Returns `None` unless the request is for all claims on its
+    /// subjects.
     pub(super) fn scan(self, abandoned: &AtomicBool) -> Result<Option<ScanResult>, ScanError> {
         let request = self.request;
         let limit = request.limit as usize;
@@ -74,7 +75,7 @@ impl<'a> ClaimSweep<'a> {
                         scanned.found.push(found);
                         scanned.found.len() == limit
                     }
-                    // There is room for it in a scan of its own.
+                    // Stop here; the question may fit in the next scan.
                     Err(store::ReadError::TooLarge(_) | store::ReadError::TooMany(_))
                         if bytes_left < bytes_max =>
                     {
@@ -96,7 +97,7 @@ impl<'a> ClaimSweep<'a> {
         Ok(Some(scanned))
     }
 
-    /// The terms of a listing of all authors' claims, from where the request begins.
+    /// Returns the options for listing all authors' claims, starting at the request's cursor.
     pub(crate) fn terms(self, entries: usize, questions_max: usize) -> ListingTerms<'a> {
         ListingTerms {
             part: None,
@@ -109,8 +110,8 @@ impl<'a> ClaimSweep<'a> {
         }
     }
 
-    /// The next questions on wanted subjects in the homes of the request. `None` unless it is for
-    /// all claims on its subjects.
+    /// Lists the next questions on wanted subjects in the request's partitions. Returns `None`
+    /// unless the request is for all claims on its subjects.
     pub(crate) fn list(
         self,
         terms: ListingTerms<'_>,
@@ -147,7 +148,7 @@ impl<'a> ClaimSweep<'a> {
         self.reader.list_claims(terms, is_wanted).map(Some)
     }
 
-    /// Cost: a look into the index for each subject.
+    /// Lists the questions on explicitly named subjects, with one index look-up per subject.
     fn list_named(
         self,
         named: &NamedQuestions,
@@ -184,7 +185,7 @@ impl<'a> ClaimSweep<'a> {
             || !self.reader.has_none(ReferenceKind::Retraction)?)
     }
 
-    /// A listed question with all that the request wants of it.
+    /// Completes a listed question with its claims, retractions and any requested votes.
     pub(crate) fn complete(
         self,
         (question, records): PreloadedQuestion,
@@ -211,7 +212,8 @@ impl<'a> ClaimSweep<'a> {
     }
 }
 
-/// Whether no lens can find a conflict among these claims. Lists may differ by their repeats.
+/// Whether all claims have the same value and unit, so that no lens can find a conflict. False for
+/// several list items, since lists may differ in how often they repeat a value.
 pub(crate) fn state_one_value<'a>(records: impl IntoIterator<Item = &'a StoredRecord>) -> bool {
     let mut claims = records
         .into_iter()

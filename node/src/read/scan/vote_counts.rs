@@ -12,22 +12,22 @@ use storage::reference::ReferenceKind;
 use storage::store::{ReadError, StoreReader};
 use storage::stored::StoredRecord;
 
-/// With fewer voters than this, counting again costs less than keeping.
+/// Minimum number of voters for a tally to be cached; fewer are cheaper to recount.
 const VOTERS_MIN: usize = 256;
-/// The most voters in all counts together; each takes some 150 bytes.
+/// Maximum total number of voters in the cache. Each takes about 150 bytes.
 const VOTERS_MAX: usize = 300_000;
 
-/// The counts that are kept, by question.
+/// A cache of vote tallies, keyed by question.
 #[derive(Debug)]
 pub(crate) struct VoteCounts(IncrementalCache<String, CountedVotes>);
 
-/// What [`VoteCount`] made of the votes on the claims of one question so far.
+/// The running [`VoteCount`] for the claims on one question.
 #[derive(Debug, Default)]
 struct CountedVotes {
     ballots: VoteCount,
-    /// From where in the log on votes on each claim are not counted yet.
+    /// For each claim, the log position at which to resume counting its votes.
     from: BTreeMap<RecordId, LogPosition>,
-    /// The latest stamp of a vote that is.
+    /// The stamp of the newest vote counted.
     newest: Stamp,
 }
 
@@ -38,14 +38,13 @@ impl Default for VoteCounts {
 }
 
 impl VoteCounts {
-    /// Keeps counts of so many voters and more.
+    /// Creates a cache that keeps only tallies with at least `voters_min` voters.
     pub(crate) fn with(voters_min: usize) -> Self {
         Self(IncrementalCache::with(voters_min, VOTERS_MAX))
     }
 
-    /// What the votes up to `as_of` on the claims of one question come to. Cost: that of reading
-    /// the votes that are new since the question was asked last, if many have voted on it; else of
-    /// all.
+    /// Tallies the votes on a question's claims, up to `as_of`. If the tally is cached, only new
+    /// votes are read.
     pub(crate) fn count(
         &self,
         (reader, standing): (&StoreReader, &AuthorStanding),
@@ -53,7 +52,7 @@ impl VoteCounts {
         claims: &[StoredRecord],
         as_of: Stamp,
     ) -> Result<BTreeMap<RecordId, VotePoll>, ReadError> {
-        // Votes are counted anew after a ruling on whose votes count.
+        // The key changes with each admission ruling, which forces a recount.
         let key = format!(
             "{}\n{}\n{} {:?}",
             question.subject,
@@ -86,7 +85,7 @@ impl IncrementalValue for CountedVotes {
 }
 
 impl CountedVotes {
-    /// Takes the votes that are not counted yet.
+    /// Adds the votes that have not been counted yet.
     fn go_on(
         &mut self,
         (reader, standing): (&StoreReader, &AuthorStanding),

@@ -1,4 +1,4 @@
-//! The reads that are no queries.
+//! Reads other than queries: tables, search, history, traces and more.
 
 pub(crate) mod changes;
 pub(crate) mod history;

@@ -1,6 +1,6 @@
 //! Shows a learner every question of the cluster, in order and as of one time.
 //!
-//! Only records that are final are read, so that whoever reads again as of that time sees the same.
+//! Only records at or below the stable time are read, so a repeated run sees the same input.
 
 use crate::read::curation::aliases::FollowedAliases;
 use crate::read::curation::learned::{LearnedLookup, LearnedView, RunInForce};
@@ -22,20 +22,20 @@ use proto::ValidMoments;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The most questions that are gathered at once. Two such pages are in memory at a time.
+/// Maximum number of questions per page. Two pages are in memory at a time.
 const PAGE_QUESTIONS_MAX: usize = 512;
 /// How long a page may take to become final, and to be gathered.
 const PAGE_DEADLINE: Duration = Duration::from_secs(30);
-/// How often it is asked for meanwhile.
+/// Interval between retries while a page is unavailable or not yet final.
 const PAGE_EVERY: Duration = Duration::from_millis(250);
 
-/// Some questions, and the aliases by which they were joined.
+/// A page of questions, and the aliases used to merge them.
 type ObservedPage = (UnitedAnswers, FollowedAliases);
 
-/// Takes in questions, on a thread that may block.
+/// Receives each question of a pass, on a blocking thread.
 pub(crate) trait QuestionObserver: Send + 'static {
-    /// One question, with the claims and the context that it was made of. Each period of a
-    /// question follows it as a question of its own, without claims.
+    /// Receives one question with its claims and context. Each other period of the question follows
+    /// as a separate call, with empty `claims`.
     fn take(
         &mut self,
         question: &ObservedQuestion<'_>,
@@ -44,8 +44,8 @@ pub(crate) trait QuestionObserver: Send + 'static {
     );
 }
 
-/// Hands `observer` the questions whose subjects begin with `prefix`, and gives it back. What
-/// is learned counts on all of them, so only the curators of all of them tell it what is true.
+/// Passes every question under `prefix` to `observer`, and returns the observer. The learned model
+/// applies to the whole prefix, so only curators of the whole prefix supply ground truth.
 pub(crate) async fn observe<Observer: QuestionObserver>(
     gatherer: &Arc<ClaimGatherer>,
     prefix: Option<Subject>,
@@ -71,7 +71,7 @@ pub(crate) async fn observe<Observer: QuestionObserver>(
     }
 }
 
-/// Waits until all that was accepted up to a time is final.
+/// Waits until the stable time reaches `as_of`.
 pub(crate) async fn until_final(
     gatherer: &Arc<ClaimGatherer>,
     as_of: Stamp,
@@ -80,7 +80,8 @@ pub(crate) async fn until_final(
     final_page(gatherer, &plan, as_of, None).await.map(drop)
 }
 
-/// The run in force for the subject `prefix`, and whether it is so for all that begin with it.
+/// Returns the learning run in force for `prefix`, and whether it applies to every subject under
+/// it.
 pub(crate) async fn run_in_force(
     gatherer: &ClaimGatherer,
     prefix: Option<Subject>,
@@ -104,7 +105,8 @@ pub(crate) async fn run_in_force(
     found.await
 }
 
-/// The next questions. A long run outlasts a node that is slow for a moment.
+/// Gathers the next page once it is final. Retries transient errors, so that a long run survives a
+/// briefly slow node.
 async fn final_page(
     gatherer: &Arc<ClaimGatherer>,
     plan: &QueryPlan,
@@ -115,7 +117,7 @@ async fn final_page(
     let mut limit = PAGE_QUESTIONS_MAX;
     loop {
         gatherer.replica.must_answer()?;
-        // Nobody brings a node that is alone records with earlier stamps.
+        // A single node never receives records with earlier stamps.
         let is_final = |stable_at| gatherer.node.is_alone() || stable_at >= Some(as_of);
         let mut error = not_final();
         if is_final(gatherer.replica.global_stable_at()) {

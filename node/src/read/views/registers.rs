@@ -12,8 +12,8 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
-/// The definitions that count on all subjects of a scope, in the order of the predicates, from
-/// this node's copy of the global home.
+/// Lists the predicate definitions in force on all subjects of a scope, sorted by predicate. Reads
+/// this node's copy of the global partition.
 pub(crate) async fn list_predicates(
     gatherer: &Arc<ClaimGatherer>,
     on: SubjectScope,
@@ -28,7 +28,7 @@ pub(crate) async fn list_predicates(
     read.await.or(Err(ReadError::Fault))?
 }
 
-/// The rules that count now, by predicate and prefix.
+/// Lists the rules currently in force, sorted by predicate and prefix.
 pub(crate) async fn list_rules(
     gatherer: &ClaimGatherer,
     plan: RulePlan,
@@ -70,7 +70,7 @@ pub(crate) async fn list_rules(
     read.await
 }
 
-/// Some of the aliases that count now, in the order of their ids.
+/// Lists one page of the aliases (or alias refusals) currently in force, in id order.
 pub(crate) async fn list_aliases(
     gatherer: &ClaimGatherer,
     plan: AliasPlan,

@@ -1,8 +1,8 @@
 //! Searches a whole cluster as one index.
 //!
-//! Owners first say how many of their claims have each word. The sums decide how the words are
-//! matched and weighed, and with these weights each owner ranks its claims. So a claim has the same
-//! rank wherever it lies, and the coordinator only merges.
+//! Owners first report how many of their claims contain each word. The totals decide how the words
+//! are matched and weighted, and each owner ranks its claims with those weights. A claim thus has
+//! the same rank on any node, and the coordinator only merges.
 
 use crate::read::curation::aliases::SubjectRows;
 use crate::read::gather::ClaimGatherer;
@@ -19,19 +19,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
-/// The most subjects and prefixes in one request to an owner: so many fit into a message, however
-/// long they are.
+/// Maximum number of subjects and prefixes per request to an owner. This many fit in a message even
+/// at maximum length.
 const REQUEST_SUBJECTS_MAX: usize = 1_024;
 
-/// The rounds of one search.
+/// State shared by the rounds of requests in one search: weighting, then ranking or counting.
 struct SearchRounds<'a> {
     gatherer: &'a Arc<ClaimGatherer>,
-    /// What the next round sends, but for its task and homes.
+    /// The template for the next round's request; each round sets its own task and partitions.
     request: FindRequest,
     is_behind: bool,
 }
 
-/// Finds questions by what is claimed on them.
+/// Searches the cluster's claims, and returns one page of matching questions.
 pub(crate) async fn search(
     gatherer: &Arc<ClaimGatherer>,
     plan: SearchPlan,
@@ -47,7 +47,7 @@ pub(crate) async fn search(
         }
         None => None,
     };
-    // One more tells whether another page follows.
+    // One extra hit shows whether another page follows.
     let mut rounds = SearchRounds::new(gatherer, plan.search.clone(), limit + 1, plan.waits);
     rounds.request.weights = plan.weights;
     rounds.weigh().await?;
@@ -69,7 +69,8 @@ pub(crate) async fn search(
         found.sort_by_key(|found| Reverse(found.rank));
         found.truncate(limit + 1);
     }
-    // Earlier releases tell no lengths. A search among given ids is a part of another one.
+    // Earlier releases do not report vector lengths, and a search by ids is part of a larger search
+    // that has checked them.
     let knows_lengths = gatherer.node.standing(Stamp::MAX).lenses.version >= LensVersion::V6
         && !rounds.is_behind
         && plan.search.ids.is_empty();
@@ -100,7 +101,7 @@ pub(crate) async fn search(
     })
 }
 
-/// Refuses the vector of a query if a search would.
+/// Fails if vectors are stored in the query's scope, but none has the length of the query's vector.
 pub(crate) async fn must_have_length(
     gatherer: &Arc<ClaimGatherer>,
     query: &QueryPlan,
@@ -132,7 +133,7 @@ pub(crate) async fn must_have_length(
     }
 }
 
-/// Counts claims by name.
+/// Counts the matching claims, grouped by the plan's field.
 pub(crate) async fn count_claims(
     gatherer: &Arc<ClaimGatherer>,
     plan: CountPlan,
@@ -144,7 +145,7 @@ pub(crate) async fn count_claims(
     let mut rounds = SearchRounds::new(gatherer, plan.search.clone(), limit, plan.waits);
     rounds.weigh().await?;
     let mut all: BTreeMap<String, u64> = BTreeMap::new();
-    // Each owner names its first ones: so the first of all are whole.
+    // Each owner returns its first `limit` groups, so the first `limit` overall have full counts.
     for reply in rounds
         .ask(plan.search, FindTask::Count(plan.field, plan.after))
         .await?
@@ -159,7 +160,7 @@ pub(crate) async fn count_claims(
     })
 }
 
-/// Whether a search has only words that are none, like `?`.
+/// Whether a search cannot match because its text, such as `?`, contains no searchable word.
 fn is_hopeless(search: &ClaimSearch) -> bool {
     search.has_words() && search.near.is_none() && search_words(&search.words).is_empty()
 }
@@ -191,7 +192,8 @@ impl<'a> SearchRounds<'a> {
         }
     }
 
-    /// Finds the weights of the words, unless they are known.
+    /// Computes the search words' weights from cluster-wide statistics, unless they are already
+    /// known.
     async fn weigh(&mut self) -> Result<(), ReadError> {
         let search = self.request.search.clone();
         if self.request.weights.is_some() || search_words(&search.words).is_empty() {
@@ -205,7 +207,7 @@ impl<'a> SearchRounds<'a> {
         Ok(())
     }
 
-    /// One round. The first one fixes the time of all that follow.
+    /// Sends one round of requests to the owners. The first round pins `as_of` for the later ones.
     async fn ask(
         &mut self,
         search: ClaimSearch,
@@ -236,7 +238,7 @@ impl<'a> SearchRounds<'a> {
     }
 }
 
-/// The homes of a search that names each of its subjects.
+/// Returns the partitions of a search's subjects, or `None` if it covers a prefix or all subjects.
 fn homes_of(search: &ClaimSearch) -> Option<HomeSet> {
     let home = |part: &SubjectPart| match part {
         SubjectPart::One(subject) => Some(Home::of(subject)),
@@ -245,8 +247,7 @@ fn homes_of(search: &ClaimSearch) -> Option<HomeSet> {
     (!search.subjects.is_empty()).then(|| search.subjects.iter().map(home).collect())?
 }
 
-/// The searches that together find the claims under all names of the subjects and the predicate
-/// that are searched.
+/// Expands a search into several that together cover all aliases of its subjects and predicate.
 fn under_all_names(search: &ClaimSearch, rows: &mut SubjectRows) -> Vec<ClaimSearch> {
     let mut outside = BTreeSet::new();
     for part in &search.subjects {
@@ -279,7 +280,7 @@ fn under_all_names(search: &ClaimSearch, rows: &mut SubjectRows) -> Vec<ClaimSea
     searches
 }
 
-/// The best hit on each question, under the name that a list shows.
+/// Keeps the best hit on each question, renamed to the name that lists display.
 fn once_each(
     best_first: Vec<FoundClaim>,
     search: &ClaimSearch,

@@ -1,7 +1,7 @@
-//! Traces the origin and the later history of a record, from the owners of its home and this node's
-//! copy of the global home.
+//! Traces the origin and later history of a record, from the owners of its partition and this
+//! node's copy of the global partition.
 //!
-//! It decides only which authors count.
+//! No lens is applied: a trace only marks which judgements are in force.
 
 use crate::read::curation::curated::{said_by, upheld, whole, withdrawals};
 use crate::read::error::to_client_error;
@@ -22,13 +22,12 @@ use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{IdLookup, PostingsEnd, StoreReader};
 use storage::stored::StoredRecord;
 
-/// The most ancestors that one trace shows.
+/// Maximum number of ancestors shown in a trace.
 const ANCESTORS_MAX: usize = 64;
-/// Of the records that judge another one, a trace shows the first so many by each whose word
-/// counts, and the first so many of all.
+/// Maximum number of judgements shown in a trace, per authorised signer and overall.
 const JUDGEMENTS_SHOWN: usize = 100;
 
-/// A record with all that it rests on and that speaks about it.
+/// Fetches a record with its ancestors, source, epoch, votes and retractions.
 pub(crate) async fn trace(
     gatherer: &Arc<ClaimGatherer>,
     id: RecordId,
@@ -113,7 +112,7 @@ pub(crate) async fn trace(
     })
 }
 
-/// What is said of a retraction of a claim.
+/// Returns the retractions that try to undo a claim's retraction, and whether each is effective.
 async fn undoing(
     gatherer: &Arc<ClaimGatherer>,
     id: RecordId,
@@ -139,8 +138,8 @@ async fn undoing(
     Ok(said.collect::<Result<_, _>>()?)
 }
 
-/// The newest votes on a claim, its retractions and theirs, from an owner of its home; and how
-/// many votes on it count.
+/// Fetches a claim's newest votes and the retractions on its question from an owner. Also returns
+/// the number of voters counted.
 async fn records_about(
     gatherer: &Arc<ClaimGatherer>,
     id: RecordId,
@@ -157,7 +156,7 @@ async fn records_about(
         .filter_map(|found| found.polls.get(&id))
         .map(|poll| poll.voters)
         .sum();
-    // Of votes the newest on this claim come, and no others.
+    // The scan returns no votes other than the newest on this claim.
     let refers = |record: &StoredRecord| {
         record.retraction().is_some()
             || record
@@ -171,7 +170,7 @@ async fn records_about(
     Ok((records.filter(refers).collect(), voters))
 }
 
-/// The claims that a claim follows, and what comes behind them.
+/// Follows a claim's `parent_hash` chain. Returns the ancestors, and why the chain ends.
 async fn ancestry_of(
     gatherer: &Arc<ClaimGatherer>,
     claim: &Assertion,
@@ -182,7 +181,7 @@ async fn ancestry_of(
         if ancestry.len() == ANCESTORS_MAX {
             return Ok((ancestry, HiddenAncestors::More(parent)));
         }
-        // Mostly they are about the same subject, and its owners are asked first.
+        // Ancestors usually have the same subject, so ask its owners first.
         match find_record(gatherer, parent, Some(claim.subject.clone())).await {
             Ok(record) => {
                 next = record
@@ -201,9 +200,9 @@ async fn ancestry_of(
     Ok((ancestry, HiddenAncestors::Nothing))
 }
 
-/// The gold standards that curators signed and that were accepted after `after`, from this
-/// node's copy of the global home: the first `limit`, and those of one stamp with the last, but
-/// for what was taken back; and after when there may be more.
+/// Lists a page of curators' gold standards accepted after `after`, from this node's copy of the
+/// global partition. Reads the first `limit`, plus any that share the last one's stamp, and then
+/// drops the retracted ones.
 pub(crate) async fn gold_standards(
     gatherer: &Arc<ClaimGatherer>,
     after: Stamp,
@@ -271,7 +270,7 @@ async fn evidence_of(
     read.await.or(Err(ReadError::Fault))?
 }
 
-/// What records of the global home say of another one there.
+/// Returns the global records that judge the global record `id`.
 async fn global(
     gatherer: &Arc<ClaimGatherer>,
     id: RecordId,
@@ -323,7 +322,7 @@ fn judgements(
         .records
         .into_iter()
         .filter(|record| record.home() == Home::GLOBAL);
-    // A retraction may have been taken back.
+    // A retraction may itself have been retracted.
     let standing_still: Option<BTreeSet<_>> = match relation {
         ReferenceKind::Retraction => {
             let counting = withdrawals(reader, (id, authors), standing, Stamp::MAX);
@@ -366,7 +365,7 @@ fn is_admitted(record: &StoredRecord, standing: &AuthorStanding) -> bool {
     admission.bar(&record.agents(), record.stamp()).is_none()
 }
 
-/// Whether what a record says of another one counts, which has these authors.
+/// Whether the signers of `record` are admitted, and may judge a record by `authors`.
 fn judges(record: &StoredRecord, authors: &[AgentId], standing: &AuthorStanding) -> bool {
     standing.may_judge(&record.agents(), authors) && is_admitted(record, standing)
 }

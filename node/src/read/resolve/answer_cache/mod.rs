@@ -1,11 +1,11 @@
 //! Caches the answers to repeated questions until a record arrives that could change them.
 //!
-//! The store watches the reads behind an answer ([`storage::store::ReadWatch`]). The first record
-//! that is filed under one of those reads evicts the answer; no other record does. An answer is
-//! cached only if it comes from this node's own store and does not change as time passes.
+//! The store watches the reads behind an answer ([`storage::store::ReadWatch`]). The first new
+//! record that one of those reads would have returned evicts the answer; no other record does. An
+//! answer is cached only if it comes from this node's own store and does not change as time passes.
 //!
-//! A full cache admits only some of the small questions that miss it. One that is asked often soon
-//! gets in, and a client that goes over all questions does not push the others out. Source: bimodal
+//! A full cache admits only some of the small questions that miss it. A frequent question soon gets
+//! in, while a client that scans all questions does not evict the others. Source: bimodal
 //! insertion, Qureshi et al., ISCA 2007.
 
 use crate::read::curation::aliases::has_other_names;
@@ -30,48 +30,48 @@ use std::num::NonZeroUsize;
 use std::sync::{Arc, Mutex, MutexGuard};
 use storage::store::{self, ReadWatch, StoreReader};
 
-/// The most answers that are kept.
+/// Maximum number of cached answers.
 const VIEWS_MAX: NonZeroUsize = NonZeroUsize::new(4_096).expect("it is not zero");
-/// The most claims that an answer may have to be kept: longer ones are few and cost much memory.
+/// Maximum number of claims in a cached answer. Larger answers are rare and use much memory.
 const CLAIMS_MAX: usize = 1_024;
-/// The most claims of all that are kept. An ordinary one takes some 2 KB, printed and not.
+/// Maximum total number of claims in the cache. A typical claim takes about 2 KB, including its
+/// rendered form.
 const CLAIMS_IN_ALL_MAX: usize = 50_000;
-/// A full cache admits one in so many small questions.
+/// A full cache admits one in this many small questions.
 const ADMITTED_ONE_IN: u64 = 16;
-/// The most bytes of claims on a small question: some fifty ordinary ones.
+/// Maximum size of the claims on a small question: about fifty typical claims.
 const SMALL_BYTES_MAX: u64 = 32 << 10;
 
-/// Which questions a read takes on.
+/// The size of question that a read accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum QuestionSize {
-    /// Those with few claims, and no votes to count.
+    /// Only questions with few claims and no votes to count.
     Small,
-    /// All.
+    /// Questions of any size.
     Any,
 }
 
-/// What came of an attempt to answer from this node's own store.
+/// The result of resolving a question from the local store.
 #[derive(Debug)]
 pub(crate) enum CacheableAnswer {
-    /// The answer. It is kept if it may be.
+    /// The complete answer, which has been cached if eligible.
     Whole(Arc<ResolvedQuestion>),
-    /// More is said than counts in a read that others are made beside.
+    /// The question has more claims than an ordinary read takes, and needs a read of its own.
     Abridged(AbridgedQuestion),
-    /// It is not a small question. No claim was read.
+    /// The question exceeds `QuestionSize::Small`. No claim was read.
     TooLarge,
-    /// There is no answer, or a damaged claim is in its way.
+    /// There is no answer, or a required record is damaged.
     Nothing,
 }
 
-/// The answers that are kept, by the plan that they answer. The hasher is the same in every run, as
-/// the simulation wants it.
+/// An LRU cache of answers, keyed by query plan. Its hasher is deterministic, for the simulation.
 #[derive(Debug)]
 pub(crate) struct AnswerCache(Mutex<CachedAnswer>);
 
 #[derive(Debug)]
 struct CachedAnswer {
     views: LruCache<String, AnswerView, BuildHasherDefault<DefaultHasher>>,
-    /// How many claims they have together.
+    /// Total number of claims in the cached answers.
     claims: usize,
     /// How many small questions have missed the cache.
     misses: u64,
@@ -82,12 +82,12 @@ struct AnswerView {
     answer: Arc<ResolvedQuestion>,
     standing: Arc<AuthorStanding>,
     watch: Arc<ReadWatch>,
-    /// The next moment at which a claim begins to hold or ends, if one does.
+    /// When this entry expires: the next time that a claim's validity begins or ends, if ever.
     until: Option<Timestamp>,
 }
 
 impl AnswerView {
-    /// Whether the answer is still the one that would be made at `now`.
+    /// Whether the cached answer is still correct at `now`.
     fn holds(&self, standing: &Arc<AuthorStanding>, now: Stamp) -> bool {
         self.until
             .is_none_or(|until| time_of(&self.answer.claims, now).ms() < until.ms())
@@ -96,13 +96,13 @@ impl AnswerView {
     }
 }
 
-/// The time of an answer from these claims: now, or that of the newest of them if it is ahead.
+/// Returns the `as_of` of an answer with these claims: `now`, or the newest stamp if that is later.
 fn time_of(claims: &[ClaimView], now: Stamp) -> Stamp {
     let seen = claims.iter().map(|claim| claim.received_at).max();
     seen.map_or(now, |seen| seen.max(now))
 }
 
-/// The next moment after `now` at which one of these claims begins to hold or ends.
+/// Returns the first time after `now` at which a claim's validity begins or ends.
 fn next_change(claims: &[ClaimView], now: Stamp) -> Option<Timestamp> {
     let validity = claims.iter().map(|claim| claim.assertion.validity);
     validity
@@ -128,7 +128,7 @@ impl AnswerCache {
         lock(&self.0)
     }
 
-    /// The answer to a plan at `now`, if it is kept and still stands under this standing.
+    /// Returns the cached answer for `key`, if it is still valid at `now` and under `standing`.
     pub(crate) fn get(
         &self,
         key: &str,
@@ -145,7 +145,8 @@ impl AnswerCache {
         None
     }
 
-    /// Answers a plan anew by the scan `request`, and keeps the answer under `key` if it may be.
+    /// Resolves a plan by running the scan `request`, and caches the answer under `key` if
+    /// eligible.
     pub(crate) fn make(
         &self,
         (key, plan): (&str, &QueryPlan),
@@ -199,11 +200,12 @@ impl AnswerCache {
         }
         let seen = found.claims.iter().map(|held| held.record.stamp()).max();
         let time = seen.map_or(now, |seen| seen.max(now));
-        // The time of a cached answer follows from its own claims alone.
+        // A cached answer's time is derived from its own claims, so no companion may be newer.
         if found.all_records().any(|it| it.stamp() > time) {
             return Ok(CacheableAnswer::Nothing);
         }
-        // The time of the answer may lie before what is seen: no claim expires early.
+        // Check validity at `time`, not at the scan's later `as_of`, so that no claim expires
+        // early.
         let terms = LensTerms {
             as_of: request.as_of,
             ..plan.terms(time)
@@ -233,17 +235,17 @@ impl AnswerCache {
 }
 
 impl CachedAnswer {
-    /// Whether the answer to the next small question is to be kept.
+    /// Decides whether to cache the answer to the next small question.
     fn admits(&mut self) -> bool {
         self.misses += 1;
         let has_room =
             self.views.len() < VIEWS_MAX.get() && self.claims + CLAIMS_MAX <= CLAIMS_IN_ALL_MAX;
-        // Hashed, so that no order of questions keeps one out for ever.
+        // Hash the counter, so that no repeating pattern of queries excludes one question for ever.
         let lot = BuildHasherDefault::<DefaultHasher>::default().hash_one(self.misses);
         has_room || lot.is_multiple_of(ADMITTED_ONE_IN)
     }
 
-    /// Keeps an answer, in the place of those that were not asked for the longest.
+    /// Inserts an answer, evicting the least recently used ones as needed.
     fn keep(&mut self, key: String, view: AnswerView) {
         self.claims += view.answer.claims.len();
         let replaced = self.views.push(key, view);
@@ -259,8 +261,8 @@ impl CachedAnswer {
     }
 }
 
-/// Under what the answer to a plan is kept; nothing if it is about more than one question, another
-/// time, or anything that is not asked again and again.
+/// Returns the cache key for a plan. `None` if it is not cacheable: it covers several questions, a
+/// past time, or uses options that are rarely repeated.
 pub(crate) fn key(plan: &QueryPlan) -> Option<String> {
     let QueryPlan {
         selection,
@@ -302,7 +304,7 @@ pub(crate) fn key(plan: &QueryPlan) -> Option<String> {
         false => "",
     };
     let statements = if plan.statements { "statements" } else { "" };
-    // A control character separates them: no subject or predicate has one.
+    // The newline is a safe separator: subjects and predicates contain no control characters.
     Some(
         [
             subject.as_str(),

@@ -23,10 +23,10 @@ use storage::store::{Store, StoreSettings, StoreSetup, StoreWriter};
 
 const SUBJECTS: [&str; 2] = ["a://one", "a://two"];
 const DAY_MS: i64 = 86_400_000;
-/// When it is written.
+/// The wall-clock time of all test writes.
 pub(crate) const WALL_MS: u64 = 1_785_000_000_000;
 
-/// Something that is written, by numbers; targets are counted back from the newest claim.
+/// A generated write. `back` selects a target by counting back from the newest claim.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum WrittenChange {
     Claim {
@@ -35,7 +35,7 @@ pub(crate) enum WrittenChange {
         value: u8,
         rests: bool,
         of_epoch: bool,
-        /// The newest claim before it.
+        /// Whether this claim names the newest earlier claim as its parent.
         follows: bool,
     },
     Vote {
@@ -58,11 +58,11 @@ pub(crate) enum WrittenChange {
         author: u8,
         agent: u8,
     },
-    /// Not written, but taken away.
+    /// Erases a record instead of writing one.
     Erasure {
         back: usize,
     },
-    /// Not written, but decided: who the only curator is.
+    /// Makes this agent the only curator, without writing a record.
     Curator(u8),
 }
 
@@ -101,7 +101,7 @@ pub(crate) fn agent(number: u8) -> AgentId {
     AgentId(key(number).verifying_key().to_bytes())
 }
 
-/// The records that everything else is about: the same bodies give the same ids.
+/// The source that generated records refer to. Its body is fixed, and so is its id.
 fn source() -> Source {
     let authors = Authors::new(vec![agent(0)]).unwrap();
     let timestamp = Timestamp::from_ms(1).unwrap();
@@ -133,7 +133,7 @@ fn id_of(body: impl Into<RecordBody>) -> RecordId {
     model::canonical::id_of(&model::canonical::canonical_bytes(&body.into()))
 }
 
-/// The number of the subject that a claim or a retraction is about. Both can be retracted.
+/// Returns the subject index of a claim or retraction, the two kinds that can be retracted.
 fn subject_of(written: WrittenChange, claims: &[(RecordId, usize)]) -> Option<usize> {
     #[expect(clippy::wildcard_enum_match_arm, reason = "no other is a target")]
     match written {
@@ -145,7 +145,7 @@ fn subject_of(written: WrittenChange, claims: &[(RecordId, usize)]) -> Option<us
     }
 }
 
-/// What was written, signed; none if that is no record or has no target among `claims`.
+/// Signs a generated write. `None` if it is not a record, or its target is not among `claims`.
 pub(crate) fn record(
     written: WrittenChange,
     number: usize,
@@ -301,7 +301,7 @@ fn plan(subject: &str, lens: Lens) -> QueryPlan {
     QueryPlan::about(Question { subject, predicate }, lens)
 }
 
-/// The answer to a plan, kept or made, and whether it was kept.
+/// Answers a plan, and also returns whether the answer came from the cache.
 fn ask(
     (views, caches): (&AnswerCache, &ReadCaches),
     reader: &StoreReader,
@@ -337,7 +337,7 @@ fn made(
     }
 }
 
-/// What does not count, and why.
+/// Lists an answer's excluded claims, with the reasons.
 fn excluded(answer: &ResolvedQuestion) -> Vec<(RecordId, ExclusionReason)> {
     let excluded = answer.resolution.excluded.iter();
     excluded
@@ -358,7 +358,7 @@ proptest! {
         let views = AnswerCache::default();
         let mut claims = Vec::new();
         let mut ids = Vec::new();
-        // Votes are counted on from the first.
+        // Cache vote counts and outcomes from the first record on.
         let caches = ReadCaches {
             polls: VoteCounts::with(1),
             outcomes: CuratedOutcomes::with(1),
@@ -404,7 +404,8 @@ proptest! {
     }
 }
 
-/// What counts in an answer, and for how much: of a large question older claims are not listed.
+/// Summarises an answer's candidates and weights. Excluded claims are ignored, since a large
+/// question omits the older ones.
 fn counting(answer: &ResolvedQuestion) -> String {
     let id = |claim: usize| answer.claims[claim].id;
     let ranked = |claims: &[RankedClaim]| -> Vec<_> {
@@ -472,7 +473,7 @@ proptest! {
         }
         let standing = Arc::new(standing);
         let last_words = ReadCaches { whole_claims_max: 1, ..ReadCaches::default() };
-        // Of votes on claims that are not read the answer knows nothing.
+        // Skip the vote-aware lens, which would miss the votes on claims that are not read.
         let lenses = || Lens::all().filter(|lens| lens.rule != Rule::VoteAwareConsensus);
         for (subject, lens) in SUBJECTS
             .into_iter()
@@ -484,7 +485,7 @@ proptest! {
             let [whole, last] = [whole, last].map(|answer| answer.map(|answer| counting(&answer)));
             prop_assert_eq!(last, whole, "{:?} of {}", lens, subject);
         }
-        // Of one agent's word no more is read than that agent said.
+        // With an agent filter, scanning only that agent's claims must give the same answer.
         for (number, lens) in (0..3).flat_map(|number| lenses().map(move |lens| (number, lens))) {
             let mut plan = plan(SUBJECTS[0], lens);
             plan.filter.agent = Some(agent(number));
@@ -508,7 +509,7 @@ proptest! {
     }
 }
 
-/// The same record, and a claim with this validity.
+/// Sets the validity of a claim. Returns other records unchanged.
 fn dated(record: Record, written: WrittenChange, validity: Validity) -> Record {
     let (RecordBody::Assertion(claim), WrittenChange::Claim { author, .. }) =
         (record.body(), written)
@@ -522,7 +523,7 @@ fn dated(record: Record, written: WrittenChange, validity: Validity) -> Record {
     acceptance::sign(claim.into(), &[key(author)]).unwrap()
 }
 
-/// What counts on each day, by the periods of the first subject.
+/// Summarises the first subject's answer on each day, according to its timeline.
 fn periods(reader: &StoreReader, caches: &ReadCaches, lens: Lens) -> Vec<(i64, String)> {
     let plan = QueryPlan {
         valid_at: ValidAt::Each,
@@ -665,7 +666,7 @@ fn only_a_record_that_can_change_an_answer_evicts_it() {
     }
 }
 
-/// A store with so many claims on the first subject.
+/// Opens a store with `count` claims on the first subject.
 fn with_claims(count: usize) -> StoreReader {
     let (mut appender, reader) = open();
     let claim = WrittenChange::Claim {

@@ -1,4 +1,4 @@
-//! The answers that differ between two times: which questions a page compares.
+//! Lists the answers that differ between two times. This module picks the questions to compare.
 
 mod stretch;
 
@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use stretch::compare_stretch;
 
-/// A page ends early, with a cursor, after so long.
+/// A page ends early, with a cursor, after this much time.
 const PAGE_TIME_MAX: Duration = Duration::from_millis(100);
 /// How many questions are compared at once, and how many subjects with new claims are fetched.
 const BATCH: NonZeroUsize = NonZeroUsize::new(256).unwrap();
@@ -54,7 +54,8 @@ pub(crate) async fn changes(
     Ok(walk.page)
 }
 
-/// From just before the first of some claims that cite a source to the last, if there is any.
+/// Returns the time range of the matching claims that cite a source, starting just before the
+/// first. `None` if the search names no source or matches nothing.
 pub(crate) async fn import_times(
     gatherer: &Arc<ClaimGatherer>,
     claims: ClaimSearch,
@@ -84,7 +85,7 @@ pub(crate) async fn import_times(
     let (Some(source), Some(last)) = (claims.source, latest_until(claims.until).await?) else {
         return Ok(None);
     };
-    // The source is mostly accepted first. If it is not, go back in growing steps.
+    // A source is usually accepted before its claims. If not, search backwards in doubling steps.
     let stored = find_record(gatherer, source, None).await.ok();
     let stored = stored.filter(|it| matches!(it.envelope.body(), RecordBody::Source(_)));
     let mut before = stored
@@ -98,7 +99,7 @@ pub(crate) async fn import_times(
     Ok(Some(before..=last))
 }
 
-/// One page, while it is filled. It ends once it has a `next`.
+/// Fills one page of changes. The page is complete once its `next` cursor is set.
 struct ChangesWalk<'a> {
     gatherer: &'a Arc<ClaimGatherer>,
     plan: &'a ChangesPlan,
@@ -107,7 +108,7 @@ struct ChangesWalk<'a> {
 }
 
 impl ChangesWalk<'_> {
-    /// Compares the questions of these parts of the list; `None` is all of it.
+    /// Compares all questions in the given subject ranges; `None` stands for all subjects.
     async fn all(&mut self, parts: Vec<Option<&SubjectPart>>) -> Result<(), ReadError> {
         let mut after = self.plan.terms.after.clone();
         for part in parts {
@@ -123,7 +124,8 @@ impl ChangesWalk<'_> {
         Ok(())
     }
 
-    /// Compares those on the subjects that got a claim between the two times, under any name.
+    /// Compares only subjects that received a claim between the two times, under any of their
+    /// names.
     async fn claimed(&mut self, parts: Vec<SubjectPart>) -> Result<(), ReadError> {
         let mut after = self.plan.terms.after.as_ref().map(|it| it.subject.clone());
         if let Some(begun) = after.clone() {
@@ -154,7 +156,8 @@ impl ChangesWalk<'_> {
         Ok(())
     }
 
-    /// The next such subjects, ascending, and up to which one they are all, if more may follow.
+    /// Returns the next batch of subjects with new claims, in ascending order, and the subject
+    /// after which to resume if more may follow.
     async fn claimed_subjects(
         &mut self,
         parts: &[SubjectPart],
@@ -227,7 +230,7 @@ impl ChangesWalk<'_> {
             .collect())
     }
 
-    /// Takes the changes that follow, as far as the page has room.
+    /// Appends a batch of changes, up to the page's limit.
     fn add(&mut self, stretch: ChangesPage) {
         if self.page.next.is_none() {
             self.page.changes.extend(stretch.changes);

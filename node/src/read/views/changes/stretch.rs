@@ -27,10 +27,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use storage::store::StoreReader;
 
-/// A stretch ends once the answers of its changes have so many claims together.
+/// A batch ends once its changed answers total this many claims.
 const CLAIMS_MAX: usize = 20_000;
 
-/// The changes of the next questions of a part of the list, or of all that the plan selects.
+/// Returns the changes in the next batch of questions, within `part` or else the plan's whole
+/// selection.
 pub(super) async fn compare_stretch(
     gatherer: &Arc<ClaimGatherer>,
     plan: &ChangesPlan,
@@ -44,7 +45,8 @@ pub(super) async fn compare_stretch(
     if let Some(part) = part {
         terms.selection.narrow(part.clone());
     }
-    // A cursor may name any subject, and the next one would tell its predicates.
+    // A cursor may name a subject outside the key's scope, and the next cursor would leak its
+    // predicates.
     if let Some(subject) = &terms.selection.subject
         && !terms.selection.within.contains(subject)
     {
@@ -62,13 +64,13 @@ pub(super) async fn compare_stretch(
     }
 }
 
-/// The same questions as of both times.
+/// One batch of questions, gathered as of both the earlier and the later time.
 struct GatheredStretch {
     terms: QueryPlan,
     trial: Arc<[PredicateRule]>,
     earlier: GatheredPage,
     later: GatheredPage,
-    /// Where it ends, if more may follow.
+    /// The batch's last question, or `None` if no more follow.
     end: Option<Question>,
 }
 
@@ -129,7 +131,8 @@ impl GatheredStretch {
         })
     }
 
-    /// Nothing if the lens of a question counts votes, which were not read.
+    /// Compares the answers at the two times. Returns `None` if a lens needs votes that were not
+    /// read.
     fn compare(
         &self,
         reader: &StoreReader,
@@ -191,7 +194,7 @@ impl GatheredStretch {
                 .chain(&later.loaded)
                 .any(LoadedQuestion::is_dated);
             let [one, mut other] = [earlier.timeline(), later.timeline()];
-            // A curator wants to see every cell that would read differently.
+            // A dry run reports every cell whose text would change.
             if !self.trial.is_empty() {
                 other = other.literal();
             }
@@ -225,14 +228,14 @@ impl GatheredStretch {
     }
 }
 
-/// The questions as of one of the times, and the one that is being compared.
+/// One side of a comparison: the questions as of one time, and the one currently loaded.
 struct StretchSide<'a> {
     plan: &'a QueryPlan,
     how: TimelineTerms<'a>,
     found: BTreeMap<&'a Question, &'a ScannedQuestion>,
     sources: ClaimContext<'a>,
     loaded: Option<LoadedQuestion<'a>>,
-    /// That of a question without claims.
+    /// An empty context, for a question that has no claims on this side.
     no_context: LensContext,
 }
 

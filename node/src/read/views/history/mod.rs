@@ -1,7 +1,8 @@
 //! The history of one answer, from `as_of` backwards.
 //!
-//! A **span** is a time in which the question has the same names, and its context sifts claims
-//! alike. The records are gathered once for each span, and its timeline gives the steps.
+//! A **span** is an interval during which the question keeps the same names, and its context
+//! filters claims in the same way. The records are gathered once per span, and the span's timeline
+//! gives the steps of the history.
 
 mod span;
 
@@ -17,12 +18,12 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A page ends early, with a cursor, after so long.
+/// A page ends early, with a cursor, after this much time.
 const PAGE_TIME_MAX: Duration = Duration::from_secs(1);
-/// The same once its answers have so many claims together.
+/// A page ends early, with a cursor, once its answers total this many claims.
 const PAGE_CLAIMS_MAX: usize = 100_000;
 
-/// Up to `plan.limit` steps of the question of a plan, the latest first.
+/// Returns up to `plan.limit` steps of a question's history, latest first.
 pub(crate) async fn history(
     gatherer: &Arc<ClaimGatherer>,
     question: Question,
@@ -71,10 +72,10 @@ pub(crate) async fn history(
     }
 }
 
-/// One page, while it is filled.
+/// Fills one page of a history, going backwards in time.
 struct HistoryWalk {
     page: HistoryPage,
-    /// The earliest so far. The one before it tells whether it changed the answer.
+    /// The earliest step so far, held until its predecessor shows whether it changed the answer.
     pending: Option<PastAnswer>,
     claims: usize,
     limit: usize,
@@ -83,7 +84,7 @@ struct HistoryWalk {
 }
 
 impl HistoryWalk {
-    /// Takes the answer before those so far. Breaks once the page has its cursor.
+    /// Adds the next earlier step. Returns `Break` once the page is complete.
     fn push(&mut self, earlier: PastAnswer) -> ControlFlow<()> {
         if let Some(mut step) = self.pending.take() {
             step.is_changed = !hold_the_same(earlier.answer.as_ref(), step.answer.as_ref());

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use storage::store::StoreReader;
 use storage::stored::StoredRecord;
 
-/// The most claims that a step shows.
+/// Maximum number of claims shown for one step.
 const STEP_CLAIMS_MAX: usize = 20;
 
 /// The records on a question as of the end of a span.
@@ -27,16 +27,16 @@ pub(super) struct HistorySpan {
     pub(super) ruled_at: Stamp,
 }
 
-/// What is to be done after a span.
+/// How a history continues after a span.
 pub(super) enum SpanEnd {
-    /// Go on as of this time.
+    /// Continue with the earlier span that ends at this time.
     Follows(Stamp),
-    /// Gather it again, with the votes.
+    /// Gather this span again, with votes.
     LacksVotes,
     PageEnds,
 }
 
-/// The question as of a time, if it had a claim then, and what was looked up for it.
+/// A question and its context at a past time; `None` if it had no claims then.
 type QuestionThen<'a> = Option<(LoadedQuestion<'a>, ClaimContext<'a>)>;
 
 impl HistorySpan {
@@ -83,7 +83,8 @@ impl HistorySpan {
                 answers.walk(walk)?
             }
             None => {
-                // Only under a name that it has lost may it have had claims before.
+                // The question can only have had earlier claims under an alias that it has since
+                // lost.
                 events.since = renamed_at.map_or(Stamp::ZERO, |_| events.since);
                 walk.push(other(events.since, None))
             }
@@ -94,7 +95,7 @@ impl HistorySpan {
         })
     }
 
-    /// What the gathered records tell.
+    /// Collects the events found in the question's own records: retractions and votes.
     fn own_events(&self, is_abridged: bool) -> HistoryEvents {
         let mut events = HistoryEvents {
             since: self.ruled_at,
@@ -113,7 +114,7 @@ impl HistorySpan {
             events
                 .reweighed
                 .extend(held.record.vote().map(|_| received_at));
-            // Before its last record, claims may have counted that were not read.
+            // In an abridged question, unread claims may have mattered before the last record.
             if is_abridged {
                 events.since = events.since.max(received_at);
             }
@@ -143,12 +144,12 @@ impl HistorySpan {
     }
 }
 
-/// Weighs the claims of each step as of its time.
+/// Resolves each step of a span as of that step's time.
 struct SpanAnswers<'s, 'a> {
     all: &'s LoadedQuestion<'a>,
     events: &'s HistoryEvents,
     load: &'s dyn Fn(Stamp) -> Result<QuestionThen<'a>, ReadError>,
-    /// The context that was used last, with how often claims had been reweighed by then.
+    /// The last context loaded, with the number of weight-changing events up to its time.
     loaded: Option<(usize, QuestionThen<'a>)>,
 }
 
@@ -187,8 +188,8 @@ impl SpanAnswers<'_, '_> {
         Ok(ControlFlow::Continue(()))
     }
 
-    /// Weights and trust fade without any record. If that has changed the answer between a step and
-    /// `until`, bisection finds the millisecond.
+    /// Finds by bisection the millisecond between `step` and `until` at which decaying weights or
+    /// trust changed the answer, without any new record. `None` if the answer did not change.
     fn last_fading(
         &mut self,
         step: &AcceptanceStep,
@@ -230,7 +231,7 @@ impl SpanAnswers<'_, '_> {
         let Some((_, Some((then, sources)))) = &mut self.loaded else {
             return Ok(None);
         };
-        // The timeline has sifted the claims.
+        // The timeline has already applied retractions and validity.
         then.context.retractions.clear();
         then.terms.valid_at = None;
         then.terms.as_of = as_of;

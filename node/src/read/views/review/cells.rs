@@ -25,7 +25,7 @@ pub(super) struct TableCell {
     pub(super) period: Option<ShownPeriod>,
 }
 
-/// A cell where it stands in its row.
+/// A cell borrowed from a row, with its subject, predicate and period.
 #[derive(Clone, Copy)]
 pub(super) struct RowCell<'r> {
     subject: &'r str,
@@ -34,8 +34,8 @@ pub(super) struct RowCell<'r> {
     pub(super) resolved: &'r ResolvedCell,
 }
 
-/// The cells of rows that stand by subject. One without a period comes once, however many rows
-/// repeat it.
+/// Iterates over the cells of `rows`, which must be grouped by subject. A cell without a period is
+/// yielded once, however many rows repeat it.
 pub(super) fn cells_of(rows: &[ResolvedRow]) -> impl Iterator<Item = RowCell<'_>> {
     let subjects = rows.chunk_by(|one, next| one.subject == next.subject);
     subjects.flat_map(|rows| {
@@ -55,7 +55,7 @@ pub(super) fn cells_of(rows: &[ResolvedRow]) -> impl Iterator<Item = RowCell<'_>
 }
 
 impl<'r> RowCell<'r> {
-    /// What tells it from all other cells.
+    /// Returns the cell's unique key: subject, predicate, valid time and period label.
     pub(super) fn name(self) -> [&'r str; 4] {
         let period = self.period.map(|it| [&*it.valid_at, &*it.label]);
         let [moment, label] = period.unwrap_or_default();
@@ -69,7 +69,7 @@ impl TableCell {
         period.unwrap_or_default()
     }
 
-    /// Its question, as a review sees it.
+    /// Prepares the cell's question for review, within the cell's period.
     pub(super) fn reviewed<'q>(&self, question: &'q LoadedQuestion<'_>) -> ReviewedQuestion<'q> {
         ReviewedQuestion::new(
             &question.claims,
@@ -90,14 +90,14 @@ impl From<RowCell<'_>> for TableCell {
     }
 }
 
-/// Takes in cells, on a thread that may block.
+/// Receives table cells one by one, on a blocking thread.
 pub(super) trait CellObserver: Send + 'static {
-    /// One cell, with its claims at a moment of its period.
+    /// Receives one cell, with its question loaded at a valid time within the cell's period.
     fn take(&mut self, cell: &TableCell, question: &LoadedQuestion<'_>, sources: &ClaimContext<'_>);
 }
 
-/// Shows an observer these cells in their order, under the terms of their table, and gives it back.
-/// It does not see those with more claims than can be read whole.
+/// Loads `cells` with their table's query options, passes them to `observer` in order, and returns
+/// the observer. Skips cells with too many claims to read in full.
 pub(super) async fn observe_cells<Observer: CellObserver>(
     gatherer: &Arc<ClaimGatherer>,
     terms: &QueryPlan,

@@ -6,13 +6,13 @@ use api::database::ReadError;
 use model::review::{QuestionLottery, Stratum};
 use std::collections::BTreeSet;
 
-/// The size of the sample of each stratum, and the most decided cells that are read.
+/// Number of cells sampled from each stratum (contested or uncontested).
 const SAMPLE_CELLS: usize = 4_096;
 const DECIDED_CELLS_MAX: usize = 2_000;
-/// The most predicates with ties that are noted.
+/// Maximum number of predicates remembered as having tied cells.
 const TIED_PREDICATES_MAX: usize = 4_096;
 
-/// What one pass over a table has found.
+/// Counts and random samples of a table's contested, uncontested and decided cells.
 pub(super) struct CellCensus {
     contested: QuestionLottery<TableCell>,
     uncontested: QuestionLottery<TableCell>,
@@ -25,7 +25,7 @@ impl CellCensus {
         let mut census = Self {
             contested: QuestionLottery::new(seed, SAMPLE_CELLS),
             uncontested: QuestionLottery::new(seed, SAMPLE_CELLS),
-            // Its own order, so that the estimate does not depend on the seed.
+            // Use a fixed seed, so that the estimate does not depend on the request's.
             decided: QuestionLottery::new(0, DECIDED_CELLS_MAX),
             tied_predicates: BTreeSet::new(),
         };
@@ -36,7 +36,7 @@ impl CellCensus {
         Ok(census)
     }
 
-    /// The cells of a stratum that no curator has decided.
+    /// Returns the sample of a stratum's cells that no curator has decided.
     pub(super) fn open(&self, stratum: Stratum) -> &QuestionLottery<TableCell> {
         match stratum {
             Stratum::Contested => &self.contested,

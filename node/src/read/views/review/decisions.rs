@@ -1,4 +1,4 @@
-//! Lists the cells that curators have decided, the newest first. Each page goes over the table.
+//! Lists the cells that curators have decided, newest first. Each page scans the whole table.
 
 use super::cells::{CellObserver, TableCell, cells_of, observe_cells};
 use crate::read::curation::gold;
@@ -11,10 +11,10 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// When a cell was decided, and its name.
+/// A decision's sort key and cursor: its time, newest first, then the cell's key.
 type DecisionPlace = (Reverse<u64>, [String; 4]);
 
-/// One page of decisions.
+/// Lists one page of the cells that curators have decided.
 pub(crate) async fn list_decisions(
     gatherer: &Arc<ClaimGatherer>,
     mut plan: TablePlan,

@@ -1,4 +1,5 @@
-//! Reads the judgements among the decided cells, and tells which of them the estimate may use.
+//! Reads curators' judgements from the decided cells, and selects those that the accuracy estimate
+//! may use.
 
 use super::cells::{CellObserver, TableCell, observe_cells};
 use crate::read::curation::learned::{LearnedLookup, LearnedView};
@@ -21,14 +22,15 @@ const WHOLE_TABLE: &str = "review";
 pub(super) struct JudgedCell {
     pub(super) cell: TableCell,
     pub(super) answer: JudgedAnswer,
-    /// The cells that it was drawn from. A gold standard is taken for a sample of all.
+    /// The name of the sample that the cell was drawn for. A gold standard is treated as drawn from
+    /// the whole table.
     sample: String,
 }
 
-/// Each judgement once, however many rows it reaches.
+/// Judged cells by judgement id, so that a judgement spanning several rows appears once.
 type JudgedCells = BTreeMap<RecordId, JudgedCell>;
 
-/// The name of the cells that a review draws from.
+/// Derives a name for the set of cells that a review samples, from its scope, prefix and columns.
 pub(super) fn sample_name(table: &TablePlan) -> String {
     let selection = &table.terms.selection;
     let readable = selection.within.prefixes().into_iter().flatten();
@@ -51,8 +53,8 @@ pub(super) async fn read_judgements(
     Ok(judged.into_values().collect())
 }
 
-/// The judgements that are a random sample of the reviewed cells, and came after the last order of
-/// sources or weights that may have been fitted to them.
+/// Returns the held-out judgements: those drawn at random from the reviewed cells, and made after
+/// the last rule or learned model that could have been fitted to them.
 pub(super) async fn held_out(
     gatherer: &ClaimGatherer,
     table: &TablePlan,

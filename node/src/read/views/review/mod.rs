@@ -1,5 +1,5 @@
-//! A review of the table. It keeps nothing: each request counts the cells, reads the decided ones,
-//! and draws the next. [`model::review`] has the statistics.
+//! Reviews of the table. They are stateless: each request counts the cells, reads the decided ones,
+//! and draws the next questions. [`model::review`] has the statistics.
 
 mod cells;
 mod census;
@@ -22,7 +22,7 @@ use proposals::SampledDisputes;
 use questions::{DrawnQuestions, draw};
 use std::sync::Arc;
 
-/// The state of a review.
+/// Computes a review's current tally and next questions, and its proposals if requested.
 pub(crate) async fn review(
     gatherer: &Arc<ClaimGatherer>,
     plan: ReviewPlan,

@@ -21,15 +21,15 @@ use model::{AgentId, Stamp, SubjectPrefix, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The most open disputes that are read, of one predicate and of all.
+/// Maximum number of open disputes read per predicate; `DISPUTES_MAX` limits the total.
 const PREDICATE_DISPUTES_MAX: usize = 100;
 const DISPUTES_MAX: usize = 2_000;
-/// The memory of the learner that finds the tolerances.
+/// Memory limit of the learner that proposes tolerances.
 const LEARNER_BYTES_MAX: usize = 32 << 20;
 
-/// What the judged disputes and a sample of the open ones show.
+/// Evidence for proposals, collected from the judged disputes and a sample of the open ones.
 pub(super) struct SampledDisputes {
-    /// That of the proposed rules.
+    /// The subject prefix of the proposed rules.
     prefix: Option<Subject>,
     aliases: FollowedAliases,
     learner: ReliabilityLearner,
@@ -40,7 +40,7 @@ pub(super) struct SampledDisputes {
 #[derive(Default)]
 struct DisputedPredicate {
     authors: BTreeSet<AgentId>,
-    /// Whether a curator has said how its values are compared, or that they are many.
+    /// Whether the predicate already has comparison settings, or cardinality `many`.
     is_defined: bool,
 }
 
@@ -71,7 +71,8 @@ impl SampledDisputes {
         observe_cells(gatherer, terms, &sample, disputes).await
     }
 
-    /// An order for each predicate where it does better than the answers, or would break ties.
+    /// Proposes an order of sources for each predicate where it beats the current answers, or
+    /// breaks ties.
     pub(super) fn rules(
         &self,
         judged: &[JudgedCell],
@@ -114,7 +115,8 @@ impl SampledDisputes {
         self.predicates.iter().filter_map(proposal).collect()
     }
 
-    /// What the rule says that applies to a predicate, under any of its names, on the whole prefix.
+    /// Returns the terms of the rule that now governs a predicate, under any of its names, on the
+    /// whole prefix.
     fn present_terms(&self, predicate: &Predicate, all: &[ListedRule]) -> RuleTerms {
         let prefix = self.prefix.as_ref().map_or("", Subject::as_str);
         let names = self.aliases.predicates(predicate);
@@ -125,7 +127,8 @@ impl SampledDisputes {
         narrowest.map_or_else(RuleTerms::default, |it| it.rule.terms.clone())
     }
 
-    /// A tolerance for each predicate whose numbers look like measurements, and that has none.
+    /// Proposes a tolerance for each predicate that has none, and whose numbers look like
+    /// measurements.
     pub(super) async fn tolerances(
         self,
         gatherer: &Arc<ClaimGatherer>,
@@ -186,8 +189,8 @@ impl CellObserver for SampledDisputes {
     }
 }
 
-/// The cells on which sources differ. Those of a predicate with many values are not contested for
-/// that, and yet tell the sources apart.
+/// Yields the judged cells on which sources differ. This includes many-valued cells, which are not
+/// marked contested but still show which source is better.
 fn disputed(judged: &[JudgedCell]) -> impl Iterator<Item = &JudgedCell> {
     judged.iter().filter(|JudgedCell { answer, .. }| {
         let differ = |[one, next]: &[SourceVerdict; 2]| one.is_right != next.is_right;
@@ -195,7 +198,7 @@ fn disputed(judged: &[JudgedCell]) -> impl Iterator<Item = &JudgedCell> {
     })
 }
 
-/// A table's prefix may end anywhere, but a rule's covers whole segments only.
+/// Shortens a table's prefix, which may end anywhere, to whole segments as a rule requires.
 fn rule_prefix(prefix: &Subject, cells: &[&TableCell]) -> Option<Subject> {
     let text = prefix.as_str();
     let whole = SubjectPrefix::parse(text);

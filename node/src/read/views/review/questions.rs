@@ -17,18 +17,18 @@ use model::review::{ReviewTally, Stratum, spread_over_predicates};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A draw ends after so many cells that cannot be judged.
+/// A draw gives up after skipping this many cells that cannot be judged.
 const LEFT_OUT_MAX: usize = 1_000;
-/// The most values in all choices of a question, and about their most bytes.
+/// Maximum number of values across all choices of a review question.
 const VALUES_MAX: usize = 200;
 const VALUES_BYTES_MAX: usize = 16 << 10;
-/// The most other cells that a question shows, and the longest text among them.
+/// Maximum number of other cells shown as context for a review question.
 const ABOUT_CELLS_MAX: usize = 5;
 const ABOUT_BYTES_MAX: usize = 200;
-/// A predicate with one of these in its name tells best what a subject is.
+/// Predicates containing one of these words are the best at identifying a subject.
 const NAMING_WORDS: [&str; 3] = ["name", "title", "label"];
 
-/// The next cells to judge, given the judged ones that count.
+/// Draws the next cells to judge, given the judgements that the estimate already uses.
 pub(super) fn draw<'c>(
     census: &'c CellCensus,
     tally: ReviewTally,
@@ -48,10 +48,10 @@ pub(super) fn draw<'c>(
     })
 }
 
-/// The first questions of a draw.
+/// The review questions built from randomly drawn cells.
 pub(super) struct DrawnQuestions {
     pub(super) questions: Vec<ReviewQuestion>,
-    /// How many cells before the last of them cannot be judged.
+    /// Number of drawn cells that were skipped because they cannot be judged.
     pub(super) left_out: usize,
     /// The preferred name of the predicate of each question.
     predicates: Vec<String>,
@@ -59,7 +59,7 @@ pub(super) struct DrawnQuestions {
 }
 
 impl DrawnQuestions {
-    /// Up to `count` of them, from cells in the order in which they were drawn.
+    /// Builds up to `count` questions from `cells`, in the order in which they were drawn.
     pub(super) async fn of(
         gatherer: &Arc<ClaimGatherer>,
         table: &TablePlan,
@@ -132,7 +132,7 @@ fn is_shorter_part(part: Validity, whole: Validity) -> bool {
     part != whole && part.from() >= whole.from() && whole.to().is_none_or(ends_within)
 }
 
-/// Some other cells of a question's row: names first, then other texts.
+/// Picks other cells of a question's row to show as context: names first, then other text.
 fn about(
     question: &ReviewQuestion,
     predicate: &str,
@@ -151,7 +151,7 @@ fn about(
             CellValue::Number(_) | CellValue::Boolean(_) => true,
             CellValue::List(_) => false,
         };
-        // Any wording of its name tells what a subject is.
+        // Even a contested name helps to identify the subject.
         *name != predicate && is_short && (!cell.contested || is_name(name))
     }));
     cells.sort_by_key(|(name, cell)| (!is_name(name), !matches!(cell.value, CellValue::Text(_))));

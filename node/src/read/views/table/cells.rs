@@ -1,4 +1,4 @@
-//! What holds on one question, period by period. Claims stay in their archives.
+//! Resolves one question into table cells, period by period, without decoding its claims.
 
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
@@ -18,15 +18,15 @@ use std::cell::LazyCell;
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
-/// The most sources that a cell names.
+/// Maximum number of sources listed in a cell.
 const SOURCES_MAX: usize = 20;
 
 /// The answer to a question in one period.
 pub(super) struct PeriodAnswer<'a> {
     pub(super) validity: Validity,
-    /// What a claim calls just this period.
+    /// The label that a claim gives to exactly this period, if any.
     pub(super) label: Option<&'a str>,
-    /// In the order of their list.
+    /// The winning values, in list order.
     pub(super) held: Vec<HeldClaimValue<'a>>,
     has_many_values: bool,
     is_exact: bool,
@@ -36,11 +36,11 @@ pub(super) struct PeriodAnswer<'a> {
     sources: BTreeSet<String>,
 }
 
-/// A value that holds, by its best claim.
+/// A winning value, taken from its highest-ranked claim.
 pub(super) struct HeldClaimValue<'a> {
     id: RecordId,
     pub(super) validity: Validity,
-    /// What the claim calls its period.
+    /// The claim's label for its period.
     pub(super) label: Option<&'a str>,
     value: ClaimValue<'a>,
     unit: String,
@@ -94,11 +94,11 @@ impl<'a> CellResolver<'a, '_> {
         }
     }
 
-    /// The answer to a question without periods, if it needs no lens.
+    /// Fast path for an undated question whose claims all agree. `None` if a lens is needed.
     fn unanimous_answer(&self) -> Option<PeriodAnswer<'a>> {
         let question = self.question;
         let claim = question.unanimous_claim()?;
-        // The lens compares no units of texts, and a cell shows that of the winner.
+        // Lenses ignore units on text, and a cell shows the winner's unit, so all must match.
         let unit = question.meta(0, UNIT_META_KEY);
         let has_one_unit = claim.value.is_number()
             || (1..question.claims.len()).all(|at| question.meta(at, UNIT_META_KEY) == unit);
@@ -127,7 +127,8 @@ impl<'a> CellResolver<'a, '_> {
         })
     }
 
-    /// From a resolution of the claims of a period, or else of all claims.
+    /// Builds the answer from a resolution of one period's claims or, without a period, of all
+    /// claims.
     fn answer(
         &self,
         resolution: &Resolution,
@@ -172,7 +173,7 @@ impl<'a> CellResolver<'a, '_> {
         })
     }
 
-    /// Of a claim or a gold standard.
+    /// Returns the stamp of the claim or gold standard with this id.
     fn received_at(&self, id: RecordId) -> Option<Stamp> {
         let claims = self
             .question
@@ -224,7 +225,7 @@ impl<'a> CellResolver<'a, '_> {
         })
     }
 
-    /// The names of those whose claims hold, or agree with one that does.
+    /// Returns the source titles, or else author ids, of the claims that support a winning value.
     fn supporters(
         &self,
         resolution: &Resolution,
@@ -263,7 +264,7 @@ impl<'a> CellResolver<'a, '_> {
 }
 
 impl PeriodAnswer<'_> {
-    /// Whether it has a period, or a claim that holds in it has.
+    /// Whether this period, or the validity of a winning claim, is bounded.
     pub(super) fn is_dated(&self) -> bool {
         self.validity.is_bounded() || self.held.iter().any(|it| it.validity.is_bounded())
     }
@@ -276,8 +277,8 @@ impl PeriodAnswer<'_> {
         }
     }
 
-    /// The cell with some of the values that hold from this period on, if there are any. The values
-    /// of a set are sorted, so that a table does not change with the ids of claims.
+    /// Builds a cell from the `held` values and this period's marks; `None` if `held` is empty. The
+    /// values of a set are sorted, so that a table does not depend on claim ids.
     pub(super) fn cell(&self, mut held: Vec<&HeldClaimValue<'_>>) -> Option<ResolvedCell> {
         if !held.iter().any(|it| it.has_position) {
             held.sort_by(|one, other| order_in_a_set(one.quantity(), other.quantity()));

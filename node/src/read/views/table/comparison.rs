@@ -5,7 +5,8 @@ use api_types::answer::ChangeCounts;
 use model::lens::{Resolution, WinnerSupport};
 use model::timeline::{HeldValues, QuestionTimeline, changed_periods};
 
-/// Without an earlier one, the question had no claims.
+/// Counts a question's new, changed and removed answers. `earlier` is `None` if it had no claims
+/// then.
 pub(super) fn count_changes(
     earlier: Option<&LoadedQuestion<'_>>,
     later: &LoadedQuestion<'_>,

@@ -1,4 +1,4 @@
-//! Counts the rows of a table, in all and by the values of a column.
+//! Counts a table's rows, in total and grouped by a column.
 
 use super::walk::TableWalk;
 use crate::read::curation::aliases::FollowedAliases;
@@ -14,11 +14,11 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// About the most memory that the groups of one count take, and what each takes beside its value.
+/// Approximate memory limit for the groups of one count. Each takes `GROUP_BYTES` plus its value.
 const GROUPS_BYTES_MAX: usize = 64 << 20;
 const GROUP_BYTES: usize = 192;
 
-/// Goes over the whole table.
+/// Counts the rows of a table, optionally by group. Scans the whole table.
 pub(crate) async fn count_rows(
     gatherer: &Arc<ClaimGatherer>,
     plan: TablePlan,
@@ -70,11 +70,11 @@ pub(crate) async fn count_rows(
     ))
 }
 
-/// Values are one group if they differ only in spelling, in their unit, or as aliases do.
+/// Counts rows by value. Values that differ only in spelling, unit or alias share a group.
 struct GroupCounter<'a> {
     predicate: &'a str,
     aliases: &'a FollowedAliases,
-    /// The first one that was met.
+    /// The first unit seen, to which other numbers are converted.
     unit: Option<String>,
     groups: BTreeMap<String, RowGroup>,
     bytes: usize,

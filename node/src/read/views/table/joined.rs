@@ -1,5 +1,5 @@
-//! Resolves the rows of subjects with aliases. Their names lie in several homes, so owners leave
-//! them out, and the coordinator gathers their claims a batch of rows at a time.
+//! Resolves the rows of subjects with aliases. Their names span several partitions, so owners skip
+//! them, and the coordinator gathers their claims in batches.
 
 use super::rows::{RowMaker, StretchError};
 use super::stretch::{TableStretch, TableTask};
@@ -17,27 +17,27 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use storage::store::StoreReader;
 
-/// The most subjects in a batch.
+/// Maximum number of subjects in a batch.
 const BATCH_SUBJECTS_MAX: usize = 256;
 
-/// Some joined rows.
+/// Rows that each merge the claims under a subject's aliases.
 pub(super) struct JoinedStretch {
     pub(super) stretch: TableStretch,
-    /// How far the owners of their names are in sync.
+    /// The freshness and stable time of the owners that were read.
     pub(super) heard: GatheredAnswers,
     claims: usize,
     bytes: u64,
 }
 
-/// The things that are shown under some subjects.
+/// A batch of aliased entities whose rows are resolved together.
 struct ThingBatch {
     things: Vec<NamedThing>,
-    /// Those that are read, under all their names; none for all.
+    /// The predicates to read, including their aliases; empty for all.
     predicates: BTreeSet<Predicate>,
 }
 
-/// The rows that are shown under some of these ascending subjects. It ends early once it has read
-/// `claims_full` claims, and fails where a batch has more than scans take.
+/// Resolves the rows displayed under `subjects`, which must be ascending. Stops early after reading
+/// `claims_full` claims, and fails if a batch exceeds the scan limits.
 pub(super) async fn joined_stretch(
     gatherer: &Arc<ClaimGatherer>,
     task: &Arc<TableTask>,
@@ -133,7 +133,7 @@ impl ThingBatch {
         Ok(Self { things, predicates })
     }
 
-    /// Reads all names. The stretch that it returns has no rows yet.
+    /// Reads the claims under all names in the batch. The result has statistics, but no rows yet.
     async fn gather(
         &mut self,
         gatherer: &Arc<ClaimGatherer>,

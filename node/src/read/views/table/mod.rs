@@ -1,6 +1,6 @@
-//! The resolved table. Nothing of it is stored: each request resolves the claims that it needs.
+//! The resolved table. It is not stored: each request resolves the claims that it needs.
 //!
-//! A **stretch** has the rows of consecutive subjects.
+//! A **stretch** is a batch of rows for a range of consecutive subjects.
 //!
 //! | module | job |
 //! |---|---|

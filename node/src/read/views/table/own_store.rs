@@ -1,6 +1,6 @@
-//! Resolves a stretch from this node's store. Its homes are shared out among the cores.
+//! Resolves a range of table rows from this node's store, splitting the partitions among the cores.
 //!
-//! The columns that conditions name are read first, and the others only of subjects that may match.
+//! Columns used in conditions are read first; the rest are read only for subjects that may match.
 
 use super::rows::{RowMaker, StretchError};
 use super::stretch::{TableStretch, TableTask};
@@ -23,13 +23,14 @@ use proto::{HomeSet, RowsReply, RowsRequest, ScanRequest};
 use std::sync::Arc;
 use storage::store::{ListedQuestion, ListingTerms, StoreReader};
 
-/// A stretch ends with the subject by which its rows exceed this, so that it fits a message.
+/// A batch of rows ends with the subject that takes it over this size, so that it fits in a
+/// message.
 const STRETCH_BYTES_FULL: usize = ANSWER_BYTES_MAX * 3 / 4;
-/// The most questions in a stretch, and the most bytes of claims on one subject.
+/// Maximum number of questions in one batch of rows.
 const QUESTIONS_MAX: usize = 500_000;
 pub(super) const SUBJECT_BYTES_MAX: u64 = 256 << 20;
 
-/// The stretch that another node asks for.
+/// Serves another node's request for a range of table rows.
 pub(crate) async fn rows_for_another(
     gatherer: &Arc<ClaimGatherer>,
     mut request: RowsRequest,
@@ -68,7 +69,7 @@ pub(crate) async fn rows_for_another(
     })
 }
 
-/// The next rows in some homes of this node, but for those of subjects with aliases.
+/// Resolves the next rows in the requested local partitions, skipping subjects with aliases.
 pub(super) async fn own_stretch(
     gatherer: &ClaimGatherer,
     task: &Arc<TableTask>,
@@ -106,7 +107,7 @@ pub(super) async fn own_stretch(
     ))
 }
 
-/// The refusal of a subject whose claims do not fit into memory together.
+/// Builds the error for a subject whose claims do not fit in memory together.
 pub(super) fn too_large(subject: &Subject) -> ReadError {
     let expected = format!("fewer of them, or a `valid_at`: {subject} has too many claims");
     ReadError::TooBroad(InputRefusal::new(
@@ -116,7 +117,7 @@ pub(super) fn too_large(subject: &Subject) -> ReadError {
     ))
 }
 
-/// The part of a stretch that one core resolves.
+/// The subject range and partitions whose rows one core resolves.
 struct StretchShare {
     prefix: Option<Subject>,
     after: Option<Subject>,
@@ -125,7 +126,7 @@ struct StretchShare {
     bytes_full: usize,
 }
 
-/// Some questions on each of some subjects.
+/// Questions listed from the index, grouped by subject.
 type ListedSubjects = Vec<(Subject, Vec<ListedQuestion>)>;
 
 impl StretchShare {
@@ -211,7 +212,8 @@ impl StretchShare {
     }
 }
 
-/// Reads the companions of questions, at each time as of which a table resolves them.
+/// Reads the questions that rules resolve together with a table's own, for each `as_of` that it
+/// uses.
 struct TableCompanions<'a> {
     plan: &'a QueryPlan,
     sweep: ClaimSweep<'a>,
@@ -242,7 +244,7 @@ impl<'a> TableCompanions<'a> {
     }
 }
 
-/// The subjects that may have a row which meets the conditions.
+/// Keeps the subjects that may have a matching row, reading only the columns used in conditions.
 fn candidates(
     subjects: ListedSubjects,
     task: &TableTask,
@@ -271,7 +273,7 @@ fn candidates(
         if !maker.rules_out(&subject, &found)? {
             kept.push(listed);
         } else if maker.stretch.present.len() < task.names.values().flatten().count() {
-            // A column is not misspelt because no row matches.
+            // Note the other columns, so that they are not reported absent if no row matches.
             let unread = listed
                 .1
                 .iter()
@@ -286,7 +288,7 @@ fn candidates(
     Ok(kept)
 }
 
-/// Each subject with the records on its questions, under their preferred predicates.
+/// Reads the records on each subject's questions, merged under their preferred predicates.
 fn read_subjects(
     subjects: ListedSubjects,
     sweep: ClaimSweep<'_>,

@@ -1,7 +1,7 @@
 //! One page of a table.
 //!
-//! The **place** of a row is its sort key, its subject, a zero byte, and its number among the rows
-//! of that subject in four bytes. Rows stand in the order of their places.
+//! A row's **place** is its cursor: its sort key, its subject, a zero byte, and its four-byte index
+//! among that subject's rows. Rows are ordered by place.
 
 use super::statements::mind_aliases;
 use super::stretch::row_bytes;
@@ -17,21 +17,21 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A page in the order of subjects takes no further stretch after so long, or so many bytes.
+/// A page in subject order stops reading after this much time, or after `PAGE_BYTES_FULL` bytes.
 const PAGE_TIME_MAX: Duration = Duration::from_secs(1);
 const PAGE_BYTES_FULL: usize = 1 << 20;
-/// The most stretches of a page without rows.
+/// Maximum number of subject ranges read for a page of statements or change counts.
 const PAGE_STRETCHES_MAX: usize = 4;
-/// The most rows and bytes of a sorted page. Each costs a pass over the table.
+/// Maximum number of rows on a sorted page. Each such page costs a full scan of the table.
 const SORTED_ROWS_MAX: usize = 50_000;
 const SORTED_BYTES_MAX: usize = 16 << 20;
-/// The number that stands behind all rows of a subject.
+/// A row index that sorts after all rows of a subject.
 const LAST_ROW: u32 = u32::MAX;
 
-/// Some rows, and the place at which they end if more may follow.
+/// A page's rows, and the cursor to resume from if more may follow.
 type PlacedRows = (Vec<ResolvedRow>, Option<Vec<u8>>);
 
-/// The rows after the place that the plan names.
+/// Reads one page of a table, starting after the plan's cursor.
 pub(crate) async fn table_page(
     gatherer: &Arc<ClaimGatherer>,
     plan: TablePlan,
@@ -142,7 +142,7 @@ async fn by_subject(
     ))
 }
 
-/// Appends rows up to the limit. Returns the place of the last one if there are more.
+/// Appends rows up to the limit. Returns the cursor of the last one if more remain.
 fn fill(
     rows: &mut Vec<ResolvedRow>,
     mut more: impl Iterator<Item = (ResolvedRow, u32)>,
@@ -158,16 +158,16 @@ fn fill(
         .map(|row| place(Vec::new(), &row.subject, last))
 }
 
-/// Goes over the whole table, and keeps the first rows after the place.
+/// Scans the whole table, and keeps the first rows after the cursor in sort order.
 async fn sorted(walk: &mut TableWalk<'_>, plan: &TablePlan) -> Result<PlacedRows, ReadError> {
     let limit = plan.terms.limit.get().min(SORTED_ROWS_MAX);
     let mut order = plan.order.clone();
     let mut first = BTreeMap::new();
     let mut bytes = 0;
-    // A later row that is short enough must not pass one for which there was no room.
+    // The first row that did not fit. Smaller rows that sort after it must be left out too.
     let mut left_out = None::<Vec<u8>>;
     while let Some(mut stretch) = walk.next().await? {
-        // The first page has counted them all.
+        // The first page already reported the gaps of the whole table.
         stretch.gaps.retain(|_| plan.after.is_none());
         walk.note(&stretch);
         for (row, number) in numbered(stretch.rows) {
@@ -204,7 +204,7 @@ fn sort_key(order: &mut [ColumnOrder], row: &ResolvedRow) -> Vec<u8> {
     key
 }
 
-/// Each row with its number among those of its subject.
+/// Pairs each row with its index among its subject's rows.
 fn numbered(rows: Vec<ResolvedRow>) -> impl Iterator<Item = (ResolvedRow, u32)> {
     let subjects = rows.chunk_by(|one, next| one.subject == next.subject);
     let numbers = Vec::from_iter(subjects.flat_map(|rows| (0..).take(rows.len())));
@@ -216,7 +216,7 @@ fn place(mut key: Vec<u8>, subject: &str, number: u32) -> Vec<u8> {
     key
 }
 
-/// The inverse of [`place`] without a key.
+/// Parses a cursor that [`place`] built with an empty sort key.
 fn read_place(place: &[u8]) -> Option<(Subject, u32)> {
     let (subject, number) = place.split_last_chunk()?;
     let subject = str::from_utf8(subject.strip_suffix(&[0])?).ok()?;

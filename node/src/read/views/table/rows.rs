@@ -1,4 +1,4 @@
-//! Makes the rows of a stretch, subject by subject, and keeps those that meet the conditions.
+//! Builds table rows subject by subject, and keeps those that meet the conditions.
 
 use super::cells::{CellResolver, PeriodAnswer};
 use super::comparison::count_changes;
@@ -17,25 +17,25 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use storage::store::{self, StoreReader};
 
-/// The beginning and the end of a row without a period.
+/// The time span of a row without a period.
 const ALL_TIME_MS: (i64, i64) = (i64::MIN, i64::MAX);
 
-/// Why a stretch was not made.
+/// Why a range of rows could not be resolved.
 #[derive(Debug)]
 pub(super) enum StretchError {
-    /// The lens of a question counts votes. Read them, too.
+    /// A question's lens needs votes, which were not read. Retry with votes.
     LacksVotes,
     Read(ReadError),
 }
 
-/// A stretch while it is filled.
+/// Builds a `TableStretch`, one subject at a time.
 pub(super) struct RowMaker<'a> {
     task: &'a TableTask,
     context: ClaimContext<'a>,
-    /// That of the time with which answers are compared.
+    /// The context as of the earlier time, when counting changes.
     earlier: Option<ClaimContext<'a>>,
     pub(super) stretch: TableStretch,
-    /// About the length of its rows.
+    /// Approximate size of the output so far.
     pub(super) bytes: usize,
 }
 
@@ -155,8 +155,8 @@ impl<'a> RowMaker<'a> {
         Ok(counts)
     }
 
-    /// Whether the questions that conditions name show that no row of a subject meets them. Where
-    /// they have periods that is not told, since other questions may cut these.
+    /// Whether the `tested` columns prove that no row of the subject meets the conditions. Always
+    /// false if they have periods, since other columns may split those into different rows.
     pub(super) fn rules_out(
         &mut self,
         subject: &Subject,
@@ -225,7 +225,7 @@ impl<'a> RowMaker<'a> {
                     columns.push(column);
                     continue;
                 }
-                // Other predicates only show that the subject is there: their periods cut no rows.
+                // Other predicates only prove that the subject exists; their periods split no rows.
                 has_other_values |= has_value && self.task.reads_all;
                 sorting.extend(only_sorts.then_some(column));
             }
@@ -266,7 +266,8 @@ impl<'a> RowMaker<'a> {
 }
 
 impl TableTask {
-    /// A question as of the time of a context, if it has claims. Notes what it lacks.
+    /// Loads a question at the context's `as_of`, adding any problems to `gaps`. Returns `None` if
+    /// it has no claims or is damaged.
     fn load<'q>(
         &'q self,
         found: &'q ScannedQuestion,
@@ -296,7 +297,7 @@ fn empty_row(subject: &Subject) -> ResolvedRow {
     }
 }
 
-/// The conjunction of three-valued logic.
+/// Whether a row meets all conditions, in three-valued logic: `None` means unknown.
 fn meets<'c>(
     row: &ResolvedRow,
     conditions: impl Iterator<Item = &'c ColumnCondition>,
@@ -388,8 +389,8 @@ fn dated_row(subject: &Subject, columns: &[AnsweredColumn<'_>], row: &TableRow) 
     }
 }
 
-/// Among the rows of one column, that of the same period; else the latest one that overlaps it;
-/// else the one without a period.
+/// Picks the row of a sort column to use for a period: the one with the same period, else the
+/// latest that overlaps it, else the one without a period.
 fn row_to_sort_by(rows: &[ResolvedRow], (from, to): (i64, i64)) -> Option<&ResolvedRow> {
     let exactly = |span: (i64, i64)| rows.binary_search_by_key(&span, span_ms).ok();
     let begun = rows.get(..rows.partition_point(|it| span_ms(it).0 < to))?;
@@ -400,7 +401,7 @@ fn row_to_sort_by(rows: &[ResolvedRow], (from, to): (i64, i64)) -> Option<&Resol
     rows.get(place)
 }
 
-/// The beginning and the end of a row. The rows of a subject stand in this order.
+/// Returns the start and end of a row's period. A subject's rows are sorted by this.
 fn span_ms(row: &ResolvedRow) -> (i64, i64) {
     row.period.as_ref().map_or(ALL_TIME_MS, |period| {
         let from = period.valid_from.unwrap_or(i64::MIN);

@@ -16,9 +16,9 @@ pub(crate) type RowsBySubject = BTreeMap<Subject, Vec<ResolvedRow>>;
 /// The subjects of a slice.
 #[derive(Debug)]
 pub(crate) enum SliceSubjects {
-    /// Some that follow one subject, or the first ones.
+    /// The next batch of subjects after this one; `None` starts at the beginning.
     After(Option<Subject>),
-    /// Just these.
+    /// Exactly these subjects.
     Listed(Vec<Subject>),
 }
 
@@ -28,12 +28,12 @@ pub(crate) struct TableSlice {
     pub(crate) rows: RowsBySubject,
     /// The last subject that was read, if more may follow.
     pub(crate) end: Option<Subject>,
-    /// When a row may change by the mere passing of time.
+    /// The earliest time at which a row may change without any new record.
     pub(crate) expires_ms: Option<u64>,
     pub(crate) reading: TableReading,
 }
 
-/// Reads a slice; as of the present, if `as_of` is later.
+/// Reads the rows of `subjects` as of `as_of`, which is capped at the present.
 pub(crate) async fn table_slice(
     gatherer: &Arc<ClaimGatherer>,
     plan: &TablePlan,

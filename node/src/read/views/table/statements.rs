@@ -1,4 +1,5 @@
-//! What authors say last on a subject: to compare with a file, or with other subjects.
+//! Lists authors' latest statements on a subject, for comparison with a file or with other
+//! subjects.
 
 use crate::read::gather::ClaimGatherer;
 use crate::read::resolve::question::LoadedQuestion;
@@ -41,7 +42,8 @@ impl<'a> SubjectStatements<'a> {
         }
     }
 
-    /// Adds a question. If it is abridged, no cell of it is known to be whole.
+    /// Adds a question's statements. An abridged question may be incomplete, so its cells get no
+    /// digest.
     pub(super) fn add(&mut self, question: &LoadedQuestion<'a>, is_abridged: bool) {
         let is_wanted =
             |it: &StatedCell<'_>| self.author.is_none_or(|of| of == it.statement.author);
@@ -114,7 +116,7 @@ impl StatedCell<'_> {
     }
 }
 
-/// About its length as JSON.
+/// Estimates a statement's size as JSON.
 pub(super) fn statement_bytes(statement: &ListedStatement) -> usize {
     let cell = |it: &ListedCell| match &it.value {
         Some(CellValue::Text(text)) => 112 + it.predicate.len() + it.period.len() + text.len(),
@@ -124,8 +126,8 @@ pub(super) fn statement_bytes(statement: &ListedStatement) -> usize {
     256 + statement.subject.len() + cells.sum::<usize>()
 }
 
-/// Takes the digests from the cells whose author also speaks under another name of their subject or
-/// predicate. A new claim there would replace that one, and an edition does not.
+/// Clears the digest of each cell whose author also has claims under an alias of its subject or
+/// predicate. A new claim in the cell would replace those claims, but an edition would not.
 pub(super) async fn mind_aliases(
     gatherer: &Arc<ClaimGatherer>,
     within: &SubjectScope,
@@ -184,7 +186,7 @@ pub(super) async fn mind_aliases(
     Ok(())
 }
 
-/// Those of some subjects on which an author may have claims.
+/// Returns the `subjects` on which `author` may have claims.
 async fn with_claims(
     gatherer: &Arc<ClaimGatherer>,
     author: AgentId,

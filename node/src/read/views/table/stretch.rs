@@ -15,21 +15,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use storage::store::StoreReader;
 
-/// About what JSON adds to a row, a cell, or an item of a list.
+/// Approximate JSON overhead of a row, a cell or a list item.
 const FRAMING_BYTES: usize = 16;
 
-/// A plan, with all that follows from its time.
+/// A table plan pinned to one `as_of`, with the aliases and standing at that time.
 #[derive(Clone, Debug)]
 pub(super) struct TableTask {
     pub(super) plan: TablePlan,
     pub(super) as_of: Stamp,
     pub(super) standing: Arc<AuthorStanding>,
-    /// The time with which answers are compared, if they are, and the standing then.
+    /// When counting changes, the earlier time and the standing at that time.
     pub(super) earlier: Option<(Stamp, Arc<AuthorStanding>)>,
     pub(super) aliases: FollowedAliases,
-    /// The names by which the plan calls each predicate, by its preferred one.
+    /// Maps each preferred predicate to the names that the plan uses for it.
     pub(super) names: BTreeMap<Predicate, BTreeSet<Predicate>>,
-    /// Those that only its order has. They get cells in the rows of the others, and make none.
+    /// Predicates used only for sorting. They add cells to existing rows, but create no rows.
     pub(super) only_sorting: BTreeSet<Predicate>,
     /// Whether rows have all predicates, and not just those that the plan names.
     pub(super) shows_all: bool,
@@ -37,22 +37,23 @@ pub(super) struct TableTask {
     pub(super) reads_all: bool,
 }
 
-/// What some homes have on consecutive subjects. Nodes send it as JSON.
+/// Table results for a range of consecutive subjects in some partitions. Sent between nodes as
+/// JSON.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct TableStretch {
-    /// Those that meet the conditions, by subject and period.
+    /// The rows that meet the conditions, sorted by subject and period.
     pub(crate) rows: Vec<ResolvedRow>,
-    /// By subject.
+    /// Authors' statements, sorted by subject.
     pub(super) statements: Vec<ListedStatement>,
     /// The subjects whose answers changed.
     pub(super) changes: Vec<(String, ChangeCounts)>,
-    /// Each with its subject.
+    /// Problems that may make the result incomplete, each with its subject.
     pub(super) gaps: Vec<(String, TableGap)>,
-    /// The predicates of the plan for which a value was met.
+    /// The plan's predicates for which at least one value was found.
     pub(super) present: BTreeSet<String>,
-    /// Its last subject, if more may follow.
+    /// The last subject of the range, or `None` if no more follow.
     pub(super) end: Option<String>,
-    /// When a row may change, or come, by the mere passing of time.
+    /// The earliest time at which a row may change or appear without any new record.
     pub(super) expires_ms: Option<u64>,
 }
 
@@ -82,7 +83,7 @@ impl TableTask {
                 .or_default()
                 .insert(name.clone());
         }
-        // A row that lacks all named predicates shows only by the others.
+        // A row that lacks all named predicates can only be found through its other ones.
         let wants_empty_cells = plan.conditions.iter().any(|it| {
             it.column.predicate().is_some() && it.is_met(&CellView::default()) == Some(true)
         });
@@ -117,7 +118,8 @@ impl TableTask {
         self.reads_all || self.names.contains_key(self.aliases.preferred(predicate))
     }
 
-    /// What is scanned. The claims of other periods tell when a present row expires.
+    /// Returns the query plan for scans. A table of the present reads all periods, to learn when
+    /// its rows expire.
     pub(super) fn scanned_terms(&self) -> QueryPlan {
         let mut terms = self.plan.terms.clone();
         if terms.valid_at == ValidAt::AsOf {
@@ -126,7 +128,7 @@ impl TableTask {
         terms
     }
 
-    /// One for each time as of which it resolves questions, the latest last.
+    /// Creates a companion finder for each `as_of` that the task resolves, earliest first.
     pub(super) fn companion_finders<'a>(
         &'a self,
         reader: &'a StoreReader,
@@ -142,7 +144,7 @@ impl TableTask {
         }))
     }
 
-    /// Drops the cells that only conditions and orders needed.
+    /// Drops the cells that were needed only for filtering and sorting.
     pub(super) fn keep_shown_columns(&self, rows: &mut [ResolvedRow]) {
         let columns = &self.plan.columns;
         let shown: BTreeSet<_> = columns
@@ -154,7 +156,8 @@ impl TableTask {
         }
     }
 
-    /// The same for a table in which the default lens of a question turns out to count votes.
+    /// Returns a copy that also reads votes, for when a question's default lens turns out to need
+    /// them.
     pub(super) fn with_votes(&self) -> Self {
         let mut task = self.clone();
         task.plan.terms.reads_votes = true;
@@ -163,7 +166,8 @@ impl TableTask {
 }
 
 impl TableStretch {
-    /// Joins stretches of different subjects that begin together. It ends where the first one does.
+    /// Merges results for disjoint subjects that start at the same cursor, up to the earliest
+    /// `end`.
     pub(super) fn merged(parts: Vec<Self>) -> Self {
         let mut all = Self::default();
         for part in parts {
@@ -184,7 +188,7 @@ impl TableStretch {
         all
     }
 
-    /// Leaves out the subjects after this one.
+    /// Drops all subjects after `end`.
     pub(super) fn end_with(&mut self, end: String) {
         self.rows
             .truncate(self.rows.partition_point(|row| row.subject <= end));
@@ -195,7 +199,7 @@ impl TableStretch {
     }
 }
 
-/// About the length of a row as JSON.
+/// Estimates a row's size as JSON.
 pub(crate) fn row_bytes(row: &ResolvedRow) -> usize {
     let cell = |(name, cell): (&String, &ResolvedCell)| {
         let values = cell.quantities().map(|it| match it.value {

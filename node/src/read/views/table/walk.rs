@@ -1,8 +1,8 @@
-//! Goes over a table in the order of its subjects, a stretch at a time.
+//! Iterates over a table in subject order, one batch of rows at a time.
 //!
-//! Owners resolve their own homes and send rows, and this node adds those that aliases join. Where
-//! that cannot be done, it gathers all claims as for a query: if all owners must be heard, or one
-//! fails, is behind or is of an earlier release.
+//! Owners resolve their own partitions and send rows, and this node adds the rows of aliased
+//! subjects. It falls back to gathering all claims, as a query does, under `consistency=all` or if
+//! an owner fails, is behind, or runs an earlier release.
 
 use super::joined::joined_stretch;
 use super::own_store::{SUBJECT_BYTES_MAX, own_stretch, too_large};
@@ -28,22 +28,23 @@ use std::collections::VecDeque;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
-/// About how many claims the first stretch passes. Each further one has twice as many, up to the
-/// second number.
+/// Approximate number of claims scanned for the first batch of rows. It doubles with each batch, up
+/// to `CLAIMS_MAX`.
 const FIRST_CLAIMS: u32 = 2_048;
 const CLAIMS_MAX: u32 = 16_384;
-/// Joined rows may read so many times that, since most of their names lie elsewhere.
+/// Multiplier on a batch's claim budget for aliased rows, since most of their names are outside its
+/// range.
 const JOINED_CLAIMS_FACTOR: usize = 4;
 /// How many questions are gathered at once.
 const GATHERED_QUESTIONS: NonZeroUsize = NonZeroUsize::new(1_000).unwrap();
 
-/// How far a table has been read.
+/// Reads a table in subject order, one batch of rows at a time.
 pub(crate) struct TableWalk<'a> {
     gatherer: &'a Arc<ClaimGatherer>,
     pub(super) task: Arc<TableTask>,
-    /// What is left of the subjects that the client may read; `None` stands for all.
+    /// The remaining subject ranges that the client may read; `None` stands for all subjects.
     parts: VecDeque<Option<SubjectPart>>,
-    /// All up to this subject is done.
+    /// The last subject that has been read.
     pub(super) after: Option<Subject>,
     claims: u32,
     /// Whether owners are asked for rows, until one fails.
@@ -51,7 +52,7 @@ pub(crate) struct TableWalk<'a> {
     reading: TableReading,
 }
 
-/// A stretch, and how far its owner is known to be in sync.
+/// An owner's batch of rows, with its freshness and stable time.
 struct OwnedStretch {
     stretch: TableStretch,
     age_ms: Option<u64>,
@@ -59,7 +60,7 @@ struct OwnedStretch {
 }
 
 impl<'a> TableWalk<'a> {
-    /// Fixes the time of the table.
+    /// Starts reading a table, and pins its `as_of`.
     pub(crate) async fn begin(
         gatherer: &'a Arc<ClaimGatherer>,
         plan: TablePlan,
@@ -110,17 +111,17 @@ impl<'a> TableWalk<'a> {
         })
     }
 
-    /// The time of the table.
+    /// Returns the time as of which the table is read.
     pub(crate) fn as_of(&self) -> Stamp {
         self.task.as_of
     }
 
-    /// Whether no stretch is left.
+    /// Whether the whole table has been read.
     pub(super) fn is_over(&self) -> bool {
         self.parts.is_empty()
     }
 
-    /// The next stretch, which may have no rows.
+    /// Reads the next batch of rows, which may be empty. Returns `None` at the end of the table.
     pub(crate) async fn next(&mut self) -> Result<Option<TableStretch>, ReadError> {
         let Some(part) = self.parts.front().cloned() else {
             return Ok(None);
@@ -148,7 +149,7 @@ impl<'a> TableWalk<'a> {
         Ok(Some(stretch))
     }
 
-    /// The rows of one subject, if the table has it.
+    /// Reads the rows of one subject. The result is empty if the subject is outside the table.
     pub(crate) async fn only(&mut self, subject: &Subject) -> Result<TableStretch, ReadError> {
         if !self
             .parts
@@ -160,7 +161,8 @@ impl<'a> TableWalk<'a> {
         Box::pin(self.gathered(Some(SubjectPart::One(subject.clone())), None)).await
     }
 
-    /// Counts what a stretch lacks, once it is known how much of it the client gets.
+    /// Adds a batch's gaps and present columns to the summary. Call it after trimming the batch to
+    /// what the client gets.
     pub(crate) fn note(&mut self, stretch: &TableStretch) {
         for (_, gap) in &stretch.gaps {
             *self.reading.gaps.entry(*gap).or_default() += 1;
@@ -184,7 +186,8 @@ impl<'a> TableWalk<'a> {
         self.reading
     }
 
-    /// `None` if the claims must be gathered, which also tells the error if there is one.
+    /// Has the owners resolve the next batch. Returns `None` if the caller must gather the claims
+    /// instead, which also surfaces any error.
     async fn by_owners(&mut self, part: Option<&SubjectPart>) -> Option<TableStretch> {
         let prefix = match part {
             Some(SubjectPart::One(_)) => return None,
@@ -232,7 +235,7 @@ impl<'a> TableWalk<'a> {
         self.asks_owners.then_some(stretch)
     }
 
-    /// The next rows of subjects with aliases, to `end` at most.
+    /// Resolves the next rows of aliased subjects, up to `end`. Returns `None` if a read fails.
     async fn joined(
         &mut self,
         part: Option<&SubjectPart>,
@@ -260,7 +263,7 @@ impl<'a> TableWalk<'a> {
         }
     }
 
-    /// Few owners that are in sync, and hold all homes between them.
+    /// Assigns all partitions to a small set of in-sync owners. `None` if some partition has none.
     fn owners(&self) -> Option<Vec<(NodeId, HomeSet)>> {
         let ClaimGatherer { node, replica, .. } = &**self.gatherer;
         if node.is_alone() {
@@ -308,11 +311,11 @@ impl<'a> TableWalk<'a> {
                 stable_at: reply.stable_at,
             }
         };
-        // Under another placement, the owner may have given homes away.
+        // If the placement changed, the owner may have given up partitions.
         (node.epoch() == epoch).then_some(owned)
     }
 
-    /// The stretch from the claims of all owners.
+    /// Builds the next batch of rows by gathering the claims and resolving them on this node.
     async fn gathered(
         &mut self,
         part: Option<SubjectPart>,
@@ -340,7 +343,8 @@ impl<'a> TableWalk<'a> {
         }
     }
 
-    /// The questions on the next subjects, and the last of these if more may follow.
+    /// Gathers all questions on the next subjects. Also returns the last subject if more may
+    /// follow.
     async fn whole_subjects(
         &mut self,
         part: Option<SubjectPart>,
@@ -359,7 +363,7 @@ impl<'a> TableWalk<'a> {
         loop {
             let mut gathered =
                 Box::pin(gather_page(self.gatherer, &terms, WantedClaims::ThatCount)).await?;
-            // Answers are also resolved as of then, under the rules of then.
+            // Also load the companions required by the rules of the earlier time.
             if let Some((from, standing)) = &self.task.earlier {
                 (gathered.page.as_of, gathered.standing) = (*from, Arc::clone(standing));
                 let completed = with_companions(self.gatherer, gathered, &terms, Arc::default());
@@ -398,7 +402,8 @@ impl<'a> TableWalk<'a> {
     }
 }
 
-/// Owners resolve apart, so unlike a query a table cannot take its time from the claims it finds.
+/// Chooses a table's `as_of` in advance. Owners resolve independently, so unlike a query it cannot
+/// derive the time from the claims found.
 fn time_of(gatherer: &ClaimGatherer, plan: &TablePlan) -> Stamp {
     let node = &gatherer.node;
     let now = gatherer.not_before_own_writes(gatherer.now());
