@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Compares query latency with all three nodes up and with one down.
+"""What questions take while one of three nodes is away, beside what they take while none is.
 
-Three nodes on loopback, claims spread over them, and `stemedb bench` with a thousand queries a
-second in an open loop to the live nodes. Then one node is killed, and the queries are repeated. The
-target is a p99 below 10 ms.
+Three nodes on loopback, claims spread over them, and `stemedb bench` with a thousand questions a
+second in an open loop at all that are up. Then one node is killed, and the same is asked again. The
+99th of a hundred answers is to take less than 10 ms.
 
-Set STEMEDB to use a prebuilt binary.
+A node that is built already can be named with STEMEDB.
 """
 
 import argparse
@@ -18,10 +18,10 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).resolve().parents[1] / "tests/trials"))
 from nodes import HOST, Cluster, Processes, fail, find_stemedb, run, say
 
-SEED = 1  # fixed, so that later runs query the first run's claims
+SEED = 1  # of the claims: each run finds those of the first
 AWAY = 2  # the node that is killed
 P99_MS_MAX = 10
-PATIENCE_S = 300  # timeout for writing the claims and running the queries
+PATIENCE_S = 300  # for the claims to be written, and the questions
 
 
 def main():

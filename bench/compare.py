@@ -83,7 +83,7 @@ def alone(program: Path, client: Path, processes: Processes, claims: list[bytes]
     before = core_seconds(processes)
     write(port, claims)
     spent = core_seconds(processes) - before
-    yield "CPU time of an uploaded claim, us", spent / len(claims) * 1e6
+    yield "core time of an uploaded claim, us", spent / len(claims) * 1e6
 
 
 def cluster(program: Path, client: Path, processes: Processes, claims: list[bytes]) -> Figures:
@@ -125,7 +125,7 @@ def latency_us(port: int, requests: Sequence[tuple[str, str, bytes | None, bytes
 
 
 def load(client: Path, processes: Processes, ports: list[int]) -> Figures:
-    """The CPU time that all nodes take for single writes, and for queries."""
+    """The core time that all nodes take for single writes, and for queries."""
 
     def send(mix: str, seconds: int) -> None:
         how = ("--mix", mix, "--rate", RATE, "--seconds", seconds, "--records", HELD, "--seed", 1)
@@ -139,7 +139,7 @@ def load(client: Path, processes: Processes, ports: list[int]) -> Figures:
         before = core_seconds(processes)
         send(mix, SECONDS)
         took = core_seconds(processes) - before
-        yield f"CPU time of a {what}, us", took / (RATE * SECONDS) * 1e6
+        yield f"core time of a {what}, us", took / (RATE * SECONDS) * 1e6
 
 
 def write(port: int, claims: list[bytes]) -> None:
@@ -151,7 +151,7 @@ def write(port: int, claims: list[bytes]) -> None:
 
 
 def core_seconds(processes: Processes) -> float:
-    """The total CPU time of all running nodes."""
+    """How long all running nodes had a core so far."""
     ticks = 0
     for process in processes.running.values():
         fields = Path(f"/proc/{process.pid}/stat").read_text().rpartition(")")[2].split()

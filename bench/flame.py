@@ -1,14 +1,14 @@
 #!/usr/bin/env python3
-"""Draws flame graphs of the nodes' CPU time: one for single writes, and one for queries.
+"""Where the processor time of nodes goes: a flame graph of single writes, and one of questions.
 
 Three nodes on loopback that keep their index in fjall, and `stemedb bench` asks for more than they
-can do; meanwhile perf samples their stacks about 100 times a second. Writes
+can do; meanwhile perf looks some 100 times a second at what they are at. Writes
 docs/flame-write.svg and docs/flame-query.svg: the wider, the more time; hover for names, click to
 look closer. Threads are at the bottom: `tokio-rt-worker` speaks with clients and other nodes,
 `verifier` verifies, `writer` writes the log and the index.
 
 Needs perf (Debian: linux-perf) and inferno (`cargo install inferno`), and a node with symbols: the
-release build has them. Set STEMEDB to use a prebuilt binary.
+release build has them. A node that is built already can be named with STEMEDB.
 """
 
 import argparse
@@ -22,10 +22,10 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).resolve().parents[1] / "tests/trials"))
 from nodes import HOST, ROOT, Cluster, Processes, fail, find_stemedb, get, say, until
 
-# Each workload, its route, and its requests per second: enough to saturate two cores.
+# What is sent, the route that it goes to, and how much a second: more than two cores do.
 KINDS = {"write": ("write=1", "/v1/assert", 6_000), "query": ("authority=1", "/v1/query", 12_000)}
-LOAD_S = 15  # duration of the load; delayed requests may run past it
-LOOKS_S = 8  # duration of the sampling
+LOAD_S = 15  # for how long it is sent; late requests come after that
+LOOKS_S = 8  # for how long perf looks
 TOOLS = ("perf", "inferno-collapse-perf", "inferno-flamegraph")
 
 

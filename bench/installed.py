@@ -32,7 +32,7 @@ from nodes import HOST, Cluster, Processes, fail, find_stemedb, free_ports, run,
 
 CONNECTIONS = 63
 SECONDS = 5
-SETTLE_S = 2  # wait for background work, which counts towards a store's CPU time
+SETTLE_S = 2  # for what a store does after it has answered, which counts as its CPU time
 RIVALS = 5
 SIGNED_PER_NODE = 30_000  # more than a node takes in a round
 POSTGRES = Path("/usr/lib/postgresql/15/bin")

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Measures the CPU time that checking an access key adds to a request.
+"""What checking a key costs a request, in processor time of the node.
 
 Two nodes with the same claims are used in turn, a short while each: one whose cluster is open, and
-one that is asked with a key that has prefixes and limits. Other load on the machine thus affects
-both equally. Needs a release build; 2 min.
+one that is asked with a key that has prefixes and limits. So whatever else the machine does meets
+both alike. Needs a release build; 2 min.
 """
 
 import http.client
@@ -25,7 +25,7 @@ Request = tuple[str, str, bytes | None]
 
 
 class MeasuredNode:
-    """A standalone node whose CPU time is measured."""
+    """A node alone, and how much processor time it takes."""
 
     def __init__(self, processes: Processes, program: Path, name: str) -> None:
         self.data = processes.work / name

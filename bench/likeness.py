@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Times similarity searches among 100,000 vectors of 768 dimensions, with and without a subject
+"""How long a search by likeness takes among 100,000 vectors of 768 numbers: in all, and under a
 prefix. 1 min."""
 
 import json

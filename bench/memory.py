@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares an agent's write and query latency with that of Mem0 on its own store.
+"""How long an agent waits to say and to ask something, beside Mem0 with its own store.
 
 Both make vectors with the same model on this machine. Mem0 stores what it is told as it is, without
 a language model, in Qdrant on disk. Needs the Python package `stemedb`, sentence-transformers,
@@ -25,7 +25,7 @@ THINGS = "deadline budget owner colour status priority reviewer language licence
 
 
 def timed(what: str, times: int, act: Callable[[int], object]) -> None:
-    """Repeats an operation, and prints its median and p99 latency."""
+    """Does it so often, and prints median and p99."""
     took = []
     for number in range(times):
         begun = time.perf_counter()

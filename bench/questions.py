@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Measures the cost of writes, and of queries on a question with many records.
+"""What an answer costs on a question with much on it, and what writes cost.
 
-Each query follows a new claim on that question.
+The question is asked each time after a new claim there.
 
 Gives the same signed claims to one node of each program in turn, so that programs can be compared
 in one run:
@@ -30,9 +30,9 @@ from nodes import FJALL, HOST, Processes, fail, find_stemedb, get, run, start_al
 BEGIN_MS = 1_700_000_000_000
 LATER_MS = BEGIN_MS + 10**9  # newer than all others
 LENSES = ("authority", "skeptic")
-ASKED = 10  # queries per lens and round
-OTHERS_S = 10  # duration of the small queries, with and without a concurrent large one
-OTHERS_REST_S = 0.005  # pause between small queries
+ASKED = 10  # times by each lens, in each round
+OTHERS_S = 10  # for so long others ask, with a large question beside theirs and without
+OTHERS_REST_S = 0.005  # between two of their questions
 LINES_AT_ONCE = 2_000
 
 Lines = list[bytes]
@@ -119,7 +119,7 @@ def exported(program: Path, processes: Processes, lines: list[str]) -> Lines:
 
 
 def start(program: Path, processes: Processes) -> tuple[int, collections.abc.Callable[[], None]]:
-    """Starts a node; returns its port and a way to stop it."""
+    """A new node: its port, and what ends it."""
     name = f"node {len(list(processes.work.glob('*.log')))}"
     port = start_alone(program, processes, name, FJALL)["BIND"]
 

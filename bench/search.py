@@ -89,7 +89,7 @@ def main() -> None:
                 f"{'with' if has_index else 'without'} the index: "
                 f"{options.claims / took:,.0f} claims/s, {spent:.1f} us of a core each"
             )
-            print(f"peak resident memory: {peak_mib(process.pid):.0f} MiB")
+            print(f"resident memory at most: {peak_mib(process.pid):.0f} MiB")
         size = sum(
             file.stat().st_size
             for file in (processes.work / "node index True" / "search").rglob("*")
@@ -116,7 +116,7 @@ def asked(said: list[str], chance: random.Random) -> str:
 
 
 def start(program: Path, processes: Processes, has_index: bool) -> int:
-    """Starts a node that replaces the previous one, and returns its port."""
+    """Starts a node in the place of the one before; its port."""
     for name in list(processes.running):
         processes.running[name].terminate()
         processes.running.pop(name).wait()
@@ -151,7 +151,7 @@ def core_seconds(pid: int) -> float:
 
 
 def search(port: int, searches: list[str], rate: int, seconds: int) -> list[float]:
-    """The latency of each search from its scheduled time, in milliseconds."""
+    """How long each waits from when it is due, in milliseconds."""
     waited: list[float] = []
     due = iter([time.monotonic() + number / rate for number in range(rate * seconds)])
     lock = threading.Lock()

@@ -198,7 +198,7 @@ class TableRace:
         return body.decode()
 
     def delays_of_changes_ms(self) -> list[float]:
-        """Delays from the start of a write until the change stream delivers its row."""
+        """From the beginning of a write to its row in the stream."""
         delays = []
         with (
             contextlib.closing(connect(self.port, PATIENCE_S)) as subscriber,
@@ -218,7 +218,7 @@ class TableRace:
         return delays
 
     def memory_of_download_mib(self, prefix: str) -> float:
-        """The rise in a node's peak memory while it serves a download."""
+        """How far the peak memory of the node that sends it rises."""
         pid = self.processes.running["node-1"].pid
         Path(f"/proc/{pid}/clear_refs").write_text("5")  # the peak becomes the present size
         before = nodes.peak_mib(pid)
@@ -226,7 +226,7 @@ class TableRace:
         return nodes.peak_mib(pid) - before
 
     def p99_ms(self, scans: bool) -> float:
-        """The p99 of single queries, with or without a concurrent scan of the table."""
+        """Of single queries, while another client does or does not read the whole table."""
         paths = (
             f"/v1/query?subject=item://{random.randrange(10_000):08}&predicate={column}"
             for column in random.choices(COLUMNS, k=2 * QUERIES_A_SECOND * QUERY_SECONDS)
@@ -278,7 +278,7 @@ def timed(work: Callable[[], str], pause_s: float = SETTLE_S) -> tuple[float, st
 
 
 def compare(what: str, *contestants: Callable[[], str]) -> list[str]:
-    """Times StemeDB and PostgreSQL in turn, and returns their outputs."""
+    """Times ours and theirs in turn, and returns their outputs."""
     rounds = [[timed(work, pause_s=1) for work in contestants] for _ in range(ROUNDS)]
     ours, theirs = (statistics.median(seconds for seconds, _ in laps) for laps in zip(*rounds))
     report(f"{what}, s", ours, theirs)

@@ -36,7 +36,7 @@ class GeneratedClient:
     """The client of one listener, which notes the routes that were used."""
 
     def __init__(self, url: str, package: Path) -> None:
-        """Generates the client. A warning means that it would lack a route or a field."""
+        """Makes it. A warning names a route or a field that it would lack."""
         description = package.with_suffix(".json")
         description.write_bytes(httpx.get(f"{url}/v1/openapi.json").raise_for_status().content)
         command = [
@@ -49,7 +49,7 @@ class GeneratedClient:
             "--path",
             str(description),
         ]
-        # The generator formats its output with a tool from the same environment.
+        # It formats what it writes with a program that was installed beside it.
         found = {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
         command += ["--config", SETTINGS, "--output-path", str(package)]
         made = subprocess.run(
@@ -71,7 +71,7 @@ class GeneratedClient:
         return importlib.import_module(self.routes[name])
 
     def told(self, name: str, *path: str, **query: object) -> Any:
-        """A route's response, round-tripped through its generated class."""
+        """What a route answers, read into its class and out of it again."""
         for _ in range(900):
             reply = self.route(name).sync_detailed(*path, client=self.client, **query)
             if reply.status_code != 503:  # the text index is still being made
@@ -83,7 +83,7 @@ class GeneratedClient:
         return known
 
     def is_refused(self, name: str, **given: object) -> None:
-        """Checks that the client parses an error response."""
+        """A refusal is read, too."""
         reply = self.route(name).sync_detailed(client=self.client, **given)
         assert 400 <= reply.parsed.status == reply.status_code < 500, (name, reply.content)
 
