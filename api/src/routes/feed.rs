@@ -4,7 +4,7 @@
 //! took the last.
 
 use super::App;
-use super::describe::ExportProblems;
+use super::describe::{EventStream, ExportProblems};
 use crate::database::{Feed, FeedItem, FeedNotice};
 use crate::problem::RequestFault;
 use crate::query::{FeedQuery, TableFeedQuery, feed as request, table_feed};
@@ -48,8 +48,7 @@ const RETRY: &[u8] = b"retry: 500\n\n";
         (
             status = 200,
             description = "Records, cursors and notices.",
-            body = String,
-            content_type = "text/event-stream"
+            content((EventStream = "text/event-stream"), (String = "application/x-ndjson")),
         ),
         ExportProblems,
     ),
@@ -77,7 +76,7 @@ pub(crate) async fn feed(
         (
             status = 200,
             description = "Batches of changes.",
-            content((String = "text/event-stream"), (TableChanges = "application/x-ndjson")),
+            content((EventStream = "text/event-stream"), (TableChanges = "application/x-ndjson")),
         ),
         ExportProblems,
     ),

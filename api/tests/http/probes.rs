@@ -122,6 +122,12 @@ async fn the_document_describes_every_route_and_the_docs_need_no_network() {
         post /v1/vote: 200 201 400 401 403 408 410 413 415 422 429 500 503 507
     "#]]
     .assert_eq(&calls);
+    for path in ["/v1/feed", "/v1/table/changes"] {
+        let content = &document["paths"][path]["get"]["responses"]["200"]["content"];
+        let events = &content["text/event-stream"]["schema"]["$ref"];
+        assert_eq!(events, "#/components/schemas/EventStream");
+        assert!(content["application/x-ndjson"].is_object(), "{path}");
+    }
     let admin = http
         .send(
             &http.admin,

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Holds a running node to its OpenAPI documents with schemathesis.
 #
-#   tests/trials/contract/run.sh [EXAMPLES]     40 an operation by default, which takes about a minute
+#   tests/trials/contract/run.sh [EXAMPLES]     40 for each operation by default
 #
 # Exits 1 on a 5xx, an undocumented status, media type or header, a body of another shape, a panic,
 # or a success that was never seen.
@@ -12,7 +12,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../../.."
 
 readonly EXAMPLES="${1:-40}"
-readonly SEED=1
+readonly SEED="${SEED:-1}"
 readonly VENV="${CONTRACT_VENV:-target/contract-venv}"
 # Each check is a promise of the documents. Left out:
 #   positive_data_acceptance: a body of the right shape is refused all the same if its signature is
@@ -54,7 +54,8 @@ if [[ -z "${STEMEDB:-}" ]]; then
     STEMEDB="${CARGO_TARGET_DIR:-target}/debug/stemedb"
 fi
 [[ -x "$VENV/bin/python" ]] || python3 -m venv "$VENV"
-"$VENV/bin/pip" install --quiet --disable-pip-version-check -r tests/trials/contract/requirements.txt
+"$VENV/bin/pip" install --quiet --disable-pip-version-check \
+    -r tests/trials/contract/requirements.txt
 
 work=$(mktemp -d)
 node=""

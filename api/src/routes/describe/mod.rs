@@ -4,7 +4,7 @@
 mod receipt;
 mod request;
 
-pub(crate) use receipt::{EnvelopeLines, Health, LineResult, Readiness};
+pub(crate) use receipt::{EnvelopeLines, EventStream, Health, LineResult, Readiness};
 pub(crate) use request::{
     AliasEnvelope, AssertionEnvelope, EpochEnvelope, GoldStandardEnvelope, OutcomeEnvelope,
     PredicateEnvelope, RetractionEnvelope, RuleEnvelope, SourceEnvelope, StreamParameters,
@@ -57,6 +57,7 @@ pub(crate) fn document(routes: OpenApi) -> OpenApi {
     let mut document = Head::openapi();
     document.merge(routes);
     super::write_token::describe(&mut document);
+    add_common_errors(&mut document);
     let bearer = HttpBuilder::new().scheme(HttpAuthScheme::Bearer).build();
     if let Some(components) = &mut document.components {
         components.add_security_scheme(KEY_SCHEME, SecurityScheme::Http(bearer));
@@ -67,6 +68,30 @@ pub(crate) fn document(routes: OpenApi) -> OpenApi {
         SecurityRequirement::new(KEY_SCHEME, Vec::<String>::new()),
     ]);
     document
+}
+
+/// Adds the errors that a request can get before it reaches its route's handler.
+fn add_common_errors(document: &mut OpenApi) {
+    // The HTTP server itself sends 414 and 431, so they have no body.
+    let errors = [
+        ("400", problem(400)),
+        ("414", Response::new("The URL is too long.")),
+        ("431", Response::new("The URL and headers are too large.")),
+    ];
+    let operations = document.paths.paths.values_mut().flat_map(|path| {
+        [
+            &mut path.get,
+            &mut path.post,
+            &mut path.put,
+            &mut path.delete,
+        ]
+    });
+    for operation in operations.flatten() {
+        for (status, error) in &errors {
+            let response = operation.responses.responses.entry((*status).to_owned());
+            response.or_insert_with(|| error.clone().into());
+        }
+    }
 }
 
 macro_rules! problems {
@@ -87,25 +112,25 @@ macro_rules! problems {
 
 problems! {
     /// The error responses of a route that writes one record.
-    WriteProblems: 400 408 410 413 415 422 429 500 503 507;
+    WriteProblems: 408 410 413 415 422 429 500 503 507;
     /// The error responses of a bulk write. The error of a single record is reported in its line.
-    StreamProblems: 400 415 429 500 503 507;
+    StreamProblems: 415 429 500 503 507;
     /// The error responses of a route that returns a stream of records.
-    ExportProblems: 400 429 500 503;
+    ExportProblems: 429 500 503;
     /// The error responses of a query.
-    QueryProblems: 400 422 429 500 503;
+    QueryProblems: 422 429 500 503;
     /// The error responses of a query whose parameters are in the body.
-    LongQueryProblems: 400 408 413 415 422 429 500 503;
+    LongQueryProblems: 408 413 415 422 429 500 503;
     /// The error responses of drafting an act.
-    ActProblems: 400 408 409 413 415 422 429 500 503;
+    ActProblems: 408 409 413 415 422 429 500 503;
     /// The error responses of a read by id.
-    RecordProblems: 400 404 410 429 500 503;
+    RecordProblems: 404 410 429 500 503;
     /// The error responses of an erasure.
-    EraseProblems: 400 404 408 413 415 422 500 503 507;
+    EraseProblems: 404 408 413 415 422 500 503 507;
     /// The error responses of a change to the cluster.
-    ChangeProblems: 400 408 409 413 415 422 500 503;
+    ChangeProblems: 408 409 413 415 422 500 503;
     /// The error responses of a change to one node's behaviour.
-    SteeringProblems: 400 408 413 415 422 500 503;
+    SteeringProblems: 408 413 415 422 500 503;
     /// The error responses of a backup.
     BackupProblems: 409 500 503;
     /// The error responses of a route that can fail only on access control.
@@ -119,7 +144,7 @@ pub(crate) struct LoginProblems;
 
 impl IntoResponses for LoginProblems {
     fn responses() -> BTreeMap<String, RefOr<Response>> {
-        let statuses = [400, 401, 403, 404, 408, 409, 413, 415, 422, 429, 500, 503];
+        let statuses = [401, 403, 404, 408, 409, 413, 415, 422, 429, 500, 503];
         statuses
             .map(|status| (status.to_string(), problem(status).into()))
             .into()

@@ -1,4 +1,4 @@
-//! OpenAPI schemas of the responses to bulk writes and probes.
+//! OpenAPI schemas of the responses to bulk writes, subscriptions and probes.
 
 use crate::problem::Problem;
 use api_types::admin::{ReadinessPart, ReportedFinding, Speaks};
@@ -10,6 +10,25 @@ use utoipa::ToSchema;
 #[derive(Serialize, ToSchema)]
 #[schema(format = Binary)]
 pub(crate) struct EnvelopeLines(String);
+
+/// Server-sent events. OpenAPI 3.1 has no schema for the items of a stream, so some tools apply
+/// this schema to the whole body, and others to each event.
+#[derive(Serialize, ToSchema)]
+#[serde(untagged)]
+#[expect(dead_code, reason = "it only describes a response")]
+pub(crate) enum EventStream {
+    /// The whole body, as text.
+    Text(String),
+    /// One parsed event.
+    Event {
+        /// The kind of event; absent for a record.
+        event: Option<String>,
+        /// The cursor from which to resume.
+        id: Option<String>,
+        /// One JSON object, as in a line of NDJSON.
+        data: String,
+    },
+}
 
 /// An accepted line. It has a schema of its own because client generators need a name.
 #[derive(Debug, Serialize, ToSchema)]
