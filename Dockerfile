@@ -41,7 +41,7 @@ WORKDIR /src
 COPY . .
 # The build sees no .git.
 ARG STEMEDB_COMMIT
-# The same commit and profile give the same bytes, as tests/trials/reproducible.sh shows: versions are
+# The same commit and profile give the same bytes (tests/trials/reproducible.sh): versions are
 # locked, folders are always these, and C code that wants the time of its building gets the epoch.
 RUN binary="$(SOURCE_DATE_EPOCH=0 deploy/profile/build.sh)" \
     && strip --strip-debug -o /stemedb "$binary"

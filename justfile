@@ -7,9 +7,13 @@ default:
 demo *args:
     cargo run -p stemedb -- demo {{args}}
 
-# what every change must pass
+# the gate, which every change must pass
 ci:
     .ci/run
+
+# the slower checks: `just full --list`, `just full --changed main`, `just full STEP...`
+full *args:
+    @.ci/full {{args}}
 
 # a quick verdict on what differs from a commit: formatting, lints, unit tests
 check base="HEAD":
@@ -22,15 +26,15 @@ lint:
     cargo clippy --workspace --all-targets -- -D warnings
 
 test *args:
-    cargo test --workspace {{args}}
+    .ci/test --workspace {{args}}
 
 # the tests of real processes whose names have this text
 process name:
-    cargo test --workspace --test processes {{name}}
+    .ci/test --workspace --test processes -- --include-ignored {{name}}
 
 # the long tests of real processes, with an optimised node
 soak *names:
-    cargo test --profile profiling -p stemedb --test processes -- --ignored {{names}}
+    .ci/test --profile profiling -p stemedb --test processes -- --ignored {{names}}
 
 # target/profiling/stemedb, for comparing speed
 fast:
@@ -69,7 +73,7 @@ sim *args:
 
 # the laws of lenses and of merged answers, with more cases than in the tests
 laws cases="10000":
-    PROPTEST_CASES={{cases}} cargo test -p model -p node --lib -- lens::tests::laws read::merge
+    PROPTEST_CASES={{cases}} .ci/full laws
 
 # It also fails if a fault, or what only faults lead to, never occurred.
 # what a night is for: every scenario over many seeds
@@ -188,13 +192,11 @@ release *args:
 profile:
     deploy/profile/make.py
 
-# Needs Debian's postgresql-15 and etcd-server.
-# the same claims to three nodes, to PostgreSQL with a standby and to etcd, in turn
-race *args:
-    command -v psql >/dev/null && command -v etcd >/dev/null || \
-        { echo "first: apt-get install postgresql-15 etcd-server" >&2; exit 1; }
-    SHIPPED="$(realpath "${STEMEDB:-$(deploy/profile/build.sh)}")" && export SHIPPED && \
-        cargo bench -p stemedb --bench race -- {{args}}
+# Needs Debian's postgresql-15 and wrk, and PyPI's blake3 and pynacl.
+# single requests and a merged table, beside PostgreSQL
+race:
+    bench/installed.py
+    bench/tables.py
 
 # what questions take while one of three nodes is away, beside what they take while none is
 away *args:

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """Checks the Python package as its users have it: installed from a wheel, outside of the checkout.
 
-Runs the pages that people begin with, as they are written, then its lints, type checks and tests
-with real nodes. The argument is a folder with the wheel; without one it is built from the last
-commit. Needs uv. A node that is built already can be named with STEMEDB.
+Runs the pages that people begin with, as they are written, then its tests with real nodes. The
+argument is a folder with the wheel; without one it is built from the last commit. Needs uv. A node
+that is built already can be named with STEMEDB.
 """
 
 import os
@@ -34,19 +34,13 @@ def main() -> None:
         if "2027-01-15" not in run_example(python, HERE / "README.md", Path(work) / "readme"):
             sys.exit("the README gives another answer")
         said = run_example(python, PAGE, Path(work) / "page")
-        for command in (["check"], ["format", "--check"]):
-            subprocess.run([python, "-m", "ruff", *command], cwd=HERE, check=True)
-        # mypy reads the adapters' libraries for about as long as the tests run: both go at once.
-        with subprocess.Popen([python, "-m", "mypy"], cwd=HERE) as mypy:
-            user = os.environ | {
-                "STEMEDB_URL": url(start_alone(program, processes, "node")["BIND"]),
-                "STEMEDB_KEY_DIR": f"{work}/keys",
-                "STEMEDB": str(program),
-            }
-            tests = [python, "-m", "pytest", "-q", "-p", "no:cacheprovider", HERE / "tests"]
-            subprocess.run(tests, cwd=work, env=user, check=True)
-        if mypy.returncode:
-            sys.exit("mypy found errors")
+        user = os.environ | {
+            "STEMEDB_URL": url(start_alone(program, processes, "node")["BIND"]),
+            "STEMEDB_KEY_DIR": f"{work}/keys",
+            "STEMEDB": str(program),
+        }
+        tests = [python, "-m", "pytest", "-q", "-p", "no:cacheprovider", HERE / "tests"]
+        subprocess.run(tests, cwd=work, env=user, check=True)
         say(said)
         *today, on_tuesday = said.splitlines()
         if "2027-03-01" not in "".join(today) or on_tuesday != "2027-01-15":

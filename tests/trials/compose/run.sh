@@ -41,7 +41,9 @@ docker info >/dev/null 2>&1 ||
 if docker compose version >/dev/null 2>&1; then program=(docker compose)
 elif command -v docker-compose >/dev/null; then program=(docker-compose)
 else missing "there is no docker compose"; fi
-compose() { "${program[@]}" --file docker-compose.yml --file tests/trials/compose/of-debian.yml "$@"; }
+compose() {
+    "${program[@]}" --file docker-compose.yml --file tests/trials/compose/of-debian.yml "$@"
+}
 pilot() { "${program[@]}" --project-name "$COMPOSE_PROJECT_NAME-pilot" --file "$PILOT" "$@"; }
 
 say "a static binary"

@@ -10,7 +10,7 @@
 # deb: only the package
 #
 # Wants docker, debootstrap, lintian, cargo and root. A node that is built already can be named with
-# STEMEDB, and an image with systemd that `tests/trials/debian.sh` made with STEMEDB_DEBIAN. RELEASED
+# STEMEDB, and an image with systemd that `../debian.sh` made with STEMEDB_DEBIAN. RELEASED
 # names programs of earlier releases, separated by colons: a package of each is upgraded. Without
 # it, an earlier revision of the same package is. The containers have the page's addresses, 10.0.0.1
 # to 10.0.0.3, on a network without a way out. All of it is removed at the end.

@@ -1,7 +1,6 @@
 use super::*;
 use proptest::prelude::*;
 use proptest::sample::{select, subsequence};
-use proptest::test_runner::RngSeed;
 
 const YEARS: [i64; 4] = [9, 10, 11, 50];
 
@@ -25,10 +24,7 @@ fn scene(is_many: bool) -> ActScene {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig {
-        rng_seed: RngSeed::Fixed(1),
-        ..ProptestConfig::with_cases(200)
-    })]
+    #![proptest_config(ProptestConfig::with_cases(200))]
 
     #[test]
     fn an_act_does_what_it_says_in_its_period_and_nothing_else(

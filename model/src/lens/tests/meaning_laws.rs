@@ -6,7 +6,6 @@ use crate::lens::*;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
-use proptest::test_runner::RngSeed;
 
 /// Families of related values. Each scene draws its statements from one family.
 const FAMILIES: [&str; 7] = [
@@ -59,10 +58,9 @@ fn strongest(scene: &LensScene) -> TierAnswer {
     layers.tiers.swap_remove(0)
 }
 
-fn seeded() -> ProptestConfig {
+fn many_cases() -> ProptestConfig {
     let usual = ProptestConfig::default();
     ProptestConfig {
-        rng_seed: RngSeed::Fixed(6),
         cases: usual.cases.max(1_000),
         failure_persistence: None,
         ..usual
@@ -70,7 +68,7 @@ fn seeded() -> ProptestConfig {
 }
 
 proptest! {
-    #![proptest_config(seeded())]
+    #![proptest_config(many_cases())]
 
     #[test]
     fn a_weaker_tier_changes_nothing_in_a_stronger_one(

@@ -11,7 +11,6 @@ use proptest::collection::vec;
 use proptest::option::weighted;
 use proptest::prelude::*;
 use proptest::sample::select;
-use proptest::test_runner::RngSeed;
 
 /// All times in a scene are multiples of this.
 const TICK_MS: u32 = 100_000;
@@ -84,8 +83,6 @@ impl LensScene {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
     #[test]
     fn a_period_has_the_answer_of_each_of_its_moments(scene in dated_scene(), lens in lens()) {
         let claims = scene.stored();
