@@ -17,9 +17,11 @@ const DISPUTE_BYTES_MAX: usize = 64 << 20;
 const DISPUTE_BYTES: usize = 320;
 /// Maximum number of authors in a ledger.
 const AUTHORS_MAX: usize = 20_000;
+/// Maximum number of single-author questions in a ledger.
 const LONE_ANSWERS_MAX: usize = 2_000_000;
 /// Estimated size of an author's entry.
 const AUTHOR_BYTES: usize = 400;
+/// Estimated size of a single-author question's entry.
 const LONE_ANSWER_BYTES: usize = 24;
 
 /// An author's index in a ledger.

@@ -319,7 +319,7 @@ impl RelayRun {
 
     async fn record(&mut self, number: u64, record: WireRecord) {
         if !self.following.speaks_for(number, record.home) {
-            return; // the owner that is now followed for this home sends it too
+            return; // the owner now followed for this partition also sends the record
         }
         let Some(envelope) = encoding::from_wire(&record)
             .ok()

@@ -334,7 +334,7 @@ impl FeedRelays {
         };
         let goes_on_elsewhere = || {
             if relay.homes.len() < usize::from(Home::COUNT) {
-                return self.is_recent(&reached, &relay.homes); // they now get one for all homes
+                return self.is_recent(&reached, &relay.homes); // readers move to a full relay
             }
             let covers = |other: &Arc<OwnerRelay>| {
                 let held = other.held();

@@ -152,7 +152,7 @@ impl LearningService {
         };
         if run.memory_bytes_max > self.memory_bytes_max {
             return Err(refused(format!(
-                "the run in force was given {} bytes: check it on a node whose \
+                "the run in force had a memory limit of {} bytes: check it on a node whose \
                  learn.memory_bytes_max is at least that",
                 run.memory_bytes_max
             )));
@@ -188,7 +188,7 @@ impl LearningService {
         let observer = Box::pin(observed).await.map_err(ChangeError::Read)?;
         let turn = Arc::clone(turn);
         let finished = self.node.store.read(move |_| {
-            let _turn = turn; // until the memory is free, even if the caller no longer waits
+            let _turn = turn; // held until the memory is freed, even if the caller cancels
             observer.finish()
         });
         finished.await.or(Err(ChangeError::Read(ReadError::Fault)))

@@ -50,7 +50,7 @@ impl LearningService {
         }
         if !self.node.is_alone() {
             let spread = Box::pin(until_final(&self.gatherer, latest));
-            tokio::time::timeout(SPREAD_DEADLINE, spread).await.ok(); // it is stored anyway
+            tokio::time::timeout(SPREAD_DEADLINE, spread).await.ok(); // the run is stored anyway
         }
         Ok((id, created))
     }
@@ -62,7 +62,7 @@ impl LearningService {
         let admission = &standing.admission;
         if admission.blocked.contains_key(&agent) {
             return Err(refused(format!(
-                "the key by which this node signs what it learns is blocked: `stemedb agent \
+                "this node's key for signing learned models is blocked: run `stemedb agent \
                  unblock {agent}`, or learn on another node"
             )));
         }
@@ -79,7 +79,7 @@ impl LearningService {
         let batch = vec![record.into_envelope()];
         let written = Box::pin(self.writes.submit(batch, SubmitTerms::default()));
         let written = tokio::time::timeout(WRITE_DEADLINE, written).await;
-        let mut written = written.or(Err(not_ready("the disk of this node does not answer")))?;
+        let mut written = written.or(Err(not_ready("this node's disk is not responding")))?;
         match written.pop().unwrap_or(Err(SubmitError::Fault)) {
             Ok(receipt) => Ok(receipt.outcome),
             Err(error) if error.passes() => {

@@ -43,7 +43,7 @@ pub(crate) async fn run(
         });
         match compacted.await {
             Ok(returned) => maintenance = returned,
-            Err(BrokenWork) => return, // it was logged
+            Err(BrokenWork) => return, // the failure is already logged
         }
     }
 }
@@ -55,10 +55,10 @@ fn close_gaps(maintenance: &mut StoreMaintenance, state: &NodeState) {
             state.damaged.close_gaps();
             state.metrics.set_damaged(state.damaged.count());
         }
-        Ok(false) => {} // a record is left that no node has; the scrubber names it
+        Ok(false) => {} // a record is still missing on all nodes; the scrubber reports it
         Err(error) => tracing::warn!(
             error = &error as &dyn Error,
-            "cannot forget the missing segments yet"
+            "cannot clear the list of missing log segments yet"
         ),
     }
 }
@@ -79,10 +79,10 @@ fn rests(abandoned: &AtomicBool, workers: &BlockingWorkers, clock: &dyn NodeCloc
 fn purge(maintenance: &mut StoreMaintenance, rest: &mut dyn FnMut()) {
     match maintenance.purge(rest) {
         Ok(true) => tracing::info!("the index is purged of erased records"),
-        Ok(false) | Err(StoreError::Read(_)) => {} // it is being rebuilt, or closed
+        Ok(false) | Err(StoreError::Read(_)) => {} // the index is being rebuilt, or closed
         Err(error) => tracing::warn!(
             error = &error as &dyn Error,
-            "files of the index still name erased records"
+            "cannot purge erased records from the index files"
         ),
     }
 }

@@ -167,7 +167,7 @@ impl LocalStore {
             .await
             .is_ok()
         {
-            done.await.ok(); // the node stops
+            done.await.ok(); // fails only if the node is stopping
         }
     }
 
@@ -241,9 +241,9 @@ impl LocalStore {
         let why = match self.state.clock_word() {
             ClockReport::Right | ClockReport::Alone => return None,
             ClockReport::Pending => {
-                "no other node has confirmed it since this one started, or since it jumped"
+                "no other node has confirmed it since this node started or its clock jumped"
             }
-            ClockReport::Wrong => "most other nodes were too far from it; set this machine's clock",
+            ClockReport::Wrong => "it differs too much from most nodes; set this machine's clock",
         };
         Some(why.to_owned())
     }
@@ -372,7 +372,7 @@ pub(crate) fn stopping() -> SubmitError {
 /// Returns a finding if the node has more records than its index engine is suited for.
 fn outgrown(engine: IndexEngine, records: u64) -> Option<(Code, String)> {
     let max = engine.records_max().filter(|max| records > *max)?;
-    let what = format!("it has more than the {max} records that the {engine} index suits");
+    let what = format!("it has more than the {max} records recommended for the {engine} index");
     Some((Code::IndexOutgrown, what))
 }
 

@@ -80,7 +80,10 @@ impl LossWatch {
     ) -> Self {
         let kept = founding_file::read(disk.as_ref(), &data_dir, FILE).unwrap_or_else(|error| {
             let error = &error as &dyn Error;
-            tracing::error!(error, "earlier losses of records are forgotten");
+            tracing::error!(
+                error,
+                "cannot read the file of earlier record losses; ignoring it"
+            );
             None
         });
         let kept = kept.unwrap_or_default();
@@ -173,7 +176,7 @@ impl LossWatch {
             (0, _) => tracing::info!("the lost records are back, or their loss was accepted"),
             (records, _) => tracing::error!(
                 records,
-                "records are gone with a part of the log; other nodes may have them"
+                "records were lost with part of the log; other nodes may have them"
             ),
         }
         self.saved.clone_from(tallies);
@@ -307,7 +310,7 @@ mod tests {
         assert_eq!(missing(ledger, [&[], &[]], 0), Some((2, 1, false)));
         let kept = [home(0)].into_iter().collect();
         ledger.apply(LossDecisions { kept, accepted });
-        assert_eq!(missing(ledger, [&[], &[]], 0), None, "the home moved away");
+        assert_eq!(missing(ledger, [&[], &[]], 0), None, "the partition moved");
     }
 
     #[test]

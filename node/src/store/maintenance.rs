@@ -71,7 +71,7 @@ impl MaintenanceWorker {
     pub(crate) async fn work(mut self, mut spares: Receiver<SpareJob>) {
         let mut period: u64 = 0;
         let mut rounded_at = self.state.clock.monotonic();
-        let mut pause = Duration::ZERO; // a rebuild begun while opening goes on at once
+        let mut pause = Duration::ZERO; // continue a rebuild begun while opening at once
         loop {
             match next(&mut spares, pause).await {
                 MaintenanceStep::Prepare(job) => self.spare = Some(job),
@@ -181,7 +181,7 @@ impl MaintenanceWorker {
         }
     }
 
-    /// Scrubs a piece of the log if one is due. Returns whether another one is.
+    /// Scrubs the next piece of the log, if the rate limit allows. Returns whether more is due.
     fn scrub(&mut self) -> bool {
         let (left, _) = &mut self.to_scrub;
         if *left == 0 {
@@ -229,8 +229,8 @@ impl MaintenanceWorker {
         self.to_scrub.0 > 0
     }
 
-    /// Notes the records that cannot be read in damaged places, so that other nodes are asked for
-    /// them.
+    /// Notes the unreadable records in damaged log ranges, so that they are requested from other
+    /// nodes.
     fn note_unreadable(&mut self, damages: &[LogDamage]) {
         for damage in damages {
             let place = (damage.segment, damage.generation, damage.from, damage.to);
@@ -285,18 +285,18 @@ impl MaintenanceWorker {
 
 /// The next step of the worker.
 enum MaintenanceStep {
-    /// Prepare a segment: the writer asks for it.
+    /// Prepare the next log segment, as the writer requested.
     Prepare(SpareJob),
-    /// Look for something to do.
+    /// Check for due work.
     Look,
-    /// End: the writer is gone.
+    /// Stop, because the writer has ended.
     End,
 }
 
-/// Waits for the writer to ask for something, but no longer than for this pause.
+/// Waits up to `pause` for a request from the writer.
 async fn next(spares: &mut Receiver<SpareJob>, pause: Duration) -> MaintenanceStep {
     if pause.is_zero() {
-        tokio::task::yield_now().await; // inline, other tasks need their turn
+        tokio::task::yield_now().await; // when run inline, let other tasks proceed
         return match spares.try_recv() {
             Ok(job) => MaintenanceStep::Prepare(job),
             Err(TryRecvError::Empty) => MaintenanceStep::Look,

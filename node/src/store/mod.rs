@@ -1,7 +1,7 @@
 //! This node's own store behind its queues: signatures are verified, one writer changes the store,
 //! reads that may block are limited, and maintenance runs the tasks that are due.
 //!
-//! It knows no other node.
+//! This module never contacts other nodes.
 
 pub(crate) mod blocking_pool;
 pub(crate) mod clock_watch;

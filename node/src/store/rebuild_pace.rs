@@ -3,18 +3,19 @@
 use std::time::Duration;
 use storage::store::RebuildProgress;
 
-/// No estimate before so much time has passed.
+/// How long a pass must have run before its remaining time is estimated.
 const MEASURED_MIN: Duration = Duration::from_secs(1);
 
-/// The pace of one rebuild.
+/// Measures the speed of an index rebuild, to estimate its remaining time.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct RebuildPace {
-    /// When the pass was first looked at, and how far it was.
+    /// The time and progress of the current pass's first sample.
     begun: Option<(Duration, RebuildProgress)>,
 }
 
 impl RebuildPace {
-    /// How many seconds are left at `now`, on the monotonic clock.
+    /// Estimates the seconds left at the monotonic time `now`. `None` if too little has been
+    /// measured.
     pub(crate) fn seconds_left(&mut self, progress: RebuildProgress, now: Duration) -> Option<u64> {
         self.begun
             .take_if(|(_, from)| from.is_second_pass() != progress.is_second_pass());
@@ -29,7 +30,7 @@ impl RebuildPace {
         u64::try_from(millis.checked_div(u128::from(done))? / 1000).ok()
     }
 
-    /// It is over.
+    /// Resets the measurement after a rebuild ends.
     pub(crate) fn end(&mut self) {
         self.begun = None;
     }

@@ -1,15 +1,15 @@
-//! Keeps some room free on the disks of log and index, by refusing writes before a disk is full. An
-//! index engine that runs out of room in the middle of a batch could not go on. This module never
-//! frees anything.
+//! Keeps space free on the disks of the log and index, by refusing writes before a disk is full. An
+//! index engine cannot continue after running out of space in the middle of a batch. This module
+//! never frees anything.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 use storage::disk::Disk;
 
-/// With less free, an index may not get its next write onto the disk.
+/// With less free space than this, an index's next write may fail.
 const LAST_BYTES: u64 = 16 << 20;
 
-/// How much must be free, and where.
+/// The minimum free disk space required for a set of folders.
 #[derive(Debug)]
 pub(crate) struct DiskReserve {
     disk: Arc<dyn Disk>,
@@ -18,7 +18,7 @@ pub(crate) struct DiskReserve {
 }
 
 impl DiskReserve {
-    /// At least `free_bytes_min` bytes for each of the folders on `disk`.
+    /// Requires at least `free_bytes_min` free bytes for each of `folders`.
     pub(crate) fn new(disk: Arc<dyn Disk>, folders: Vec<PathBuf>, free_bytes_min: u64) -> Self {
         Self {
             disk,
@@ -27,8 +27,8 @@ impl DiskReserve {
         }
     }
 
-    /// Whether less is free. If the system does not answer, it counts as enough: the write itself
-    /// will fail. Cost: a system call for each folder.
+    /// Whether any folder has less free space than required. A failed check counts as enough,
+    /// leaving the write itself to fail. Makes one system call per folder.
     pub(crate) fn is_short(&self) -> bool {
         self.has_less_than(self.free_bytes_min)
     }

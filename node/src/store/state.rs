@@ -1,4 +1,4 @@
-//! The condition of a node, shared by all parts that report on it. This module decides nothing.
+//! A node's shared health and activity state. This module only stores it; others act on it.
 
 use crate::metrics::NodeMetrics;
 use crate::store::damaged::DamagedParts;
@@ -19,29 +19,29 @@ const IDLE_AFTER: Duration = Duration::from_millis(500);
 /// How long after a single query or write the next one is expected.
 const NEXT_SINGLE_WITHIN: Duration = Duration::from_millis(100);
 
-/// What other nodes report on this node's wall clock: the node itself cannot notice that the clock
-/// was wrong before it started.
+/// Other nodes' verdict on this node's wall clock. A node cannot tell by itself that its clock was
+/// already wrong at startup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ClockReport {
-    /// There is no report yet. No stamp is given and no ceiling reserved: a ceiling in the future
+    /// No report yet. No stamp is issued and no ceiling reserved, since a ceiling in the future
     /// could not be undone.
     Pending,
-    /// Most nodes that reported last agree with the clock; or the operator accepted it.
+    /// Most nodes in the latest reports agree with the clock, or the operator accepted it.
     Right,
     /// The node is a cluster by itself, so no other node can report.
     Alone,
-    /// Most nodes do not agree with the clock. The node acts as without a report.
+    /// Most nodes disagree with the clock, so no stamps are issued.
     Wrong,
 }
 
 impl ClockReport {
-    /// Whether stamps may be given by the clock.
+    /// Whether the clock may be used to issue stamps.
     pub(crate) fn is_trusted(self) -> bool {
         matches!(self, Self::Right | Self::Alone)
     }
 }
 
-/// Shared by the writer, the maintenance and the HTTP interface.
+/// A node's health, activity and metrics, shared by the writer, maintenance and the HTTP interface.
 #[derive(Debug)]
 pub(crate) struct NodeState {
     pub(crate) clock: Arc<dyn NodeClock>,
@@ -51,21 +51,21 @@ pub(crate) struct NodeState {
     pub(crate) compaction_due: Notify,
     clock_trouble: Mutex<Option<String>>,
     clock_word: Mutex<ClockReport>,
-    /// The present problems, noted by the parts that find them, each with its sentence.
+    /// The node's current problems, each with its message for operators.
     noticed: Mutex<BTreeMap<Code, String>>,
     /// The tasks that run as long as the node does.
     tasks: NodeTasks,
-    /// How long before this start each crash of the process was.
+    /// For each earlier crash, the time between it and this start.
     crashes: Mutex<Vec<Millis>>,
     started: Duration,
     /// The open files at the last check; `None` if the system does not report them.
     files: Mutex<Option<OpenFiles>>,
     leaving: AtomicBool,
-    /// Whether it stops only once it is drained.
+    /// Whether the node is leaving the cluster, and so stops only once it is drained.
     leaves_cluster: AtomicBool,
-    /// From when on the node is idle unless a request comes: milliseconds of monotonic time.
+    /// The monotonic time at which the node becomes idle, unless another request arrives.
     idle_from_ms: AtomicU64,
-    /// Until when a single query or write is expected, likewise.
+    /// The monotonic time until which another single query or write is expected.
     single_until_ms: AtomicU64,
     /// The position up to which the index reflects the log; signals when a record was stored.
     stored: watch::Sender<LogPosition>,
@@ -126,8 +126,8 @@ impl NodeState {
         *known = trouble;
     }
 
-    /// Notes a problem of the node, with the sentence that operators read; `None` means that it is
-    /// over. From then on readiness, `status`, `doctor` and the metrics say so.
+    /// Raises a finding with the message `what`, or clears it if `what` is `None`. Findings appear
+    /// in readiness, `status`, `doctor` and the metrics.
     pub(crate) fn notice(&self, code: Code, what: Option<String>) {
         let mut noticed = lock(&self.noticed);
         let is_new = noticed.contains_key(&code) != what.is_some();
@@ -145,7 +145,7 @@ impl NodeState {
         }
     }
 
-    /// The facts on the node itself, without those on its store and on other nodes.
+    /// Collects the node's own health facts, excluding those about its store and other nodes.
     pub(crate) fn facts(&self) -> NodeFacts {
         let noticed = lock(&self.noticed).clone();
         let ended = self.tasks.ended().into_iter().map(|(name, end)| {
@@ -165,7 +165,7 @@ impl NodeState {
         let failed = self.fatal().map(|why| (Code::LogFailed, why));
         let leaving = self.is_leaving().then(|| {
             let what = match self.leaves_cluster.load(Ordering::Relaxed) {
-                true => "the roster leaves it out: it takes no clients, and stops once drained",
+                true => "not in the roster: the node takes no clients, and stops once drained",
                 false => "stopping; still serving for a moment",
             };
             (Code::Stopping, what.to_owned())
@@ -185,7 +185,7 @@ impl NodeState {
         }
     }
 
-    /// Notes how long before this start each crash of the process was.
+    /// Records earlier crashes, each as the time between it and this start.
     pub(crate) fn note_crashes(&self, crashes: Vec<Millis>) {
         *lock(&self.crashes) = crashes;
     }
@@ -200,7 +200,7 @@ impl NodeState {
         lock(&self.noticed).contains_key(&Code::DiskFull)
     }
 
-    /// Notes whether there is room on the disk.
+    /// Raises or clears the disk-full finding and metric.
     pub(crate) fn set_disk_full(&self, full: bool) {
         let what =
             full.then(|| "the disk is full; writes are refused until there is room".to_owned());
@@ -229,13 +229,13 @@ impl NodeState {
         self.idle_from_ms.store(idle_from_ms, Ordering::Relaxed);
     }
 
-    /// Notes a query on one question, or the write of one record: their clients notice each wait.
+    /// Notes a latency-sensitive request: a query on one question, or a write of one record.
     pub(crate) fn note_single_request(&self) {
         let Millis(until_ms) = Millis::from(self.clock.monotonic() + NEXT_SINGLE_WITHIN);
         self.single_until_ms.store(until_ms, Ordering::Relaxed);
     }
 
-    /// Whether such requests are coming in.
+    /// Whether a single-question query or single-record write arrived very recently.
     pub(crate) fn expects_single_requests(&self) -> bool {
         Millis::from(self.clock.monotonic()).0 < self.single_until_ms.load(Ordering::Relaxed)
     }
@@ -245,7 +245,7 @@ impl NodeState {
         Millis::from(self.clock.monotonic()).0 >= self.idle_from_ms.load(Ordering::Relaxed)
     }
 
-    /// For how long no request has come, or else how long the node has run.
+    /// Returns the time since the last request or, if there was none, since the node started.
     pub(crate) fn idle_for(&self) -> Millis {
         let idle_from = Millis(self.idle_from_ms.load(Ordering::Relaxed));
         Millis::from(self.clock.monotonic() + IDLE_AFTER) - idle_from
@@ -264,7 +264,7 @@ impl NodeState {
 
     /// Stops the node: it is no longer certain what its disk holds.
     pub(crate) fn stop_for_good(&self, why: String) {
-        tracing::error!(%why, "the node stops");
+        tracing::error!(%why, "stopping the node after a fatal error");
         self.fatal.send_replace(Some(why));
     }
 

@@ -1,8 +1,9 @@
-//! The tally: how many records of each home the store holds, kept in a file apart from the log.
+//! The tally: the store's record count per partition, kept in a file separate from the log.
 //!
-//! A log whose last blocks are zeros looks like a shorter one, and an index that is rebuilt from a
-//! damaged log never learns what it lacks. Sets only grow and stamps only fall, so a store that
-//! has fewer records up to a stamp than it once had has lost some ([`super::loss_watch`]).
+//! A log whose last blocks are zeros looks like a shorter one, and an index rebuilt from a damaged
+//! log cannot tell what it lacks. Records are only ever added and their stamps only lowered, so a
+//! store that has fewer records up to a stamp than it once had has lost some
+//! ([`super::loss_watch`]).
 //!
 //! The writer overwrites the file after each commit, and maintenance syncs it once a second. So it
 //! is never ahead of the log, and no acknowledgement waits for it. Its format is in
@@ -19,38 +20,39 @@ use storage::disk::{Disk, DiskFile, must_be_at};
 use storage::log::LogPosition;
 use storage::store::StoreReader;
 
-/// The file, below the data folder.
+/// The name of the tally file in the data folder.
 pub(crate) const FILE: &str = "tally";
-/// The length of an encoded tally: the stamp, and a count for each home.
+/// The length of an encoded tally: the stamp, and a count for each partition.
 pub(super) const TALLY_BYTES: usize = 8 + 8 * Home::COUNT as usize;
 
 /// How many records a store held at one time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct RecordTally {
-    /// No record had a greater stamp.
+    /// An upper bound on the stamps of the counted records.
     pub(super) until: Stamp,
-    /// By home; homes without records are left out.
+    /// The record count of each non-empty partition.
     pub(super) counts: BTreeMap<Home, u64>,
 }
 
-/// The open file, shared by the writer and by maintenance.
+/// The open file of record counts, shared by the writer and maintenance.
 #[derive(Debug)]
 pub(crate) struct TallyFile {
     path: PathBuf,
-    /// `None` if it could not be made: a node starts on a full disk, too.
+    /// `None` if the file could not be opened or created: a node must start even on a full disk.
     file: Option<Box<dyn DiskFile>>,
     written: Mutex<WrittenTally>,
 }
 
 #[derive(Debug, Default)]
 struct WrittenTally {
-    /// Encoded, since it is written often and read seldom.
+    /// The latest tally, kept encoded since it is written often and rarely read.
     bytes: Vec<u8>,
-    /// The least stamp of the next tally.
+    /// A lower bound for the next tally's stamp.
     until: Stamp,
-    /// The number of the index that was compared with the tally. No other may overwrite it.
+    /// The number of the index that was checked against the tally. Only its counts may overwrite
+    /// it.
     index: Option<u64>,
-    /// How far that index reflected the log when it was counted.
+    /// The log position that the index had applied at the last count.
     applied: Option<LogPosition>,
     is_unsynced: bool,
 }
@@ -71,7 +73,7 @@ impl RecordTally {
 }
 
 impl TallyFile {
-    /// Opens the file, or makes it. One that is torn counts as empty.
+    /// Opens or creates the tally file. A torn file is treated as empty.
     pub(crate) fn open(disk: &dyn Disk, data_dir: &Path) -> Self {
         let path = data_dir.join(FILE);
         let kept = founding_file::read(disk, data_dir, FILE).ok().flatten();
@@ -95,22 +97,22 @@ impl TallyFile {
         }
     }
 
-    /// The last tally, unless the index with this number was compared with it already.
+    /// Returns the last tally, or `None` if this index has already been checked against it.
     pub(super) fn to_compare_with(&self, index: u64) -> Option<RecordTally> {
         let written = lock(&self.written);
         (written.index != Some(index))
             .then(|| RecordTally::decode(&written.bytes).unwrap_or_default())
     }
 
-    /// Lets the index with this number overwrite the tally, with stamps from `until` on.
+    /// Allows counts from this index to overwrite the tally, with stamps of at least `until`.
     pub(super) fn resume(&self, index: u64, until: Stamp) {
         let mut written = lock(&self.written);
         (written.index, written.applied) = (Some(index), None);
         written.until = written.until.max(until);
     }
 
-    /// Counts the records if the store has changed. `newest` is the greatest stamp in its log; only
-    /// the writer calls this, so no greater one comes meanwhile.
+    /// Rewrites the tally if the store has changed. `newest` is the highest stamp in the log; only
+    /// the writer calls this, so no higher one can arrive meanwhile.
     pub(super) fn note(&self, reader: &StoreReader, newest: Stamp) {
         let mut written = lock(&self.written);
         let applied = Some(reader.applied());
@@ -118,7 +120,7 @@ impl TallyFile {
             return;
         }
         let Ok(homes) = reader.homes() else { return };
-        // After the count, which may be of an index that was rebuilt a moment ago.
+        // Check this after counting, since the index may just have been rebuilt.
         if written.index != Some(reader.index_number()) {
             return;
         }
@@ -127,7 +129,7 @@ impl TallyFile {
         written.bytes = encode(written.until, counts);
         let sum = blake3::hash(&written.bytes);
         let sealed = [sum.as_bytes().as_slice(), &written.bytes].concat();
-        // After a failure the next commit tries again. The log has its own errors.
+        // On failure, the next commit retries. The log reports disk errors itself.
         if let Some(file) = &self.file
             && file.write_all_at(&sealed, 0).is_ok()
         {

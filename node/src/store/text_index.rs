@@ -1,9 +1,8 @@
-//! What searches and erasures know of the index of this node's words and vectors.
+//! The shared handle through which searches and erasures use this node's word and vector index.
 //!
-//! The [indexer](super::text_indexer) follows the log a moment behind, and publishes each commit
-//! here. While there is no index, only searches are refused. Erased records leave it, too, and
-//! [`TextIndex::has_swept`] says when: its folder then holds no other index than the one that
-//! answers.
+//! The [indexer](super::text_indexer) tails the log, and publishes each commit here. While there is
+//! no index, only searches are refused. [`TextIndex::has_swept`] reports when erased records are
+//! purged from the index, and no older index is left in its folder.
 
 use api::database::ReadError;
 use search::ClaimFinder;
@@ -14,45 +13,45 @@ use storage::store::StoreReader;
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 
-/// How long an erasure waits until the index has nothing of it; else it asks again.
+/// How long an erasure waits to be purged from the text index before it retries.
 const SWEPT_AFTER_MAX: Duration = Duration::from_secs(1);
-/// How long a search waits for the latest claims; else it answers without them, and says so.
+/// How long a search waits for the index to catch up. It then proceeds, and reports the lag.
 const CAUGHT_UP_AFTER_MAX: Duration = Duration::from_secs(1);
 
-/// The state of the index.
+/// The published state of a node's text index, and signals to its indexer.
 #[derive(Debug)]
 pub(crate) struct TextIndex {
-    /// If not, it has only the claims with a vector or an image, and finds no words.
+    /// Whether words are indexed. If false, the index holds only claims with a vector or an image.
     pub(super) has_words: bool,
     pub(super) state: watch::Sender<TextIndexState>,
-    /// Of how many of the store's erased records nothing is left in its folder.
+    /// Number of erased records that are purged from this index.
     pub(super) swept: watch::Sender<u64>,
     /// Tells the indexer that a search is waiting.
     pub(super) wanted: Notify,
     /// Whether a search or an erasure has found the index behind since the indexer's last step.
     pub(super) is_missed: AtomicBool,
-    /// Whether a search has waited in vain, and the indexer has not been quick since.
+    /// Set when a search times out waiting for the index; cleared by the indexer's next fast step.
     pub(super) is_lagging: AtomicBool,
 }
 
 #[derive(Clone, Debug)]
 pub(super) enum TextIndexState {
-    /// It is being made or opened, and has so many records.
+    /// The index is being built or opened, and has this many records so far.
     Filling(u64),
     Whole(IndexedClaims),
 }
 
-/// The claims of the log up to a position.
+/// A searchable snapshot of the claims in the log, up to position `end`.
 #[derive(Clone, Debug)]
 pub(crate) struct IndexedClaims {
     pub(crate) finder: ClaimFinder,
     pub(crate) end: LogPosition,
-    /// When that was the end of the log, in milliseconds since the Unix epoch.
+    /// When `end` was the end of the log, in milliseconds since the Unix epoch.
     pub(crate) at_ms: u64,
 }
 
 impl TextIndex {
-    /// An index that has nothing.
+    /// Creates the handle for an index that is not built yet.
     pub(crate) fn new(has_words: bool) -> Self {
         Self {
             has_words,
@@ -64,11 +63,11 @@ impl TextIndex {
         }
     }
 
-    /// What can be found now.
+    /// Returns the current searchable snapshot.
     ///
     /// # Errors
     ///
-    /// [`ReadError::NotReady`] unless the index is whole.
+    /// Returns [`ReadError::NotReady`] while the index is being built.
     pub(crate) fn claims(&self) -> Result<IndexedClaims, ReadError> {
         match &*self.state.borrow() {
             TextIndexState::Whole(claims) => Ok(claims.clone()),
@@ -78,11 +77,11 @@ impl TextIndex {
         }
     }
 
-    /// Checks that this node finds words.
+    /// Checks that this node supports searching for words.
     ///
     /// # Errors
     ///
-    /// [`ReadError::NotReady`] if it indexes only vectors and images.
+    /// Returns [`ReadError::NotReady`] if the node indexes only vectors and images.
     pub(crate) fn must_have_words(&self) -> Result<(), ReadError> {
         self.has_words
             .then_some(())
@@ -91,8 +90,8 @@ impl TextIndex {
             })
     }
 
-    /// Waits until the index has all that the store has now, or had at `since_ms`. Returns whether
-    /// it has. An index that is far behind is not waited for, and none if `since_ms` is 0.
+    /// Waits until the index has everything that the store has now, or had at `since_ms`, and
+    /// returns whether it does. Does not wait if the index is far behind, or `since_ms` is 0.
     pub(crate) async fn catch_up(&self, store: &StoreReader, since_ms: u64) -> bool {
         let end = store.applied();
         let is_current = |state: &TextIndexState| match state {
@@ -116,14 +115,14 @@ impl TextIndex {
         waited.is_ok()
     }
 
-    /// Notes that the node has no files of a text index, and will make none.
+    /// Notes that this node has no text index files and will create none, so nothing waits for
+    /// them.
     pub(crate) fn note_no_files(&self) {
         self.swept.send_replace(u64::MAX);
         self.is_lagging.store(true, Ordering::Relaxed);
     }
 
-    /// Waits until nothing is left in the index of what a store has erased so far. Returns whether
-    /// that is so in time.
+    /// Waits until all records erased so far are purged from the index. Returns `false` on timeout.
     pub(crate) async fn has_swept(&self, store: &StoreReader) -> bool {
         let erased = store.counts().erased;
         let mut swept = self.swept.subscribe();

@@ -1,7 +1,7 @@
-//! Keeps the text index up to date: takes over that of the last start, makes a new one where none
-//! can go on, and adds what is new once a second. It commits when a search misses claims, or when
-//! the writes pause: each commit makes a segment, which is merged again and again.
-//! On a full disk it writes nothing, and the last commit answers.
+//! Keeps the text index up to date: reuses the previous run's index or builds a new one, and adds
+//! new records once a second. It commits only when a search finds it behind or writes pause, since
+//! each commit creates a segment that is merged repeatedly. On a full disk it writes nothing, and
+//! searches use the last commit.
 
 use crate::store::reserve::DiskReserve;
 use crate::store::text_index::{IndexedClaims, TextIndex, TextIndexState};
@@ -20,54 +20,55 @@ use storage::store::{ReadError, StoreReader, TailError};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-/// New claims are added so long after they were stored, unless a search waits for them.
+/// Delay before new claims are indexed, unless a search is waiting for them.
 const FOLLOW_EVERY: Duration = Duration::from_secs(1);
-/// How many steps in a row may defer their commit. The next search waits for all their claims.
+/// Maximum number of consecutive steps without a commit. The next search must wait for all their
+/// claims.
 const DEFERRED_STEPS_MAX: u8 = 5;
-/// After a step that took longer, searches that have waited in vain do not wait again yet.
+/// A step faster than this shows that the indexer has caught up, so searches may wait for it again.
 const QUICK_STEP_MAX: Duration = Duration::from_millis(250);
-/// How often it is looked whether homes were handed over.
+/// Interval between checks for partitions that were handed over to other nodes.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
-/// How long it waits after a failure.
+/// Delay before the text index is rebuilt after a failure.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(30);
-/// How much its threads yield to others: as `nice` counts. Searches wait for them, so on a busy
-/// machine they keep a tenth of another thread's share.
+/// The `nice` value of the indexer's threads. Searches wait for them, so on a busy machine they
+/// still get a tenth of a normal thread's CPU time.
 const NICENESS: i32 = 10;
 
-/// Feeds the index, on a thread of its own.
+/// Updates the text index from the log, on its own thread.
 #[derive(Debug)]
 pub(crate) struct TextIndexWorker {
     pub(crate) index: Arc<TextIndex>,
     pub(crate) reader: StoreReader,
     pub(crate) clock: Arc<dyn NodeClock>,
-    /// No other task writes there. Each index has a numbered folder in it.
+    /// The folder with a numbered subfolder for each index. No other task writes to it.
     pub(crate) folder: PathBuf,
-    /// Of the disk of that folder.
+    /// The free space required on the disk of `folder`.
     pub(crate) reserve: DiskReserve,
     /// Signals whenever a record was stored.
     pub(crate) stored: watch::Receiver<LogPosition>,
     pub(crate) stop: watch::Receiver<bool>,
 }
 
-/// The index that answers, and the one that is to take its place.
+/// The index that serves searches, and the one being built to replace it.
 #[derive(Default)]
 struct FollowedIndexes {
     whole: Option<FollowingIndex>,
     next: Option<FollowingIndex>,
-    /// The number of the last one; nothing until those of the last start were looked at.
+    /// The number of the newest index; `None` until the previous run's indexes have been examined.
     made: Option<u64>,
-    /// Whether the files of all before them are removed.
+    /// Whether the files of all older indexes have been removed.
     is_tidy: bool,
     /// How many more steps may defer their commit.
     deferrals_left: u8,
-    /// How many erasures the commit that answers reflects.
+    /// Number of erasures reflected in the commit that serves searches.
     erased: u64,
 }
 
 impl TextIndexWorker {
     /// Works until the node stops.
     pub(crate) async fn work(mut self) {
-        // Only on Linux is a priority that of a thread: elsewhere the whole node would yield.
+        // Priorities are per thread only on Linux; elsewhere this would slow the whole node.
         if cfg!(target_os = "linux")
             && let Err(error) = rustix::process::setpriority_process(None, NICENESS)
         {
@@ -96,7 +97,7 @@ impl TextIndexWorker {
                 }
                 sleep(pause.unwrap_or(FOLLOW_EVERY)).await;
             };
-            // Searches among steady writes have it work at most half of the time.
+            // Under steady writes, searches can keep the indexer busy for at most half of the time.
             let asked = async {
                 sleep(took).await;
                 wanted.notified().await;
@@ -110,7 +111,7 @@ impl TextIndexWorker {
         }
     }
 
-    /// Brings the indexes a step on. Returns how long to pause, or nothing to wait for news.
+    /// Performs one step of indexing. Returns how long to pause, or `None` to wait for new records.
     fn step(&self, indexes: &mut FollowedIndexes) -> Result<Option<Duration>, IndexFailure> {
         let erased = self.reader.counts().erased;
         if indexes.made.is_none() {
@@ -178,14 +179,14 @@ impl TextIndexWorker {
         Ok(Some(Duration::ZERO))
     }
 
-    /// Whether the index stays as it is, since the disk is full. An erasure does not wait.
+    /// Whether indexing is paused because the disk is full. A pending erasure overrides the pause.
     fn waits_for_room(&self, indexes: &FollowedIndexes) -> bool {
         indexes.whole.is_some()
             && indexes.erased == self.reader.counts().erased
             && self.reserve.is_used_up()
     }
 
-    /// Goes on with the last index that an earlier start completed, if that fits the store.
+    /// Resumes the newest complete index from a previous run, if it matches the store.
     fn take_over(&self, indexes: &mut FollowedIndexes) -> Result<(), IndexFailure> {
         let entries = std::fs::read_dir(&self.folder)
             .into_iter()
@@ -210,13 +211,13 @@ impl TextIndexWorker {
         Ok(())
     }
 
-    /// Without words, no index is made before the first claim with a vector or an image.
+    /// Whether an index is needed: word search is on, or some claim has a vector or an image.
     fn has_work(&self) -> Result<bool, ReadError> {
         let (anchor, relation) = (ReferenceAnchor::LIKENESS, ReferenceKind::Likeness);
         Ok(self.index.has_words || self.reader.may_be_referred_to(anchor, relation, &[])?)
     }
 
-    /// Takes what is new in the log. Returns whether searches find it.
+    /// Indexes new records from the log. Returns whether they are committed, and so searchable.
     fn follow(&self, whole: &mut FollowingIndex, may_defer: bool) -> Result<bool, IndexFailure> {
         let at_ms = self.clock.wall_ms();
         let is_committed = whole.follow(&self.reader, may_defer)?;
@@ -236,23 +237,26 @@ impl TextIndexWorker {
             }));
     }
 
-    /// Drops the indexes and reports why. Returns how long to wait before another is made.
+    /// Drops the indexes after a failure and logs it. Returns the delay before the next attempt.
     fn give_up(&self, indexes: &mut FollowedIndexes, failure: &IndexFailure) -> Duration {
-        // The disk filled up during a step. The last commit is whole, and is taken over again.
+        // The disk filled up during a step. The last commit is intact, and will be reopened.
         if matches!(failure, IndexFailure::Search(_)) && self.waits_for_room(indexes) {
             let error = failure as &dyn std::error::Error;
-            tracing::warn!(error, "the text index waits for room on its disk");
+            tracing::warn!(
+                error,
+                "the text index is paused until its disk has free space"
+            );
             *indexes = FollowedIndexes::default();
             return LOOK_EVERY;
         }
         self.index.state.send_replace(TextIndexState::Filling(0));
-        self.index.swept.send_replace(0); // a rebuilt store counts anew
+        self.index.swept.send_replace(0); // a rebuilt store recounts its erasures
         *indexes = FollowedIndexes {
             made: indexes.made,
             ..FollowedIndexes::default()
         };
         if indexes.made.is_some() {
-            remove_indexes(&self.folder, None).ok(); // else the next index waits for it
+            remove_indexes(&self.folder, None).ok(); // retried before the next index is built
         }
         match failure {
             IndexFailure::Tail(TailError::Lost | TailError::Read(ReadError::Rebuilding(_))) => {
@@ -268,7 +272,7 @@ impl TextIndexWorker {
     }
 }
 
-/// Removes the indexes in the folder of them all, but for one.
+/// Removes all index subfolders of `folder` except `kept`.
 fn remove_indexes(folder: &Path, kept: Option<&Path>) -> io::Result<()> {
     let entries = match std::fs::read_dir(folder) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -300,7 +304,7 @@ mod tests {
         follows: false,
     };
 
-    /// A worker that takes the room on `disk` for that of its folder.
+    /// Creates a worker that writes to `folder`, but checks free space on `disk`.
     fn worker(reader: StoreReader, folder: &Path, disk: &MemoryDisk) -> TextIndexWorker {
         disk.make_dirs(Path::new("/data")).unwrap();
         TextIndexWorker {

@@ -1,6 +1,6 @@
 //! One text index, and how far it has read the log.
 //!
-//! Each commit notes that place, so that a later start reads only what came since.
+//! Each commit stores the log position, so that a restart reads only newer records.
 
 use model::RecordId;
 use model::record::ArchivedObject;
@@ -12,39 +12,39 @@ use storage::log::LogPosition;
 use storage::store::{ReadError, StoreChange, StoreReader, StoreTail, TailError};
 use storage::stored::StoredRecord;
 
-/// How many records are read at a time while the index is made.
+/// Number of records read per step while the index is being built.
 const RECORDS_AT_ONCE: usize = 2_000;
-/// As much of what a source says can be found, in bytes.
+/// Maximum length of a source's content that is indexed.
 const CONTENT_BYTES_MAX: usize = 64 << 10;
 
-/// An index, and how far it is.
+/// A text index, with its position in the log.
 pub(super) struct FollowingIndex {
     pub(super) index: ClaimIndex,
     pub(super) folder: PathBuf,
-    /// How many records it has read since this start.
+    /// Number of records read into this index since the node started.
     pub(super) records: u64,
     has_words: bool,
-    /// What is new since it was begun.
+    /// Yields the changes to the log since the index was created.
     tail: StoreTail,
-    /// While it is being filled: where to read on.
+    /// The log position at which the initial build continues; `None` once it is complete.
     filling: Option<LogPosition>,
-    /// Whether it has something to commit.
+    /// Whether there are uncommitted changes.
     is_changed: bool,
 }
 
-/// What a commit reflects.
+/// Metadata stored with each commit: the store and the log range that it reflects.
 #[derive(Serialize, Deserialize)]
 struct CommitNote {
     store_id: [u8; 16],
     has_words: bool,
     /// The bits of [`StoreTail::span`].
     span: [u64; 2],
-    /// How many records were erased. After a further erasure that the index did not see, it is made
-    /// anew: the log may have been compacted since.
+    /// Number of erased records at the time of the commit. An index that missed a later erasure is
+    /// rebuilt, since the log may have been compacted.
     erased: u64,
 }
 
-/// Why an index cannot go on.
+/// Why updating the text index failed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum IndexFailure {
     #[error(transparent)]
@@ -60,7 +60,7 @@ impl From<ReadError> for IndexFailure {
 }
 
 impl FollowingIndex {
-    /// An empty index, to be filled.
+    /// Creates an empty index in `folder`.
     pub(super) fn begin(
         reader: &StoreReader,
         folder: PathBuf,
@@ -78,13 +78,14 @@ impl FollowingIndex {
         })
     }
 
-    /// The index that a folder holds, if it is whole and reflects a part of this store's log.
+    /// Reopens the index in `folder`. Returns `None` unless it is complete and matches this store's
+    /// log.
     pub(super) fn resume(
         reader: &StoreReader,
         folder: PathBuf,
         has_words: bool,
     ) -> Result<Option<Self>, ReadError> {
-        reader.log_tail()?; // before the costly part, and until the store has counted its erasures
+        reader.log_tail()?; // fail early if the store has not counted its erasures yet
         let Some((mut index, note)) = ClaimIndex::open(&folder) else {
             return Ok(None);
         };
@@ -95,7 +96,7 @@ impl FollowingIndex {
         let Some(note) = serde_json::from_str(&note).ok().filter(fits) else {
             return Ok(None);
         };
-        // The last start may have ended between an erasure and the removal of its words.
+        // The previous run may have stopped between an erasure and the purge of its words.
         if note.erased > 0 {
             index.erase_removed();
         }
@@ -111,18 +112,19 @@ impl FollowingIndex {
         }))
     }
 
-    /// Whether no home was handed over since it was begun: the claims of one stay in an index.
+    /// Whether no partition was handed over since the index was created. Otherwise it needs a
+    /// rebuild, since it still holds that partition's claims.
     pub(super) fn is_current(&self) -> bool {
         self.tail.vouch(&|_| true).is_ok()
     }
 
-    /// It has all records before this position.
+    /// Returns the log position before which all records are indexed.
     pub(super) fn position(&self) -> LogPosition {
         let [_, position] = self.tail.span();
         position
     }
 
-    /// Adds some of the records that were there when it was begun. Returns whether it has all.
+    /// Indexes the next batch of existing records. Returns whether the initial build is complete.
     pub(super) fn fill(&mut self, reader: &StoreReader) -> Result<bool, IndexFailure> {
         let Some(from) = self.filling else {
             return Ok(true);
@@ -144,8 +146,8 @@ impl FollowingIndex {
         Ok(is_whole)
     }
 
-    /// Takes what is new in the log, and commits all that it has taken. With `may_defer` it commits
-    /// only if nothing was new. Returns whether nothing is left to commit.
+    /// Indexes new records from the log, and commits. With `may_defer`, commits only if there were
+    /// no new records. Returns whether everything is committed.
     pub(super) fn follow(
         &mut self,
         reader: &StoreReader,
@@ -179,7 +181,7 @@ impl FollowingIndex {
         Ok(true)
     }
 
-    /// Adds a record that came, or came again under another stamp.
+    /// Indexes a record, replacing any earlier copy with a different stamp.
     fn take(&mut self, record: &StoredRecord) -> Result<(), IndexFailure> {
         if record.source().is_some() || self.index.may_have(&record.id(), record.stamp()) {
             self.index.remove(&record.id());

@@ -4,7 +4,7 @@
 //! [`VERIFY_RECORDS_MAX`], and each record gets the verdict that it would get alone. The verifier
 //! never touches the disk.
 //!
-//! A few signatures are verified on the task that brought them: see [`verify_inline`].
+//! Small submissions are verified on the calling task: see [`verify_inline`].
 
 use crate::store::writer::{VerifiedSubmission, WriterJob, WriterQueue};
 use api::database::{SubmitError, SubmitTerms};
@@ -17,14 +17,14 @@ use tokio::sync::{Mutex, MutexGuard, mpsc, oneshot};
 /// A worker takes no more submissions once it has this many records: more is hardly faster.
 pub(crate) const VERIFY_RECORDS_MAX: usize = 512;
 
-/// While one worker verifies fewer than this, no other worker takes any, so that larger batches
-/// form: this many cost hardly more than one.
+/// While one worker verifies a batch smaller than this, the others take no work, so that larger
+/// batches form. A batch of this size costs hardly more than one record.
 const VERIFY_RECORDS_MIN: usize = 16;
 
-/// The most signatures that are verified without a worker: less than a millisecond.
+/// Maximum number of signatures verified on the calling task: less than a millisecond of work.
 const INLINE_SIGNATURES_MAX: usize = 32;
 
-/// How many decoded public keys a worker keeps, about 200 bytes each.
+/// Number of decoded public keys that a worker caches, about 200 bytes each.
 const KEYS_MAX: usize = 16_384;
 
 /// The result of writing each envelope of a submission, in its order.
@@ -43,18 +43,18 @@ pub(crate) struct Submission {
 /// Where envelopes go after verification.
 #[derive(Debug)]
 pub(crate) enum Continuation {
-    /// To this node's log, which stamps them: in a cluster of one that is all.
+    /// Stamp and append the records to the local log: the whole write path of a single node.
     Write {
-        /// The terms of the write.
+        /// The write's options, such as `dry_run`.
         terms: SubmitTerms,
-        /// Where the answer goes.
+        /// Receives the result for each envelope.
         reply: oneshot::Sender<SubmitResults>,
     },
-    /// Back to the sender.
+    /// Return the verified records to the caller without storing them.
     Return(oneshot::Sender<VerifiedRecords>),
 }
 
-/// The submissions that wait, shared by the workers.
+/// The queue of submissions, shared by the verifier workers.
 #[derive(Debug, Clone)]
 pub(crate) struct WaitingSubmissions(Arc<Mutex<mpsc::Receiver<Submission>>>);
 
@@ -63,9 +63,9 @@ impl WaitingSubmissions {
         Self(Arc::new(Mutex::new(receiver)))
     }
 
-    /// Waits for a submission, and takes all others that are waiting with it, while they fit.
-    /// `None` at the end. If they are few, the worker keeps its `turn`, and no other worker is
-    /// woken for the next ones.
+    /// Waits for a submission, and batches it with the others that are queued. Returns `None` once
+    /// the queue is closed. After a small batch the worker keeps its `turn`, so that no other
+    /// worker is woken for the next one.
     async fn take<'a>(&'a self, turn: &mut Option<VerifierTurn<'a>>) -> Option<Vec<Submission>> {
         let mut receiver = match turn.take() {
             Some(receiver) => receiver,
@@ -84,11 +84,11 @@ impl WaitingSubmissions {
     }
 }
 
-/// The right to take submissions.
+/// Exclusive access to the queue of submissions.
 type VerifierTurn<'a> = MutexGuard<'a, mpsc::Receiver<Submission>>;
 
-/// Verifies envelopes right away if they are few, and returns them otherwise: to wake a worker, and
-/// be woken by it, costs as much as a signature.
+/// Verifies a few envelopes on the calling task, since a round trip to a worker costs as much as a
+/// signature. Returns the envelopes as `Err` if there are too many.
 pub(crate) fn verify_inline(envelopes: Vec<Envelope>) -> Result<VerifiedRecords, Vec<Envelope>> {
     thread_local! {
         static KEYS: RefCell<KeyCache> = RefCell::new(KeyCache::new(KEYS_MAX));

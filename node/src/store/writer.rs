@@ -1,8 +1,8 @@
 //! The writer: the only task that changes the store, so that writes that arrive together share one
 //! `fdatasync`.
 //!
-//! It takes all waiting jobs, up to [`COMMIT_RECORDS_MAX`] records, and answers only after the
-//! store has made them durable and visible. It never verifies signatures.
+//! It takes all waiting jobs, up to [`COMMIT_RECORDS_MAX`] records, and acknowledges them only
+//! after the store has made them durable and visible. It never verifies signatures.
 
 use crate::store::clock_watch::ClockWatch;
 use crate::store::reserve::DiskReserve;
@@ -34,7 +34,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 /// A commit takes no more jobs once it has this many records: about 1 MiB of ordinary claims.
 pub(crate) const COMMIT_RECORDS_MAX: usize = 2048;
-/// The most jobs taken from the queue for one commit.
+/// Maximum number of jobs taken from the queue for one commit.
 const COMMIT_JOBS_MAX: usize = 1024;
 
 /// Work for the writer.
@@ -42,18 +42,18 @@ const COMMIT_JOBS_MAX: usize = 1024;
 pub(crate) enum WriterJob {
     /// Store verified records.
     Write(VerifiedSubmission),
-    /// Store records under the stamps that they have.
+    /// Store records under their existing stamps.
     Merge {
         incoming: Vec<IncomingRecord>,
         reply: oneshot::Sender<Result<Vec<MergeOutcome>, SubmitError>>,
     },
-    /// Forget hints for records that every owner has.
+    /// Delete hints for records that every owner has.
     Discharge {
         hints: Vec<(Home, RecordId)>,
         reply: oneshot::Sender<Result<(), SubmitError>>,
     },
-    /// Give up the records of a home, if their sum is exactly `held`, and while the newest table is
-    /// that of `epoch`.
+    /// Drop a partition's records, if their checksum equals `held` and the placement is still
+    /// `epoch`.
     DropHome {
         home: Home,
         held: SetSum,
@@ -61,16 +61,16 @@ pub(crate) enum WriterJob {
         newest: watch::Receiver<Arc<ControlState>>,
         reply: oneshot::Sender<Result<bool, SubmitError>>,
     },
-    /// Move the ceiling of stamps ahead.
+    /// Raise the clock ceiling, so that more stamps can be issued.
     Reserve {
         reply: oneshot::Sender<Result<(), SubmitError>>,
     },
-    /// Let the store close the time up to `until`.
+    /// Raise the clock ceiling, so that the store's closed time can advance to `until`.
     RaiseCeiling {
         until: Stamp,
         reply: oneshot::Sender<()>,
     },
-    /// Raise the log to a version of the formats.
+    /// Raise the log's format version.
     RaiseVersion {
         version: u16,
         reply: oneshot::Sender<Result<(), SubmitError>>,
@@ -80,12 +80,12 @@ pub(crate) enum WriterJob {
         id: RecordId,
         reply: oneshot::Sender<Result<ErasureReceipt, EraseError>>,
     },
-    /// Take the ids of records that were erased elsewhere, if this store has nothing of them.
+    /// Store the tombstones of records erased elsewhere, if this store does not know those records.
     TakeErasures {
         erasures: Vec<ErasedRecord>,
         reply: oneshot::Sender<Result<(), SubmitError>>,
     },
-    /// Erase what is here of records that are ordered to go everywhere.
+    /// Apply cluster-wide erasures to this store.
     CarryOutErasures {
         orders: Vec<(ErasedRecord, bool)>,
         reply: oneshot::Sender<Result<(), SubmitError>>,
@@ -94,7 +94,7 @@ pub(crate) enum WriterJob {
     Roll { reply: oneshot::Sender<()> },
     /// Check the clock, so that problems show even without writes.
     CheckClock,
-    /// Answer, to show that the writer works.
+    /// Reply without doing any work, as a liveness check.
     Answer { reply: oneshot::Sender<()> },
 }
 
@@ -121,15 +121,15 @@ pub(crate) struct StoreWriterTask {
     /// The key under which erasures are recorded: the node's own, since its operator asked for
     /// them.
     pub(crate) eraser: AgentId,
-    /// The room that must stay free on the disks, so that neither log nor index runs out of it.
+    /// The disk space that must stay free for the log and the index.
     pub(crate) reserve: DiskReserve,
-    /// Where the preparation of the next segment is done; a full queue means that one is under way.
+    /// Asks maintenance to prepare the next segment. A full queue means that one is in progress.
     pub(crate) spares: mpsc::Sender<SpareJob>,
     pub(crate) workers: BlockingWorkers,
 }
 
 impl StoreWriterTask {
-    /// Works until all senders are dropped, then closes the store in order.
+    /// Runs jobs until all senders are dropped, then closes the store cleanly.
     pub(crate) async fn work(mut self, mut queue: mpsc::Receiver<WriterJob>) {
         let mut jobs = Vec::new();
         while queue.recv_many(&mut jobs, COMMIT_JOBS_MAX).await > 0 {
@@ -138,7 +138,7 @@ impl StoreWriterTask {
             self.tally
                 .note(&self.reader, self.appender.greatest_stamp());
             if let Some(job) = self.appender.spare_job() {
-                self.spares.try_send(job).ok(); // full: one is under way already
+                self.spares.try_send(job).ok(); // if the queue is full, one is in progress
             }
             self.workers.settle().await;
         }
@@ -177,32 +177,32 @@ impl StoreWriterTask {
                     self.commit(&mut waiting).await;
                     let dropped = self.drop_home((home, held), epoch, &newest);
                     self.workers.settle().await;
-                    reply.send(dropped).ok(); // without a caller it is given up too
+                    reply.send(dropped).ok(); // the caller may be gone
                 }
                 WriterJob::RaiseCeiling { until, reply } => {
                     self.raise_ceiling(until);
                     self.workers.settle().await;
-                    reply.send(()).ok(); // it is requested again
+                    reply.send(()).ok(); // the caller will retry
                 }
                 WriterJob::RaiseVersion { version, reply } => {
                     self.commit(&mut waiting).await;
                     let raised = self.appender.raise_version(version);
                     self.note(raised.as_ref().err());
                     self.workers.settle().await;
-                    // It is requested again.
+                    // If the caller is gone, it will repeat the request.
                     reply.send(raised.map_err(|error| refused(&error))).ok();
                 }
                 WriterJob::Erase { id, reply } => {
                     self.commit(&mut waiting).await;
                     let erased = self.erase(id);
                     self.workers.settle().await;
-                    reply.send(erased).ok(); // without a caller the erasure stands too
+                    reply.send(erased).ok(); // the caller may be gone
                 }
                 WriterJob::TakeErasures { erasures, reply } => {
                     self.commit(&mut waiting).await;
                     let taken = self.take_erasures(erasures);
                     self.workers.settle().await;
-                    reply.send(taken).ok(); // without a caller they are taken, too
+                    reply.send(taken).ok(); // the caller may be gone
                 }
                 WriterJob::CarryOutErasures { orders, reply } => {
                     self.commit(&mut waiting).await;
@@ -211,17 +211,17 @@ impl StoreWriterTask {
                     self.workers.settle().await;
                     reply
                         .send(carried_out.map_err(|error| refused(&error)))
-                        .ok(); // they are said again
+                        .ok(); // the orders will be resent
                 }
                 WriterJob::Roll { reply } => {
                     self.commit(&mut waiting).await;
                     self.roll();
                     self.workers.settle().await;
-                    reply.send(()).ok(); // without a caller the segment is sealed too
+                    reply.send(()).ok(); // the caller may be gone
                 }
                 WriterJob::CheckClock => self.keep_time(),
                 WriterJob::Answer { reply } => {
-                    reply.send(()).ok(); // without a caller there is nothing to do
+                    reply.send(()).ok(); // the caller may be gone
                 }
             }
             if waiting.records >= COMMIT_RECORDS_MAX {
@@ -231,7 +231,7 @@ impl StoreWriterTask {
         self.commit(&mut waiting).await;
     }
 
-    /// Makes the waiting jobs durable, each kind together, and answers them.
+    /// Makes the waiting jobs durable, batched by kind, and replies to each.
     async fn commit(&mut self, waiting: &mut WaitingCommit) {
         let WaitingCommit {
             writes,
@@ -246,7 +246,7 @@ impl StoreWriterTask {
         self.discharge(discharges).await;
     }
 
-    /// Moves the ceiling of stamps ahead, if a caller asked for it.
+    /// Raises the clock ceiling, if any caller has requested it.
     async fn reserve_stamps(&mut self, replies: Vec<oneshot::Sender<Result<(), SubmitError>>>) {
         if replies.is_empty() {
             return;
@@ -263,7 +263,7 @@ impl StoreWriterTask {
         };
         self.synced_since(began).await;
         for reply in replies {
-            reply.send(reserved.clone()).ok(); // without a caller the ceiling stands too
+            reply.send(reserved.clone()).ok(); // the caller may be gone
         }
     }
 
@@ -295,12 +295,11 @@ impl StoreWriterTask {
                 Ok(merged) => Ok(merged.by_ref().take(count).collect()),
                 Err(error) => Err(error.clone()),
             };
-            reply.send(answer).ok(); // without a caller the records stand too
+            reply.send(answer).ok(); // the caller may be gone
         }
     }
 
-    /// Notes how long the commit took that began at this time: the clock reserves its ceilings that
-    /// far ahead.
+    /// Reports a commit's duration to the clock, which reserves its ceilings that far ahead.
     async fn synced_since(&mut self, began: Duration) {
         self.workers.settle().await;
         let took = self.state.clock.monotonic().saturating_sub(began);
@@ -312,7 +311,7 @@ impl StoreWriterTask {
             return;
         }
         let (hints, replies): (Vec<_>, Vec<_>) = discharges.into_iter().unzip();
-        // An index that meets the end of its disk answers no more queries.
+        // An index that runs out of disk space can no longer serve queries.
         let discharged = if self.reserve.is_used_up() {
             Err(SubmitError::DiskFull)
         } else {
@@ -322,12 +321,12 @@ impl StoreWriterTask {
         };
         self.workers.settle().await;
         for reply in replies {
-            reply.send(discharged.clone()).ok(); // without a caller they are forgotten too
+            reply.send(discharged.clone()).ok(); // the caller may be gone
         }
     }
 
-    /// Drops a home under the table of `epoch`. The node cannot learn a newer table meanwhile: that
-    /// might make it an owner again, and it would claim to have the records that are about to go.
+    /// Drops a partition if the placement is still `epoch`. Blocks placement updates meanwhile: a
+    /// newer table might make this node an owner again, of records that it is about to delete.
     fn drop_home(
         &mut self,
         (home, held): (Home, SetSum),
@@ -371,7 +370,7 @@ impl StoreWriterTask {
         }
     }
 
-    /// Logs a ceiling, if the clock is to be trusted and there is room.
+    /// Writes a higher clock ceiling to the log, if the clock is trusted and the disk has space.
     fn raise_ceiling(&mut self, until: Stamp) {
         if let Ok(wall_ms) = self.time_to_write() {
             let raised = self.appender.raise_ceiling(until, wall_ms);
@@ -396,7 +395,7 @@ impl StoreWriterTask {
         wall_ms
     }
 
-    /// Makes the records of several submissions durable together and answers each.
+    /// Commits the records of several submissions together, and replies to each.
     async fn write(&mut self, writes: Vec<VerifiedSubmission>) {
         if writes.is_empty() {
             return;
@@ -436,11 +435,11 @@ impl StoreWriterTask {
                     }
                     (AdmittedEnvelope::Sent(_), Err(error)) => Err(error.clone()),
                 });
-            reply.send(verdicts.collect()).ok(); // without a caller the records stand too
+            reply.send(verdicts.collect()).ok(); // the caller may be gone
         }
     }
 
-    /// Answers what needs no writing, and puts the rest among the records to write.
+    /// Returns the final result for a refusal or dry run; otherwise adds the record to `records`.
     fn admit(
         &self,
         verdict: Result<Record, InputRefusal>,
@@ -469,7 +468,7 @@ impl StoreWriterTask {
         appended.map_err(|error| refused(&error))
     }
 
-    /// The wall clock, or why no records may be written now.
+    /// Returns the wall time for a write. Fails if the disk is full or the clock is not trusted.
     fn time_to_write(&mut self) -> Result<u64, SubmitError> {
         let time = self.time();
         if self.reserve.is_short() {
@@ -479,7 +478,7 @@ impl StoreWriterTask {
         time
     }
 
-    /// The wall clock, or why it is not to be trusted.
+    /// Returns the wall time. Fails if the clock is not trusted.
     fn time(&mut self) -> Result<u64, SubmitError> {
         let wall_ms = self.check_clock();
         match self.state.clock_trouble() {
@@ -497,7 +496,7 @@ impl StoreWriterTask {
                 self.state.stop_for_good(chain(error))
             }
             Some(AppendError::Log(LogError::DiskFull(_))) => self.state.set_disk_full(true),
-            // No fault: the sender tries again, and a finding reports the rebuild.
+            // Not a fault: the sender retries, and a finding reports the rebuild.
             Some(AppendError::Rebuilding(_)) => {}
             Some(error) => tracing::error!(error = error as &dyn Error, "records were not stored"),
             None => self.state.set_disk_full(false),
@@ -538,7 +537,7 @@ impl StoreWriterTask {
         })
     }
 
-    /// The answer of a dry run.
+    /// Returns the receipt for a dry run: the outcome that writing the record would have.
     fn would_be(&self, sent: SentRecord) -> Result<WriteReceipt, SubmitError> {
         let outcome = match self.reader.get(&sent.id) {
             Ok(IdLookup::Absent | IdLookup::Damaged(_)) => SubmitOutcome::WouldCreate,
@@ -562,7 +561,8 @@ impl StoreWriterTask {
         })
     }
 
-    /// Of a vote: whether its target is here. Unknown if the index cannot tell at the moment.
+    /// Whether a vote's target is in this store. `None` for other records, or if the index is
+    /// unavailable.
     fn target_known(&self, sent: &SentRecord) -> Option<bool> {
         let target = sent.target?;
         self.reader
@@ -602,12 +602,12 @@ impl StoreWriterTask {
     }
 }
 
-/// Records to merge, and the channel for the answer.
+/// Records to merge, and the reply channel.
 type MergeJob = (
     Vec<IncomingRecord>,
     oneshot::Sender<Result<Vec<MergeOutcome>, SubmitError>>,
 );
-/// Hints to forget, and the channel for the answer.
+/// Hints to delete, and the reply channel.
 type DischargeJob = (
     Vec<(Home, RecordId)>,
     oneshot::Sender<Result<(), SubmitError>>,
@@ -616,7 +616,7 @@ type DischargeJob = (
 /// The jobs that wait for the next commit.
 #[derive(Default)]
 struct WaitingCommit {
-    /// How many records it holds.
+    /// Total number of records in `writes` and `merges`.
     records: usize,
     writes: Vec<VerifiedSubmission>,
     merges: Vec<MergeJob>,
@@ -626,13 +626,13 @@ struct WaitingCommit {
 
 /// An envelope on its way through a commit.
 enum AdmittedEnvelope {
-    /// Nothing is to be written.
+    /// The result is already known, and nothing needs writing.
     Answered(Result<WriteReceipt, SubmitError>),
-    /// Its record is among those to write.
+    /// The record is part of the batch to write.
     Sent(SentRecord),
 }
 
-/// What the answer must say about a record, kept while the store has it.
+/// The details needed for a record's receipt, copied before the record moves into the store.
 struct SentRecord {
     id: RecordId,
     assertion: bool,
@@ -650,7 +650,7 @@ impl SentRecord {
     }
 }
 
-/// The error for a client whose record the store did not take.
+/// Converts a failed append into an error for the client.
 fn refused(error: &AppendError) -> SubmitError {
     match error {
         AppendError::Log(LogError::DiskFull(_)) => SubmitError::DiskFull,

@@ -1,31 +1,31 @@
-//! The predicates of a request for which a stream has met no value. No I/O.
+//! Tracks the requested predicates for which a table stream has found no value. No I/O.
 
 use std::collections::BTreeSet;
 
-/// What all slices so far lacked, as a client finds it out from the pages of a table.
+/// The requested predicates that had no value in any part of the table read so far.
 #[derive(Debug, Default)]
 pub(super) struct AbsentPredicates {
-    /// None before the first slice.
+    /// The predicates still absent; `None` before the first slice is read.
     names: Option<BTreeSet<String>>,
-    /// A resumed pass may begin in the middle.
+    /// Whether the table's first slice was read. A resumed pass may begin in the middle.
     has_read_start: bool,
     has_read_all: bool,
 }
 
 impl AbsentPredicates {
-    /// Takes in those that a slice lacks.
+    /// Keeps only the predicates that are also `absent` from a newly read slice.
     pub(super) fn note_slice(&mut self, absent: &BTreeSet<String>) {
         let names = self.names.get_or_insert_with(|| absent.clone());
         names.retain(|name| absent.contains(name));
     }
 
-    /// Notes that a pass has gone a slice further.
+    /// Notes that a full pass has read another slice, which may be its first or last.
     pub(super) fn note_pass(&mut self, is_first: bool, is_last: bool) {
         self.has_read_start |= is_first;
         self.has_read_all |= self.has_read_start && is_last;
     }
 
-    /// None until the whole table was read.
+    /// Returns the predicates absent from the whole table. Empty until all of it has been read.
     pub(super) fn of_whole_table(&self) -> BTreeSet<String> {
         let names = self.names.as_ref().filter(|_| self.has_read_all);
         names.cloned().unwrap_or_default()

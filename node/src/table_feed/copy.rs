@@ -1,4 +1,4 @@
-//! What a subscriber has, and what it must be sent. No I/O.
+//! Tracks the state of a subscriber's copy of a table, and computes the changes to send. No I/O.
 
 use crate::read::views::table::{RowsBySubject, row_bytes};
 use api_types::answer::{ChangedSubject, ResolvedRow};
@@ -6,19 +6,20 @@ use model::Stamp;
 use model::record::Subject;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// No rows are sent early while those that wait for their check have so many bytes.
+/// Size limit for rows sent before their time is stable. No more are sent until some are confirmed.
 const EARLY_BYTES_FULL: usize = 1 << 20;
 
-/// A subscriber's copy of a table. By default it is empty.
+/// Describes which version of each row a subscriber has. The default is an empty copy.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct TableCopy {
-    /// It has the rows as of this stable time, with the two exceptions below.
+    /// The subscriber has all rows as of this stable time, except as `partway` and `early` say.
     pub(super) settled: Stamp,
-    /// Up to this subject, it has those of a later stable time.
+    /// During an update: the last subject that has been advanced, and the stable time that it
+    /// reached.
     pub(super) partway: Option<(Subject, Stamp)>,
-    /// The subjects whose rows were sent early.
+    /// The subjects whose rows were sent before their time was stable.
     pub(super) early: BTreeMap<Subject, EarlyRows>,
-    /// When a row may change without any record.
+    /// The earliest time at which a row may change without any new record.
     pub(super) expires_ms: Option<u64>,
 }
 
@@ -26,24 +27,25 @@ pub(super) struct TableCopy {
 #[derive(Debug, PartialEq)]
 pub(super) struct EarlyRows {
     pub(super) as_of: Stamp,
-    /// Unknown if they were sent over another connection.
+    /// The rows that were sent; `None` if that happened on an earlier connection.
     pub(super) rows: Option<Vec<ResolvedRow>>,
 }
 
 /// The rows of the same subjects at two times.
 pub(super) struct RowComparison<'a> {
-    /// Whether a subject was read at both.
+    /// Tests whether a subject was read at both times.
     pub(super) covers: &'a dyn Fn(&Subject) -> bool,
-    /// As of [`TableCopy::time_of`] these subjects.
+    /// The rows as of the time that [`TableCopy::time_of`] gives for these subjects.
     pub(super) earlier: RowsBySubject,
     pub(super) later: RowsBySubject,
-    /// The later time.
+    /// The time of the `later` rows.
     pub(super) as_of: Stamp,
     pub(super) is_stable: bool,
 }
 
 impl TableCopy {
-    /// The time of a subject's rows, unless they were sent early.
+    /// Returns the stable time as of which the subscriber has a subject's rows, ignoring `early`
+    /// ones.
     pub(super) fn time_of(&self, subject: &Subject) -> Stamp {
         let ahead = self.partway.as_ref().filter(|(last, _)| subject <= last);
         ahead.map_or(self.settled, |(_, time)| *time)
@@ -55,7 +57,8 @@ impl TableCopy {
         rows.map(row_bytes).chain(names).sum::<usize>() < EARLY_BYTES_FULL
     }
 
-    /// The changes that bring some subjects to a later time. None of them goes back in time.
+    /// Returns the changes that advance the compared subjects to the later time, and records them
+    /// as sent. No subject moves back in time.
     pub(super) fn update(&mut self, compared: RowComparison<'_>) -> Vec<ChangedSubject> {
         let RowComparison {
             covers,
@@ -98,7 +101,7 @@ impl TableCopy {
         changes
     }
 
-    /// Notes that the subjects up to `last`, or else all, were brought to a stable time.
+    /// Notes that the subjects up to `last` (`None`: all) have reached the stable `time`.
     pub(super) fn settle(&mut self, time: Stamp, last: Option<Subject>) {
         if last.is_none() {
             self.settled = time;
@@ -111,7 +114,8 @@ impl TableCopy {
 mod tests {
     use super::*;
 
-    /// How many rows are sent, if any, when one subject goes from none to so many.
+    /// Updates one subject from no rows to `rows` rows. Returns the number sent, or `None` if
+    /// nothing is.
     fn sent(copy: &mut TableCopy, rows: usize, ms: u64, is_stable: bool) -> Option<usize> {
         let mut changes = copy.update(RowComparison {
             covers: &|_| true,

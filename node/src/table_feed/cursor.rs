@@ -1,4 +1,4 @@
-//! A [`TableCopy`] as a text: `t1` and then JSON, in the Base64 of URLs.
+//! Encodes a [`TableCopy`] as a cursor: `t1`, followed by JSON in URL-safe Base64.
 
 use super::copy::{EarlyRows, TableCopy};
 use api::database::FeedError;
@@ -9,11 +9,11 @@ use model::record::Subject;
 use serde::{Deserialize, Serialize};
 
 const VERSION: &str = "t1";
-/// So that a cursor fits the headers that proxies take. One that would be longer has no content,
-/// and leads to a reset.
+/// Maximum size of a cursor's JSON, so that it fits in the headers that proxies accept. A longer
+/// cursor is left empty, and resuming from it resets the subscriber.
 const JSON_BYTES_MAX: usize = 4_096;
 
-/// A digest of all that a table depends on beside its time.
+/// A digest of everything that a table depends on, apart from its time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct TableBasis(pub(super) u64);
 
@@ -44,7 +44,7 @@ pub(super) fn print(copy: &TableCopy, basis: TableBasis) -> String {
     )
 }
 
-/// `None` if the subscriber must begin anew.
+/// Decodes a cursor. Returns `None` if the subscriber must start again with the whole table.
 pub(super) fn parse(
     text: &str,
     basis: TableBasis,

@@ -1,7 +1,8 @@
 //! Decides which rows are compared next, for one subscriber.
 //!
-//! A **step** brings the copy to the next stable time. It compares the subjects that got records,
-//! or as a **pass** all subjects. Between its slices, the newest changes are sent early.
+//! A **step** advances the subscriber's copy to the next stable time, one slice of subjects at a
+//! time. It compares either the subjects that received records or, in a **pass**, all subjects.
+//! Between slices, the newest changes are sent early: before their time is stable.
 
 use super::absent::AbsentPredicates;
 use super::copy::{RowComparison, TableCopy};
@@ -28,16 +29,18 @@ const TICK: Duration = Duration::from_millis(200);
 const CURSOR_EVERY: Duration = Duration::from_secs(5);
 /// How many listed subjects are compared at a time.
 const SLICE_SUBJECTS: usize = 64;
-/// After a pass, the next one waits so many times as long as that took.
+/// The pause between full passes, as a multiple of the last pass's duration.
 const REST_FACTOR: u32 = 4;
-/// If the stable time stands still for so long, as while a node is down, passes run early too.
+/// If the stable time stalls for this long, as when a node is down, full passes stop waiting for
+/// it.
 const STALLED_AFTER: Duration = Duration::from_secs(6);
-/// How long nodes get to carry out an erasure, before the table is sent anew.
+/// Time allowed for nodes to apply an erasure before the whole table is sent again.
 const ERASED_AFTER: Duration = Duration::from_secs(3);
-/// By so long after a stable time, a node that answers has its records, even if it cannot tell.
+/// This long after a stable time, any serving node is assumed to have all records up to it, even if
+/// it cannot confirm that.
 const EVERYWHERE_AFTER_MS: u64 = 10_000;
 
-/// Opens the changes of a table.
+/// Subscribes to the changes of a table.
 pub(crate) async fn follow_table(
     gatherer: Arc<ClaimGatherer>,
     relays: FeedRelays,
@@ -53,7 +56,7 @@ pub(crate) async fn follow_table(
         plan,
     });
     let basis = source.basis();
-    // When its rows expire is found by a pass.
+    // Expiry 0 forces a full pass, which finds when the rows really expire.
     let as_of = |time: Stamp| TableCopy {
         settled: time.min(source.gatherer.now()),
         expires_ms: Some(0),
@@ -73,7 +76,7 @@ pub(crate) async fn follow_table(
 
 #[derive(Debug)]
 struct TableFeed {
-    /// None once it has ended.
+    /// `None` once the feed has ended.
     follower: Option<TableFollower>,
     _slot: OwnedSemaphorePermit,
 }
@@ -82,41 +85,43 @@ struct TableFeed {
 struct TableFollower {
     source: Arc<TableSource>,
     basis: TableBasis,
-    /// Another one, and when it was seen.
+    /// A changed basis (after an erasure, say) that will reset the copy, and when it was noticed.
     next_basis: Option<(TableBasis, Duration)>,
-    /// As it is once the subscriber has `unsent`.
+    /// The state that the subscriber's copy will have once it receives `unsent`.
     copy: TableCopy,
     unsent: TableChanges,
     absent: AbsentPredicates,
     news: TableNews,
     step: Option<CopyStep>,
-    /// The subjects that are read early a second time: their owner may have lacked the record.
+    /// Changed subjects to read once more, since their owner may have lacked the record the first
+    /// time.
     read_once: BTreeSet<Subject>,
-    /// How long the next turn listens first.
+    /// How long the next iteration listens to the feed before it compares rows.
     pause: Duration,
-    /// How long the last pass took, and when it ended.
+    /// How long the last full pass took.
     pass_time: Duration,
     passed_at: Duration,
-    /// The copy is current once it has what was written until then.
+    /// The start of the subscription. The copy is current once it has all writes up to this time.
     began: Stamp,
-    /// Under how many rulings the last early pass began.
+    /// Number of rulings at the start of the last pass that ran ahead of the stable time.
     early_rulings: Option<usize>,
     is_current: bool,
 }
 
-/// What is left of a step.
+/// The remaining work to advance a subscriber's copy to a later time.
 #[derive(Debug)]
 struct CopyStep {
-    /// None for a pass that runs early.
+    /// The target stable time; `None` for a pass that reads the present without waiting for
+    /// stability.
     to: Option<Stamp>,
     subjects: SliceSubjects,
 }
 
-/// How far a comparison came.
+/// The result of comparing one slice of a table at two times.
 enum SliceOutcome {
-    /// Its time is not yet known to be stable where it was read.
+    /// The nodes that were read have not confirmed that the time is stable. Retry later.
     TooEarly,
-    /// With its last subject, if more may follow.
+    /// The slice was compared. Holds its last subject, if more may follow.
     Compared(Option<Subject>),
 }
 
@@ -134,7 +139,7 @@ impl Feed for TableFeed {
 }
 
 impl TableFollower {
-    /// Without a copy, it begins with the whole table.
+    /// Creates a follower. If `copy` is `None`, it starts by sending the whole table.
     async fn new(
         source: Arc<TableSource>,
         basis: TableBasis,
@@ -186,7 +191,7 @@ impl TableFollower {
         {
             error = Box::pin(self.turn()).await.err().map(|it| it.to_string());
         }
-        // Until then it may have yet to meet a predicate that was written just before the request.
+        // Until the copy is current, it may lack a predicate written just before the request.
         if self.is_current {
             self.unsent.absent = self.absent.of_whole_table();
         }
@@ -199,7 +204,7 @@ impl TableFollower {
         }
     }
 
-    /// Does a bounded part of the work.
+    /// Listens to the feed, then performs one bounded step of comparing rows.
     async fn turn(&mut self) -> Result<(), FeedError> {
         let pause = std::mem::replace(&mut self.pause, TICK);
         self.news.listen(&self.source, pause).await?;
@@ -274,7 +279,7 @@ impl TableFollower {
     }
 
     fn step_over_touched(&mut self) -> Option<CopyStep> {
-        // Up to the node's own stable time, it knows all rulings.
+        // The node knows all rulings only up to its own stable time.
         let to = self
             .source
             .gatherer
@@ -284,7 +289,7 @@ impl TableFollower {
         if to <= self.copy.settled {
             return None;
         }
-        // Those with later records too: the feed's stamps are provisional.
+        // Include subjects whose records are later than `to`: the feed's stamps are provisional.
         let subjects: BTreeSet<_> = self
             .news
             .touched
@@ -324,7 +329,7 @@ impl TableFollower {
         !self.is_current || self.source.monotonic() >= self.passed_at + self.pass_time * REST_FACTOR
     }
 
-    /// Compares one slice, and returns the rest.
+    /// Compares the next slice of a step. Returns the remaining work, if any.
     async fn advance(&mut self, step: CopyStep) -> Result<Option<CopyStep>, ReadError> {
         let slice = match &step.subjects {
             SliceSubjects::After(after) => SliceSubjects::After(after.clone()),
@@ -365,7 +370,8 @@ impl TableFollower {
         }))
     }
 
-    /// Brings some subjects from one time to a stable one, or else early to the present.
+    /// Queues the changes to `subjects` between `from` and the stable time `to` (`None`: the
+    /// present).
     async fn compare(
         &mut self,
         subjects: &SliceSubjects,
@@ -384,7 +390,7 @@ impl TableFollower {
         let mut earlier = RowsBySubject::new();
         if from > Stamp::ZERO {
             let slice = self.source.slice(subjects, from).await?;
-            // Other owners may have answered this time.
+            // This read may have gone to different owners.
             if to.is_some() && self.may_change(&slice, from) {
                 return Ok(SliceOutcome::TooEarly);
             }
@@ -392,7 +398,7 @@ impl TableFollower {
             earlier = slice.rows;
         }
         if to.is_some() && matches!(subjects, SliceSubjects::After(None)) {
-            self.copy.expires_ms = None; // a pass finds it anew
+            self.copy.expires_ms = None; // a full pass recomputes it
         }
         self.copy.expires_ms = self
             .copy

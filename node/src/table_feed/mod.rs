@@ -1,17 +1,17 @@
-//! The changes of a resolved table, from which a subscriber keeps an exact copy.
+//! Streams the changes of a resolved table, so that a subscriber can keep an exact copy.
 //!
-//! Nothing is stored for it. The table as of a stable time is the same at every node and for ever,
-//! so a cursor names such a time, and changes are the differences to a later one. Since that is
-//! some seconds back, new rows are also sent **early**, and checked once their time is stable. See
-//! `docs/decisions/0035-table-changes.md`.
+//! Nothing is stored for subscribers. The table as of a stable time is the same on every node and
+//! never changes, so a cursor names such a time, and changes are the differences from a later one.
+//! Since the stable time lags by a few seconds, new rows are also sent **early**, and checked once
+//! their time is stable. See `docs/decisions/0035-table-changes.md`.
 //!
 //! | module | job |
 //! |---|---|
 //! | `copy` | what a subscriber has, and what it must be sent |
-//! | `cursor` | the same as a text |
+//! | `cursor` | that state, encoded as a cursor |
 //! | `news` | which subjects got records |
 //! | `absent` | which predicates of the request have no value |
-//! | `source` | the reads |
+//! | `source` | reads from the cluster |
 //! | `follower` | which rows are compared next |
 
 mod absent;

@@ -1,4 +1,4 @@
-//! Which subjects of a table got records since a stable time.
+//! Tracks which subjects of a table have received records since a stable time.
 
 use super::source::TableSource;
 use crate::feed::RecordReach;
@@ -13,27 +13,27 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// With more subjects, all rows are compared instead.
+/// Maximum number of changed subjects tracked individually. Beyond that, all rows are compared.
 const SUBJECTS_MAX: usize = 4_096;
 
-/// What the feed has told. It is opened anew for each pass over all rows.
+/// The changed subjects reported by the record feed, which is reopened for each full pass.
 #[derive(Debug)]
 pub(super) struct TableNews {
     feed: Box<dyn Feed>,
-    /// Those of its beginning: any change of them calls for a pass.
+    /// The aliases when the feed was opened. Any change to them triggers a full pass.
     aliases: FollowedAliases,
     standing: Arc<AuthorStanding>,
-    /// All records up to this stable time were told.
+    /// The feed has delivered all records up to this stable time.
     pub(super) reached: Stamp,
-    /// When that last moved, by the monotonic clock.
+    /// The monotonic time at which `reached` last advanced.
     pub(super) reached_at: Duration,
-    /// Each subject with the stamp of its latest record.
+    /// Each changed subject, with the stamp of its latest record.
     pub(super) touched: BTreeMap<Subject, Stamp>,
-    /// Those that were not yet read early.
+    /// The changed subjects whose current rows have not been read yet.
     pub(super) unread: BTreeSet<Subject>,
-    /// The stamp of a record that `touched` does not account for.
+    /// The stamp of a record that needs a full pass, because `touched` does not cover its effects.
     pub(super) pass_due: Option<Stamp>,
-    /// Whether there is one that `unread` does not.
+    /// Whether a record may have changed subjects that are not in `unread`.
     pub(super) is_all_unread: bool,
 }
 
@@ -53,7 +53,7 @@ impl TableNews {
         })
     }
 
-    /// Takes in what comes for so long.
+    /// Processes feed items for the duration `time`.
     pub(super) async fn listen(
         &mut self,
         source: &TableSource,

@@ -1,4 +1,4 @@
-//! What a follower reads from the cluster.
+//! The reads that a table subscription makes from the cluster.
 
 use super::cursor::TableBasis;
 use crate::erasure::mark::ErasureMark;
@@ -14,7 +14,7 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The table of one subscriber.
+/// Reads the rows and new records of the table that one subscriber follows.
 #[derive(Debug)]
 pub(super) struct TableSource {
     pub(super) gatherer: Arc<ClaimGatherer>,
@@ -58,7 +58,7 @@ impl TableSource {
         Ok(gathered.page.stable_at)
     }
 
-    /// No write that was acknowledged has a later stamp.
+    /// Returns an upper bound on the stamps of all acknowledged writes.
     pub(super) fn present(&self) -> Stamp {
         let node = &self.gatherer.node;
         if node.is_alone() {
@@ -68,12 +68,13 @@ impl TableSource {
         }
     }
 
-    /// How many rulings operators had made by then.
+    /// Returns the number of rulings that operators had made by `as_of`.
     pub(super) fn rulings(&self, as_of: Stamp) -> usize {
         self.gatherer.node.control_state().rulings(as_of).len()
     }
 
-    /// An erasure changes the past too, and a restored cluster has another one.
+    /// Hashes the inputs that invalidate a cursor: the query, the key's scope, erasures (which
+    /// change the past), and the cluster's id (a restored cluster has a different past).
     pub(super) fn basis(&self) -> TableBasis {
         let node = &self.gatherer.node;
         let mut hasher = blake3::Hasher::new();

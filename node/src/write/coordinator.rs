@@ -1,9 +1,9 @@
-//! The life of a write: its records are verified, stamped and sent along their routes, and the
-//! client is answered once enough nodes have synced them.
+//! The life of a write: its records are verified, stamped and sent to their owners, and the write
+//! is acknowledged once enough nodes have synced them.
 //!
-//! [`cluster::replication::write`] decides; this module carries it out. A write goes on after its
-//! answer until every owner has the records, or a hint is kept for it. Dropping the future of the
-//! answer does not stop the write.
+//! [`cluster::replication::write`] makes the decisions, and this module carries them out. A write
+//! continues after its acknowledgement until each owner has the records, or a stand-in holds a hint
+//! for that owner. Dropping the response future does not stop the write.
 
 use crate::read::gather::lookup::{look_up, vote_target};
 use crate::store::local::WritePermit;
@@ -36,37 +36,37 @@ use std::time::Duration;
 use std::vec::IntoIter;
 use tokio::sync::oneshot;
 
-/// Up to this many records, an owner is held to the adaptive timeout. For more it gets the longest
-/// timeout for each such part: hints for a bulk upload would add to the load that makes it late.
+/// Writes of up to this many records use the adaptive owner timeout. Larger ones get the maximum
+/// timeout once per this many records: hints for a bulk upload would add to the load that delays
+/// it.
 const PROMPT_RECORDS_MAX: usize = BATCH_WRITES_MAX;
 /// How many targets of votes are looked up at once. The lookup of a target that no node has waits
 /// for the slowest node.
 const TARGETS_AT_ONCE: usize = 16;
 
-/// Records with the same route, each with its place in the submission.
+/// Records that go to the same nodes, each with its index in the submission.
 #[derive(Default)]
 struct RouteGroup {
     places: Vec<usize>,
     records: Vec<StampedRecord>,
 }
 
-/// The results of a group's records, each with its place in the submission.
+/// The results of a group's records, each with its index in the submission.
 type PlacedResults = Zip<IntoIter<usize>, IntoIter<Result<WriteReceipt, SubmitError>>>;
 
-/// The outcome of a store call: the epoch of the placement table that routed it, the node that was
-/// asked, and its answer.
+/// The outcome of a store call: the placement epoch that routed it, the node, and its response.
 type StoreAnswer = (
     TableEpoch,
     NodeId,
     Result<Vec<proto::StoreVerdict>, CallError>,
 );
 
-/// Times a store call to an owner. It is dropped when the owner has answered, or when the write no
-/// longer waits for it.
+/// Times a store call to an owner. Records the duration on drop: when the owner has responded, or
+/// the write stops waiting.
 struct TimedStore<'a> {
     writes: &'a WriteCoordinator,
     owner: NodeId,
-    /// Later by the distance of the owner, which the write allows for by itself.
+    /// The start time plus the network delay to the owner, which the write allows for separately.
     began: Duration,
 }
 
@@ -130,7 +130,7 @@ impl WriteCoordinator {
         permit: WritePermit,
     ) -> Result<SubmitResults, SubmitError> {
         let verified = self.node.store.verify(envelopes).await?;
-        // A verdict is a fault until its group has answered.
+        // Each result defaults to a fault until its group reports.
         let mut verdicts = vec![Err(SubmitError::Fault); verified.len()];
         let mut records = Vec::new();
         let mut votes = Vec::new();
@@ -177,7 +177,7 @@ impl WriteCoordinator {
     }
 
     /// Stamps records and writes them, grouped by route. Yields the results of each group.
-    /// `traces_of` names the traces of the records at some places.
+    /// `traces_of` returns the trace parents of the records at the given indexes.
     pub(super) async fn write_all(
         self: &Arc<Self>,
         records: Vec<(usize, Record)>,
@@ -190,7 +190,7 @@ impl WriteCoordinator {
         let routing = self.newest_routing();
         let mut groups: BTreeMap<_, RouteGroup> = BTreeMap::new();
         for ((place, record), stamp) in records.into_iter().zip(stamps) {
-            // Records of the global home go on to all nodes.
+            // Global records are grouped separately, since they also go to all other nodes.
             let is_global = record.home() == Home::GLOBAL;
             let group = groups
                 .entry((routing.route(record.home()), is_global))
@@ -238,8 +238,8 @@ impl WriteCoordinator {
         Ok(answer)
     }
 
-    /// Drives one write to its end. If a newer placement table appears meanwhile, the write goes on
-    /// by that one. Returns whether two zones have the records.
+    /// Runs one write to completion, rerouting it if a newer placement table appears. Returns
+    /// whether two zones have the records.
     pub(super) async fn drive(
         self: &Arc<Self>,
         batch: &Arc<EncodedRecords>,
@@ -273,8 +273,8 @@ impl WriteCoordinator {
             machine.handle(Input::Slow(slow), self.node.now(), &mut out);
         }
         let mut calls = FuturesUnordered::new();
-        // The epoch for which a node refused the write. If this node cannot fetch that table at
-        // once, the control plane or a later fetch brings it.
+        // The newer epoch with which a node refused the write. If this node cannot fetch that table
+        // at once, the control plane or a later fetch delivers it.
         let mut awaited = None;
         loop {
             for output in out.drain(..) {
@@ -325,8 +325,7 @@ impl WriteCoordinator {
                 routing = self.newest_routing();
                 let routes = crate::write::coordinator::routes(&routing, batch);
                 let [route] = routes.as_slice() else {
-                    // If the client has its answer already, anti-entropy brings the owners what
-                    // they lack.
+                    // If the write is already acknowledged, leave the rest to anti-entropy.
                     let Some(reply) = reply.take() else {
                         return machine.is_in_two_zones();
                     };
@@ -352,8 +351,8 @@ impl WriteCoordinator {
                 biased;
                 Some((asked_by, node, answer)) = calls.next() => {
                     let input = replies.take(node, answer);
-                    // A failure under an older table does not count: the node was asked again by
-                    // the newer one.
+                    // Ignore a failure under an older table: the write was resent under the newer
+                    // one.
                     if asked_by < epoch && input == Input::Failed(node) {
                         Input::Tick
                     } else {
@@ -418,7 +417,7 @@ impl WriteCoordinator {
             let deadline = self.node.settings.write_deadline;
             (self.replica.store_at((node, role), epoch, &batch, deadline)).await
         };
-        // The client's balancer should not wait for the deadline before it tries another zone.
+        // Fail fast if this zone is cut off, so that the client's load balancer can try another.
         let answer = tokio::select! {
             biased;
             () = self.node.until_zone_is_cut_off(), if topology.is_in_other_zone(node) => {
@@ -436,7 +435,7 @@ impl WriteCoordinator {
         } else {
             let parts = batch.records().len().div_ceil(PROMPT_RECORDS_MAX);
             let scaled = longest.saturating_mul(u32::try_from(parts).unwrap_or(u32::MAX));
-            // Stand-ins must have time left.
+            // Leave time to fall back to stand-ins.
             scaled
                 .min(self.node.settings.write_deadline / 4)
                 .max(longest)
@@ -449,7 +448,7 @@ impl WriteCoordinator {
         }
     }
 
-    /// The answer to a dry run: what the write would do.
+    /// Returns the receipt for a dry run: the outcome that writing the record would have.
     async fn would_be(self: &Arc<Self>, record: &Record) -> Result<WriteReceipt, SubmitError> {
         use crate::read::gather::lookup::KnownRecord;
         let outcome = match look_up(&self.gatherer, record.id(), Some(record.home())).await {
@@ -493,7 +492,7 @@ fn is_prompt(batch: &EncodedRecords) -> bool {
     batch.records().len() <= PROMPT_RECORDS_MAX
 }
 
-/// The distinct routes of the records' homes.
+/// Returns the distinct routes of the records' partitions.
 fn routes(routing: &RoutingTable, batch: &EncodedRecords) -> Vec<Arc<HomeRoute>> {
     let mut routes: Vec<_> = batch
         .records()

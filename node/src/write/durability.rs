@@ -1,5 +1,5 @@
-//! What a write must reach, by the client's request and the cluster's policy, and the way to a
-//! second zone after a local acknowledgement.
+//! Derives a write's required durability from the request and the cluster's policy, and resends
+//! locally acknowledged writes until a second zone has them.
 
 use crate::write::WriteCoordinator;
 use ::cluster::zones::Durability;
@@ -12,23 +12,23 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// The most writes that are sent again at once.
+/// Maximum number of writes being resent to a second zone at once.
 pub(super) const RESENDS_MAX: usize = 1_024;
 /// The pause before a write is sent again.
 const RESEND_EVERY: Duration = Duration::from_millis(500);
 
-/// What a write must reach before its reply.
+/// The durability that a write must reach before it is acknowledged.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct WriteGoal {
-    /// How many nodes must sync, if the cluster keeps as many copies.
+    /// Number of nodes that must sync the write, capped later at the cluster's number of copies.
     pub(super) copies: usize,
     pub(super) durability: Durability,
-    /// Whether its client has been answered by an earlier write.
+    /// Whether this is a resend of a write that was already acknowledged.
     pub(super) is_resent: bool,
 }
 
 impl WriteCoordinator {
-    /// Refuses a request for two zones where there is only one.
+    /// Rejects `ack=zones` unless the cluster's copies span two zones.
     pub(super) fn must_offer(&self, ack: AckLevel) -> Result<(), SubmitError> {
         if ack == AckLevel::Zones && !self.node.zones().spans_zones {
             let expected =
@@ -38,7 +38,7 @@ impl WriteCoordinator {
         Ok(())
     }
 
-    /// The goal of a client's write, if this zone can reach it now.
+    /// Derives the required durability from `ack`. Fails if this zone cannot reach it at present.
     pub(super) fn goal(&self, ack: AckLevel) -> Result<WriteGoal, SubmitError> {
         let zones = self.node.zones();
         let copies = usize::from(zones.policy.copies);
@@ -69,8 +69,8 @@ impl WriteCoordinator {
         }
     }
 
-    /// Whether this node can keep track of one more write that is in its zone alone. A zone that is
-    /// cut off also needs a node for each of the `copies`.
+    /// Whether another write may be acknowledged within this zone alone. The resend backlog must
+    /// have room, and a zone that is cut off needs a node for each of the `copies`.
     fn may_run_ahead(&self, copies: usize) -> bool {
         let topology = &self.node.zones().topology;
         let own_nodes = || topology.in_zone_of(self.node.id).count();
@@ -79,7 +79,7 @@ impl WriteCoordinator {
             && (self.node.zone_silence().is_none() || own_nodes() >= copies)
     }
 
-    /// What a receipt says about zones: nothing if there is only one.
+    /// Returns the zone scope to report in a receipt, or `None` if the cluster has only one zone.
     pub(super) fn scope(&self, goal: WriteGoal, is_in_two_zones: bool) -> Option<AckScope> {
         self.node
             .zones()
@@ -91,8 +91,8 @@ impl WriteCoordinator {
             })
     }
 
-    /// Sends records again until a second zone has them, or the cluster has none any more. Hints
-    /// and anti-entropy bring them too, but do not tell the coordinator when.
+    /// Resends records until a second zone has them, or the cluster no longer spans zones. Hints
+    /// and anti-entropy deliver them too, but do not notify the coordinator.
     pub(super) async fn resend_to_second_zone(self: &Arc<Self>, batch: &Arc<EncodedRecords>) {
         let goal = WriteGoal {
             copies: 2,

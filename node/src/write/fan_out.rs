@@ -1,7 +1,8 @@
-//! Sends a record once to a remote zone that has several of its owners: one passes it on.
+//! Sends a record only once to a remote zone with several of its owners; one forwards it to the
+//! rest.
 //!
-//! The write itself knows nothing of this. It asks each owner, and their calls share one message.
-//! If that fails, each is called by itself.
+//! This is transparent to the write's state machine: it calls each owner, and the calls share one
+//! message. If that fails, each owner is called directly.
 
 use crate::write::WriteCoordinator;
 use ::cluster::placement::HomeRoute;
@@ -14,12 +15,12 @@ use proto::{CallRefusal, StoreVerdict, WireRecord};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The call to all owners in one zone, made when it is first awaited. `None` unless all synced.
+/// A lazy store call shared by all owners in one zone. Yields `None` unless all of them synced.
 pub(super) type ZoneCall = Shared<BoxFuture<'static, Option<Vec<StoreVerdict>>>>;
 
 impl WriteCoordinator {
-    /// The owners that share a call, each with that call. Zones with an owner that is `down` have
-    /// none.
+    /// Maps owners in remote zones to their zone's shared call. Skips zones with an owner that is
+    /// `down`.
     pub(super) fn zone_calls(
         &self,
         (epoch, route): (TableEpoch, &HomeRoute),
@@ -53,7 +54,8 @@ impl WriteCoordinator {
         shared.flatten().collect()
     }
 
-    /// Has the other owners in this node's zone sync records that came from another zone.
+    /// Forwards records from another zone to the other owners in this zone, and waits until they
+    /// sync.
     pub(crate) async fn pass_on(
         &self,
         epoch: TableEpoch,
@@ -66,9 +68,12 @@ impl WriteCoordinator {
         for record in records {
             let route = routing.route(record.home);
             let mut neighbours = route.owners.iter().filter(is_neighbour).peekable();
-            // The caller counts their copies, so it must not go by other zones than this node.
+            // The caller counts these copies, so its view of owners and zones must match this
+            // node's.
             if routing.epoch() != epoch || neighbours.peek().is_none() {
-                return Err(CallRefusal::Refused("its zone has other owners".to_owned()));
+                return Err(CallRefusal::Refused(
+                    "the zone's owners differ from those that the sender expects".to_owned(),
+                ));
             }
             neighbours.for_each(|it| by_owner.entry(*it).or_default().push(record.clone()));
         }

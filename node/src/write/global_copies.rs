@@ -1,8 +1,7 @@
-//! Sends accepted records of the global home to all live nodes, since each answers from its own
-//! copy.
+//! Sends accepted records of the global partition to all live nodes, since each reads its own copy.
 //!
-//! The client waits for the nodes that are near and prompt. Its token names the others, and
-//! anti-entropy brings what does not arrive.
+//! The client waits only for nearby, responsive nodes. Its write token names the others, and
+//! anti-entropy delivers any records that do not arrive.
 
 use crate::write::WriteCoordinator;
 use crate::write::replies::latest_stamp;
@@ -17,7 +16,8 @@ use std::sync::Arc;
 use tokio::time::{Instant, timeout_at};
 
 impl WriteCoordinator {
-    /// Returns at once: the write may have further owners to ask.
+    /// Spawns a task that copies global records to all nodes and then replies to the client. It
+    /// does not block the write, which may have more owners to contact.
     pub(super) fn copy_and_reply(self: &Arc<Self>, mut write: AnsweredWrite) {
         let this = Arc::clone(self);
         tokio::spawn(TraceParents::current().scope(async move {
@@ -29,7 +29,8 @@ impl WriteCoordinator {
     }
 
     async fn copy_to_all(&self, batch: Arc<EncodedRecords>, write: &mut AnsweredWrite) {
-        // A hint is dropped once the owners have its record, whichever other node lacks it.
+        // Hints do not count: they are dropped once the owners have the record, even if others lack
+        // it.
         let mut holders = write.holders.clone();
         holders.retain(|(_, role)| *role == StoreRole::Owned);
         let mut lacking = self.replica.live_members();
@@ -52,7 +53,8 @@ impl WriteCoordinator {
         }
         let began = Instant::now();
         let owner_deadline = self.node.settings.owner_deadline;
-        // With fewer copies than the receipt names, the token would not outlast a failed node.
+        // Wait longer while there are fewer copies than the receipt states: the token would not
+        // survive a node failure.
         let reply_by = |copies: usize| match copies < write.holders.len() {
             true => began + owner_deadline.max(deadline / 4),
             false => began + owner_deadline,

@@ -1,5 +1,5 @@
 //! Group commit for single writes: those of several clients are verified, stamped, sent and synced
-//! as one batch, and each is answered as soon as the owners of its own record have it.
+//! as one batch, and each is acknowledged as soon as the owners of its own record have it.
 
 use crate::store::local::WritePermit;
 use crate::write::WriteCoordinator;
@@ -13,15 +13,15 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// The most writes in a batch.
+/// Maximum number of writes in a batch.
 pub(super) const BATCH_WRITES_MAX: usize = 32;
-/// How long a batch waits for the last one at most, whose owners may be slow.
+/// Maximum time that a batch waits for the previous batch, whose owners may be slow.
 const TURN_WAIT_MAX: Duration = Duration::from_millis(20);
 
 type SingleWrite = (Envelope, WritePermit, TraceParents);
 type WriteResult = Result<WriteReceipt, SubmitError>;
 
-/// The single writes of one acknowledgement level.
+/// Batches the single-record writes of one acknowledgement level.
 #[derive(Debug)]
 pub(super) struct GroupCommit {
     batcher: RequestBatcher<SingleWrite, WriteResult, BATCH_WRITES_MAX>,
@@ -38,7 +38,7 @@ impl Default for GroupCommit {
 }
 
 impl WriteCoordinator {
-    /// Writes one record, with those that other clients send meanwhile.
+    /// Writes one record, batched with concurrent writes from other clients.
     pub(super) async fn write_in_group(
         self: &Arc<Self>,
         (envelope, permit): (Envelope, WritePermit),
@@ -69,7 +69,7 @@ impl WriteCoordinator {
         ack: AckLevel,
     ) {
         let (batch, turn) = self.group_commit(ack).pace.close(batch).await;
-        // A batch that waits for the network leaves the node free for the next one.
+        // With remote zones a batch mostly waits for the network, so let the next one start.
         let _turn = turn.filter(|_| !self.node.zones().topology.may_be_remote());
         let batch = batch.into_iter().map(|(write, reply)| (write, Some(reply)));
         let (writes, mut replies): (Vec<_>, Vec<_>) = batch.unzip();
@@ -80,7 +80,8 @@ impl WriteCoordinator {
         }
     }
 
-    /// Takes each of `replies` that it answers. An error applies to the others.
+    /// Verifies and writes a batch, taking each sender from `replies` as it responds. A returned
+    /// error applies to the senders that are left.
     async fn commit(
         self: &Arc<Self>,
         writes: Vec<SingleWrite>,

@@ -23,7 +23,7 @@ use node_transport::identity::NodeSecret;
 use std::sync::{Arc, Mutex};
 use tokio::sync::Semaphore;
 
-/// Stores the writes of clients on as many nodes as they ask for.
+/// Coordinates clients' writes, storing each on as many nodes as its `ack` level requires.
 #[derive(Debug)]
 pub(crate) struct WriteCoordinator {
     node: Arc<LocalNode>,
@@ -32,18 +32,17 @@ pub(crate) struct WriteCoordinator {
     gatherer: Arc<ClaimGatherer>,
     /// Signs receipts.
     secret: NodeSecret,
-    /// Where records go, by the newest control state at the time of the last write.
+    /// The cached routing table, from the newest control state at the time of the last write.
     routing: Mutex<Arc<RoutingTable>>,
-    /// The timeout for owners, from how long they took to sync lately.
+    /// The timeout for owners, adapted to their recent sync times.
     owner_timeout: Mutex<AdaptiveTimeout>,
-    /// One for each acknowledgement level.
+    /// One write batcher for each acknowledgement level.
     group_commits: [GroupCommit; AckLevel::ALL.len()],
-    /// Places for writes that are sent again, since no second zone has them.
+    /// Limits the number of writes being resent to a second zone at once.
     resends: Semaphore,
 }
 
 impl WriteCoordinator {
-    /// A coordinator that has written nothing yet.
     pub(crate) fn new(
         node: Arc<LocalNode>,
         replica: Arc<LocalReplica>,

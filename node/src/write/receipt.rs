@@ -8,8 +8,8 @@ use proto::{CallRefusal, ConfirmRequest};
 use storage::store::{IdLookup, ReadError, StoreReader};
 
 impl WriteCoordinator {
-    /// The signatures of the owners that have synced a record, and of stand-ins where fewer owners
-    /// have it than there should be copies. A node of an earlier release signs nothing.
+    /// Collects signed proofs of storage for a record from its owners, and from stand-ins if too
+    /// few owners have it. Nodes of an earlier release sign nothing.
     pub(crate) async fn proofs(&self, id: RecordId, home: Home) -> Vec<StorageProof> {
         if self.node.is_alone() {
             return self.proof_of(self.node.id, id).await.into_iter().collect();
@@ -18,7 +18,7 @@ impl WriteCoordinator {
         let route = routing.route(home);
         let down = self.node.down();
         let mut proofs = self.proofs_of(&route.owners, id).await;
-        // A write goes to the first of them that answers.
+        // Ask stand-ins in the order in which a write tries them.
         for node in route.stand_ins.iter().filter(|node| !down.contains(node)) {
             if proofs.len() >= routing.copies() {
                 break;
@@ -28,8 +28,8 @@ impl WriteCoordinator {
         proofs
     }
 
-    /// Signs for each of these records that this node has synced, be it as a hint. Each signature
-    /// takes some 20 us.
+    /// Signs a proof of storage for each of these records that this node has synced, even as a
+    /// hint. Each signature takes about 20 us.
     pub(crate) async fn vouch(
         &self,
         ids: Vec<RecordId>,
@@ -50,7 +50,8 @@ impl WriteCoordinator {
         join_all(asked).await.into_iter().flatten().collect()
     }
 
-    /// What a node signs for a record, if it has it.
+    /// Requests and verifies a node's proof of storage. `None` if it lacks the record or the call
+    /// fails.
     async fn proof_of(&self, node: NodeId, id: RecordId) -> Option<StorageProof> {
         let signed = if node == self.node.id {
             self.vouch(vec![id]).await.ok()?
@@ -59,7 +60,7 @@ impl WriteCoordinator {
                 ids: vec![id],
                 is_signed: true,
             };
-            // No other node can sign in its place, so one that is up is waited for.
+            // No other node can sign in its place, so wait longer for a node that is up.
             let deadline = if self.node.down().contains(&node) {
                 self.node.settings.owner_deadline
             } else {

@@ -1,6 +1,6 @@
-//! The replies of nodes to one write, and the client's answer that follows from them.
+//! Collects the nodes' replies to one write, and derives the client's receipts from them.
 //!
-//! It counts and never sends. The state machine of the write decides how many nodes are enough.
+//! This module sends nothing. The write's state machine decides how many nodes are enough.
 
 use ::cluster::NodeId;
 use ::cluster::replication::write::{Input, WriteOutcome as Reached};
@@ -13,7 +13,7 @@ use proto::StoreVerdict;
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
-/// After how many seconds a client may try again.
+/// Seconds after which a client may retry an unavailable write.
 const RETRY_AFTER_S: u32 = 1;
 
 /// The replies to a write, record by record.
@@ -25,35 +25,35 @@ pub(crate) struct WriteReplies {
     latest: Stamp,
 }
 
-/// What the replies say about one record.
+/// The nodes' combined replies for one record.
 #[derive(Debug)]
 struct RecordReplies {
     id: RecordId,
     assertion: bool,
-    /// The stamp that this write gave it.
+    /// The stamp that this write gave the record.
     own: Stamp,
     /// The smallest stamp that a node reported, or that of this write.
     stamp: Stamp,
-    /// The strongest sign of which write stored it first.
+    /// The strongest evidence of which write first stored the record.
     origin: RecordOrigin,
     end: Option<WriteRefusal>,
 }
 
-/// What a reply shows of which write stored a record first, the weakest sign first.
+/// Evidence of which write first stored a record, ordered from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum RecordOrigin {
     Unknown,
-    /// A node has it under a later stamp. That may come from this write, too: a node stamps a
-    /// record anew if it has closed the time of the write.
+    /// A node has the record under a later stamp. This write may still be its origin: a node
+    /// restamps a record that arrives at or below its closed time.
     StampedLater,
-    /// A node took it from this write, or is asked again by a newer placement table and has it
-    /// under this write's stamp.
+    /// A node created the record, or already has it under this write's stamp because the write was
+    /// resent under a newer placement table.
     ThisWrite,
-    /// A node has it under an earlier stamp.
+    /// A node has the record under an earlier stamp.
     EarlierWrite,
 }
 
-/// Why no node stores a record: it was erased for ever, or it is too large.
+/// Why a record is permanently refused: it was erased, or it is too large.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum WriteRefusal {
     Erased,
@@ -77,13 +77,13 @@ impl WriteReplies {
         }
     }
 
-    /// Notes that a node was asked.
+    /// Notes that the write was sent to `node`.
     pub(crate) fn ask(&mut self, node: NodeId) {
         self.owing.insert(node);
     }
 
-    /// Takes the reply of a node. The node has synced the write if it has settled each record:
-    /// stored it, known it, or refused it for good.
+    /// Converts a node's reply to an input for the write's state machine. The node counts as synced
+    /// if it stored, already had, or permanently refused each record.
     pub(crate) fn take(
         &mut self,
         node: NodeId,
@@ -121,7 +121,8 @@ impl WriteReplies {
             .count() as u64
     }
 
-    /// The answer for a client that asked for `wanted` copies. `scope` is where they are.
+    /// Builds each record's result for a client that asked for `wanted` copies. `scope` says
+    /// whether the copies span zones.
     pub(crate) fn answer(
         &self,
         reached: Reached,
@@ -138,7 +139,7 @@ impl WriteReplies {
                     .collect();
                 Err(SubmitError::Unavailable {
                     durable: count(durable),
-                    // With enough copies, one in a second zone is missing.
+                    // If there are enough copies, the one missing is in a second zone.
                     wanted: count(wanted.max(durable + 1)),
                     who: if owing.is_empty() {
                         "any further node".to_owned()
@@ -158,8 +159,7 @@ impl WriteReplies {
 }
 
 impl RecordReplies {
-    /// Takes a verdict. Returns whether it settles the record, so that the node need not be asked
-    /// again.
+    /// Applies one node's verdict. Returns whether it is final, so that no retry is needed.
     fn take(&mut self, verdict: StoreVerdict) -> bool {
         match verdict {
             StoreVerdict::Created(stamp) => self.note(stamp, RecordOrigin::ThisWrite),

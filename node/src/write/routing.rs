@@ -1,5 +1,5 @@
-//! Which nodes store the records of each home. It is computed once per control state, since every
-//! write needs it.
+//! Maps each partition to the nodes that store its records. Computed once per control state, since
+//! every write needs it.
 
 use crate::membership::control_state::epoch_of;
 use crate::write::WriteCoordinator;
@@ -10,17 +10,17 @@ use host::lock;
 use model::Home;
 use std::sync::Arc;
 
-/// The routes of all homes, by one control state.
+/// The owners and stand-ins of every partition under one control state.
 #[derive(Debug)]
 pub(crate) struct RoutingTable {
     pub(super) state: Arc<ControlState>,
-    /// By the number of the home; empty before there is a placement table.
+    /// The routes, indexed by partition number; empty before there is a placement table.
     routes: Vec<Arc<HomeRoute>>,
     copies: usize,
 }
 
 impl RoutingTable {
-    /// Computes the routes from a control state. Cost: a few hashes per home and member.
+    /// Computes the routes from a control state. Costs a few hashes per partition and member.
     pub(crate) fn of(state: Arc<ControlState>) -> Self {
         let members = state
             .members()
@@ -34,7 +34,8 @@ impl RoutingTable {
         let route = |table| {
             let routes = homes().map(|home| {
                 let mut route = HomeRoute::of(home, table, &members);
-                // All owners are asked at once, so homes with the same ones can share a write.
+                // Owners are called in parallel, so sort them: partitions with the same owners can
+                // then share a write.
                 route.owners.sort_unstable();
                 Arc::new(route)
             });
@@ -52,7 +53,7 @@ impl RoutingTable {
         epoch_of(&self.state)
     }
 
-    /// The route of a home's records. It names no node before there is a placement table.
+    /// Returns the nodes that store a partition's records. Empty before there is a placement table.
     pub(crate) fn route(&self, home: Home) -> Arc<HomeRoute> {
         let none = || {
             Arc::new(HomeRoute {

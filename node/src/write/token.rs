@@ -1,6 +1,6 @@
-//! Answers the client of a write, with a token by which any node shows it that write.
+//! Acknowledges a write with a write token, which lets the client read that write from any node.
 //!
-//! [`cluster::replication::token`] decides what the token says.
+//! [`cluster::replication::token`] defines the token's contents.
 
 use crate::store::verifier::SubmitResults;
 use crate::write::WriteCoordinator;
@@ -14,16 +14,16 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
-/// Room for a token without gaps.
+/// Buffer capacity for a typical token: one for a write that no node missed.
 const USUAL_TOKEN_BYTES: usize = 80;
 
 /// A write whose outcome is known, and whose client still waits.
 pub(super) struct AnsweredWrite {
     pub(super) batch: Arc<EncodedRecords>,
     pub(super) routing: Arc<RoutingTable>,
-    /// The nodes that have synced its records.
+    /// The nodes that have synced the write's records.
     pub(super) holders: Vec<(NodeId, StoreRole)>,
-    /// The latest stamp under which one of them has a record.
+    /// The latest stamp under which any holder has one of the records.
     pub(super) latest: Stamp,
     pub(super) results: SubmitResults,
     pub(super) reply: oneshot::Sender<SubmitResults>,
@@ -36,7 +36,7 @@ impl AnsweredWrite {
 }
 
 impl WriteCoordinator {
-    /// Answers the client: at once, unless its records are for every node.
+    /// Replies to the client. Global records are first copied to the other nodes.
     pub(super) fn acknowledge(self: &Arc<Self>, write: AnsweredWrite) {
         if write.homes().all(|home| home == Home::GLOBAL) {
             self.copy_and_reply(write);
@@ -51,7 +51,7 @@ impl WriteCoordinator {
         write.reply.send(with_token(write.results, token)).ok();
     }
 
-    /// Adds the token of a node that is the only member.
+    /// Adds the write token to receipts, on a node that is its cluster's only member.
     pub(super) fn with_lone_token(&self, results: SubmitResults) -> SubmitResults {
         let stamps = results.iter().flatten().filter_map(WriteReceipt::stamp);
         let token = (self.node.credentials.cluster().zip(stamps.max()))

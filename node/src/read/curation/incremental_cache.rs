@@ -144,7 +144,7 @@ impl<Key: Hash + Eq + Clone, T: IncrementalValue> IncrementalCache<Key, T> {
             {
                 entries.pop(key);
             }
-            return; // all together are no larger than before
+            return; // the total size has not grown
         }
         while entries.iter().map(|(_, slot)| size(slot)).sum::<usize>() > self.size_max {
             entries.pop_lru();

@@ -144,7 +144,7 @@ impl ClaimGatherer {
         let caches = Arc::clone(&self.caches);
         let standing = self.node.standing(request.as_of);
         let scan = move |reader: &StoreReader, abandoned: &AtomicBool| {
-            let _turn = turn; // until it is done, even if the caller no longer waits
+            let _turn = turn; // held until the work is done, even if the caller cancels
             scan::scan(reader, &caches, (&request, &standing), abandoned)
         };
         self.node

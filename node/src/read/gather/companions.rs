@@ -16,6 +16,7 @@ use storage::stored::StoredRecord;
 
 /// Maximum number of companion questions gathered concurrently.
 const COMPANIONS_IN_FLIGHT_MAX: usize = 16;
+/// Maximum total size of the companion questions of one page.
 const COMPANION_BYTES_MAX: u64 = 256 << 20;
 
 /// Adds to each question of a page the questions that rules resolve together with it. The `trial`

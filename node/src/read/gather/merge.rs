@@ -118,7 +118,7 @@ pub(crate) fn unite(
         } in scanned.found
         {
             if looked_to.as_ref().is_some_and(|end| question > *end) {
-                continue; // not everybody looked so far
+                continue; // not every node scanned this far
             }
             let gathered = questions.entry(question).or_default();
             // A node responds twice: for its hints, and for its own partitions.

@@ -96,7 +96,7 @@ impl QueryCoordinator {
             brief,
         } = answered;
         if brief != wants_brief {
-            return None; // it is of a release that knows no brief answers
+            return None; // the peer's release does not support brief answers
         }
         let text = RawValue::from_string(String::from_utf8(text.into()).ok()?)
             .ok()?

@@ -44,7 +44,7 @@ impl<'a> LoadedQuestion<'a> {
         claim_context: &mut ClaimContext<'_>,
     ) -> Result<Option<Self>, ContextError> {
         if (plan.selection.predicate.as_ref()).is_some_and(|it| *it != found.question.predicate) {
-            return Ok(None); // it was found by its agent
+            return Ok(None); // a scan by agent also returns other predicates
         }
         let mut loaded = Self::load_alone(plan, terms, found, claim_context)?;
         if let Some(own) = loaded.as_mut().filter(|_| !found.companions.is_empty()) {

@@ -128,7 +128,7 @@ impl KeptHints {
 
     fn scanned(self) -> Result<ScanResult, ScanError> {
         if self.bytes > SCAN_BYTES_MAX {
-            return Err(ReadError::TooLarge(SCAN_BYTES_MAX).into()); // of one question
+            return Err(ReadError::TooLarge(SCAN_BYTES_MAX).into()); // one oversized question
         }
         let looked_to = self
             .end

@@ -651,7 +651,7 @@ fn only_a_record_that_can_change_an_answer_evicts_it() {
         (
             WrittenChange::Retraction { author: 1, back: 0 },
             vec![mine],
-            false, // a stranger takes nothing back
+            false, // an unauthorised agent cannot retract
         ),
         (
             WrittenChange::Retraction { author: 0, back: 0 },

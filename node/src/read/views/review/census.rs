@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 
 /// Number of cells sampled from each stratum (contested or uncontested).
 const SAMPLE_CELLS: usize = 4_096;
+/// Maximum number of decided cells that a review reads.
 const DECIDED_CELLS_MAX: usize = 2_000;
 /// Maximum number of predicates remembered as having tied cells.
 const TIED_PREDICATES_MAX: usize = 4_096;

@@ -21,9 +21,11 @@ use std::sync::Arc;
 const LEFT_OUT_MAX: usize = 1_000;
 /// Maximum number of values across all choices of a review question.
 const VALUES_MAX: usize = 200;
+/// Approximate size limit for the values of a review question.
 const VALUES_BYTES_MAX: usize = 16 << 10;
 /// Maximum number of other cells shown as context for a review question.
 const ABOUT_CELLS_MAX: usize = 5;
+/// Maximum length of a text cell shown as context.
 const ABOUT_BYTES_MAX: usize = 200;
 /// Predicates containing one of these words are the best at identifying a subject.
 const NAMING_WORDS: [&str; 3] = ["name", "title", "label"];

@@ -80,7 +80,7 @@ async fn resolve_batch(
     let mut joined = Box::pin(batch.gather(gatherer, task)).await?;
     let task = Arc::clone(task);
     let resolved = gatherer.read_store(move |reader, caches| {
-        let _turn = turn; // until it is done, even if the caller no longer waits
+        let _turn = turn; // held until the work is done, even if the caller cancels
         Ok(batch.resolve(&task, reader, caches))
     });
     joined.stretch = resolved.await??;

@@ -4,13 +4,13 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `cells` | what holds on one question, period by period |
+//! | `cells` | the answer to one question, period by period |
 //! | `rows` | the rows of a subject, and whether they meet the conditions |
-//! | `statements`, `comparison` | in place of rows: what authors say last; changes, counted |
-//! | `own_store` | a stretch of some homes, resolved by their owner on all cores |
+//! | `statements`, `comparison` | alternatives to rows: authors' latest statements; change counts |
+//! | `own_store` | a stretch of some partitions, resolved by their owner on all cores |
 //! | `joined` | a stretch of the subjects with aliases, resolved by the coordinator on all cores |
-//! | `walk` | the stretches of all homes, in the order of their subjects |
-//! | `pages`, `counts`, `slices` | what a client gets of them |
+//! | `walk` | the stretches of all partitions, in subject order |
+//! | `pages`, `counts`, `slices` | the results returned to clients |
 
 mod cells;
 mod comparison;

@@ -28,6 +28,7 @@ use storage::store::{ListedQuestion, ListingTerms, StoreReader};
 const STRETCH_BYTES_FULL: usize = ANSWER_BYTES_MAX * 3 / 4;
 /// Maximum number of questions in one batch of rows.
 const QUESTIONS_MAX: usize = 500_000;
+/// Maximum size of the claims on one subject.
 pub(super) const SUBJECT_BYTES_MAX: u64 = 256 << 20;
 
 /// Serves another node's request for a range of table rows.
@@ -54,13 +55,13 @@ pub(crate) async fn rows_for_another(
     plan.terms.selection.within = SubjectScope::of(&request.readable);
     let task = Arc::new(TableTask::new(gatherer, plan, request.as_of).await?);
     if task.aliases.set.digest != request.aliases {
-        return Err(declined("this node knows other aliases"));
+        return Err(declined("this node has a different set of aliases"));
     }
     let stretch = own_stretch(gatherer, &task, &request).await?;
     tenure.confirm()?;
     let stretch = serde_json::to_vec(&stretch).or(Err(ReadError::Fault))?;
     if stretch.len() > ANSWER_BYTES_MAX {
-        return Err(declined("the rows do not fit a message"));
+        return Err(declined("the rows do not fit in one message"));
     }
     Ok(RowsReply {
         stretch,
@@ -89,7 +90,7 @@ pub(super) async fn own_stretch(
         async move {
             let turn = cores.turn().await;
             let resolved = gatherer.read_store(move |reader, caches| {
-                let _turn = turn; // until it is done, even if the caller no longer waits
+                let _turn = turn; // held until the work is done, even if the caller cancels
                 let mut resolved = share.resolve(&task, reader, caches);
                 if matches!(resolved, Err(StretchError::LacksVotes)) {
                     resolved = share.resolve(&task.with_votes(), reader, caches);
@@ -109,7 +110,7 @@ pub(super) async fn own_stretch(
 
 /// Builds the error for a subject whose claims do not fit in memory together.
 pub(super) fn too_large(subject: &Subject) -> ReadError {
-    let expected = format!("fewer of them, or a `valid_at`: {subject} has too many claims");
+    let expected = format!("fewer columns, or a `valid_at`: {subject} has too many claims");
     ReadError::TooBroad(InputRefusal::new(
         RefusalCode::TooLarge,
         "columns",

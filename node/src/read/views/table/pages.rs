@@ -24,6 +24,7 @@ const PAGE_BYTES_FULL: usize = 1 << 20;
 const PAGE_STRETCHES_MAX: usize = 4;
 /// Maximum number of rows on a sorted page. Each such page costs a full scan of the table.
 const SORTED_ROWS_MAX: usize = 50_000;
+/// Maximum size of a sorted page.
 const SORTED_BYTES_MAX: usize = 16 << 20;
 /// A row index that sorts after all rows of a subject.
 const LAST_ROW: u32 = u32::MAX;
