@@ -170,7 +170,7 @@ fn a_refusal_counts_only_for_a_curator_of_both_names() {
         "alias refuse --predicate people area",
     ] {
         let told = node.warns(line);
-        assert!(told.contains("1 of 1 refusals are not kept"), "{told}");
+        assert!(told.contains("1 of 1 refusals were not saved"), "{told}");
     }
     let refused = pairs(&node, "alias list --refused", "refusals");
     assert_eq!(refused, ["c://Niger = c://Nigeria"]);

@@ -335,7 +335,7 @@ fn a_node_that_ends_by_itself_is_reported_with_the_end_of_its_log() {
         panic!("it failed otherwise")
     };
     assert!(
-        message.starts_with("node 1 ended by itself") && message.contains("node key"),
+        message.starts_with("node 1 exited unexpectedly") && message.contains("node key"),
         "{message}"
     );
 }

@@ -194,7 +194,7 @@ fn holder(cluster: &ProcessCluster) -> (usize, usize, String) {
 
 /// Erases the record from backups until it remains only in those of the absent node `away`.
 fn rewrite_all_but(cluster: &ProcessCluster, asked: usize, id: &str, away: &str, backups: &Path) {
-    let left = format!("it may still be in the backups of {away}\n");
+    let left = format!("the erased data may still be in the backups of {away}\n");
     until("the backups of the others are rewritten", || {
         let said = cluster.done(asked, &["erase", id, "--yes", "--backups", "--no-wait"]);
         if said.ends_with(&left) {
@@ -242,7 +242,7 @@ fn backups_are_rewritten_without_an_erased_record_also_those_of_a_node_that_was_
     let said = cluster.done(asked, &["erase", &id, "--yes", "--backups"]);
     assert!(
         said.ends_with(
-            "the backups of all nodes are rewritten without what was erased\nnot rewritten: \
+            "the backups of all nodes were rewritten without the erased records\nnot rewritten: \
              backups of a cluster that this one was restored from, and lost records that only \
              backups still have\n"
         ),

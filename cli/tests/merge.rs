@@ -91,7 +91,7 @@ fn files_without_a_shared_key_become_one_table_and_a_second_run_stores_nothing()
                   zip = post in guide
                   guide_id = id in guide, whose values no other file has
                   zip is text in all files, also where it has only digits
-                  merged.toml has these choices, for you to edit
+                  edit merged.toml to change these choices
         Imported  atlas: 30 values new
                   guide: 30 values new
                   club: 14 values new
@@ -301,12 +301,15 @@ fn a_decision_whose_row_got_another_key_is_pointed_out() {
 fn a_mistake_stores_nothing_and_overwrites_no_input() {
     let node = with_files();
     node.write("merged.csv", "mine");
-    assert!(node.warns(MERGE).contains("no merge has made it"));
+    assert!(node.warns(MERGE).contains("was not created by a merge"));
     node.run(&format!("{MERGE} --dry-run --out merged.csv"));
     let stored = records(&node);
     for (line, expected) in [
         ("merge atlas.csv guide.csv", "also has club.json"),
-        ("merge --on id", "other subjects than --prefix or --on"),
+        (
+            "merge --on id",
+            "subjects that conflict with --prefix or --on",
+        ),
         (
             "merge atlas.csv guide.csv --out ./atlas.csv",
             "would be overwritten",

@@ -174,7 +174,10 @@ fn a_later_file_is_joined_by_the_key_of_the_plan() {
         ["1,Ann Lee,30,", "4,Ann Lee,,7"]
     );
     edit(&node, "merged.toml", "//{ID}", "//c/{ID}");
-    assert!(node.warns("merge --on id").contains("other subjects"));
+    assert!(
+        node.warns("merge --on id")
+            .contains("subjects that conflict")
+    );
 }
 
 #[test]

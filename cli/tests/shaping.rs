@@ -111,7 +111,7 @@ fn a_text_among_numbers_is_named_and_can_be_taken_back() {
     let rows: String = (0..120).map(|row| format!("n{row},{row}\n")).collect();
     import.write("t.csv", &format!("name,size\n{rows}late,secret\n"));
     let told = import.run("import|t.csv|--yes");
-    let named = "size: 1 text claimed beside 120 numbers, first in line 122: \"secret\"";
+    let named = "size: 1 text imported among 120 numbers, first in line 122: \"secret\"";
     assert!(told.contains(named), "{told}");
     import.run("import|--undo|t-1");
     let done = import.json("import|t.csv|--yes|--missing|secret");

@@ -65,7 +65,11 @@ fn a_source_that_never_came_holds_up_no_answer() {
     let output = cluster.command(0, &["query", "test://a", "--csv"]);
     let [rows, said] = [output.stdout, output.stderr].map(|text| String::from_utf8(text).unwrap());
     assert!(output.status.success(), "{said}");
-    assert_eq!(said.matches("may lack their titles").count(), 1, "{said}");
+    assert_eq!(
+        said.matches("source titles may be missing").count(),
+        1,
+        "{said}"
+    );
     assert_eq!(rows.lines().count(), 2 + usize::from(UNKNOWN), "{rows}");
     assert_eq!(rows.matches("Handbook").count(), 1, "{rows}");
     cluster.stop();

@@ -227,7 +227,10 @@ fn a_mistake_in_a_table_is_reported_with_its_line_or_column() {
     );
     let output = import.run(&["import", claims.to_str().unwrap(), "--subject", "x"]);
     let error_text = String::from_utf8(output.stderr).unwrap();
-    assert!(error_text.contains("has claims already"), "{error_text}");
+    assert!(
+        error_text.contains("contains claims, not a table"),
+        "{error_text}"
+    );
     let dated = import.run(&["import", claims.to_str().unwrap(), "--date", "2020-01-01"]);
     assert_eq!(dated.status.code(), Some(2), "{dated:?}");
 }

@@ -109,8 +109,8 @@ impl ReadableAnswer for ConstraintsAnswer {
             show.rules(&bindings.iter().map(RuleRow::binding).collect::<Vec<_>>())?;
         }
         if result.must_use.iter().any(|binding| binding.is_conflicting) {
-            let warning = "! is both required and forbidden. Nothing is decided between the two: \
-                           ask their authors.";
+            let warning = "! is both required and forbidden. The conflict is unresolved: ask the \
+                 authors of both claims.";
             let warning = show.console.paint(TextTone::Bad, warning);
             show.console.line(warning)?;
         }

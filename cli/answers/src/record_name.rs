@@ -67,10 +67,10 @@ impl RecordName {
         }
         match ids.as_slice() {
             [only] => RecordId::from_hex(only).ok_or_else(|| {
-                CommandFailure::Failed("the node's answer is not understood".to_owned())
+                CommandFailure::Failed("cannot parse the node's response".to_owned())
             }),
             [] => Err(CommandFailure::Refused(format!(
-                "no claim that counts has an id that begins with {begin}"
+                "no claim in force matches the id prefix {begin}"
             ))),
             several => {
                 let several: Vec<_> = several.iter().map(|id| short(id)).collect();
@@ -101,10 +101,10 @@ pub fn whole_id(client: &NodeClient, kind: &str, text: &str) -> Result<String, C
     match ids.as_slice() {
         [only] => Ok((*only).to_owned()),
         [] => Err(CommandFailure::Refused(format!(
-            "no {kind} has an id that begins with {begin}: `stemedb show names {kind}s` shows them"
+            "no {kind} matches the id prefix {begin}: `stemedb show names {kind}s` shows them"
         ))),
         _ => Err(CommandFailure::Refused(format!(
-            "several {kind}s have an id that begins with {begin}; type more digits"
+            "several {kind}s match the id prefix {begin}; type more digits"
         ))),
     }
 }

@@ -66,7 +66,7 @@ impl SourceTitles {
             404 | 410 => None,
             503 => {
                 self.has_given_up = true;
-                let warning = "a node does not answer, so some sources may lack their titles";
+                let warning = "a node is not responding, so some source titles may be missing";
                 tell(warning);
                 return Ok(());
             }

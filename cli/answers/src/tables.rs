@@ -331,7 +331,7 @@ impl ShowOptions<'_, '_> {
         let verdict = self.console.paint(tone, &conflict.verdict);
         let score = match conflict.score.map(Decimal::get) {
             Some(score) => format!("conflict score {score:.3}"),
-            None => "no conflict score, since nothing has any weight".to_owned(),
+            None => "no conflict score, since no claim has any weight".to_owned(),
         };
         let scale = self.console.paint(
             TextTone::Dim,

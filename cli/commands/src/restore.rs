@@ -174,8 +174,8 @@ fn access(keys: Option<(u64, u64)>) -> (TextTone, String) {
         Some((count, at_ms)) => (
             TextTone::Good,
             format!(
-                "access by key, as before: {count} restored, with their limits and revocations \
-                 until {}",
+                "access keys are still required: {count} restored, with their limits and \
+                 revocations until {}",
                 time(at_ms)
             ),
         ),

@@ -145,7 +145,7 @@ impl SearchCommand {
         if result.hits.is_empty() && meta.cursor.is_some() {
             console.line("The best matches no longer count.")?;
         } else if result.hits.is_empty() {
-            console.line("There are no claims like that.")?;
+            console.line("No matching claims were found.")?;
         } else {
             let names = KeyFolder::new(keys, true).names();
             let mut show = ShowOptions::new(console, names);

@@ -175,7 +175,7 @@ fn errors_name_the_cause_and_the_next_step() {
         (
             &["query", "s", "--url", "127.0.0.1:1"],
             2,
-            "begins with http://",
+            "must begin with http://",
         ),
         (&["erase", &"0".repeat(64)], 2, "add --yes"),
         (

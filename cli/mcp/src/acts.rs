@@ -17,7 +17,7 @@ use terminal::failure::CommandFailure;
 /// agents' lists compete instead of merging.
 const OWN_LIST_ONLY: &str =
     "`add` extends only your own list. If the values of others are true too, `add` them.";
-const QUOTED_LIST: &str = "The value is one text. For a list, send an array without quotes.";
+const QUOTED_LIST: &str = "The value is a single string. For a list, send an array without quotes.";
 
 pub(super) fn remember(
     call: &ToolCall<'_>,
@@ -48,7 +48,7 @@ pub(super) fn remember(
         .and_then(|page| Some((page.result.answers.first()?, &page.meta)));
     let mut lines = match answer {
         Some((answer, meta)) => outcome(call, call.reply(meta), answer, &done),
-        None => vec!["Stored. Whether it holds could not be read.".to_owned()],
+        None => vec!["Stored, but could not check whether the value wins.".to_owned()],
     };
     let is_opposed = answer.is_some_and(|(answer, _)| !ranked(answer).overruled.is_empty());
     lines.extend((adds && is_opposed).then(|| OWN_LIST_ONLY.to_owned()));

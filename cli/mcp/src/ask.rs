@@ -12,7 +12,7 @@ const QUESTIONS_MAX: usize = 50;
 /// Maximum number of pages to read while skipping questions whose claims were all retracted.
 const PAGES_MAX: usize = 20;
 const PERIODS: &str = "valid_at asks for another period, and \"each\" lists them all.";
-pub(super) const NONE_BY_THEN: &str = "There were no claims on that by then.";
+pub(super) const NONE_BY_THEN: &str = "There were no claims on that at that time.";
 
 /// Runs the tool `ask`. A single question is answered in full, and several with one line each.
 pub(super) fn ask(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String, CommandFailure> {
@@ -45,8 +45,8 @@ pub(super) fn ask(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String, 
                 .period()
                 .and_then(|it| u64::try_from(it.valid_from?).ok());
             match begins_ms > Some(call.now().ms()) {
-                true => format!("Nothing holds yet. In the first period:\n{held}"),
-                false => format!("Nothing holds now. In the latest period:\n{held}"),
+                true => format!("No value is valid yet. In the first period:\n{held}"),
+                false => format!("No value is valid now. In the latest period:\n{held}"),
             }
         }
         _ => held,

@@ -41,7 +41,7 @@ pub(super) fn outcome(
     let is_listed = new.is_empty() || own.iter().any(|claim| new.contains(&claim.id));
 
     let done = if new.is_empty() {
-        "You had that already"
+        "Already stored"
     } else {
         "Stored"
     };

@@ -42,12 +42,13 @@ pub(super) fn search(call: &ToolCall<'_>, given: &ToolArguments) -> Result<Strin
         }
     }
     let is_listing = given.text("words").is_none_or(|it| it.trim().is_empty());
-    let listing = is_listing.then(|| "No words were given: these are the latest.".to_owned());
+    let listing =
+        is_listing.then(|| "No keywords were given: these are the latest claims.".to_owned());
     let notes = listing.into_iter().chain(found.notes());
     let notes = notes.chain(more(cursor.as_deref()));
     let text = match found.lines.is_empty() {
         true if cursor.is_some() || found.is_behind => "Nothing so far.".to_owned(),
-        true => "There are no claims like that.".to_owned(),
+        true => "No matching claims were found.".to_owned(),
         false => page(found.lines.into_iter().map(|line| line.text).collect()),
     };
     Ok(with_notes(text, notes))

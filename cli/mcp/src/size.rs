@@ -18,7 +18,7 @@ pub(super) fn bounded(mut text: String) -> String {
         text.truncate(end);
         let left_out = grouped(left_out as u64);
         text.push_str(&format!(
-            "…\n{left_out} more bytes are left out: ask for less"
+            "…\n{left_out} more bytes are left out: narrow the request"
         ));
     }
     text
@@ -74,7 +74,7 @@ fn a_long_answer_says_how_much_it_leaves_out() {
     let long = bounded("é".repeat(10_000));
     assert!(long.len() < BYTES_MAX + 100);
     assert!(
-        long.ends_with("é…\n7,712 more bytes are left out: ask for less"),
+        long.ends_with("é…\n7,712 more bytes are left out: narrow the request"),
         "{long}"
     );
     assert_eq!(bounded("a".to_owned()), "a");

@@ -427,7 +427,7 @@ pub fn find<'a>(stored: &'a [StoredKey], wanted: &str) -> Result<&'a StoredKey, 
             harmless(wanted)
         ))),
         (Some(_), Some(_)) => Err(CommandFailure::Refused(format!(
-            "several ids begin with {wanted}: give more digits"
+            "several keys match the id prefix {wanted}: give more digits"
         ))),
     }
 }

@@ -141,7 +141,7 @@ pub fn tell(
     } else if target_known == Some(false) {
         let note = console.paint(
             TextTone::Warning,
-            "its target is not known here yet; the vote is kept",
+            "the target claim has not reached this node yet; the vote is kept",
         );
         console.line(note)?;
     }

@@ -66,7 +66,7 @@ pub(super) fn warnings(counts: &CellCounts) -> Vec<String> {
     let line = |(predicate, kinds): (&String, &ValueKinds)| {
         let examples: Vec<_> = kinds.examples.iter().map(|text| quoted(text)).collect();
         format!(
-            "{}: {} claimed beside {}, first in line {}: {}",
+            "{}: {} imported among {}, first in line {}: {}",
             harmless(predicate),
             counted(kinds.texts, "text"),
             counted(kinds.numbers, "number"),

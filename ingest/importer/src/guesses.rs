@@ -139,7 +139,7 @@ impl<'a> TableGuesses<'a> {
                 continue;
             }
             self.notes.push(format!(
-                "`{column}` is in {unit}, by its name; --unit '{column}=' removes that"
+                "`{column}` is in {unit}, judging by its name; --unit '{column}=' removes the unit"
             ));
             let unit = Some(named.unit);
             mapping.change_rule(&named.column, &table.columns, |rule| {

@@ -500,7 +500,11 @@ mod tests {
         let mut input = ImportInput::open(file.path()).unwrap();
         std::fs::write(&file, "").unwrap();
         let error = (0..3).find_map(|_| input.next_line().err()).unwrap();
-        assert!(error.to_string().contains("changed while it was read"));
+        assert!(
+            error
+                .to_string()
+                .contains("changed while it was being read")
+        );
     }
 
     #[test]

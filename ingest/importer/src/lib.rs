@@ -337,7 +337,7 @@ impl ImportCommand {
         result?;
         if stop.is_asked() {
             return Err(CommandFailure::Failed(
-                "stopped before the end; run the same command again to resume".to_owned(),
+                "interrupted; run the same command again to resume".to_owned(),
             ));
         }
         if keeps_notes {

@@ -315,7 +315,7 @@ fn read_outcome(line: &[u8]) -> LineOutcome {
                 .to_owned(),
         },
         _ => LineOutcome::Again(
-            describe(&answer).unwrap_or_else(|| "the node's answer is not understood".to_owned()),
+            describe(&answer).unwrap_or_else(|| "cannot parse the node's response".to_owned()),
         ),
     }
 }
@@ -358,7 +358,7 @@ fn an_answer_is_told_apart() {
             r#"{"status":"refused","code":"broken_body","detail":"it broke"}"#,
             "again: it broke (broken_body)",
         ),
-        ("half a li", "again: the node's answer is not understood"),
+        ("half a li", "again: cannot parse the node's response"),
     ] {
         assert_eq!(describe(line), expected, "{line}");
     }

@@ -211,17 +211,19 @@ impl TableOptions {
         }
         if !input.is_table(self.is_mapped()).map_err(unreadable)? {
             if self.is_mapped() {
-                let what =
-                    format!("{file} has claims already: they need no --subject or --mapping");
+                let what = format!(
+                    "{file} contains claims, not a table: claims need no --subject or \
+                     --mapping"
+                );
                 return Err(CommandFailure::Usage(what));
             }
             let fills_in =
                 self.source.is_some() || self.date.is_some() || self.confidence.is_some();
             if fills_in || self.date_order.is_some() || self.decimal_comma.is_some() {
                 return Err(CommandFailure::Usage(format!(
-                    "{file} has claims already: --source, --date, --confidence, --date-order and \
-                     --decimal are for tables; --sources and --timestamp fill in what claims \
-                     leave out"
+                    "{file} contains claims, not a table: --source, --date, --confidence, \
+                     --date-order and --decimal are for tables; --sources and --timestamp fill in \
+                     what claims leave out"
                 )));
             }
             self.refuse_shaping(path, true)?;
@@ -336,7 +338,7 @@ impl TableOptions {
         ];
         match given.iter().find(|(_, is_given)| *is_given) {
             Some((flag, _)) => Err(CommandFailure::Usage(format!(
-                "{} has claims already: {flag} is for tables",
+                "{} contains claims, not a table: {flag} is for tables",
                 file.display()
             ))),
             None => Ok(()),

@@ -323,7 +323,7 @@ impl Undoing<'_> {
             return Err(CommandFailure::Refused(why));
         }
         if self.stop.is_asked() {
-            let again = "stopped before the end; run the same command again to resume";
+            let again = "interrupted; run the same command again to resume";
             return Err(CommandFailure::Failed(again.to_owned()));
         }
         Ok(())

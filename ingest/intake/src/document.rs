@@ -233,7 +233,7 @@ fn records(
             if let [Value::Object(_), Value::Array(records)] = all.as_mut_slice()
                 && records.iter().any(Value::is_object)
             {
-                let note = "the records are those in the second item; the first is left out";
+                let note = "reading records from the second item; skipping the first";
                 return Ok((std::mem::take(records), Some(note.to_owned())));
             }
             return Ok((all, None));
@@ -275,7 +275,7 @@ fn records(
     let others: Vec<_> = members.iter().map(|(path, _)| path.as_str()).collect();
     let note = (wanted.is_none() && !others.is_empty()).then(|| {
         format!(
-            "the records are those in `{path}`, and this is left out: {}; --records names another \
+            "reading records from `{path}`; skipped: {}; --records names another \
              list, or `{WHOLE}` for the document itself",
             some_of(&others)
         )

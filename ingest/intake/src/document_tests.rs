@@ -212,7 +212,7 @@ fn documents_that_expand_or_nest_without_bounds_are_refused() {
             format!("<?xml version='1.0'?>{}", "<a>".repeat(200)),
             "levels deep",
         ),
-        ("<a><b>1</b><b>2</b>".to_owned(), "ends too early"),
+        ("<a><b>1</b><b>2</b>".to_owned(), "unexpected end of input"),
         (
             format!("a: {}{}", "[".repeat(200), "]".repeat(200)),
             "levels deep",

@@ -87,7 +87,8 @@ impl RowCondition {
         });
         let Some((first, ..)) = readings.clone().next() else {
             return Err(MappingFault::Unusable(format!(
-                "--where {text:?} compares nothing; expected COLUMN=TEXT, or one of != < <= > >="
+                "--where {text:?} has no comparison operator; expected COLUMN=TEXT, or one of != \
+                 < <= > >="
             )));
         };
         let known = readings.find(|(name, ..)| columns.iter().any(|column| &**column == *name));

@@ -72,7 +72,10 @@ pub(crate) fn table(text: impl Read, layout: &TableLayout) -> Result<Table, Tabl
     table
         .left_out
         .extend((count > 1 && layout.sheet.is_none()).then(|| {
-            format!("table {number} of {count} is read, the largest; --sheet takes another number")
+            format!(
+                "reading table {number} of {count}, the largest; --sheet selects another by \
+                 number"
+            )
         }));
     Ok(table)
 }

@@ -25,7 +25,9 @@ pub fn json_fault(text: &[u8], error: &serde_json::Error) -> String {
     };
     match cause {
         Some(cause) => format!("{cause}; at line {line} column {column}"),
-        None if error.is_eof() => format!("it ends too early, at line {line} column {column}"),
+        None if error.is_eof() => {
+            format!("unexpected end of input, at line {line} column {column}")
+        }
         None => error.to_string(),
     }
 }
@@ -50,7 +52,7 @@ fn text_that_resembles_json_is_refused_with_the_cause() {
             "JSON strings need straight double quotation marks; at line 1 column 2",
         ),
         ("# doses", "JSON has no comments; at line 1 column 1"),
-        ("{\"a\":", "it ends too early, at line 1 column 5"),
+        ("{\"a\":", "unexpected end of input, at line 1 column 5"),
         ("\"it\\'s\"", "invalid escape at line 1 column 5"),
         ("[1,]", "trailing comma at line 1 column 4"),
     ] {

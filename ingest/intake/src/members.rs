@@ -107,7 +107,7 @@ impl MemberTable {
         };
         let left_out = match left_out.iter().map(String::as_str).collect::<Vec<_>>() {
             names if names.is_empty() => String::new(),
-            names => format!(", and this is left out: {}", some_of(&names)),
+            names => format!("; skipped: {}", some_of(&names)),
         };
         let note = format!(
             "each member{place} is a record, with its name as `{}`{left_out}; --records names a \

@@ -82,7 +82,7 @@ impl Mapping {
         let cells = Vec::from_iter(key.iter().map(|column| format!("{{{column}}}")));
         mapping.subject = Template::parse(&format!("{prefix}{own}{}", cells.join("/")))
             .filter(|_| !key.is_empty())
-            .ok_or_else(|| MappingFault::Unusable("no column can name its rows".to_owned()))?;
+            .ok_or_else(|| MappingFault::Unusable("no column identifies the rows".to_owned()))?;
         let has_gaps = || table.scan().any(|row| mapping.subject.fill(&row).is_none());
         mapping.partial_subject = shared.is_none() && !is_series && (key.len() > 1 || has_gaps());
         // Add rules so that the subject's columns are claimed too, unless each row is one claim.

@@ -169,7 +169,9 @@ impl std::fmt::Display for TableError {
                 "{what}: split it, or convert it to CSV, JSON Lines or N-Triples, which may have \
                  any length"
             ),
-            Self::Changed => f.write_str("it changed while it was read: import it again"),
+            Self::Changed => {
+                f.write_str("the file changed while it was being read: import it again")
+            }
             Self::TooLarge(bytes) => write!(
                 f,
                 "it has more than {} MiB, which this format needs in memory; as CSV or JSON Lines \

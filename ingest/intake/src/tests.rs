@@ -609,7 +609,7 @@ fn a_broken_line_is_refused_and_the_others_are_read() {
         "t",
         "{\"name\":\"a\",\"v\":1}\n{\"name\":\n{\"name\":\"b\",\"v\":2}\n",
     );
-    let broken = "row: this line: it ends too early, at column 8";
+    let broken = "row: this line: unexpected end of input, at column 8";
     assert_eq!(said, ["t://a v 1 t", broken, "t://b v 2 t"]);
     let triples = "<a:b> <a:c> \"x\" .\n".repeat(4_000);
     let said = claims("t", format!("{triples}<a:b> no\n<a:b> <a:c> \"y\" .\n"));

@@ -96,7 +96,7 @@ impl<'a> YamlReader<'a> {
                 self.line = error.marker().line();
                 Err(self.invalid(error.info()))
             }
-            None => Err(self.invalid("it ends too early")),
+            None => Err(self.invalid("unexpected end of input")),
         }
     }
 

@@ -11,7 +11,7 @@ pub(crate) type Cause = Box<dyn std::error::Error + Send + Sync>;
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
     /// The URL's scheme is neither HTTP nor HTTPS.
-    #[error("the URL of a node begins with http:// or https://, not {url:?}")]
+    #[error("a node's URL must begin with http:// or https://, not {url:?}")]
     UnknownScheme {
         /// The URL of the node.
         url: String,
@@ -26,7 +26,7 @@ pub enum ClientError {
     #[error("the request's path and parameters do not form a valid URL")]
     MalformedRequest(#[source] Cause),
     /// The text is not an access key.
-    #[error("an access key begins with sdb_")]
+    #[error("an access key must begin with sdb_")]
     MalformedKey,
     /// The file of certificate authorities cannot be read, or holds none.
     #[error("cannot use the certificate authorities in {file}")]
@@ -105,10 +105,10 @@ pub enum ClientError {
     #[error("the {0} is not JSON: is this a StemeDB node?")]
     NotJson(&'static str),
     /// The response lacks a field that this release needs.
-    #[error("the node's answer is not understood")]
+    #[error("cannot parse the node's response")]
     NotUnderstood(#[source] serde_json::Error),
     /// A feed's connection was interrupted. Resume from its cursor.
-    #[error("the feed of {url} broke off")]
+    #[error("the feed from {url} was interrupted")]
     FeedBroken {
         /// The URL of the node.
         url: String,

@@ -71,7 +71,7 @@ fn verifier(file: &Path, provider: Arc<CryptoProvider>) -> Result<LoopbackVerifi
         roots.add(certificate?)?;
     }
     if roots.is_empty() {
-        return Err("there is no certificate in it".into());
+        return Err("the file contains no certificate".into());
     }
     let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider);
     Ok(LoopbackVerifier(verifier.build()?))

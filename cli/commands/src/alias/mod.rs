@@ -233,7 +233,7 @@ fn add(
     let refusals = match verdicts.refused.as_slice() {
         [] => 0,
         _ if listed(writer.client, NameRelation::Distinct)?.is_none() => {
-            warn("this node's release keeps no refused aliases: they may be proposed again");
+            warn("this node's release cannot store refused aliases: they may be proposed again");
             0
         }
         pairs => refuse(writer, pairs)?,
@@ -339,10 +339,12 @@ fn remove(
     if ids.is_empty() {
         let why = match relation {
             NameRelation::Same => {
-                "no such alias counts: `stemedb alias list` shows their names, kinds and ids, and \
-                 --refused retracts a refusal"
+                "no such alias is in force: `stemedb alias list` shows their names, kinds and \
+                 ids, and --refused retracts a refusal"
             }
-            NameRelation::Distinct => "no such refusal counts: see `stemedb alias list --refused`",
+            NameRelation::Distinct => {
+                "no such refusal is in force: see `stemedb alias list --refused`"
+            }
         };
         return Err(CommandFailure::Refused(why.to_owned()));
     }

@@ -141,7 +141,7 @@ pub(crate) fn known(
             "this node's release cannot list aliases: upgrade it, or find them with `stemedb show \
              feed --kind alias --from start` and retract one with `stemedb retract ID`"
         }
-        NameRelation::Distinct => "this node's release keeps no refused aliases: upgrade it",
+        NameRelation::Distinct => "this node's release cannot store refused aliases: upgrade it",
     };
     listed(client, relation)?.ok_or_else(|| CommandFailure::Failed(why.to_owned()))
 }
@@ -228,10 +228,10 @@ impl AliasWriter<'_> {
         if !idle.is_empty() {
             let what = match relation {
                 NameRelation::Same => {
-                    "no alias of a predicate is added, which needs a curator of all subjects".into()
+                    "cannot add a predicate alias, which needs a curator of all subjects".into()
                 }
                 NameRelation::Distinct => {
-                    format!("{} of {} refusals are not kept", idle.len(), signed.len())
+                    format!("{} of {} refusals were not saved", idle.len(), signed.len())
                 }
             };
             self.retract(&Vec::from_iter(idle))?;

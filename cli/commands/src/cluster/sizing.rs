@@ -210,8 +210,8 @@ impl SizingCommand {
                     / MIB,
                 unit: "MiB",
                 formula: format!(
-                    "{} MiB + {} MiB while indexing + {} records x {} bytes; as much again lets \
-                     the system cache the index",
+                    "{} MiB + {} MiB while indexing + {} records x {} bytes; twice this memory \
+                     lets the system cache the index",
                     costs.memory_base / MIB,
                     costs.memory_indexing / MIB,
                     rounded(records),
@@ -327,7 +327,7 @@ impl SizingCommand {
     /// Describes the nodes and copies per zone, and any weakness of that layout.
     fn layout(&self, zones: u32) -> String {
         let weakness = if self.replication == 1 {
-            "\nWith one copy, a lost zone takes its records with it."
+            "\nWith one copy, losing a zone loses its records."
         } else if zones == 2 {
             "\nWith two zones, writes stop when one is lost: add a witness in a third."
         } else if self.replication < zones {

@@ -26,7 +26,7 @@ impl DemoStage<'_, '_> {
     /// Signs rules and decisions for questions that the evidence leaves open or gets wrong.
     pub(super) fn curate(&mut self) -> Result<(), CommandFailure> {
         self.say(
-            "All four count the same. A curator says whom to believe, and decides two capitals",
+            "All four sources have equal weight. A curator ranks them and decides two capitals",
         )?;
         let rules = self.write_file("rules.toml", RULES)?.display().to_string();
         self.type_in(&["identity", "add", "--name", CURATOR])?;
@@ -38,7 +38,7 @@ impl DemoStage<'_, '_> {
             let question = ["decide", &subject, "capital", city];
             self.type_in(&[&question[..], &["--reason", reason, "--key", CURATOR]].concat())?;
         }
-        self.done("the rules and the decisions are signed, and answers name them")
+        self.done("rules and decisions signed; answers now cite them")
     }
 
     /// Runs a command against the first node, and prints nothing.

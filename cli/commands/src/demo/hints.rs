@@ -35,7 +35,7 @@ impl CommandHints {
                 ),
                 command(
                     "query geo://country/BO capital --lens recency",
-                    "the same, by the newest claim",
+                    "the capital of Bolivia, by the newest claim",
                 ),
                 command(
                     "query geo://country/CM capital",
@@ -43,11 +43,11 @@ impl CommandHints {
                 ),
                 command(
                     "query geo://country/KZ capital",
-                    "the capital of Kazakhstan, as a curator has decided it",
+                    "the capital of Kazakhstan, as decided by a curator",
                 ),
                 command(
                     &format!("query geo://country/KZ capital --as-of {past}"),
-                    "the same, when only the oldest release was known",
+                    "the same question, as of the oldest release",
                 ),
                 command(
                     "query geo://country/VA area_km2",
@@ -64,7 +64,7 @@ impl CommandHints {
                 ),
                 command(
                     "node list",
-                    "the nodes, what they hold and how far they are behind",
+                    "the nodes, their data and their replication lag",
                 ),
                 command(
                     "status --watch",

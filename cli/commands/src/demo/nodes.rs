@@ -118,7 +118,7 @@ impl DemoNodes {
                 let number = place.number;
                 let said = tail(&place.log);
                 return Err(CommandFailure::Failed(format!(
-                    "node {number} ended by itself with {status}:\n{said}"
+                    "node {number} exited unexpectedly with {status}:\n{said}"
                 )));
             }
         }

@@ -49,7 +49,7 @@ impl NodeLaunch {
     pub fn start(&self) -> Result<NodeProcess, CommandFailure> {
         let place = &self.place;
         let failed = |error: io::Error| {
-            CommandFailure::of(format!("node {} cannot be started", place.number), &error)
+            CommandFailure::of(format!("cannot start node {}", place.number), &error)
         };
         let log = File::options().create(true).append(true).open(&place.log);
         let log = log.map_err(failed)?;
@@ -102,7 +102,7 @@ impl NodeProcess {
     /// [`CommandFailure::Failed`] if the kill or the wait fails.
     pub fn kill(mut self) -> Result<(), CommandFailure> {
         let failed =
-            |error| CommandFailure::of(format!("node {} cannot be killed", self.number), &error);
+            |error| CommandFailure::of(format!("cannot kill node {}", self.number), &error);
         self.child.kill().map_err(failed)?;
         self.child.wait().map_err(failed)?;
         Ok(())

@@ -37,7 +37,7 @@ impl DemoStage<'_, '_> {
     /// Imports each release separately, because `as_of` filters by a claim's arrival time, not by
     /// its date.
     pub(super) fn import_releases(&mut self) -> Result<Vec<ImportedRelease>, CommandFailure> {
-        self.say("Earlier releases of two packages make claims about countries, the oldest first")?;
+        self.say("Importing country data from earlier releases of two packages, oldest first")?;
         let client = self.first_client()?;
         let question = [
             ("subject", "geo://country/KZ".to_owned()),
@@ -59,7 +59,7 @@ impl DemoStage<'_, '_> {
         }
         let claims: usize = imported.iter().map(|release| release.claims).sum();
         self.done(&format!(
-            "{} claims of {} releases imported, on questions whose answers changed",
+            "{} claims imported from {} releases, on questions whose answers changed",
             grouped(claims as u64),
             imported.len()
         ))?;

@@ -127,7 +127,7 @@ impl DemoReport {
         )?;
         self.row(console, "imported", &self.imported())?;
         let killed = format!(
-            "node {}{led} with SIGKILL, while {} writers wrote",
+            "node {}{led} with SIGKILL, while {} clients were writing",
             self.victim.number, self.nodes
         );
         self.row(console, "killed", &killed)?;
@@ -139,7 +139,7 @@ impl DemoReport {
         let all = grouped(self.acknowledged);
         let after = grouped(self.acknowledged_after);
         let acknowledged =
-            format!("{all} claims, {after} of them after the kill; each on {copies} at least");
+            format!("{all} claims, {after} of them after the kill; each on at least {copies}");
         self.row(console, "acknowledged", &acknowledged)?;
         let found = grouped(self.found);
         let imported = grouped(self.imported_found);
@@ -150,14 +150,14 @@ impl DemoReport {
         self.row(
             console,
             "read back",
-            &format!("{read_back} from the others while it was dead"),
+            &format!("{read_back} from the surviving nodes"),
         )?;
         let (verdict, tone) = self.verdict();
         let verdict = console.paint(tone, &verdict);
         self.row(console, "lost", &verdict)?;
         self.row(console, "errors seen", &self.errors())?;
         let back = format!(
-            "node {} had every copy again {} after its start",
+            "node {} caught up {} after restarting",
             self.victim.number,
             time(self.caught_up_in)
         );
@@ -172,7 +172,7 @@ impl DemoReport {
         let lines = grouped(self.imported);
         let claims = grouped(self.imported_claims);
         format!(
-            "{lines} lines, which are {claims} different claims, in {}",
+            "{lines} lines ({claims} distinct claims) in {}",
             time(self.imported_in)
         )
     }

@@ -153,7 +153,7 @@ impl DemoStage<'_, '_> {
                 "  Stop node 2 with `kill -9 {pid}`, and watch it at {dashboard}#/cluster"
             ))?;
             self.console
-                .line("  It is started again, and nothing is lost")?;
+                .line("  The demo restarts the node, and no data is lost")?;
         }
         self.say("What to try next, in another terminal")?;
         self.console.line(format_args!("  {}", hints.environment))?;
@@ -169,7 +169,7 @@ impl DemoStage<'_, '_> {
                 .line(format_args!("  {command:<width$}  {shows}"))?;
         }
         let end = format!(
-            "Ctrl-C here, or kill {}, stops the whole cluster",
+            "To stop the cluster, press Ctrl-C or run `kill {}`",
             std::process::id()
         );
         self.say(&end)
@@ -233,7 +233,7 @@ impl DemoStage<'_, '_> {
             .map(DemoNodePlace::said_in)
             .unwrap_or_default();
         let now = match ended.pid {
-            Some(pid) => format!("started again as process {pid}"),
+            Some(pid) => format!("restarted as process {pid}"),
             None => format!("not restarted, because it keeps exiting; {log} says why"),
         };
         let line = self.console.paint(

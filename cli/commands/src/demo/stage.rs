@@ -134,7 +134,7 @@ impl<'a, 'c> DemoStage<'a, 'c> {
     /// Waits until the nodes have formed a cluster, and returns how long that took.
     fn found(&mut self) -> Result<Duration, CommandFailure> {
         self.say(&format!(
-            "{NODES} nodes start and found a cluster, in {}",
+            "Starting a cluster of {NODES} nodes in {}",
             self.nodes.folder().display()
         ))?;
         let took = self.wait_for_all(FOUNDING_MAX, "waiting for the nodes to form a cluster")?;
@@ -170,7 +170,7 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         releases: &[ImportedRelease],
         begun: Duration,
     ) -> Result<ImportedClaims, CommandFailure> {
-        self.say("Today four packages make claims about 252 countries")?;
+        self.say("Importing current data on 252 countries from four packages")?;
         let file = self.write_file("countries.ndjson.gz", CLAIMS)?;
         let claims = different(&file)?;
         let present_begun = self.clock.monotonic();
@@ -219,7 +219,9 @@ impl<'a, 'c> DemoStage<'a, 'c> {
     /// Queries a question on which the sources disagree. Prints the answer, or returns it with
     /// `--json`.
     fn ask(&mut self) -> Result<Value, CommandFailure> {
-        self.say("They disagree. What is the capital of Bolivia, by the evidence, and why?")?;
+        self.say(
+            "The sources disagree. What is the capital of Bolivia, by the evidence, and why?",
+        )?;
         let query = QueryCommand {
             terms: ReadTerms::on("geo://country/BO", "capital"),
             lens: None,
@@ -239,13 +241,9 @@ impl<'a, 'c> DemoStage<'a, 'c> {
     /// Kills a node (the leader, if there is one) while writers write to all nodes.
     fn write_and_kill(&mut self, after: Duration) -> Result<WrittenClaims, CommandFailure> {
         let victim = self.choose()?;
-        let role = if victim.led {
-            ", which leads the control plane"
-        } else {
-            ""
-        };
+        let role = if victim.led { ", the leader," } else { "" };
         self.say(&format!(
-            "Now {NODES} programs write, and node {}{role}, is killed",
+            "Killing node {}{role} while {NODES} clients are writing",
             victim.number
         ))?;
         let urls: Vec<_> = self.nodes.places().iter().map(DemoNodePlace::url).collect();
@@ -258,7 +256,7 @@ impl<'a, 'c> DemoStage<'a, 'c> {
             while clock.monotonic() < until {
                 spinner.tick();
                 if !stop.wait(Duration::from_millis(100)) {
-                    return Err(CommandFailure::Failed("stopped before the end".to_owned()));
+                    return Err(CommandFailure::Failed("interrupted".to_owned()));
                 }
             }
             Ok(())
@@ -310,7 +308,7 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         imported: ImportedClaims,
         dead: usize,
     ) -> Result<(usize, CheckedClaims), CommandFailure> {
-        self.say("Did every acknowledged claim survive? Each is read back from the other nodes")?;
+        self.say("Did every acknowledged claim survive? Reading each back from the other nodes")?;
         let (clients, _) = self.nodes.clients()?;
         let left: Vec<_> = clients
             .into_iter()
@@ -337,7 +335,7 @@ impl<'a, 'c> DemoStage<'a, 'c> {
             let written = grouped(u64::try_from(checked.found).unwrap_or(u64::MAX));
             let imported = grouped(u64::try_from(imported).unwrap_or(u64::MAX));
             self.done(&format!(
-                "{written} written and {imported} imported claims are there"
+                "{written} written and {imported} imported claims found"
             ))?;
         } else if !self.console.is_json {
             let trouble = self.console.paint(
@@ -352,12 +350,12 @@ impl<'a, 'c> DemoStage<'a, 'c> {
     /// Restarts the killed node, and waits until every record is fully replicated.
     fn bring_back(&mut self, victim: &KilledNode) -> Result<Duration, CommandFailure> {
         self.say(&format!(
-            "Node {} is started again, and is given what it missed",
+            "Restarting node {}, which catches up on the writes it missed",
             victim.number
         ))?;
         let begun = self.clock.monotonic();
         self.nodes.start_one(victim.number - 1)?;
-        self.wait_for_all(CATCHING_UP_MAX, "waiting for it to be ready")?;
+        self.wait_for_all(CATCHING_UP_MAX, "waiting for the node to be ready")?;
         let (_, admins) = self.nodes.clients()?;
         let wait = DemoWait {
             clock: &self.clock,
@@ -374,7 +372,7 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         })?;
         let took = self.clock.monotonic().saturating_sub(begun);
         self.done(&format!(
-            "0 records lack a copy, {} after its start",
+            "all records fully replicated {} after the restart",
             span(took.as_secs_f64())
         ))?;
         Ok(took)

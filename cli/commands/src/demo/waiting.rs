@@ -47,7 +47,7 @@ impl DemoWait<'_> {
                 )));
             }
             if !self.stop.wait(LOOK) {
-                break Err(CommandFailure::Failed("stopped before the end".to_owned()));
+                break Err(CommandFailure::Failed("interrupted".to_owned()));
             }
         };
         spinner.finish_and_clear();

@@ -213,9 +213,9 @@ fn show(
     console.line(table)?;
     let right = measured.iter().filter(|one| one.correct).count();
     let then = if signed {
-        "an outcome is signed for each that counts"
+        "an outcome is signed for each claim that counts"
     } else {
-        "--sign signs an outcome for each that counts"
+        "--sign signs an outcome for each claim that counts"
     };
     Ok(console.line(format_args!("{right} of {} right; {then}", measured.len()))?)
 }

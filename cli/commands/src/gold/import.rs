@@ -262,8 +262,8 @@ fn differing_warnings(differing: &[(QuestionName, BTreeSet<u64>)]) -> Vec<String
     });
     let advice = (!differing.is_empty()).then(|| {
         format!(
-            "On {} that should have one value, several count as true. Correct the table and import \
-             it again, or define a list: `stemedb predicate set PREDICATE --many`.",
+            "Several values count as true for {} that should have only one. Correct the table and \
+             import it again, or define a list: `stemedb predicate set PREDICATE --many`.",
             counted(differing.len() as u64, "question")
         )
     });

@@ -180,7 +180,7 @@ fn create_secret(name: &str, console: &mut CommandConsole<'_>) -> Result<(), Com
     let outcome = if is_new {
         "was created"
     } else {
-        "exists, and stays as it is"
+        "already exists and was not changed"
     };
     Ok(console.line(format_args!("the Secret {name} {outcome}"))?)
 }

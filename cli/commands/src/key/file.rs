@@ -41,10 +41,10 @@ impl KeyPlace {
         match self {
             Self::Filled => Some("has its key"),
             Self::Missing if is_open => Some(
-                "is not there: this cluster began without keys and stays open, until `stemedb key \
-                 add NAME --root`",
+                "does not exist: this cluster began without keys and stays open until you run \
+                 `stemedb key add NAME --root`",
             ),
-            Self::Missing => Some("is not there: no key was made for it"),
+            Self::Missing => Some("does not exist: no key was created for it"),
             Self::Empty if is_open && !is_root => Some("stays empty: the cluster is open"),
             Self::Empty => None,
         }

@@ -325,7 +325,7 @@ fn active(admin: &NodeClient) -> Result<Vec<ListedKey>, CommandFailure> {
 }
 
 fn newest(keys: &[ListedKey]) -> Result<&ListedKey, CommandFailure> {
-    let none = || CommandFailure::Usage("no key is named".to_owned());
+    let none = || CommandFailure::Usage("no key was specified".to_owned());
     keys.first().ok_or_else(none)
 }
 
@@ -438,7 +438,7 @@ impl NamedAccessKey {
             several => {
                 let ids: Vec<_> = several.iter().map(|key| key.id.as_str()).collect();
                 Err(CommandFailure::Usage(format!(
-                    "{:?} may be any of {}: give the id",
+                    "{:?} matches several keys ({}): give the id",
                     self.key,
                     ids.join(", ")
                 )))

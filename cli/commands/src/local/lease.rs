@@ -102,8 +102,9 @@ impl NodeLease {
         wait_for(&what, READY_WAIT_MAX, || {
             Ok(admin.get("/v1/ready", &[])?.is_success().then_some(()))
         })?;
-        curators::appoint(folder, &admin, user)
-            .map_err(|error| CommandFailure::of("cannot make the default key a curator's", &error))
+        curators::appoint(folder, &admin, user).map_err(|error| {
+            CommandFailure::of("cannot grant the curator role to the default key", &error)
+        })
     }
 }
 

@@ -44,8 +44,8 @@ pub(super) fn write_table(
         .for_each(tell);
     if let Some((rows, first)) = &spool.only_decided {
         warn(&format!(
-            "only decisions are left of {}, like {}: if its key has changed, `stemedb alias add \
-             OLD NEW` carries them over",
+            "only decisions remain for {}, such as {}: if the row's key has changed, `stemedb \
+             alias add OLD NEW` carries them over",
             counted(*rows, "row"),
             harmless(first)
         ));

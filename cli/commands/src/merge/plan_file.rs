@@ -58,7 +58,9 @@ impl PlanFile {
             || new.is_empty() && !file.is_keyed_by(&command.on)
             || file.ignores_key(&command.on)
         {
-            return Err(file.mistake("has other subjects than --prefix or --on: edit or delete it"));
+            return Err(file.mistake(
+                "defines subjects that conflict with --prefix or --on: edit or delete the plan",
+            ));
         }
         file.must_spare_inputs(&file.out(command), &new)?;
         if stored.is_none()
@@ -67,7 +69,7 @@ impl PlanFile {
             && file.out(command).exists()
         {
             return Err(CommandFailure::Usage(format!(
-                "{out} exists, and no merge has made it: name the file to write with --out"
+                "{out} exists and was not created by a merge: name the file to write with --out"
             )));
         }
         let mut surveyed = survey_files(&file, console)?;

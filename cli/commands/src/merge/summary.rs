@@ -131,8 +131,9 @@ impl MergeSummary<'_> {
         let steps = [
             Some((format!("export STEMEDB_URL={database}"), "has all claims")),
             (self.matched.doubtful > 0).then_some((pairs, "asks about the doubtful pairs")),
-            (!self.table.contested.is_empty()).then_some((values, "finds out whom to believe")),
-            Some((again, "follows your answers, edits and editions")),
+            (!self.table.contested.is_empty())
+                .then_some((values, "finds the most reliable sources")),
+            Some((again, "applies your answers, edits and new data")),
         ];
         let steps = steps.iter().flatten();
         let width = steps
@@ -151,8 +152,10 @@ pub(super) fn print_guesses(plan: &PlanFile, console: &mut CommandConsole<'_>) -
     let path = plan.path.display();
     lines.extend(match plan.guesses.len() - lines.len() {
         _ if lines.is_empty() => None,
-        0 => Some(format!("{path} has these choices, for you to edit")),
-        more => Some(format!("{path} has these and {more} more, for you to edit")),
+        0 => Some(format!("edit {path} to change these choices")),
+        more => Some(format!(
+            "edit {path} to change these choices and {more} more"
+        )),
     });
     section("Guessed", lines, console)?;
     console.out.flush()

@@ -254,8 +254,8 @@ fn watch(
 fn waiting_for_dead(node: &NodeReport) -> String {
     let node = harmless(&node.node_id);
     format!(
-        "the partitions of node {node} wait, as it is down: start it, or run `stemedb node replace \
-         {node} NEW` if it is lost"
+        "cannot move the partitions of node {node}, which is down: start it, or run `stemedb node \
+         replace {node} NEW` if it is lost"
     )
 }
 
@@ -280,7 +280,9 @@ impl ClusterProgress {
         let draining = Some(self.draining()).filter(|draining| !draining.is_empty());
         let draining = draining.map(|draining| format!("draining {}", draining.join(", ")));
         let left = match time_left {
-            _ if self.0.moves.homes_left == 0 => "the remaining data is handed over".to_owned(),
+            _ if self.0.moves.homes_left == 0 => {
+                "the remaining data is being transferred".to_owned()
+            }
             Some(left) => format!("{} left", span(left.as_secs_f64())),
             None => "the first partitions are being copied".to_owned(),
         };
@@ -333,7 +335,7 @@ mod tests {
         );
         assert_eq!(
             message(cluster(0, false, true), Some(0)),
-            "draining 3b6a27bcceb6a42d, the remaining data is handed over"
+            "draining 3b6a27bcceb6a42d, the remaining data is being transferred"
         );
         assert_eq!(
             message(cluster(7, true, true), Some(9)),

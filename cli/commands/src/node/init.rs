@@ -35,8 +35,8 @@ impl InitCommand {
             if console.is_json {
                 return Ok(console.json(&json!({"undone": name}))?);
             }
-            let next = "set its seeds and cluster_key_file, then start it: it is a new node that \
-                        founds no cluster by itself";
+            let next = "set its seeds and cluster_key_file, then start it: this new node will not \
+                 create a cluster by itself";
             return Ok(console.line(format_args!("{name} is undone: {next}"))?);
         }
         if settings.cluster_key_file.is_none() {

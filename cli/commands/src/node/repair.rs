@@ -231,7 +231,7 @@ fn still_differs(repair: &RepairStatus, waited: Duration, silent: Duration) -> R
         .partition(|peer| peer.is_up);
     if repair.is_paused && up.iter().any(|peer| peer.state == RepairState::Differing) {
         let differ = format!(
-            "it differs from {}, and repair is paused: `stemedb node repair --resume --now`",
+            "this node differs from {}, and repair is paused: `stemedb node repair --resume --now`",
             names(up)
         );
         return RepairWait::Over(Err(differ));
@@ -243,9 +243,9 @@ fn still_differs(repair: &RepairStatus, waited: Duration, silent: Duration) -> R
         .collect();
     if silent >= SILENT_MAX && !differing.is_empty() {
         let stuck = format!(
-            "it differs from {}, and no records were transferred for {}: repair may be paused \
-             there (see `stemedb node repair` with its --admin-url), or records are refused (see \
-             the log of the node that lacks them)",
+            "this node differs from {}, and no records were transferred for {}: repair may be \
+             paused there (see `stemedb node repair` with its --admin-url), or records are \
+             refused (see the log of the node that lacks them)",
             names(differing),
             span(silent.as_secs_f64())
         );
@@ -280,7 +280,7 @@ fn print(repair: &RepairStatus, console: &mut CommandConsole<'_>) -> std::io::Re
         console.line(console.paint(TextTone::Warning, line))?;
     }
     if repair.peers.is_empty() {
-        console.line("no other node keeps copies of what this one has")?;
+        console.line("no other node replicates this node's records")?;
     } else {
         let mut table = console.table(&["Node", "State", "Same until", "Records", "Rate", "Left"]);
         for peer in &repair.peers {

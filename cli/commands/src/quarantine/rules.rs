@@ -72,7 +72,7 @@ impl OddClaim {
     pub(super) fn as_str(self) -> &'static str {
         match self {
             Self::Copy => "copies the text of another claim without a source",
-            Self::Flood => "says the same text of many subjects without a source",
+            Self::Flood => "repeats the same text for many subjects without a source",
             Self::Empty => "says nothing",
             Self::Noise => "repeats itself",
             Self::Bold => {

@@ -83,7 +83,7 @@ impl EraseCommand {
                 }),
             ),
             (None, _) => {
-                let why = "an erased record never comes back, on any node: add --yes to confirm";
+                let why = "erasing is permanent on all nodes: add --yes to confirm";
                 return Err(CommandFailure::Usage(why.to_owned()));
             }
         };
@@ -130,11 +130,12 @@ impl EraseCommand {
         }
         match answer.in_backups_until_ms {
             Some(until_ms) => console.line(format_args!(
-                "backups may hold it until {}; to rewrite them now, add --backups",
+                "backups may hold the erased data until {}; to rewrite them now, add --backups",
                 time(until_ms.next_multiple_of(60_000))
             )),
             None if self.backups && left_at(answer).is_empty() => {
-                console.line("the backups of all nodes are rewritten without what was erased")?;
+                console
+                    .line("the backups of all nodes were rewritten without the erased records")?;
                 console.line(NOT_REWRITTEN)
             }
             None => Ok(()),
@@ -279,9 +280,12 @@ fn left_at(answer: &SubjectErasure) -> Vec<String> {
         (&answer.in_files_of, "in the files of"),
         (&answer.in_backups_of, "in the backups of"),
     ];
-    let lines = places
-        .into_iter()
-        .filter_map(|(nodes, place)| Some(format!("it may still be {place} {}", listed(nodes)?)));
+    let lines = places.into_iter().filter_map(|(nodes, place)| {
+        Some(format!(
+            "the erased data may still be {place} {}",
+            listed(nodes)?
+        ))
+    });
     lines.collect()
 }
 
@@ -290,12 +294,12 @@ fn left_at(answer: &SubjectErasure) -> Vec<String> {
 fn remarks(answer: &SubjectErasure) -> Vec<String> {
     let earlier = listed(&answer.not_purged_at).map(|nodes| {
         format!(
-            "an earlier release keeps traces of it in the index and the audit log of {nodes}: \
-             upgrade, then erase again"
+            "an earlier release keeps traces of the erased data in the index and the audit log of \
+             {nodes}: upgrade, then erase again"
         )
     });
     let unreadable = listed(&answer.unreadable)
-        .map(|ids| format!("damaged records may be about it; erase them by id: {ids}"));
+        .map(|ids| format!("damaged records may contain the erased data; erase them by id: {ids}"));
     earlier.into_iter().chain(unreadable).collect()
 }
 

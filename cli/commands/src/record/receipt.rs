@@ -14,7 +14,7 @@ const SIGNED_BY: &str = "signed_by";
 /// Writes a receipt to a file.
 pub(crate) fn keep(receipt: &Value, path: &Path) -> Result<(), CommandFailure> {
     if list(receipt).is_empty() {
-        let why = "the claim is stored, but no node signed for it: ask again, or upgrade the nodes";
+        let why = "the claim is stored, but no node signed a receipt: retry, or upgrade the nodes";
         return Err(CommandFailure::Failed(why.to_owned()));
     }
     let failed = |error| CommandFailure::of(format!("cannot write {}", path.display()), &error);
@@ -62,7 +62,9 @@ pub(crate) fn verify(receipt: &Value) -> (VerifyReport, Vec<String>) {
         report.problems.push(problem.to_owned());
     }
     if signatures == 0 && report.problems.is_empty() {
-        report.problems.push("no node signed it".to_owned());
+        report
+            .problems
+            .push("no node signed the receipt".to_owned());
     }
     report.counts = vec![("signatures", signatures)];
     (report, signers)
@@ -117,7 +119,7 @@ mod tests {
                 "signed_by[0] does not verify",
             ),
             (receipt(id, &[json!({})]), "signed_by[0] does not verify"),
-            (receipt(id, &[]), "no node signed it"),
+            (receipt(id, &[]), "no node signed the receipt"),
             (
                 json!({"id": "7", "signed_by": []}),
                 "the receipt has no record id",

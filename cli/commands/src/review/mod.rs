@@ -193,7 +193,7 @@ impl ReviewSession<'_> {
         }
         if left_out > 0 {
             warn(&format!(
-                "{} drawn that cannot be judged",
+                "{} sampled but skipped as impossible to judge",
                 counted(left_out, "more question")
             ));
         }

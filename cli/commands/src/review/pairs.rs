@@ -102,7 +102,7 @@ impl PairReview<'_> {
                 ""
             };
             console.line(format_args!(
-                "Not asked: {}, which `stemedb alias propose{}{within} --accept-above \
+                "Skipped {}, which `stemedb alias propose{}{within} --accept-above \
                  {SCORE_SURE}` joins.",
                 counted(sure.len() as u64, "sure pair"),
                 self.command.part_flags()

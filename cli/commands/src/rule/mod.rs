@@ -161,7 +161,7 @@ impl RuleCommand {
             (in_force.iter().zip(&rules)).filter(|(_, it)| it.timestamp >= timestamp.ms());
         if let Some((old, _)) = newer.find(|(old, _)| changed.iter().any(|new| new.replaces(old))) {
             return Err(CommandFailure::Refused(format!(
-                "the rule for {} is newer than the time to sign, and would stay: check \
+                "the rule for {} is newer than this change, and would stay in force: check \
                  --timestamp and this machine's clock",
                 old.place()
             )));

@@ -76,7 +76,7 @@ impl FeedCommand {
                 FeedEvent::Line(line, value) => shown.line((line, value), console)?,
                 FeedEvent::Silence if std::mem::replace(&mut skip_silence_note, true) => {}
                 FeedEvent::Silence => console.note(
-                    "nothing arrives: some records may have no reachable owner (see `stemedb \
+                    "the feed has stalled: some records may have no reachable owner (see `stemedb \
                      status`)",
                 ),
             }

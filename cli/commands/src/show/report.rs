@@ -244,7 +244,7 @@ fn section(
     };
     let finding = match rows.is_empty() && !periods.is_empty() {
         true => format!(
-            "No claim is valid then. There are claims for {}.",
+            "No claim is valid at that time. There are claims for {}.",
             listed(&periods)
         ),
         false => finding.unwrap_or_default(),

@@ -89,7 +89,7 @@ fn show(trace: &TraceShape, console: &mut CommandConsole<'_>) -> Result<(), Comm
     judgements(&trace.retractions, "retracted by", console)?;
     if !trace.votes.is_empty() {
         console.line(format_args!(
-            "  the votes of {} count; the newest {}:",
+            "  votes counted: {}; the newest {}:",
             trace.votes_in_all,
             trace.votes.len()
         ))?;

@@ -94,8 +94,7 @@ impl SeenCluster {
             let line = console.paint(TextTone::Bad, &line);
             console.line(line)?;
         }
-        let line =
-            "! the release of this node does not say what else is wrong: docs/runbooks/upgrade.md";
+        let line = "! this node's release cannot report other problems: docs/runbooks/upgrade.md";
         let line = console.paint(TextTone::Warning, line);
         console.line(line)
     }

@@ -268,7 +268,7 @@ fn an_answer_of_another_shape_is_reported_as_such() {
     assert!(
         failure
             .to_string()
-            .starts_with("the node's answer is not understood"),
+            .starts_with("cannot parse the node's response"),
         "{failure}"
     );
 }

@@ -517,7 +517,7 @@ impl<'a> JsonFields<'a> {
             Some(raw) if raw.get() == "null" => Err(InputRefusal::new(
                 RefusalCode::UnknownField,
                 path,
-                "no null: leave the field out",
+                "a value other than null (omit the field instead)",
             )),
             raw => raw.map(read).transpose(),
         }

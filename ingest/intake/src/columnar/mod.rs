@@ -204,9 +204,7 @@ impl From<ParquetError> for TableError {
             return cause.downcast().map_or_else(Self::damaged, |own| *own);
         }
         if let ParquetError::NYI(what) = error {
-            return Self::Malformed(format!(
-                "it uses a part of Parquet that is not read: {what}"
-            ));
+            return Self::Malformed(format!("it uses an unsupported Parquet feature: {what}"));
         }
         Self::damaged(error)
     }

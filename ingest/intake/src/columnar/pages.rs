@@ -53,7 +53,7 @@ impl ParquetBytes {
             }
             Some((_, b"PAR1")) => return Ok(()),
             Some((_, b"PARE")) => "it is encrypted Parquet; decrypt it first".to_owned(),
-            Some(_) | None => "it is Parquet without a footer; was it cut short?".to_owned(),
+            Some(_) | None => "the Parquet footer is missing; is the file truncated?".to_owned(),
         };
         Err(TableError::Malformed(why))
     }
@@ -91,7 +91,7 @@ impl ChunkReader for ParquetBytes {
 
     fn get_bytes(&self, start: u64, length: usize) -> Result<Bytes> {
         if start.saturating_add(length as u64) > self.length {
-            return Err(TableError::damaged("a page lies beyond its end").into());
+            return Err(TableError::damaged("a page lies beyond the end of the file").into());
         }
         let mut bytes = vec![0; length];
         let read = self.at(start).read_exact(&mut bytes);

@@ -205,7 +205,7 @@ fn a_row_that_is_too_large_costs_no_other() {
 fn a_file_that_cannot_be_read_is_refused_with_the_cause() {
     let why = |file: &[u8]| read(file.to_vec()).unwrap_err().to_string();
     let file = nested(1);
-    assert!(why(&file[..file.len() - 1]).contains("cut short"));
+    assert!(why(&file[..file.len() - 1]).contains("file truncated"));
     assert!(why(b"PARE\x15\0\x15\x18\0\0\0\0PARE").contains("encrypted"));
     // The first page says that it unpacks to 2 GiB.
     let mut large = file;

@@ -108,7 +108,8 @@ fn table(
     let position = position_note(*top, bottom, !first.is_empty());
     let is_merged = |area: &MergedArea| *area.lines.end() > bottom;
     let merged = facts.merged.iter().any(is_merged);
-    let merged = merged.then(|| "a merged cell holds for each row and column that it spans".into());
+    let merged =
+        merged.then(|| "a merged cell applies to each row and column that it spans".into());
     let names = names::of_header(&head, facts);
     let doubt = (first_line == FirstLine::Doubtful).then(|| {
         format!("line {bottom} names the columns, but has numbers; --header none makes it a row")

@@ -84,8 +84,9 @@ fn a_unit_in_a_title_is_reported() {
         "Unit: head",
         "GDP in US$",
     ] {
-        let expected =
-            format!("line 1 states a unit, which counts only if --unit gives it: {title}");
+        let expected = format!(
+            "line 1 states a unit, which is ignored unless you pass it with --unit: {title}"
+        );
         assert_eq!(note(title, None).as_ref(), Some(&expected));
         assert_eq!(note(title, Some(2)), Some(expected));
     }

@@ -54,7 +54,7 @@ pub(super) fn note((place, cells): &CellLine) -> Option<String> {
     let dots = if cut > 0 { "…" } else { "" };
     let title: String = letters.iter().skip(cut).collect();
     Some(format!(
-        "line {place} states a unit, which counts only if --unit gives it: {dots}{title}"
+        "line {place} states a unit, which is ignored unless you pass it with --unit: {dots}{title}"
     ))
 }
 

@@ -46,8 +46,8 @@ impl RowMapper {
         let names: Vec<_> = names.iter().map(|name| format!("`{name}`")).collect();
         let names: Vec<_> = names.iter().map(String::as_str).collect();
         Some(format!(
-            "several columns become {predicate}, and their numbers will stand side by side: {}; \
-             --only chooses one",
+            "several columns become {predicate}, and their numbers will be stored as multiple \
+             values: {}; --only chooses one",
             some_of(&names)
         ))
     }
@@ -99,8 +99,8 @@ impl RowMapper {
                 if first.place != row.place && known != value {
                     return Some(format!(
                         "several rows give {} of {}, first in lines {} and {}, and their numbers \
-                         will stand side by side. The rows differ in {}; --where chooses rows, and \
-                         --period, --subject or --predicate can tell them apart",
+                         will be stored as multiple values. The rows differ in {}; --where \
+                         chooses rows, and --period, --subject or --predicate can tell them apart",
                         field("predicate"),
                         field("subject"),
                         first.place,

@@ -352,7 +352,7 @@ fn a_mapping_that_cannot_be_followed_is_refused_before_any_row() {
     for (corrections, why) in [
         ("only = ['Sum*']", "no Sum*"),
         ("where = ['Typ=World']", "no Typ"),
-        ("where = ['World']", "compares nothing"),
+        ("where = ['World']", "has no comparison operator"),
         ("period = 'Year'", "is not a period"),
         ("period = 'columns'", "no column is named for a period"),
         ("predicate = 'people'", "--value or --only"),

@@ -113,7 +113,12 @@ impl XmlScope {
                 (Some(iri), None) => Some(self.iri(element, iri)?.into()),
                 (None, Some(label)) => Some(BlankNode::new_unchecked(format!("l{label}")).into()),
                 (None, None) => None,
-                (Some(_), Some(_)) => return Err(invalid(element, "it names two nodes")),
+                (Some(_), Some(_)) => {
+                    return Err(invalid(
+                        element,
+                        "an element has more than one node identifier",
+                    ));
+                }
             },
         )
     }
@@ -143,7 +148,12 @@ impl RdfXmlReader<'_> {
             (Some(named), None) => named,
             (None, Some(id)) => id.into(),
             (None, None) => self.blank(),
-            (Some(_), Some(_)) => return Err(invalid(element, "it names two nodes")),
+            (Some(_), Some(_)) => {
+                return Err(invalid(
+                    element,
+                    "an element has more than one node identifier",
+                ));
+            }
         };
         if rdf_name(&element.name) != Some("Description") {
             let class = term(element, &element.name, &["li"])?;

@@ -216,7 +216,7 @@ impl<'a> SheetXml<'a> {
                 Event::Start(start) => return XmlElement::of(&start).map(Some),
                 Event::End(end) if end.local_name().as_ref() == parent => return Ok(None),
                 Event::Eof if parent.is_empty() => return Ok(None),
-                Event::Eof => return Err(TableError::damaged("it ends within a sheet")),
+                Event::Eof => return Err(TableError::damaged("the file ends inside a sheet")),
                 Event::End(_)
                 | Event::Empty(_)
                 | Event::Text(_)
@@ -268,7 +268,7 @@ impl<'a> SheetXml<'a> {
                     let reference = format!("&{};", name.xml10_content());
                     text.push_str(&unescape(&reference).map_err(TableError::damaged)?);
                 }
-                Event::Eof => return Err(TableError::damaged("it ends within a cell")),
+                Event::Eof => return Err(TableError::damaged("the file ends inside a cell")),
                 Event::Text(_)
                 | Event::Empty(_)
                 | Event::Comment(_)

@@ -118,7 +118,7 @@ fn merged_cells_name_columns_and_hold_for_their_rows() {
     ]);
     assert_eq!(cells(&table), expected);
     assert_noted(&table, "lines 2 to 3 name the columns together");
-    assert_noted(&table, "a merged cell holds for each row");
+    assert_noted(&table, "a merged cell applies to each row");
 }
 
 #[test]

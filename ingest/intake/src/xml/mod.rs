@@ -66,7 +66,7 @@ pub(crate) fn table(text: impl Read, layout: &TableLayout) -> Result<Table, Tabl
     let left_out: Vec<_> = records.left_out.iter().map(String::as_str).collect();
     let left_out = (layout.sheet.is_none() && !left_out.is_empty()).then(|| {
         format!(
-            "the records are the elements `{chosen}`, and this is left out: {}; --records names \
+            "reading `{chosen}` elements as records; skipped: {}; --records names \
              another element",
             some_of(&left_out)
         )

@@ -79,7 +79,7 @@ impl XmlElement {
         }
         tree.root
             .take()
-            .ok_or_else(|| tree.invalid("it ends too early"))
+            .ok_or_else(|| tree.invalid("unexpected end of input"))
     }
 
     pub(crate) fn attribute(&self, namespace: &str, local: &str) -> Option<&str> {

@@ -69,9 +69,8 @@ pub(crate) fn ask_again(
     if !reply.is_success() {
         return Err(reply.refusal().into());
     }
-    let answer: RepeatedAnswer<'_> = serde_json::from_slice(&reply.body).map_err(|error| {
-        CommandFailure::Failed(format!("the answer is not understood ({error})"))
-    })?;
+    let answer: RepeatedAnswer<'_> = serde_json::from_slice(&reply.body)
+        .map_err(|error| CommandFailure::Failed(format!("cannot parse the response ({error})")))?;
     let version = answer.meta.lens_version;
     Ok(Some(compare(audited, answer.result.get(), version)))
 }

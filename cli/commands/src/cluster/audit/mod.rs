@@ -133,7 +133,7 @@ impl AuditCommand {
             let page = node.get(path, &parameters)?.taken()?;
             let page = serde_json::from_value(page).map_err(|error| {
                 CommandFailure::Failed(format!(
-                    "the answer of {} is not understood ({error})",
+                    "cannot parse the response from {} ({error})",
                     node.url()
                 ))
             })?;

@@ -66,7 +66,7 @@ fn drawn(run: &RateReport, path: &Path) -> Result<(), Box<dyn Error>> {
         .x_label_formatter(&|one_of| percentile(*one_of))
         .y_label_formatter(&|ms| format!("{ms}"))
         .x_desc("percentile")
-        .y_desc("ms from when a request was due")
+        .y_desc("ms since the request's scheduled start")
         .draw()?;
     for ((kind, points), color) in lines.into_iter().zip(COLORS.iter().cycle()) {
         let drawn = chart

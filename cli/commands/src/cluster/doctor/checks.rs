@@ -182,7 +182,7 @@ pub(super) fn of_node(node: &ScrapedMetrics) -> Vec<DoctorCheck> {
             finding: if is_ready {
                 "takes traffic"
             } else {
-                "does not take traffic"
+                "is not accepting requests"
             }
             .to_owned(),
             remedy: "`stemedb status` names the part that is not ready: \
@@ -194,15 +194,16 @@ pub(super) fn of_node(node: &ScrapedMetrics) -> Vec<DoctorCheck> {
             points_max: 15,
             verdict: disk,
             finding: free,
-            remedy: "a larger disk, or another node to take a share: docs/runbooks/disk-full.md"
-                .into(),
+            remedy:
+                "use a larger disk, or add a node to take partitions: docs/runbooks/disk-full.md"
+                    .into(),
         },
         DoctorCheck {
             name: "fsync".into(),
             points_max: 10,
             verdict: verdict_of(fsync, 0.025, 0.1),
             finding: fsync.map_or_else(
-                || "too few writes yet to tell".to_owned(),
+                || "too few writes to measure yet".to_owned(),
                 |p99| format!("p99 is at most {}", span(p99)),
             ),
             remedy:
@@ -324,7 +325,7 @@ pub(super) fn of_cluster(
             points_max: 10,
             verdict: holds(scrapes.len() == nodes.len()),
             finding: format!(
-                "{} of {} answer clients on this machine",
+                "{} of {} nodes reachable from this host",
                 scrapes.len(),
                 nodes.len()
             ),
@@ -359,7 +360,9 @@ pub(super) fn of_cluster(
                 cluster.copies,
                 cluster.replication_factor.max(2)
             ),
-            remedy: "one lost disk loses records: add nodes: docs/runbooks/one-to-three.md".into(),
+            remedy: "add nodes, or a single disk failure will lose records: \
+                 docs/runbooks/one-to-three.md"
+                .into(),
         },
         DoctorCheck {
             name: "replication".into(),
@@ -457,7 +460,7 @@ pub(super) fn of_watchers(
     alerts: Option<&[FiringAlert]>,
     expires_in: Option<f64>,
 ) -> Vec<DoctorCheck> {
-    let unasked = "not asked: give --prometheus URL".to_owned();
+    let unasked = "not checked: pass --prometheus URL".to_owned();
     let names = |alerts: &[FiringAlert]| {
         alerts
             .iter()
@@ -491,7 +494,7 @@ pub(super) fn of_watchers(
             finding: match (alerts, expires_in) {
                 (None, _) => unasked,
                 (_, None) => "no probe watches the load balancer's certificate".to_owned(),
-                (_, Some(left)) => format!("the first expires in {}", span(left.max(0.0))),
+                (_, Some(left)) => format!("the earliest expiry is in {}", span(left.max(0.0))),
             },
             remedy: "renew it, and reload the load balancer: docs/runbooks/rotate-keys.md".into(),
         },

@@ -96,9 +96,9 @@ impl DoctorCommand {
                     .to_owned(),
             )
         })?;
-        let cluster = figures
-            .cluster
-            .ok_or_else(|| CommandFailure::Failed("the node is in no cluster yet".to_owned()))?;
+        let cluster = figures.cluster.ok_or_else(|| {
+            CommandFailure::Failed("the node has not joined a cluster yet".to_owned())
+        })?;
         let scrapes: Vec<_> = nodes.iter().map(|node| scrape(node, admin)).collect();
         let (alerts, expires_in) = match &self.prometheus {
             None => (None, None),

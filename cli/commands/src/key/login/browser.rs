@@ -135,7 +135,7 @@ fn answer(browser: TcpStream, state: &str) -> std::io::Result<Option<BroughtBack
             "200 OK",
             "You can close this page and return to the terminal.",
         ),
-        true => ("200 OK", "That did not work. The terminal says why."),
+        true => ("200 OK", "Login failed. See the terminal for details."),
         false => ("404 Not Found", "There is nothing here."),
     };
     let length = text.len();

@@ -23,7 +23,7 @@ pub(super) struct IssuerConnection {
 impl IssuerConnection {
     /// Creates a client that trusts the CA certificates in `authorities` as well as the system's.
     pub(super) fn new(authorities: Option<&Path>) -> Result<Self, CommandFailure> {
-        let failed = |error: &dyn Error| CommandFailure::of("cannot ask the issuer", error);
+        let failed = |error: &dyn Error| CommandFailure::of("cannot contact the issuer", error);
         let http = AuthorityBundle::read("--ca", authorities).and_then(|authorities| {
             ProxyRule::of(&OutsideVariables::of_process()).client(&authorities, |client| {
                 // Keep no idle connections: the runtime does not run between requests, and would
@@ -54,8 +54,9 @@ impl IssuerConnection {
             None => self.http.get(url),
         };
         let answer = self.runtime.block_on(answer(request));
-        answer
-            .map_err(|error| CommandFailure::of(format!("cannot ask the issuer {server}"), &*error))
+        answer.map_err(|error| {
+            CommandFailure::of(format!("cannot contact the issuer {server}"), &*error)
+        })
     }
 }
 

@@ -99,7 +99,7 @@ fn the_issuer_sets_the_pace_and_ends_the_wait() {
     assert_eq!(run(&patient), "[2, 2, 4, 9] a.b.c");
     assert_eq!(
         run(&["access_denied"]),
-        "[2] the issuer gives no ID token: access_denied"
+        "[2] the issuer returned no ID token: access_denied"
     );
     assert_eq!(
         run(&["slow_down"; 9]),

@@ -163,7 +163,7 @@ impl IssuerAnswer {
     pub(crate) fn lacks(&self, what: &str) -> CommandFailure {
         let why = self.text("error_description").or(self.text("error"));
         let why = why.map_or_else(|| format!("status {}", self.status), harmless);
-        CommandFailure::Refused(format!("the issuer gives no {what}: {why}"))
+        CommandFailure::Refused(format!("the issuer returned no {what}: {why}"))
     }
 }
 

@@ -153,9 +153,9 @@ impl TableCommand {
             (counts.groups_left_out > 0).then(|| format!("and {} more", counts.groups_left_out)),
         );
         Ok(match labels.is_empty() {
-            true => "no value holds there; `stemedb show names subjects` lists subjects".to_owned(),
+            true => "no values found; `stemedb show names subjects` lists subjects".to_owned(),
             false => format!(
-                "no value is valid then; there are claims for {}",
+                "no value is valid at that time; there are claims for {}",
                 labels.join(", ")
             ),
         })
