@@ -165,7 +165,7 @@ impl From<LoginError> for RequestFault {
                 ))
             }
             LoginError::Unreachable(why) => Self::Read(ReadError::NotReady {
-                what: format!("the issuer of tokens: {why}"),
+                what: format!("token issuer: {why}"),
             }),
             LoginError::Change(error) => error.into(),
         }
@@ -359,7 +359,7 @@ impl Problem {
             StatusCode::INTERNAL_SERVER_ERROR,
             "internal",
             "Internal error",
-            "the node's log says more",
+            "see the node's log for details",
         )
     }
 
@@ -534,7 +534,7 @@ impl From<SubmitError> for Problem {
                 StatusCode::GONE,
                 "erased",
                 "The record was erased",
-                "an erased record never comes back",
+                "an erased record cannot be read or stored again",
             ),
             SubmitError::Quota(exceeded) => Self::over_quota(exceeded),
             SubmitError::StorageExceeded { max } => Self::new(

@@ -274,10 +274,6 @@ fn a_cluster_has_the_pages_of_one_node_also_with_a_node_down_and_after_a_restart
     until("the index is open", || {
         found(&single.clients[0], &[]).map(drop)
     });
-    assert!(
-        single
-            .said(0)
-            .contains("the text index of the last start is in use")
-    );
+    assert!(single.said(0).contains("reusing the existing text index"));
     assert_eq!(asked.map(|words| pages(&single.clients, words)), expected);
 }

@@ -74,7 +74,7 @@ pub enum ClockError {
         offset_ms_max: u64,
     },
     /// The largest possible stamp, in the year 10889, has been issued.
-    #[error("no stamp is left after {0}")]
+    #[error("the clock overflowed after stamp {0}")]
     Exhausted(Stamp),
 }
 

@@ -99,7 +99,7 @@ pub struct FeedRecord {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FeedError {
     /// The cursor is not a valid feed cursor.
-    #[error("not a cursor of a feed")]
+    #[error("invalid feed cursor")]
     Cursor,
     /// The read failed; [`ReadError::Overloaded`] if there are too many subscribers.
     #[error(transparent)]

@@ -74,7 +74,7 @@ pub enum SubmitError {
     #[error("forbidden: {0}")]
     Forbidden(String),
     /// The record's first author has exceeded its rate limit. Retry a little later.
-    #[error("too many records of one agent")]
+    #[error("too many records from one agent")]
     Quota(QuotaExceeded),
     /// The sender's key has reached its storage limit. Ask an operator to raise it.
     #[error("{max} bytes are stored")]

@@ -116,7 +116,7 @@ pub enum CommandRefusal {
     #[error("{0} copies, but a partition has at most {COPIES_MAX}")]
     Copies(u8),
     /// The table was made from an older one. Plan again from the present one.
-    #[error("the table has epoch {given}, the next is {next}", given = .0.0, next = .1.0)]
+    #[error("the placement table has epoch {given}, expected {next}", given = .0.0, next = .1.0)]
     Epoch(TableEpoch, TableEpoch),
     /// An id is never used again. Start the node with an empty data folder: it gets a new one.
     #[error("node {0} was removed from this cluster, and its id cannot be used again")]
@@ -156,7 +156,7 @@ pub enum CommandRefusal {
     #[error("version {0} must be active first")]
     Early(FormatVersion),
     /// A concurrent change came first. Read the current state and retry.
-    #[error("it conflicts with a concurrent change")]
+    #[error("the command conflicts with a concurrent change")]
     Overtaken,
     /// The named entries would exceed their size limit. Remove those that are no longer needed.
     #[error("the control plane has no room for this entry")]

@@ -251,7 +251,7 @@ codes! {
         "see the node's log for the cause, and restart the node: `systemctl restart stemedb`";
     /// A background task has ended that reads and writes do not need.
     JobEnded: "job_ended", Process, NeedsAttention,
-        "everything but the work of that task",
+        "everything that does not depend on the failed task",
         "see the node's log for the cause, and restart the node: `systemctl restart stemedb`";
     /// The process is close to its limit of open files.
     FilesExhausted: "files_exhausted", Process, RefusesTraffic,

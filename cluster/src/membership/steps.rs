@@ -424,6 +424,6 @@ fn due(timer: Timer<MemberIdentity>, now: Millis) -> DueTimer {
 /// recovers by itself.
 fn report(result: Result<(), foca::Error>) {
     if let Err(error) = result {
-        tracing::debug!(%error, "foca returned an error and recovers");
+        tracing::debug!(%error, "gossip protocol error; continuing");
     }
 }

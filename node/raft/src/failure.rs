@@ -26,7 +26,7 @@ pub enum ControlFailure {
     #[error("the cluster is ahead of this release: upgrade the node")]
     Ahead(#[source] cluster::WireError),
     /// Work on the control log panicked. Stop the node.
-    #[error("work on the control log panicked")]
+    #[error("a control log task panicked")]
     Broken(#[source] BrokenWork),
     /// openraft panicked. Stop the node.
     #[error("the control plane panicked")]

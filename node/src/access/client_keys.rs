@@ -94,7 +94,8 @@ pub(crate) async fn warn_if_open(this: Arc<ClientAccess>) {
 fn keys(state: &ControlState) -> Vec<ClientKey> {
     let read = |(name, value): (&str, &[u8])| {
         let key = serde_json::from_slice(value);
-        let key = key.inspect_err(|error| tracing::warn!(name, %error, "a key cannot be read"));
+        let key =
+            key.inspect_err(|error| tracing::warn!(name, %error, "cannot decode an access key"));
         key.ok()
     };
     state.entries(ENTRIES).filter_map(read).collect()

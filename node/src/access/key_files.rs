@@ -58,7 +58,7 @@ pub(crate) fn read(
         };
         let key = read_key(disk, path, scope, now_ms).map_err(unusable)?;
         if keys.iter().any(|other| other.id == key.id) {
-            return Err(unusable(io::Error::other("it holds the root key")));
+            return Err(unusable(io::Error::other("the file holds the root key")));
         }
         keys.push(key);
     }
@@ -70,7 +70,7 @@ fn read_key(disk: &dyn Disk, path: &Path, scope: KeyScope, now_ms: u64) -> io::R
     let Some(AccessToken::Key(id, secret)) =
         AccessToken::parse(String::from_utf8_lossy(&bytes).trim())
     else {
-        let what = "it holds no access key: `stemedb cluster keygen --access` creates one";
+        let what = "the file holds no access key: `stemedb cluster keygen --access` creates one";
         return Err(io::Error::other(what));
     };
     let new = NewKey {

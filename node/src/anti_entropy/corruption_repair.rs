@@ -96,7 +96,7 @@ impl AntiEntropy {
                     wanted.retain(|id, _| !here.contains(id));
                 }
                 Err(error) => {
-                    tracing::info!(%peer, %error, "damaged records could not be fetched now")
+                    tracing::info!(%peer, %error, "cannot repair damaged records yet")
                 }
             }
         }

@@ -165,13 +165,13 @@ impl AntiEntropy {
         self.replica.keep_up(theirs.closed).await;
         let roots = self.replica.close_and_sum(cutoff, homes).await;
         let roots = roots.ok_or_else(|| {
-            CallRefusal::Refused("the checksums of its partitions are not available now".to_owned())
+            CallRefusal::Refused("partition checksums are temporarily unavailable".to_owned())
         })?;
         // Under another placement table the owners differ, so equal checksums would prove nothing.
         self.replica.must_match_epoch(caller.epoch)?;
         if !rest.iter().all(|home| roots.sums.contains_key(home)) {
             return Err(CallRefusal::Refused(
-                "the checksums of some of its partitions are not available now".to_owned(),
+                "some partition checksums are temporarily unavailable".to_owned(),
             ));
         }
         let mine = roots.whole(&rest);

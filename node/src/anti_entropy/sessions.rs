@@ -258,7 +258,7 @@ pub(crate) async fn compare_by(
             }
         }
         Err(error) => {
-            tracing::debug!(%peer, %error, "no comparison is possible now");
+            tracing::debug!(%peer, %error, "cannot start an anti-entropy session now");
             return SessionSummary::of_none(peer, terms.cutoff);
         }
     };
@@ -289,7 +289,7 @@ pub(crate) async fn compare_by(
             continue;
         }
         let inputs = talk.carry_out(output).await.unwrap_or_else(|error| {
-            tracing::debug!(%peer, %error, "a comparison was interrupted");
+            tracing::debug!(%peer, %error, "anti-entropy session interrupted");
             is_contradicted = matches!(error, CallError::Malformed(_));
             if sends && matches!(error, CallError::Refused(_)) {
                 this.sessions.refused(peer, &this.replica.sync_progress);

@@ -133,7 +133,7 @@ impl BackupTask {
             }
             Ok(made) => Ok(made),
             Err(why) => {
-                tracing::warn!(why, "no backup could be made; trying again");
+                tracing::warn!(why, "backup failed; retrying");
                 self.check_at = now + RETRY_AFTER;
                 self.backup_at = now + self.backups.terms.every.min(RETRY_AFTER);
                 Err(why)

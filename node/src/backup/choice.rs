@@ -72,7 +72,7 @@ pub(crate) fn choose(found: &[FoundBackup], wanted: Option<&str>) -> Result<Chos
     if let Some(FoundBackup { node, .. }) = backups.iter().find(|backup| backup.head.is_shared) {
         return Err(format!(
             "two processes made backups as node {node}, one on a copy of the other's data folder. \
-             Which backup is to be restored? Name it with --nodes {node}/SNAPSHOT, beside the \
+             Choose the backup to restore with --nodes {node}/SNAPSHOT, beside the \
              other nodes; the snapshots are in {node}/snapshots"
         ));
     }
@@ -180,7 +180,7 @@ fn chosen(
 
 /// Lists the clusters, each with the option that restores it.
 fn question(groups: &BTreeMap<Option<&str>, Vec<&FoundBackup>>) -> String {
-    let mut text = "which cluster is to be restored? Backups of different clusters are never \
+    let mut text = "choose the cluster to restore. Backups of different clusters are never \
         merged; add one of these:"
         .to_owned();
     for (cluster, backups) in groups {

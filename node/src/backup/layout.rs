@@ -182,7 +182,7 @@ impl BackupSnapshot {
             ListItem::Ancestor(ancestor) => self.control.ancestors.push(ancestor),
             ListItem::Ruling(ruling) => self.control.rulings.push(ruling),
             ListItem::Entry(name, value) => {
-                let value = hex::parse_all(&value).ok_or("an entry is not in hex digits")?;
+                let value = hex::parse_all(&value).ok_or("an entry is not valid hex")?;
                 self.control.entries.insert(name, value);
             }
             ListItem::Segment(name) => {

@@ -226,7 +226,7 @@ impl BackupRepository {
         if found.meta.size > SNAPSHOT_BYTES_MAX {
             return Err(RepositoryError::Damaged {
                 name: name.to_owned(),
-                what: "it is too long".to_owned(),
+                what: "the object exceeds the size limit".to_owned(),
             });
         }
         Ok(found
@@ -386,7 +386,9 @@ impl BackupRepository {
             }
             snapshot.add(item).map_err(damaged(&path))?;
         }
-        Err(damaged(&path)("it names too many objects".to_owned()))
+        Err(damaged(&path)(
+            "the snapshot references too many objects".to_owned(),
+        ))
     }
 
     /// Writes a snapshot whose pieces are already stored: first the lists that are not in `stored`,
@@ -442,9 +444,7 @@ impl BackupRepository {
         };
         content
             .filter(|content| piece.is(content, key))
-            .ok_or_else(|| {
-                damaged(&path)("its bytes differ from those that were written".to_owned())
-            })
+            .ok_or_else(|| damaged(&path)("the content does not match its checksum".to_owned()))
     }
 }
 

@@ -40,9 +40,7 @@ pub(crate) async fn verify(address: &str, keys: BackupKeys) -> Result<VerifyRepo
                 .map_err(failed)?
                 .is_empty()
             {
-                problems.push(format!(
-                    "{node} has pieces, and no snapshot that names them"
-                ));
+                problems.push(format!("the backup of {node} has data but no snapshot"));
             }
             continue;
         };

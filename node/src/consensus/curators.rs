@@ -15,8 +15,8 @@ use std::time::Duration;
 const LEADER_ATTEMPTS_MAX: u32 = 20;
 const LEADER_EVERY: Duration = Duration::from_millis(100);
 /// The error for appointing a prefix curator under lens version 4.
-const NOT_UPGRADED: &str = "a curator gets prefixes once every member runs a release with lens \
-                            version 5: upgrade or remove the others first";
+const NOT_UPGRADED: &str = "a curator cannot be limited to prefixes until every member runs a \
+                            release with lens version 5: upgrade or remove the others first";
 
 impl ConsensusMember {
     /// Makes an agent the curator of these prefixes, and of nothing else.

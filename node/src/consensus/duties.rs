@@ -160,12 +160,12 @@ impl ConsensusMember {
                 self.node.id
             )
         } else {
-            "keep what it holds with `stemedb backup`, and create a new node from that with \
-             `stemedb restore`"
+            "back up this node's records with `stemedb backup`, and create a new node from that \
+             with `stemedb restore`"
                 .to_owned()
         };
         let why = format!(
-            "this node takes no part in its cluster any more: {}; {way_out}",
+            "this node no longer participates in its cluster: {}; {way_out}",
             chain(end)
         );
         tracing::error!("{why}");
@@ -280,7 +280,7 @@ impl ConsensusMember {
         );
         let mut found = found
             .inspect_err(|error| {
-                tracing::error!(error = error as &dyn Error, "no table can be planned")
+                tracing::error!(error = error as &dyn Error, "cannot plan a placement table")
             })
             .ok()?;
         if let ControlCommand::Found { rulings, .. } = &mut found {
@@ -307,7 +307,7 @@ impl ConsensusMember {
             &self.progress.empty(state),
         );
         next.inspect_err(|error| {
-            tracing::error!(error = error as &dyn Error, "no table can be planned")
+            tracing::error!(error = error as &dyn Error, "cannot plan a placement table")
         })
         .ok()
         .flatten()
@@ -331,7 +331,7 @@ impl ConsensusMember {
             Ok(CommandOutcome::Refused(why)) => {
                 tracing::debug!(%why, "a command to the control plane was refused")
             }
-            Err(why) => tracing::debug!(why, "a command to the control plane was not carried out"),
+            Err(why) => tracing::debug!(why, "a command to the control plane failed"),
         }
     }
 

@@ -55,7 +55,7 @@ impl ConsensusMember {
     pub(super) async fn follow_releases(&self) {
         loop {
             if let Err(error) = self.adapt_lens_version().await {
-                tracing::debug!(?error, "the version of the lenses cannot be changed now");
+                tracing::debug!(?error, "cannot change the lens version now");
             }
             tokio::time::sleep(COMPARE_EVERY).await;
         }

@@ -159,7 +159,7 @@ pub(crate) async fn carry_out(this: Arc<Erasures>, backups: Option<mpsc::Sender<
         let due = orders(&state).filter(|(_, order)| order.left.contains(&this.node.id));
         for (digest, order) in due.collect::<Vec<_>>() {
             if let Err(why) = this.follow_order((digest, &order), backups.as_ref()).await {
-                tracing::warn!(why, "files still name an erased subject; trying again");
+                tracing::warn!(why, "files still contain an erased subject; trying again");
                 pause = RETRY_AFTER;
             }
         }

@@ -171,7 +171,7 @@ fn advice(reason: DropReason) -> Option<&'static str> {
         DropReason::OtherCluster => {
             Some("seeds or data_dir: the seeds and this data_dir belong to different clusters")
         }
-        DropReason::OtherVersion => Some("the others run another release"),
+        DropReason::OtherVersion => Some("the other nodes run a different release"),
         DropReason::NoPacket
         | DropReason::TooLong
         | DropReason::Malformed

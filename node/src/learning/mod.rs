@@ -141,7 +141,8 @@ impl LearningService {
     ) -> Result<LearningReport, ChangeError> {
         let found = run_in_force(&self.gatherer, prefix, now).await;
         let (found, _) = found.map_err(ChangeError::Read)?;
-        let none = "no run is in force for these subjects: name the prefix of one, or learn first";
+        let none = "no learning run is in force for these subjects: give the prefix of an existing \
+                    run, or learn first";
         let found = found.ok_or_else(|| refused(none))?;
         let run = &found.listed.run;
         let Some(method) = LearningMethod::from_word(run.method.as_str()) else {

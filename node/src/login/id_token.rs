@@ -109,12 +109,12 @@ impl<'a> IdToken<'a> {
         let own = key.common.key_algorithm;
         let fits = own.is_none_or(|own| own.to_string().parse().ok() == Some(algorithm));
         if !signature::is_public(algorithm) || !fits || self.header.crit.is_some() {
-            return Err("its signature algorithm is not supported");
+            return Err("unsupported signature algorithm");
         }
         let key = DecodingKey::from_jwk(key).or(Err("the issuer's key cannot be used"))?;
         signature::verifies(algorithm, &key, self.message.as_bytes(), &self.signature)
             .then_some(())
-            .ok_or("the issuer did not sign it")
+            .ok_or("signature verification failed")
     }
 
     fn check_type(&self) -> Result<(), &'static str> {

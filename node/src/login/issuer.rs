@@ -123,7 +123,10 @@ impl IssuerClient {
         let about = format!("{}/.well-known/openid-configuration", self.issuer);
         let about: IssuerDescription = self.get(&about, None).await?;
         if about.issuer.trim_end_matches('/') != self.issuer {
-            return Err(format!("{} says that it is {}", self.issuer, about.issuer));
+            return Err(format!(
+                "issuer mismatch: {} identifies itself as {}",
+                self.issuer, about.issuer
+            ));
         }
         let said: SaidKeys = self.get(&about.jwks_uri, None).await?;
         // Skip keys of an unknown kind: this node cannot use them.

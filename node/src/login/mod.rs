@@ -80,12 +80,11 @@ impl ClientLogins {
         tokens: &LoginTokens,
         now_ms: u64,
     ) -> Result<NewKey, LoginError> {
-        let token =
-            IdToken::parse(&tokens.id_token).ok_or(LoginError::Refused("it is not a token"))?;
+        let token = IdToken::parse(&tokens.id_token).ok_or(LoginError::Refused("malformed JWT"))?;
         // People and jobs may share an issuer: then the audience tells them apart.
         let named = self.trusted.iter().filter(|one| token.is_of(&one.address));
         let issuer = named.min_by_key(|one| !token.names(&one.audience));
-        let issuer = issuer.ok_or(LoginError::Refused("it is from another issuer"))?;
+        let issuer = issuer.ok_or(LoginError::Refused("untrusted issuer"))?;
         issuer
             .admit(&token, tokens.access_token.as_deref(), now_ms)
             .await
@@ -119,7 +118,7 @@ impl TrustedIssuer {
         let mut person = token.verify(&key, &self.audience, now_ms)?;
         let subject = person.0.get("sub").and_then(Value::as_str);
         let subject = subject
-            .ok_or(LoginError::Refused("it names no user"))?
+            .ok_or(LoginError::Refused("missing user identifier"))?
             .to_owned();
         let mut unanswered = None;
         if let Some(access_token) = access_token.filter(|_| self.grants.need_more_than(&person)) {
@@ -133,7 +132,7 @@ impl TrustedIssuer {
         }
         let name = person
             .name()
-            .ok_or(LoginError::Refused("it names no user"))?;
+            .ok_or(LoginError::Refused("missing user identifier"))?;
         let name = name.chars().filter(|one| !one.is_control());
         let mut name: String = self.names.chars().chain(name).collect();
         name.truncate(name.floor_char_boundary(NAME_BYTES_MAX));

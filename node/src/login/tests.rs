@@ -127,18 +127,18 @@ async fn an_invalid_token_is_refused_with_the_reason() {
         (json!({"events": {}}), "it is not an ID token"),
         (
             json!({"iss": "https://evil.example.com"}),
-            "it is from another issuer",
+            "untrusted issuer",
         ),
-        (json!({"sub": null}), "it names no user"),
+        (json!({"sub": null}), "missing user identifier"),
     ] {
         assert_eq!(refused(&header, changes.clone(), 1).await, why, "{changes}");
     }
     assert_eq!(
         refused(&header, json!({}), 2).await,
-        "the issuer did not sign it"
+        "signature verification failed"
     );
     for (header, why) in [
-        (json!({"alg": "none", "kid": "one"}), "it is not a token"),
+        (json!({"alg": "none", "kid": "one"}), "malformed JWT"),
         (
             json!({"alg": "EdDSA", "typ": "at+jwt"}),
             "it is not an ID token",
@@ -149,15 +149,15 @@ async fn an_invalid_token_is_refused_with_the_reason() {
         ),
         (
             json!({"alg": "EdDSA", "crit": ["b64"]}),
-            "its signature algorithm is not supported",
+            "unsupported signature algorithm",
         ),
         (
             json!({"alg": "HS256", "kid": "one"}),
-            "its signature algorithm is not supported",
+            "unsupported signature algorithm",
         ),
         (
             json!({"alg": "RS256", "kid": "one"}),
-            "the issuer did not sign it",
+            "signature verification failed",
         ),
         (
             json!({"alg": "EdDSA", "kid": "two"}),
@@ -168,7 +168,7 @@ async fn an_invalid_token_is_refused_with_the_reason() {
     }
     assert_eq!(
         admit("a.b.c").await,
-        Err(LoginError::Refused("it is not a token"))
+        Err(LoginError::Refused("malformed JWT"))
     );
 }
 
@@ -185,7 +185,7 @@ async fn each_issuer_has_its_own_keys_and_its_own_grants() {
     let person = of(json!({"repository": "maps"}), 1).await.unwrap();
     assert_eq!(person.scopes.len(), 2);
     assert_ne!(person.family, key.family);
-    let forged = Err(LoginError::Refused("the issuer did not sign it"));
+    let forged = Err(LoginError::Refused("signature verification failed"));
     assert_eq!(of(job, 1).await, forged);
     assert_eq!(of(json!({}), 3).await, forged);
 }

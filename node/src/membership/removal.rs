@@ -55,7 +55,7 @@ impl LocalNode {
         if is_new && self.removal_delay.are_clients_gone.load(Relaxed) {
             tracing::info!("this node has left its cluster");
         } else if is_new {
-            tracing::error!("this node was removed from its cluster; it serves nothing any more");
+            tracing::error!("this node was removed from its cluster; it no longer serves requests");
         }
     }
 
@@ -77,15 +77,15 @@ impl LocalNode {
     pub(crate) fn removed(&self) -> Option<String> {
         let salvaged = *self.removed.borrow();
         let done = match salvaged? {
-            SalvageState::Unknown => "its records are not handed over yet".to_owned(),
+            SalvageState::Unknown => "record handover is pending".to_owned(),
             SalvageState::Left(homes) => {
-                format!("it is handing over its records, {homes} partitions are left")
+                format!("record handover is in progress, {homes} partitions are left")
             }
-            SalvageState::All => "all that it holds is safe with the others".to_owned(),
+            SalvageState::All => "all its records are stored on other nodes".to_owned(),
         };
         Some(format!(
-            "this node was removed from its cluster, and its id cannot be reused; {done}: then \
-             stop it, and start it with an empty data folder if it is to join again"
+            "this node was removed from its cluster, and its id cannot be reused; {done}. After \
+             the handover, stop the node; to join again, start it with an empty data folder"
         ))
     }
 }

@@ -29,7 +29,7 @@ pub(crate) async fn follow_active_version(this: Arc<LocalNode>) {
         if let Some(version) = active.filter(is_new) {
             let to = this.log_version(version);
             while let Err(error) = this.store.raise_version(to.0).await {
-                tracing::warn!(%version, ?error, "log cannot be raised to the active version yet");
+                tracing::warn!(%version, ?error, "cannot upgrade the log format yet");
                 tokio::time::sleep(RAISE_EVERY).await;
             }
             this.version_in_use.store(version.0, Ordering::Release);

@@ -123,7 +123,7 @@ impl LocalReplica {
             return Ok(());
         }
         Err(CallRefusal::Refused(
-            "this node is about to leave the cluster and keeps nothing for others".to_owned(),
+            "this node is about to leave the cluster and accepts no hints".to_owned(),
         ))
     }
 
@@ -218,7 +218,7 @@ impl LocalReplica {
                 *slot = Some(verdict(merged));
             }
         }
-        let not_stored = || StoreVerdict::Refused("it was not stored".to_owned());
+        let not_stored = || StoreVerdict::Refused("the record was not stored".to_owned());
         let verdicts = verdicts
             .into_iter()
             .map(|verdict| verdict.unwrap_or_else(not_stored))

@@ -88,7 +88,7 @@ impl LocalReplica {
         ids: Vec<RecordId>,
     ) -> Result<(), CallError> {
         let records = self.read(move |reader| records(reader, &ids)).await;
-        let damaged = || CallError::Refused("a record is damaged on its disk".to_owned());
+        let damaged = || CallError::Refused("a record is damaged on the sender's disk".to_owned());
         let records = records.map_err(own_refusal)?.ok_or_else(damaged)?;
         if records.is_empty() {
             return Ok(());
@@ -96,7 +96,7 @@ impl LocalReplica {
         let stored = self.store_at_owner(target, epoch, records, HINT_CALL_DEADLINE);
         let why = match stored.await {
             Ok(reply) if reply.verdicts.iter().all(StoreVerdict::is_synced) => return Ok(()),
-            Ok(_) => "it refuses one of them".to_owned(),
+            Ok(_) => "a record was rejected".to_owned(),
             Err(CallError::Refused(why)) => why,
             Err(error) => return Err(error),
         };

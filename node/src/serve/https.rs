@@ -47,7 +47,7 @@ pub enum CertificateError {
         source: io::Error,
     },
     /// A file does not contain the expected PEM data.
-    #[error("{setting}: there is no {expected} in PEM in {}", .path.display())]
+    #[error("{setting}: there is no {expected} in PEM format in {}", .path.display())]
     Malformed {
         /// The setting that names the file.
         setting: &'static str,

@@ -41,7 +41,7 @@ pub(super) fn start_logging(settings: &Settings) -> Result<Option<TraceExport>, 
     }
     let export = plan.map(|plan| TraceExport::start(plan, settings, &variables));
     Ok(export.transpose().unwrap_or_else(|error| {
-        tracing::warn!(error = host::chain(&*error), "no traces are sent");
+        tracing::warn!(error = host::chain(&*error), "trace export is disabled");
         None
     }))
 }

@@ -102,7 +102,8 @@ const LAST_PUBLISH_DEADLINE: Duration = Duration::from_secs(1);
 pub enum StartError {
     /// An address cannot be listened on. Stop what listens there, or set another one.
     #[error(
-        "cannot listen on {address} ({setting}): stop what listens there, or set another address"
+        "cannot listen on {address} ({setting}): stop the process that uses it, or set another \
+         address"
     )]
     Listen {
         /// The setting that names the address.
@@ -114,7 +115,7 @@ pub enum StartError {
         source: io::Error,
     },
     /// The node's identity cannot be read or created.
-    #[error("the node has no identity")]
+    #[error("cannot load the node's identity")]
     Identity(#[from] IdentityError),
     /// The store cannot be opened.
     #[error("the store cannot be opened")]
@@ -129,19 +130,19 @@ pub enum StartError {
         source: io::Error,
     },
     /// The cluster key cannot be read.
-    #[error("the node has no cluster key")]
+    #[error("cannot load the cluster key")]
     Key(#[from] ClusterKeyError),
     /// An access key file cannot be read.
-    #[error("the node lacks an access key")]
+    #[error("cannot load an access key")]
     AccessKey(#[from] KeyFileError),
     /// The roster cannot be read.
-    #[error("the node has no roster")]
+    #[error("cannot load the roster")]
     Roster(#[from] UnreadableRoster),
     /// The backup key cannot be read.
     #[error("the node cannot encrypt its backups")]
     BackupKey(#[from] BackupKeyError),
     /// The HTTPS certificate cannot be used.
-    #[error("the node has no certificate for its clients")]
+    #[error("cannot load the HTTPS certificate")]
     Https(#[from] CertificateError),
     /// `advertise_host` cannot be resolved.
     #[error("the node cannot determine its advertised address")]
@@ -150,7 +151,7 @@ pub enum StartError {
     #[error("the node has no certificate")]
     Certificate(#[from] NoCertificate),
     /// The founding state cannot be read or written.
-    #[error("the node does not know which cluster it is in")]
+    #[error("cannot determine the node's cluster")]
     Kept(#[from] KeptError),
     /// The node belongs to another cluster than the setting says. Correct the setting, or the
     /// folder.

@@ -86,7 +86,7 @@ impl RpcService for PeerService {
         request: TableRequest,
     ) -> Result<TableReply, CallRefusal> {
         if self.0.access.may_hide_a_key() {
-            let why = "this node does not know yet whether its last entries were decided";
+            let why = "this node does not know yet whether its last entries were committed";
             return Err(CallRefusal::Refused(why.to_owned()));
         }
         let state = self.0.node.control_state();

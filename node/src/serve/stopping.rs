@@ -53,7 +53,7 @@ impl RunningNode {
         let reasons: Vec<_> = obstacles.iter().map(ToString::to_string).collect();
         let waits = turn == StopTurn::Awaited;
         let claim = (!waits).then(|| "it is the next node to stop".to_owned());
-        let wait = waits.then(|| format!("it waits to stop: {}", reasons.join("; ")));
+        let wait = waits.then(|| format!("waiting to stop: {}", reasons.join("; ")));
         self.state.notice(Code::StopsNext, claim);
         self.state.notice(Code::StopWaits, wait);
     }

@@ -129,7 +129,7 @@ fn what_would_be_lost(
         .count();
     if rulings > 0 {
         return Some(format!(
-            "{rulings} rulings on curators and tiers were made in it"
+            "the cluster has {rulings} rulings on curators and tiers"
         ));
     }
     let records = held.records() + held.erased + held.hints;

@@ -67,7 +67,7 @@ pub(super) fn contradictions(loaded: &LoadedSettings) -> Vec<SettingProblem> {
         if file.is_some() && other_file.is_none() {
             wrong(
                 one,
-                format!("needs {other}: a certificate and its key belong together"),
+                format!("needs {other}: set both the certificate and its key"),
             );
         }
     }

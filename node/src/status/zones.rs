@@ -31,7 +31,7 @@ impl StatusReporter {
             Some(ZoneRisk::AcknowledgesAlone) => {
                 "`stemedb cluster config set --ack zones`, or `--ack local`: docs/regions.md"
             }
-            Some(_) => "use three zones, and wait until nothing moves: docs/regions.md",
+            Some(_) => "use three zones, and wait for rebalancing to finish: docs/regions.md",
             None => "start the nodes that are down, or replace them: docs/runbooks/lost-zone.md",
         };
         Some(SurvivedFailures {

@@ -241,7 +241,7 @@ impl LocalStore {
         let why = match self.state.clock_word() {
             ClockReport::Right | ClockReport::Alone => return None,
             ClockReport::Pending => {
-                "no other node has confirmed it since this node started or its clock jumped"
+                "not confirmed by another node since this node started or its clock jumped"
             }
             ClockReport::Wrong => "it differs too much from most nodes; set this machine's clock",
         };

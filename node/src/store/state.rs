@@ -157,10 +157,7 @@ impl NodeState {
                 true => Code::JobEnded,
                 false => Code::TaskEnded,
             };
-            (
-                code,
-                format!("the task `{name}`, which must run as long as the node does, has {how}"),
-            )
+            (code, format!("the essential task `{name}` has {how}"))
         });
         let failed = self.fatal().map(|why| (Code::LogFailed, why));
         let leaving = self.is_leaving().then(|| {

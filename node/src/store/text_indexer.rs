@@ -199,7 +199,7 @@ impl TextIndexWorker {
             let folder = self.folder.join(number.to_string());
             indexes.whole = FollowingIndex::resume(&self.reader, folder, self.index.has_words)?;
             if let Some(whole) = &indexes.whole {
-                tracing::info!("the text index of the last start is in use");
+                tracing::info!("reusing the existing text index");
                 self.publish(whole, 0);
                 break;
             }

@@ -151,7 +151,7 @@ impl TableFollower {
         let (after, mut to) = copy.partway.clone().unzip();
         if reset {
             let unknown = || ReadError::NotReady {
-                what: "no time is known to be stable yet".to_owned(),
+                what: "the stable time is not known yet".to_owned(),
             };
             to = Some(source.stable_time().await?.ok_or_else(unknown)?);
         }

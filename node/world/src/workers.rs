@@ -42,7 +42,7 @@ pub enum BlockingWorkers {
 
 /// The work did not finish: it panicked, or the node is stopping.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the work did not finish")]
+#[error("a worker task did not finish")]
 pub struct BrokenWork;
 
 impl BlockingWorkers {

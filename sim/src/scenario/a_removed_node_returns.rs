@@ -144,7 +144,7 @@ pub(super) fn until_handed_over(run: &mut SimRun, gone: usize) -> Result<(), Run
     until_found(run, "its records are handed over", CHANGE_MAX, |run| {
         let answer = run.ask(gone, HttpRequest::get("/v1/ready"))?;
         let says = answer.map_or_else(|lost| lost.to_string(), |answer| answer.text());
-        Ok(if says.contains("all that it holds is safe") {
+        Ok(if says.contains("all its records are stored") {
             Ok(())
         } else {
             Err(says)

@@ -17,8 +17,7 @@ pub enum ControlLogError {
     Stopped(#[source] Option<io::Error>),
     /// Acknowledged data is lost, so this node might vote twice. Replace the node.
     #[error(
-        "{file} of the control log is damaged at byte {at}, so this node may have forgotten how \
-         it voted"
+        "{file} of the control log is damaged at byte {at}, so this node may have lost its vote"
     )]
     Damaged {
         /// The name of the damaged file.
@@ -28,7 +27,7 @@ pub enum ControlLogError {
     },
     /// The log file or the snapshot is missing, although the other one proves that it existed.
     /// Treat this like damage.
-    #[error("{0} of the control log is missing, so this node may have forgotten what was decided")]
+    #[error("{0} of the control log is missing, so this node may have lost committed entries")]
     Missing(&'static str),
     /// A newer release wrote the file. Upgrade the node.
     #[error("{file} has version {version}, which this release does not know: upgrade the node")]

@@ -129,7 +129,7 @@ impl Index for MirroredIndex<'_> {
         }
         let applied = self.original.apply(batch);
         if let (Some(copy), Err(_)) = (copy.as_mut(), &applied) {
-            let why = "the original failed while it was copied".to_owned();
+            let why = "the source index failed during the copy".to_owned();
             copy.failure = Some(IndexError::Disagrees(why));
         }
         applied

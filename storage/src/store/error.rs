@@ -141,7 +141,7 @@ pub enum ReadError {
 /// The error for an index entry that points to the wrong thing. `what` describes the contents of
 /// `position`.
 pub(super) fn disagrees(what: &str, position: LogPosition) -> IndexError {
-    IndexError::Disagrees(format!("{what} at {position}, where an entry points"))
+    IndexError::Disagrees(format!("{what} at {position}, where an index entry points"))
 }
 
 /// The error for an entry of `table` that cannot be decoded. `of` identifies the entry.

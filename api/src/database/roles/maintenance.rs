@@ -13,7 +13,11 @@ pub trait DatabaseMaintenance: Send + Sync {
     /// Backs up the new part of this node's log, and returns when it is stored. Fails if backups
     /// are not configured.
     fn backup(&self) -> DatabaseFuture<'_, Result<BackupSummary, ChangeError>> {
-        Box::pin(async { Err(ChangeError::Refused("no backups are kept".to_owned())) })
+        Box::pin(async {
+            Err(ChangeError::Refused(
+                "backups are not configured".to_owned(),
+            ))
+        })
     }
 
     /// Learns how reliable authors are. A stored run applies to this node's queries when this
@@ -22,7 +26,11 @@ pub trait DatabaseMaintenance: Send + Sync {
         &self,
         _order: LearningOrder,
     ) -> DatabaseFuture<'_, Result<LearningReport, ChangeError>> {
-        Box::pin(async { Err(ChangeError::Refused("nothing is learned here".to_owned())) })
+        Box::pin(async {
+            Err(ChangeError::Refused(
+                "this node does not support learning".to_owned(),
+            ))
+        })
     }
 
     /// Returns this node's anti-entropy progress, without asking other nodes. Cheap, never fails.

@@ -64,7 +64,7 @@ impl AuthorityBundle {
         let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
         let all = all.map_err(io::Error::other)?;
         if all.is_empty() {
-            return Err(io::Error::other("it holds no certificate in PEM"));
+            return Err(io::Error::other("the file contains no PEM certificate"));
         }
         Ok(Self(all))
     }
@@ -76,7 +76,7 @@ fn read_trimmed(path: &Path, bytes_max: u64) -> io::Result<String> {
     file.read_to_end(&mut bytes)?;
     if file.limit() == 0 {
         return Err(io::Error::other(format!(
-            "it has more than {bytes_max} bytes"
+            "the file has more than {bytes_max} bytes"
         )));
     }
     let text = std::str::from_utf8(without_mark(&bytes)?).map_err(io::Error::other)?;
@@ -89,7 +89,7 @@ fn a_secret_is_trimmed_and_limited_and_is_no_bundle() {
     std::fs::write(&file, "\u{feff}secret\r\n").unwrap();
     assert_eq!(read_secret(file.path()).unwrap(), "secret");
     let error = AuthorityBundle::read("--ca", Some(file.path())).unwrap_err();
-    assert!(crate::chain(&error).ends_with("it holds no certificate in PEM"));
+    assert!(crate::chain(&error).ends_with("the file contains no PEM certificate"));
     let endless = read_secret(Path::new("/dev/zero")).unwrap_err();
     assert_eq!(endless.to_string(), "it has more than 65536 bytes");
 }

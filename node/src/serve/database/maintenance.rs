@@ -17,7 +17,7 @@ impl DatabaseMaintenance for SharedDatabase {
         Box::pin(async move {
             let (reply, rolled) = oneshot::channel();
             let not_ready = || ReadError::NotReady {
-                what: "the log: it is stopping".to_owned(),
+                what: "the log: the node is stopping".to_owned(),
             };
             self.0
                 .writer

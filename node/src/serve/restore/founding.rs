@@ -59,7 +59,7 @@ pub(super) async fn found(
     if kept.cluster().is_some() && kept.entries("").eq(entries) {
         Ok(())
     } else {
-        Err("the control log does not have what was written to it".into())
+        Err("the control log is missing data that was just written".into())
     }
 }
 

@@ -234,7 +234,7 @@ fn must_be_kin(copies: &[LogCopy], readers: &[StoreReader]) -> Result<(), NodeFa
         )
     };
     Err(NodeFailure::Refused(format!(
-        "which nodes are to be restored? These backups name no cluster, and judging by their \
+        "choose the nodes to restore. These backups name no cluster, and judging by their \
          records they come from {} clusters. Add one of these, or name all nodes if they are one \
          cluster:{}",
         families.len(),
@@ -505,7 +505,8 @@ impl RestoredUnion {
             .any(|merged| matches!(merged, MergeOutcome::Ahead))
         {
             return Err(
-                "records were received later than this machine's clock says: set the clock".into(),
+                "the backup has records with stamps ahead of this machine's clock: set the clock"
+                    .into(),
             );
         }
         Ok(())

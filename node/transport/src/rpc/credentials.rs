@@ -323,7 +323,7 @@ impl Credentials {
             && key.node().0 != header.from
         {
             return Err(CallRefusal::Refused(format!(
-                "the certificate is that of node {}",
+                "the certificate belongs to node {}",
                 key.node()
             )));
         }

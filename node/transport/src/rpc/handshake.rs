@@ -132,7 +132,7 @@ impl ConnectionFilter for TlsHandshake {
         };
         self.refused.with_label_values(&[turned.word()]).inc();
         if let TurnedAway::Failed(error) = turned {
-            tracing::debug!(%error, "connection refused: no TLS or no certificate of a node");
+            tracing::debug!(%error, "connection refused: no TLS or no node certificate");
         }
         None
     }

@@ -17,7 +17,7 @@ pub(super) fn status(refusal: CallRefusal, header: &MessageHeader) -> Status {
         ),
         CallRefusal::BehindEpoch(epoch) => (
             Code::FailedPrecondition,
-            format!("the table here is still at epoch {epoch}"),
+            format!("this node's placement table is still at epoch {epoch}"),
         ),
         CallRefusal::WrongCluster(_) => (
             Code::PermissionDenied,

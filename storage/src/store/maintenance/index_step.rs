@@ -39,7 +39,7 @@ impl SharedStore {
         let summary = self.with_index(|index| {
             index.flush()?;
             let lost = |reason| {
-                IndexError::Disagrees(format!("it lost its position in the log: {reason}"))
+                IndexError::Disagrees(format!("the index lost its position in the log: {reason}"))
             };
             let summary = self.summary_of(index)?.map_err(lost)?;
             self.load_sums(index, Stamp::ZERO)?;

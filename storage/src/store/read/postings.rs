@@ -557,7 +557,7 @@ impl SharedStore {
             return Ok(FiledPosting::Damaged(posting.position));
         }
         let wrong = format!(
-            "{} points to {}, where something else is",
+            "{} points to {}, which holds a different frame",
             key.escape_ascii(),
             posting.position
         );

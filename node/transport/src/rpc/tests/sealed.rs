@@ -202,7 +202,7 @@ async fn node_cannot_use_the_id_of_a_member() {
     let liar = listening(2, credentials(2, 3, &KEY, HERE)).await;
     takes(&liar, &[1, 2, 3]);
     liar.knows(&a);
-    refused(liar.report_of(&a).await, "the certificate is that of node");
+    refused(liar.report_of(&a).await, "the certificate belongs to node");
     // The impostor is also rejected when it receives a call meant for the member.
     a.knows(&liar);
     let answer = a.report_of(&liar).await;
