@@ -72,7 +72,7 @@ impl OddClaim {
     pub(super) fn as_str(self) -> &'static str {
         match self {
             Self::Copy => "copies the text of another claim without a source",
-            Self::Flood => "repeats the same text for many subjects without a source",
+            Self::Flood => "says the same text of many subjects without a source",
             Self::Empty => "says nothing",
             Self::Noise => "repeats itself",
             Self::Bold => {
@@ -421,5 +421,22 @@ mod tests {
         let bob = other("bob", "La Paz");
         let many = json!({"winner": own(0.5), "beside": [ann, bob]});
         assert!(!bold.stands_alone(&completed(json!({"result": {"answers": [many]}}))));
+    }
+
+    /// A reworded reason would give a second mark for a claim that has one.
+    #[test]
+    fn signed_reasons_keep_their_released_wording() {
+        use OddClaim::{Bold, Copy, Empty, Flood, Noise};
+        let released = [
+            "copies the text of another claim without a source",
+            "says the same text of many subjects without a source",
+            "says nothing",
+            "repeats itself",
+            "contradicts all others without a source, and its author has no record yet",
+        ];
+        assert_eq!(
+            [Copy, Flood, Empty, Noise, Bold].map(OddClaim::as_str),
+            released
+        );
     }
 }
