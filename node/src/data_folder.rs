@@ -86,3 +86,11 @@ pub(crate) fn remove(path: &Path) -> io::Result<()> {
         removed => removed,
     }
 }
+
+#[test]
+fn the_runbook_for_a_full_disk_spares_every_file_of_a_node() {
+    let page = include_str!("../../docs/runbooks/disk-full.md");
+    for name in LASTING.iter().chain(&NODE_FILES) {
+        assert!(page.contains(&format!("|{name}|")), "{name}");
+    }
+}
