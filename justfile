@@ -88,7 +88,7 @@ crash kills="1000":
 # kill -9 of the nodes of a cluster under load
 kills kills="100":
     CLUSTER_KILLS={{kills}} cargo nextest run --cargo-profile profiling -p stemedb \
-        --test processes kills:: --no-capture
+        --test processes kills:: --run-ignored all --no-capture
 
 # `just faults --list` names the runs.
 # clusters with real files whose blocks, disks, power, memory or answers get lost under load

@@ -504,6 +504,7 @@ fn a_long_list_is_whole_and_a_thing_with_too_many_names_is_reported(cluster: &Al
 
 /// Each claim is made twice: under one name in `one://`, and under any of several in `all://`.
 #[test]
+#[ignore = "a slow variant"]
 fn a_table_of_joined_rows_is_that_of_the_same_claims_under_one_name() {
     let cluster = AliasCluster::start();
     let mut chance = TestRng(68);
@@ -549,6 +550,7 @@ fn a_table_of_joined_rows_is_that_of_the_same_claims_under_one_name() {
 }
 
 #[test]
+#[ignore = "a slow variant"]
 fn learning_compares_claims_across_names_and_within_each_period() {
     let cluster = AliasCluster::start();
     let mut records = vec![same_predicate("pop", "people")];

@@ -98,9 +98,18 @@ fn lines(claims: &[&str]) -> String {
 
 const DATED: &str = "[Office]\nsource_class = 'regulatory'\ntimestamp = 2026-01-15T00:00:00Z\n";
 
+/// These cases have distinct subjects and sources, so they share a node.
 #[test]
-fn several_values_of_a_source_stand_side_by_side() {
+fn imported_claims_give_the_expected_answers() {
     let person = Person::new();
+    a_corrected_table_counts_though_it_has_the_same_date(&person);
+    several_values_of_a_source_stand_side_by_side(&person);
+    the_subject_of_a_claim_says_nothing_about_its_source(&person);
+    a_claim_counts_while_it_holds(&person);
+    a_name_is_one_whether_its_letters_are_composed_or_not(&person);
+}
+
+fn several_values_of_a_source_stand_side_by_side(person: &Person) {
     let uses = [
         "drug://g|use|\"a\"|Handbook",
         "drug://g|use|\"b\"|Handbook",
@@ -151,9 +160,7 @@ fn an_author_can_replace_and_retract_her_claim() {
     }
 }
 
-#[test]
-fn a_corrected_table_counts_though_it_has_the_same_date() {
-    let person = Person::new();
+fn a_corrected_table_counts_though_it_has_the_same_date(person: &Person) {
     let sources = person.file("sources.toml", DATED);
     let with = ["--sources", sources.as_str()];
     let misprint = ["drug://d|dose|1005|Office"];
@@ -257,9 +264,7 @@ fn a_source_has_one_voice_across_spellings_and_importers() {
     );
 }
 
-#[test]
-fn the_subject_of_a_claim_says_nothing_about_its_source() {
-    let person = Person::new();
+fn the_subject_of_a_claim_says_nothing_about_its_source(person: &Person) {
     let claims = [
         "trial://1|nausea|90|Anonymous",
         "trial://1|nausea|12|Physician|\"source_class\":\"expert\"",
@@ -268,9 +273,7 @@ fn the_subject_of_a_claim_says_nothing_about_its_source() {
     assert_eq!(person.answer("trial://1", "nausea"), ["12"]);
 }
 
-#[test]
-fn a_claim_counts_while_it_holds() {
-    let person = Person::new();
+fn a_claim_counts_while_it_holds(person: &Person) {
     let claims = [
         "t://a|is|\"old\"|S|\"valid_to\":\"2020-01-01\",\"confidence\":0.9",
         "t://a|is|\"now\"|S|\"valid_from\":\"2020-01-01\"",
@@ -363,9 +366,7 @@ fn a_vote_says_whether_it_counts() {
     assert!(said.contains("an operator has blocked you"), "{said}");
 }
 
-#[test]
-fn a_name_is_one_whether_its_letters_are_composed_or_not() {
-    let person = Person::new();
+fn a_name_is_one_whether_its_letters_are_composed_or_not(person: &Person) {
     let claims = [
         "city://Tom\u{e9}|in|\"S\u{e3}o\"|A",
         "city://Tome\u{301}|in|\"Sa\u{303}o \"|B",

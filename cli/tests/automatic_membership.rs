@@ -133,6 +133,7 @@ fn files_that_were_set_aside_stay_until_a_day_has_passed_or_their_room_is_needed
 }
 
 #[test]
+#[ignore = "a slow variant"]
 fn a_node_that_the_roster_names_again_during_its_drain_is_started_again_and_kept() {
     let mut cluster = automatic(3);
     list(&cluster, 3);

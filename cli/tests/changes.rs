@@ -222,6 +222,7 @@ fn a_node_that_ran_without_a_key_goes_on_with_one_and_keeps_all_that_it_had() {
 }
 
 #[test]
+#[ignore = "a slow variant"]
 fn one_node_with_data_grows_to_three_then_to_five_and_no_request_fails() {
     let mut cluster = prepare(5);
     cluster.init(0);

@@ -245,6 +245,7 @@ fn the_finding_of_missing_copies_ends_when_their_count_is_zero() {
 }
 
 #[test]
+#[ignore = "a slow variant"]
 fn surveys_and_changes_read_a_part_of_a_large_store() {
     let cluster = AliasCluster::start();
     a_survey_that_may_not_wait_shows_one_page_of_questions_and_goes_on_from_there(&cluster);

@@ -371,6 +371,7 @@ impl DriftingTable {
 }
 
 #[test]
+#[ignore = "a slow variant"]
 fn editions_give_the_answers_of_whole_files_at_every_node() {
     let cluster = ProcessCluster::start(3);
     let file = cluster.folder().join("edition.ndjson");
@@ -425,6 +426,7 @@ fn editions_give_the_answers_of_whole_files_at_every_node() {
 }
 
 #[test]
+#[ignore = "a slow variant"]
 fn long_files_are_compared_and_their_disputes_listed_across_pages_and_owners() {
     let cluster = ProcessCluster::start(3);
     let file = cluster.folder().join("long.csv");

@@ -279,6 +279,7 @@ fn backups_are_rewritten_without_an_erased_record_also_those_of_a_node_that_was_
 }
 
 #[test]
+#[ignore = "a slow variant"]
 fn backups_of_a_removed_node_are_rewritten_by_another_one_once_nothing_comes_any_more() {
     let (mut cluster, backups) = with_backups();
     let record = claim(&key(1), "test://erased", "is", SECRET, 1);

@@ -73,6 +73,7 @@ fn a_black_hole_loses_nothing() {
 }
 
 #[test]
+#[ignore = "a slow variant"]
 fn a_slow_link_loses_nothing_and_copies_arrive_by_it() {
     let Some(cluster) = on_hosts() else { return };
     let slow = FabricLink::Slow {

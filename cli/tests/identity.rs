@@ -347,6 +347,7 @@ fn the_cluster_key_changes_under_writes_of_which_none_fails() {
 }
 
 #[test]
+#[ignore = "a slow variant"]
 fn a_node_that_was_away_while_the_key_changed_is_kept_out_until_it_has_a_key_that_is_taken() {
     let (mut cluster, file) = with_own_key_files();
     cluster.kill(2);

@@ -29,6 +29,7 @@ const WELL_MS_MAX: usize = 500;
 const REASONS_SHOWN: usize = 8;
 
 #[test]
+#[ignore = "a slow variant"]
 fn nothing_acknowledged_is_lost_while_nodes_are_killed_again_and_again() {
     let kills = number("CLUSTER_KILLS").unwrap_or(KILLS);
     let mut chance = TestRng(number("CLUSTER_SEED").unwrap_or(1));

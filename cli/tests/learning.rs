@@ -423,6 +423,7 @@ fn time_of(report: &Value) -> Stamp {
 }
 
 #[test]
+#[ignore = "a slow variant"]
 fn a_run_needs_a_key_and_all_nodes_and_changes_no_stable_answer_at_any_node() {
     let mut cluster = KeyedCluster::start();
     let keyless = cluster.nodes.refused(1, &["learn"]);

@@ -70,14 +70,14 @@ fn a_restored_node_has_the_lenses_of_its_backup() {
 
 #[test]
 #[ignore = "needs earlier releases"]
-fn a_released_node_and_its_backup_keep_their_lens_and_get_version_5_at_their_start() {
+fn a_released_node_and_its_backup_keep_their_lens_and_get_at_least_version_5_at_their_start() {
     for released in released() {
         let folder = tempfile::tempdir().unwrap();
         let old = start_with_backups(&released, folder.path());
         let before = write_rivals(&old.url, "test://a");
-        let (theirs, upgraded) = match has_evidence(&old.url) {
-            true => (FOUNDED, FOUNDED),
-            false => (INHERITED, UPGRADED),
+        let (theirs, upgraded) = match founding_lenses(&old.url) {
+            INHERITED => (INHERITED, UPGRADED),
+            lenses => (lenses, lenses),
         };
         order(&old, "backup", "");
         assert!(old.terminate().success());
@@ -99,8 +99,9 @@ fn the_version_is_that_of_the_oldest_release_among_the_members() {
         cluster.install(0, &released);
         (0..NODES).for_each(|node| cluster.run(node));
         until("two releases are one cluster", || cluster.whole());
-        if has_evidence(cluster.clients[0].url()) {
-            until_all_have(&cluster, 0..NODES, FOUNDED);
+        let lenses = founding_lenses(cluster.clients[0].url());
+        if lenses != INHERITED {
+            until_all_have(&cluster, 0..NODES, lenses);
             let mixed = write_rivals(cluster.clients[1].url(), "test://a");
             answers_like(cluster.clients[0].url(), cluster.clients[1].url(), mixed);
             cluster.stop();
@@ -138,6 +139,19 @@ fn the_version_is_that_of_the_oldest_release_among_the_members() {
         let described = cluster.admins[0].get("/v1/admin/cluster", &[]).unwrap();
         assert_eq!(described.taken().unwrap()["active_version"], 1);
         cluster.stop();
+    }
+}
+
+/// The lens and version with which the node's release founds a cluster.
+fn founding_lenses(url: &str) -> &'static str {
+    let (_, health) = get(&client(), &format!("{url}/v1/health"));
+    let health: Value = serde_json::from_str(&health).unwrap();
+    if health["speaks"]["max"].as_u64() >= Some(3) {
+        NEW
+    } else if has_evidence(url) {
+        FOUNDED
+    } else {
+        INHERITED
     }
 }
 
@@ -206,10 +220,10 @@ fn stable_answer(url: &str, as_of: Stamp) -> (String, String) {
     answer.unwrap()
 }
 
-/// Asserts that this build answers like the released node, if that node uses lens version 4.
+/// Asserts that this build answers like the released node, if that node uses lens version 4 or 6.
 fn answers_like(released_url: &str, url: &str, as_of: Stamp) {
     let released = stable_answer(released_url, as_of);
-    if released.0 == INHERITED {
+    if [INHERITED, NEW].contains(&released.0.as_str()) {
         assert_eq!(stable_answer(url, as_of), released);
     }
 }

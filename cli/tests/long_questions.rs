@@ -92,6 +92,7 @@ fn a_question_of_any_size_is_answered_by_the_last_word_and_a_list_goes_on_behind
 }
 
 #[test]
+#[ignore = "a slow variant"]
 fn retractions_by_strangers_change_no_answer_however_many_they_are() {
     let folder = tempfile::tempdir().unwrap();
     let server = NodeServer::start(folder.path(), &[]);
@@ -137,6 +138,7 @@ fn retractions_by_strangers_change_no_answer_however_many_they_are() {
 }
 
 #[test]
+#[ignore = "a slow variant"]
 fn every_author_of_a_large_question_counts_whichever_node_is_asked() {
     const AUTHORS: u16 = 450;
     let cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);

@@ -47,6 +47,7 @@ fn remove_segments(cluster: &ProcessCluster, node: usize) {
 }
 
 #[test]
+#[ignore = "a slow variant"]
 fn a_node_that_lost_its_segments_is_whole_again_before_another_disk_is_lost() {
     let mut cluster = ProcessCluster::start(3);
     let stored = store(&cluster);

@@ -1,7 +1,7 @@
 //! Integration tests with real node processes, on loopback and in network namespaces. They form one
 //! test binary, because each binary would link the whole node.
 //!
-//! Ignored tests take long, or need earlier releases. CI and `just soak` run them with an optimised
+//! Ignored tests take long, or need earlier releases. `.ci/full soaks` runs them with an optimised
 //! node.
 
 #![allow(

@@ -6,47 +6,6 @@ use serde_json::json;
 use std::fs;
 
 #[test]
-fn versions_stay_as_written_beside_a_file_in_which_they_pass_for_numbers() {
-    let node = with_files();
-    node.write(
-        "a.csv",
-        "name,version,price\nawl,1.2,3.5\nbit,2.4,7\nsaw,1.1,2\n",
-    );
-    let tools = [
-        ["awl", "1.2", "3.50"],
-        ["bit", "2.4", "7.00"],
-        ["saw", "1.10", "2.00"],
-        ["vice", "3.20", "1.10"],
-    ];
-    let tools = tools
-        .map(|[name, version, price]| json!({"name": name, "version": version, "price": price}));
-    node.write("b.json", &json!(tools).to_string());
-    let done = node.json("merge a.csv b.json --on name");
-    assert_eq!(done["table"]["contested"], json!({"version": 1}));
-    assert_eq!(row(&node, "vice"), "vice,3.20,1.1");
-}
-
-#[test]
-fn a_list_in_one_cell_agrees_with_that_of_another_file() {
-    let node = with_files();
-    node.write(
-        "a.csv",
-        "name,uses\nawl,leather; wood\nbit,\"steel, mild\"\nsaw,wood;bone\n",
-    );
-    let tools = json!([
-        {"name": "awl", "uses": ["leather", "wood"]},
-        {"name": "bit", "uses": ["steel, mild"]},
-        {"name": "saw", "uses": ["wood", "bone"]},
-    ]);
-    node.write("b.json", &tools.to_string());
-    let table = &node.json("merge a.csv b.json --on name")["table"];
-    assert_eq!(
-        (&table["columns"], &table["contested"]),
-        (&json!(3), &json!({}))
-    );
-}
-
-#[test]
 fn a_comma_makes_a_list_only_if_its_parts_are_listed_and_the_plan_allows_it() {
     let node = with_files();
     node.write(
@@ -505,19 +464,6 @@ fn a_table_agrees_with_itself_as_texts_in_json() {
 }
 
 #[test]
-fn numbers_as_texts_keep_the_multiplier_of_their_row() {
-    let node = with_files();
-    node.write("a.csv", "id,pop\nx,5000\n");
-    let rows = json!([{"id": "x", "predicate": "pop", "value": "5", "UNIT_MULT": 3}]);
-    node.write("b.json", &rows.to_string());
-    assert_eq!(
-        node.json("merge a.csv b.json --on id")["table"]["contested"],
-        json!({})
-    );
-    assert_eq!(row(&node, "x"), "x,5000");
-}
-
-#[test]
 fn a_field_that_only_late_records_have_is_matched() {
     let node = with_files();
     node.write("a.csv", "id,height\nx,101\ny,2020\nz,33\n");
@@ -531,39 +477,6 @@ fn a_field_that_only_late_records_have_is_matched() {
         json!({})
     );
     assert_eq!(row(&node, "x"), "x,101,");
-}
-
-#[test]
-fn no_unit_is_guessed_from_several_or_kept_against_those_that_rows_bring() {
-    let node = with_files();
-    let long = "id,predicate,value\nx,top,101\ny,top,2020\nz,top,33\n";
-    let in_feet = long
-        .replace('\n', ",ft\n")
-        .replace("value,ft", "value,unit\nw,top,1,m");
-    node.write("a.csv", &in_feet);
-    node.write("b.csv", long);
-    let told = node.prints("merge a.csv b.csv --on id --out first.csv --dry-run");
-    assert!(!told.contains("is in m"), "{told}");
-    node.write("a.csv", &in_feet.replace("ft", "m"));
-    let told = node.prints("merge a.csv b.csv --on id --dry-run");
-    assert!(told.contains("is in m"), "{told}");
-    node.write("b.csv", &in_feet);
-    assert!(node.warns("merge").contains("put unit = \"{unit}\""));
-}
-
-#[test]
-fn codes_with_a_comma_become_no_decimal_number() {
-    let node = with_files();
-    node.write("a.csv", "id,code\nx,5\ny,70\n");
-    node.write(
-        "b.json",
-        r#"[{"id": "x", "code": "5"}, {"id": "w", "code": "1,2"}]"#,
-    );
-    assert_eq!(
-        node.json("merge a.csv b.json --on id")["table"]["contested"],
-        json!({})
-    );
-    assert_eq!(row(&node, "w"), "w,\"1,2\"");
 }
 
 #[test]

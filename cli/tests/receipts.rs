@@ -6,8 +6,15 @@ use serde_json::Value;
 use std::fs;
 
 #[test]
-fn nodes_sign_for_a_claim_on_their_disks_also_while_one_is_down() {
+fn a_cluster_names_agents_reports_effects_and_signs_receipts() {
     let mut cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
+    others_see_what_an_agent_calls_itself(&cluster);
+    a_node_that_does_not_own_a_question_tells_effects_and_goes_by_verdicts(&cluster);
+    nodes_sign_for_a_claim_on_their_disks_also_while_one_is_down(&mut cluster);
+    cluster.stop();
+}
+
+fn nodes_sign_for_a_claim_on_their_disks_also_while_one_is_down(cluster: &mut ProcessCluster) {
     let keys = cluster.folder().join("keys").to_str().unwrap().to_owned();
     let receipt = cluster.folder().join("receipt.json");
     let path = receipt.to_str().unwrap().to_owned();
@@ -78,19 +85,16 @@ fn nodes_sign_for_a_claim_on_their_disks_also_while_one_is_down() {
         let checked = cluster.done(0, &["verify", "--bundle", &path]);
         assert_eq!(checked.matches("signed by node").count(), 2, "{checked}");
     }
-    cluster.stop();
 }
 
-#[test]
-fn others_see_what_an_agent_calls_itself() {
-    let cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
+fn others_see_what_an_agent_calls_itself(cluster: &ProcessCluster) {
     let folder = |name: &str| cluster.folder().join(name).to_str().unwrap().to_owned();
     let ann = folder("ann");
     let bob = folder("bob");
     let agent = cluster.done(0, &["keygen", "--name", "Ann", "--key-dir", &ann]);
-    let say = ["assert", "test://x", "is", "here", "--key-dir", &ann];
+    let say = ["assert", "test://named", "is", "here", "--key-dir", &ann];
     cluster.done(0, &say);
-    let ask = ["query", "test://x", "--key-dir", &bob];
+    let ask = ["query", "test://named", "--key-dir", &bob];
     assert!(!cluster.done(1, &ask).contains("Ann"));
 
     cluster.done(0, &["keys", "publish", "ann", "--key-dir", &ann]);
@@ -103,14 +107,13 @@ fn others_see_what_an_agent_calls_itself() {
             Err(answer)
         }
     });
-    cluster.stop();
 }
 
-#[test]
-fn a_node_that_does_not_own_a_question_tells_effects_and_goes_by_verdicts() {
-    let cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
+fn a_node_that_does_not_own_a_question_tells_effects_and_goes_by_verdicts(
+    cluster: &ProcessCluster,
+) {
     until("all nodes are in sync", || cluster.rested());
-    let keys = cluster.folder().join("keys").to_str().unwrap().to_owned();
+    let keys = cluster.folder().join("cy").to_str().unwrap().to_owned();
     cluster.done(0, &["keygen", "--key-dir", &keys]);
     for (node, value) in ["red", "green", "blue"].into_iter().enumerate() {
         until("the effect is told", || {
@@ -132,10 +135,10 @@ fn a_node_that_does_not_own_a_question_tells_effects_and_goes_by_verdicts() {
             serde_json::json!([])
         );
     }
-    cluster.stop();
 }
 
 #[test]
+#[ignore = "a slow variant"]
 fn the_effect_of_a_claim_is_told_even_if_an_owner_was_late_for_it() {
     let hasty = ("STEMEDB_WRITE_OWNER_DEADLINE_MS", "1ms");
     let cluster = ProcessCluster::start_with(3, &[&LONG_DEADLINES[..], &[hasty]].concat());

@@ -3,7 +3,7 @@
 //! index.
 //!
 //! The released binaries are not in the repository. `RELEASED` lists their paths, colon-separated;
-//! `.ci/run` sets it if it finds releases beside the checkout. Without it, the tests print a notice
+//! `.ci/full` sets it to the releases beside the checkout. Without it, the tests print a notice
 //! and are skipped.
 
 use crate::support::cluster::{ProcessCluster, until};

@@ -226,8 +226,13 @@ fn prefers(author: u8, prefix: Option<&str>) -> Record {
 }
 
 #[test]
-fn every_node_goes_by_a_rule_and_a_key_sees_only_those_on_its_subjects() {
+fn every_node_of_a_cluster_applies_rules() {
     let cluster = AliasCluster::start();
+    every_node_goes_by_a_rule_and_a_key_sees_only_those_on_its_subjects(&cluster);
+    every_node_takes_predicates_together_under_all_names(&cluster);
+}
+
+fn every_node_goes_by_a_rule_and_a_key_sees_only_those_on_its_subjects(cluster: &AliasCluster) {
     let subjects = ["hr://a/1", "hr://ab/1"];
     let values = [(1, "one"), (2, "two"), (3, "two"), (4, "four")];
     let claims = subjects.map(|it| values.map(|(author, value)| says(author, it, "is", value)));
@@ -330,12 +335,10 @@ fn predicates_that_belong_together_come_from_one_source_however_they_are_asked()
         "{overlapping}"
     );
     let refused = node.warns("predicate rule set lat --together lat");
-    assert!(refused.contains("other predicates"), "{refused}");
+    assert!(refused.contains("predicates other than"), "{refused}");
 }
 
-#[test]
-fn every_node_takes_predicates_together_under_all_names() {
-    let cluster = AliasCluster::start();
+fn every_node_takes_predicates_together_under_all_names(cluster: &AliasCluster) {
     let subjects = Vec::from_iter((0..6).map(|number| format!("geo://{number}")));
     let mut records = Vec::new();
     for subject in &subjects {
@@ -381,7 +384,11 @@ fn every_node_takes_predicates_together_under_all_names() {
             assert_eq!(answer["winner"]["object"]["value"], "north", "{answer}");
         }
         for (column, value) in [("lat", "north"), ("lon", "east")] {
-            let table = get(client, "/v1/table", &format!("columns={column}"));
+            let table = get(
+                client,
+                "/v1/table",
+                &format!("prefix=geo://&columns={column}"),
+            );
             let rows = table["result"]["rows"].as_array().unwrap();
             let held = Vec::from_iter(rows.iter().map(|row| &row["cells"][column]["value"]));
             assert_eq!(held, [value; 7]);

@@ -237,6 +237,7 @@ fn pages(clients: &[NodeClient], words: &str) -> Vec<Vec<(Value, Value)>> {
 }
 
 #[test]
+#[ignore = "a slow variant"]
 fn a_cluster_has_the_pages_of_one_node_also_with_a_node_down_and_after_a_restart() {
     const WORDS: [&str; 5] = ["alder", "alders", "birch", "cedar", "hazel"];
     let mut cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);

@@ -13,6 +13,8 @@ mod plan;
 mod plan_file;
 mod rows;
 mod summary;
+#[cfg(test)]
+mod tests;
 
 use crate::alias::store::AliasWriter;
 use crate::local::target::NodeTarget;

@@ -31,7 +31,7 @@ pub enum ListedNames {
 /// Lists the names in use.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ListCommand {
-    /// What to list: subjects, predicates, agents or sources
+    /// The names to list: subjects, predicates, agents or sources
     #[arg(value_enum, hide_possible_values = true)]
     pub names: ListedNames,
     /// Counts only claims with these words

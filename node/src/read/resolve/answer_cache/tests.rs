@@ -571,11 +571,7 @@ fn validity() -> impl Strategy<Value = Validity> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig {
-        cases: 128,
-        rng_seed: proptest::test_runner::RngSeed::Fixed(1),
-        ..ProptestConfig::default()
-    })]
+    #![proptest_config(ProptestConfig::with_cases(128))]
 
     #[test]
     fn a_large_question_has_the_same_periods_as_from_all_its_claims(
