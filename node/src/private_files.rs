@@ -42,8 +42,8 @@ pub(crate) fn restrict_backups(folder: &Path) {
     restrict_folder(folder, STICKY | OTHERS_WRITE, &is_node);
 }
 
-/// Makes a folder private unless its mode has a bit in `shared`, and likewise everything under the
-/// names that `ours` accepts. A failure is only logged, since some file systems have no modes.
+/// Makes everything under the names that `ours` accepts private, and the folder itself unless its
+/// mode has a bit in `shared`. A failure is only logged, since some file systems have no modes.
 fn restrict_folder(folder: &Path, shared: u32, ours: &dyn Fn(&str) -> bool) {
     let restrict_all = || {
         let about = fs::metadata(folder)?;

@@ -325,7 +325,8 @@ impl Erasures {
     async fn note_gone(&self) {
         let state = self.node.control_state();
         let now_ms = self.node.clock.wall_ms();
-        // Skip for less than an order's lifetime, so that `erasures_digest` never repeats a value.
+        // This interval is shorter than an order's lifetime, so that `erasures_digest` never
+        // returns to an earlier value.
         if last_gone(&state).is_some_and(|gone_ms| now_ms < gone_ms + GONE_FOR.0 / 2) {
             return;
         }

@@ -189,7 +189,7 @@ impl StoreWriterTask {
                     let raised = self.appender.raise_version(version);
                     self.note(raised.as_ref().err());
                     self.workers.settle().await;
-                    // If the caller is gone, it will repeat the request.
+                    // If the reply is lost, the request is repeated.
                     reply.send(raised.map_err(|error| refused(&error))).ok();
                 }
                 WriterJob::Erase { id, reply } => {

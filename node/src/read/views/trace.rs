@@ -24,7 +24,8 @@ use storage::stored::StoredRecord;
 
 /// Maximum number of ancestors shown in a trace.
 const ANCESTORS_MAX: usize = 64;
-/// Maximum number of judgements shown in a trace, per authorised signer and overall.
+/// A trace shows up to this many judgements by each authorised signer, plus up to this many by
+/// anyone. The oldest are shown.
 const JUDGEMENTS_SHOWN: usize = 100;
 
 /// Fetches a record with its ancestors, source, epoch, votes and retractions.
