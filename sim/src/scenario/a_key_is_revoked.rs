@@ -3,7 +3,7 @@
 //!
 //! A second after the revocation, every connected node refuses the key. An isolated node may accept
 //! it until it reconnects, but after a minute it refuses exports and operator requests with any
-//! key. A restart never loses a revocation.
+//! key. A node that restarts keeps every revocation that it knew.
 
 use super::keys::{close, decide, held, make, statuses, until_all};
 use super::{LIVENESS_MAX, Scenario, three_nodes};

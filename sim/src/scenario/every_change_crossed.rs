@@ -1,7 +1,7 @@
 //! Each kind of cluster change, combined with each disturbance, at each step of the change.
 //!
-//! The seed selects one of the [`crossings`], so that many consecutive seeds cover them all. Only
-//! the timing within a step is random.
+//! The seed selects one of the [`crossings`]. Consecutive seeds cycle through all of them. Only the
+//! timing within a step is random.
 
 use super::change::{ChangeStep, ask_for, join, name_of, set, until_settled, until_step};
 use super::replication_factor_changes::invariants;

@@ -1,6 +1,6 @@
 //! Disturbs a repair during each kind of anti-entropy request.
 //!
-//! The seed selects one of the [`crossings`], so that many consecutive seeds cover them all. The
+//! The seed selects one of the [`crossings`]. Consecutive seeds cycle through all of them. The
 //! request is in flight when the disturbance happens.
 
 use super::change::{ask_for_copies, until_settled};

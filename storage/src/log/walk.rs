@@ -5,8 +5,9 @@
 //! valid and, in an uncompacted segment, the frame's recorded offset matches.
 //!
 //! A batch is *in order* if its header has the next batch number and the previous batch's end
-//! offset. Bytes between two such batches are not part of the log. A batch that is out of order
-//! means that the batches before it are damaged, and their remains are searched for intact frames.
+//! offset. Bytes between two such batches are not part of the log. If a batch is out of order, the
+//! batches between it and the last one read are damaged or missing, and their remains are searched
+//! for intact frames.
 
 use super::batch::{BATCH_HEADER, BATCH_MAGIC, BatchHeader, BatchOwner};
 use super::bytes::{align, is_zero, narrow, wide};

@@ -7,10 +7,10 @@
 //! writer stamps above those timestamps. This module reads no clock.
 //!
 //! Invariants: all stamps in flight lie above [`PendingStamps::base`], and no new read timestamp
-//! exceeds it meanwhile. No read timestamp exceeds the durable ceiling or the log's last stamp,
-//! since only these are known to precede all stamps issued after a restart. An idle node's read
-//! timestamp would therefore stall soon after its last write; the writer's `keep_time` keeps it
-//! within [`BEHIND_MS_MAX`] of the wall clock.
+//! exceeds it meanwhile. No read timestamp exceeds the greater of the durable ceiling and the log's
+//! last stamp, since only these are known to precede all stamps issued after a restart. An idle
+//! node's read timestamp would therefore stall soon after its last write; the writer's `keep_time`
+//! keeps it within [`BEHIND_MS_MAX`] of the wall clock.
 //!
 //! There are exceptions. An erasure removes a past record, and resending a damaged record restores
 //! it with its old stamp. Records stamped by another node or by a [`crate::store::Stamper`] arrive
