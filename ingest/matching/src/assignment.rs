@@ -15,6 +15,7 @@ const ROUNDS: usize = 20;
 const LOG_ODDS_PLAIN: f32 = 15.0;
 /// Minimum lead in similarity over all competing pairs for a match to count as sure.
 const SURE_LEAD: f32 = 0.1;
+/// Minimum similarity for a match to count as sure.
 const SURE_SIMILARITY: f32 = 0.35;
 /// Log-odds penalty if a row may have any number of matches, since no competing pair then lowers a
 /// weak pair's probability.

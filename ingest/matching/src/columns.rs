@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 
 /// Maximum pairs of rows sampled to compare columns.
 const SAMPLE_ROWS: usize = 1_000;
+/// Approximate limit on the pairs of values compared in those rows.
 const SAMPLE_VALUES: usize = 300_000;
 /// Maximum columns that share a blocking key. More common keys yield no candidates.
 const BLOCK_MAX: usize = 200;

@@ -6,6 +6,7 @@ use crate::table::TableCell;
 
 /// Minimum similarity at which a reason lists a column under "same".
 const SAME: f32 = 0.999;
+/// Minimum similarity at which a reason calls two values alike.
 const ALIKE: f32 = 0.5;
 /// Maximum column names in one list.
 const COLUMNS_NAMED_MAX: usize = 6;

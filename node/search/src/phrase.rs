@@ -13,7 +13,7 @@ const STOP_WORDS: &str = "a about after all also am an and any are as at be beca
 
 /// Returns the words to search for, in order and without duplicates.
 ///
-/// Stop words are dropped, unless there are no other words or they are capitalised, as in `WHO` and
+/// Stop words are dropped, unless there are no other words or they are in capitals, as in `WHO` and
 /// `vitamin A`. A word with a sign is also searched without it, so `C++` also finds `C`.
 pub fn search_words(text: &str) -> Vec<String> {
     let is_shouted = !text.contains(char::is_lowercase);

@@ -51,8 +51,8 @@ impl ClientAccess {
         self.has_cluster_keys.fetch_or(is_member, Ordering::Release);
     }
 
-    /// Whether this node's keys may be incomplete: it has never had its cluster's keys, or it knows
-    /// none and may have missed the first.
+    /// Whether this node's keys may be incomplete: it is in a cluster, and has never had the
+    /// cluster's keys, or knows none and may have missed the first.
     pub(crate) fn may_miss_keys(&self) -> bool {
         let is_confirmed = lock(&self.openness).holds(self.node.now());
         !is_confirmed
