@@ -53,6 +53,7 @@ const BACKUP_EVERY: Duration = Duration::from_secs(5);
 const BACKUPS: usize = 4;
 /// Target duration of a cluster change at 100K records, in seconds.
 const CHANGE_SECONDS_MAX: f64 = 30.0;
+/// Target ratio of the p99 latency during a change to the p99 latency in a quiet period.
 const SLOWER_MAX: f64 = 1.5;
 
 /// Changes clusters under load, and measures the duration and the effect on a client

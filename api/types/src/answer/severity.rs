@@ -11,7 +11,7 @@ const KIND_WEIGHT: u64 = 2_000_000_000;
 /// The distance assigned to non-numeric values that have nothing in common. Such texts are often
 /// two names for one thing, so numbers more than 6 % apart rank as more severe.
 const UNMEASURED_DISTANCE: f64 = 0.7;
-/// Numbers reach the maximum distance once they differ by this many units of their last digit.
+/// Numbers must differ by this many units of their last digit to reach the maximum distance.
 const FAR_DIGIT_STEPS: f64 = 100.0;
 /// A relative spread this many powers of ten below 100 % counts as almost no distance.
 const SPREAD_DECADES: f64 = 4.0;

@@ -594,9 +594,9 @@ pub struct Excluded {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub outdated_by: Option<String>,
-    /// How many older claims were omitted; set on the oldest one listed. With `detail=brief` and
-    /// without `claims`, only the ten newest `outdated` and ten newest `not_valid` claims are
-    /// listed.
+    /// How many older claims with this reason were omitted; set on the oldest one listed for each
+    /// reason. With `detail=brief` and without `claims`, only the ten newest `outdated` and ten
+    /// newest `not_valid` claims are listed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub older_left_out: Option<usize>,

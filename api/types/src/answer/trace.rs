@@ -56,8 +56,8 @@ pub struct TraceShape {
     pub record: SignedRecord,
     /// The claims that the record follows, nearest first.
     pub ancestry: Vec<SignedRecord>,
-    /// The end of the ancestry: `nothing` precedes the last listed ancestor, its parent is
-    /// `unknown` (not known here, or erased), or there are `more` (request its trace).
+    /// How the ancestry continues: `nothing` (it is complete), `unknown` (the next ancestor is not
+    /// known here, or was erased) or `more` (request the trace of `beyond_id`).
     #[schema(value_type = String, examples("nothing"))]
     pub beyond: Word,
     /// The id of the record that precedes the last listed ancestor.
