@@ -13,7 +13,8 @@ const LOOK_EVERY: Millis = Millis(500);
 /// Minimum number of writes in one measurement. If there are fewer, they are measured together with
 /// later ones.
 const WRITES_MIN: u64 = 20;
-/// If there are too few writes to measure for this long, pauses return to their normal length.
+/// If there are too few writes to measure for this long, pauses return to their normal length,
+/// since no client is known to be slowed down.
 const FORGOTTEN_AFTER: Millis = Millis(5_000);
 /// The tolerated mean write latency, in percent of the latency without transfers. The slowest
 /// writes are delayed more.

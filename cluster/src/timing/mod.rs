@@ -28,7 +28,7 @@ pub const ROUND_TRIPS_OF_A_CALL: u64 = 3;
 /// How often a leader with remote followers sends heartbeats. Clients never wait for an election.
 pub const REMOTE_HEARTBEAT_EVERY: Millis = Millis(1_000);
 /// A zone is cut off after this long without a response from any other zone: two missed reports.
-/// That leaves a load balancer another 2.5 s to react within five seconds.
+/// That leaves a load balancer 2.5 s to notice, for a total of five seconds.
 pub const ZONE_SILENCE_MAX: Millis = Millis(2_500);
 /// How long a connection to another zone may be silent during a call before it is pinged, and how
 /// long the reply may take. It exceeds the heartbeat interval, so connections with heartbeats need

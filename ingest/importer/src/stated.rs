@@ -9,7 +9,7 @@ use crate::known_claims::{ClaimState, KnownClaim};
 use model::{AgentId, RecordId, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A re-signed claim still counts as having a date if its timestamp is less than this much later.
+/// A re-signed claim keeps its original date while its timestamp is less than this far past it.
 pub(super) const SAME_DATE_MS: u64 = 1000;
 
 /// The hash of a claim's content, independent of when it is imported.
