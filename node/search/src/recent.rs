@@ -6,8 +6,8 @@
 use model::Stamp;
 use std::collections::BTreeSet;
 
-/// Number of claims per generation. Two generations are kept, and the older one is dropped as a
-/// whole.
+/// Number of recently indexed claims remembered per generation. Two generations are kept, and the
+/// older one is dropped as a whole.
 const GENERATION_CLAIMS: usize = 16_384;
 
 /// The keys of the most recently added claims.
@@ -15,7 +15,7 @@ const GENERATION_CLAIMS: usize = 16_384;
 pub(crate) struct RecentClaims {
     newer: ClaimGeneration,
     older: ClaimGeneration,
-    /// The latest stamp of any indexed claim that is in neither generation.
+    /// The latest stamp of any indexed claim whose key is no longer remembered here.
     forgotten_to: Stamp,
 }
 

@@ -56,7 +56,8 @@ type MisspeltWords = Box<dyn Fn(&TermDictionary) -> Result<Vec<TermInfo>>>;
 pub(crate) struct WordVariants<'a> {
     forms: WordForms<'a>,
     matching: WordMatching,
-    /// The variants that are looked up one by one.
+    /// The word's variants that are known in advance, such as irregular forms. Each is looked up
+    /// directly in the term dictionary.
     listed: Vec<(String, VariantKind)>,
     /// The typo matcher. It is costly to build, so it is built lazily and shared by all fields and
     /// segments.

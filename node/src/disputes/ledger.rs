@@ -24,7 +24,7 @@ const AUTHOR_BYTES: usize = 400;
 /// Estimated size of a single-author question's entry.
 const LONE_ANSWER_BYTES: usize = 24;
 
-/// An author's index in a ledger.
+/// An author's index in a `DisputeLedger`.
 pub(crate) type AuthorNumber = u16;
 
 /// The disputes and author tallies that a survey has found so far.

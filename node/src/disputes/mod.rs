@@ -50,7 +50,7 @@ pub(crate) struct DisputeSurveys(Mutex<Vec<(SubjectScope, SharedSurvey)>>);
 
 type SharedSurvey = Arc<tokio::sync::Mutex<DisputeSurvey>>;
 
-/// The level of detail that a request needs from a survey.
+/// The level of detail that a request needs from the survey of disputed questions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SurveyDepth {
     /// Only find which questions are disputed.

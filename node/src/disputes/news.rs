@@ -32,7 +32,8 @@ pub(super) struct SurveyNews {
     /// `true` for an erasure.
     seen: BTreeSet<(RecordId, bool)>,
     needs_pass: bool,
-    /// When to repeat the pass, because the last one may have begun before a record was visible.
+    /// When to scan all questions again, because the last scan may have begun before a record was
+    /// visible.
     repeat_at_ms: Option<u64>,
 }
 
@@ -120,7 +121,7 @@ impl SurveyNews {
         self.needs_pass = true;
     }
 
-    /// Clears the pending work that a pass starting at `now` will cover.
+    /// Clears the dispute survey's pending work, which the full scan starting at `now` will cover.
     pub(super) fn begin_pass(&mut self, now: Stamp) {
         let from_ms = now.ms().saturating_sub(EVERYWHERE_AFTER_MS);
         self.from = FeedStart::After(Stamp::end_of_ms(from_ms));
@@ -130,12 +131,14 @@ impl SurveyNews {
         self.repeat_at_ms.take_if(|at| *at <= now.ms());
     }
 
-    /// Whether a pass is needed, or any subject must be revisited.
+    /// Whether the dispute survey is out of date: all questions, or some subjects, must be read
+    /// again.
     pub(super) fn has_any(&self) -> bool {
         self.needs_pass || !self.subjects.is_empty()
     }
 
-    /// Whether there are subjects to revisit, and no upcoming pass that would cover them.
+    /// Whether the dispute survey must read some subjects again, and no full scan is due that would
+    /// cover them.
     pub(super) fn has_subjects(&self) -> bool {
         !self.needs_pass && !self.subjects.is_empty()
     }
@@ -145,7 +148,7 @@ impl SurveyNews {
         self.subjects.iter().take(count).cloned().collect()
     }
 
-    /// Notes that a subject was revisited.
+    /// Removes a subject from those that the dispute survey must read again.
     pub(super) fn forget(&mut self, subject: &Subject) {
         self.subjects.remove(subject);
     }

@@ -13,7 +13,8 @@ use model::{AgentId, Question, ValidTime};
 
 /// Maximum number of authors kept per dispute, strongest first.
 const SIDES_MAX: usize = 64;
-/// Number of an answer's strongest supporters that are left out in turn, to see if it changes.
+/// To find the authors who decide a dispute, its answer is recomputed without each of this many
+/// strongest supporters in turn.
 const TRIED_WITHOUT_MAX: usize = 4;
 
 /// Fills in the reliability of one batch of authors, and the sides of one batch of disputes.

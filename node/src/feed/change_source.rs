@@ -28,10 +28,11 @@ const SETTLE_EVERY: Duration = Duration::from_millis(250);
 /// Interval between heartbeats (empty pages) when there are no records. A follower drops a source
 /// that is silent for [`SILENCE_MAX`].
 const WORD_EVERY: Duration = Duration::from_secs(3);
-/// How long a source may be silent before its follower drops it.
+/// How long a node that streams feed records may be silent before the receiving node drops the
+/// stream.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(10);
 
-/// Receives the pages of a source.
+/// Receives the pages of records that a node streams to a feed.
 pub(crate) trait FeedListener: Send {
     /// Accepts a page, waiting while the receiver's buffer is full.
     fn receive(&mut self, page: FollowPage) -> impl Future<Output = Result<(), ReaderGone>> + Send;
@@ -97,7 +98,7 @@ pub(crate) async fn send_changes(
 struct ChangeSource<'a, L> {
     cluster: &'a NodeServices,
     homes: BTreeSet<Home>,
-    /// The marks up to which everything was sent.
+    /// For each partition, the stamp up to which all records were sent to the following node.
     reached: FeedMarks,
     /// For each partition, the latest stamp above `reached` that was sent.
     above: BTreeMap<Home, Stamp>,

@@ -44,7 +44,7 @@ pub(super) struct FeedReader {
     slot: SubscriberSlot,
 }
 
-/// The result of reading the window.
+/// The result of a subscriber's read from a relay's record buffer.
 enum WindowLook {
     /// All entries for this subscriber were taken. `is_level` says whether the relay had caught up
     /// with the owners by then.
@@ -127,7 +127,7 @@ impl FeedReader {
         }
     }
 
-    /// Takes the available entries, up to a limit.
+    /// Moves this subscriber's unread records from the relay's buffer to `items`, up to a limit.
     fn look(&mut self, items: &mut Vec<FeedItem>) -> WindowLook {
         let RelayPlace {
             relay,
@@ -214,7 +214,7 @@ impl FeedReader {
                 true
             }
             Err(error) => {
-                tracing::debug!(%error, "there is no relay for a subscriber");
+                tracing::debug!(%error, "cannot move a feed subscriber to another relay");
                 false
             }
         }

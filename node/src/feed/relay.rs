@@ -64,7 +64,7 @@ pub(crate) enum RelayKind {
 #[derive(Debug)]
 pub(super) struct RelayedHome {
     pub(super) window: FeedWindow<Arc<FeedRecord>>,
-    /// The marks up to which the relay has received all records.
+    /// For each partition, the stamp up to which the relay has received all records.
     pub(super) reached: FeedMarks,
     /// Whether the relay has received everything that the owners had when it started.
     pub(super) is_level: bool,
@@ -133,8 +133,8 @@ pub(super) struct RelayRun {
     /// For each partition, the latest stamp above `reached` that was forwarded.
     above: BTreeMap<Home, Stamp>,
     unanswered_since: Option<Duration>,
-    /// How long readers may still wait for the slowest one, and after how many bytes this allowance
-    /// is renewed.
+    /// How much longer the slowest feed subscriber may delay the others, and after how many bytes
+    /// of records this allowance is renewed.
     reader_timeout: (Duration, usize),
     newest: watch::Receiver<Arc<ControlState>>,
     view: watch::Receiver<Arc<MembershipView>>,
@@ -193,7 +193,7 @@ impl RelayRun {
         }
     }
 
-    /// Chooses the owners to follow.
+    /// Chooses the owner from which the relay streams each partition's records.
     fn plan(&mut self) {
         let cluster = &self.cluster;
         let mut out = Vec::new();
@@ -408,7 +408,7 @@ async fn follow(
             .err()
             .map(|error| error.to_string())
     };
-    tracing::debug!(%node, why, "no longer following this node");
+    tracing::debug!(%node, why, "the feed stopped streaming records from a node");
     said.send((number, None)).await.ok(); // the relay has ended
 }
 

@@ -154,7 +154,7 @@ impl FeedRelays {
         self.0.cluster.node.clock.monotonic()
     }
 
-    /// Counts a subscriber that was too slow for the window.
+    /// Counts a subscriber that fell behind the oldest record in its relay's buffer.
     pub(super) fn count_behind(&self) {
         self.0
             .cluster

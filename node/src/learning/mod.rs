@@ -74,7 +74,7 @@ impl LearningService {
     /// already stored have no effect without the run's record.
     pub(crate) async fn learn(&self, order: LearningOrder) -> Result<LearningReport, ChangeError> {
         let turn = tokio::time::timeout(TURN_DEADLINE, Arc::clone(&self.turn).lock_owned()).await;
-        let busy = "this node is still learning; ask again when that run is done";
+        let busy = "this node is still learning; retry when its current learning run is done";
         let turn = Arc::new(turn.or(Err(not_ready(busy)))?);
         let now = self.now().await?;
         if self.node.standing(now).lenses.version == LensVersion::V4 {

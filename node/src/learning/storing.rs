@@ -82,10 +82,12 @@ impl LearningService {
         let mut written = written.or(Err(not_ready("this node's disk is not responding")))?;
         match written.pop().unwrap_or(Err(SubmitError::Fault)) {
             Ok(receipt) => Ok(receipt.outcome),
-            Err(error) if error.passes() => {
-                Err(not_ready(format!("the result is not stored: {error}")))
-            }
-            Err(error) => Err(refused(format!("the result cannot be stored: {error}"))),
+            Err(error) if error.passes() => Err(not_ready(format!(
+                "the learned model is not stored: {error}"
+            ))),
+            Err(error) => Err(refused(format!(
+                "the learned model cannot be stored: {error}"
+            ))),
         }
     }
 }

@@ -13,7 +13,8 @@ use storage::reference::ReferenceAnchor;
 pub(crate) enum WantedClaims {
     /// For a large question, only the claims that can affect its answer.
     ThatCount,
-    /// Like `ThatCount`, but with higher limits, for a large question that is read by itself.
+    /// Only the claims that can affect the answer, with higher size limits than `ThatCount`. Used
+    /// for a large question that is read by itself.
     ThatCountAlone,
     /// All claims, and individual votes if the lens uses them. Fails if there are too many.
     All,
@@ -56,7 +57,8 @@ pub(crate) fn votes(plan: &QueryPlan) -> VoteForm {
     }
 }
 
-/// Returns the valid times that matter for an answer whose own time lies between `now` and `as_of`.
+/// Converts the query's `valid_at` to the valid times for which a scan must find claims. If it
+/// follows the answer's own time, which is not yet known, the range is `now` to `as_of`.
 fn valid_moments(plan: &QueryPlan, now: Stamp, as_of: Stamp) -> ValidMoments {
     match plan.valid_at {
         ValidAt::Any => ValidMoments::Any,

@@ -11,10 +11,11 @@
 use crate::store::state::ClockReport;
 use model::clock::{ClockError, HybridClock};
 
-/// How long both clocks must have advanced together since the jump, if there are no other nodes to
-/// ask.
+/// After a wall clock jump, a node without peers trusts the clock again once it has kept pace with
+/// the monotonic clock for this long.
 const SETTLED_AFTER_MS: u64 = 10_000;
-/// How much the size of the jump may change in that time.
+/// Maximum drift between the wall and monotonic clocks during `SETTLED_AFTER_MS` for a clock jump
+/// to count as settled.
 const SETTLED_WITHIN_MS: u64 = 1_000;
 /// The longest plausible pause of a machine. A clock that is further ahead is probably wrong, and
 /// stamps that it gave could not be undone.
@@ -25,7 +26,7 @@ const PAUSED_MS_MAX: i64 = 31 * 24 * 3_600_000;
 pub(crate) struct ClockWatch {
     /// The other nodes' report on this clock, as of the last check.
     word: ClockReport,
-    /// The size of the jump when it was first seen, and the monotonic time of that check.
+    /// The size of a wall clock jump when it was first seen, and the monotonic time of that check.
     jumped: Option<(i64, u64)>,
 }
 
@@ -39,8 +40,8 @@ impl Default for ClockWatch {
 }
 
 impl ClockWatch {
-    /// Checks both clocks, given the other nodes' latest report `word`. Returns the clock's health,
-    /// and whether that report predates a jump and must be discarded.
+    /// Checks the wall clock against the monotonic clock and the other nodes' latest report `word`.
+    /// Returns the clock's health, and whether that report predates a jump and must be discarded.
     pub(crate) fn look(
         &mut self,
         clock: &mut HybridClock,
@@ -65,7 +66,8 @@ impl ClockWatch {
         (health, word == ClockReport::Right)
     }
 
-    /// Whether both clocks have advanced together for long enough since the jump.
+    /// Whether the wall clock has kept pace with the monotonic clock for long enough since it
+    /// jumped.
     fn has_settled(&mut self, offset_ms: i64, monotonic_ms: u64) -> bool {
         let (first_ms, since_ms) = *self.jumped.get_or_insert((offset_ms, monotonic_ms));
         if first_ms.abs_diff(offset_ms) > SETTLED_WITHIN_MS {

@@ -18,7 +18,8 @@ const DAMAGED_MAX: usize = 65_536;
 /// Initial and maximum backoff between requests for a damaged record. It doubles with each request.
 const RESTS: (Millis, Millis) = (Millis(1_000), Millis(60_000));
 
-/// The lost data of a node.
+/// Tracks the data that this node must recover: unreadable records, missing log segments and lost
+/// records.
 #[derive(Debug, Default)]
 pub(crate) struct DamagedParts {
     records: Mutex<BTreeMap<RecordId, LostRecords>>,
@@ -115,8 +116,8 @@ impl DamagedParts {
         *lock(&self.decisions) = Some(decisions);
     }
 
-    /// [`DamagedParts::count`] without the records that are overdue: they have a finding of their
-    /// own.
+    /// Counts the damaged records that other nodes are still expected to restore:
+    /// [`DamagedParts::count`] minus the overdue lost records, which are reported separately.
     pub(crate) fn count_awaited(&self) -> u64 {
         let overdue = self.loss().filter(|own| own.is_overdue);
         (self.count() as u64).saturating_sub(overdue.map_or(0, |own| own.loss.records))

@@ -243,7 +243,9 @@ impl LocalStore {
             ClockReport::Pending => {
                 "not confirmed by another node since this node started or its clock jumped"
             }
-            ClockReport::Wrong => "it differs too much from most nodes; set this machine's clock",
+            ClockReport::Wrong => {
+                "the time differs too much from most nodes; set this machine's clock"
+            }
         };
         Some(why.to_owned())
     }
@@ -372,7 +374,8 @@ pub(crate) fn stopping() -> SubmitError {
 /// Returns a finding if the node has more records than its index engine is suited for.
 fn outgrown(engine: IndexEngine, records: u64) -> Option<(Code, String)> {
     let max = engine.records_max().filter(|max| records > *max)?;
-    let what = format!("it has more than the {max} records recommended for the {engine} index");
+    let what =
+        format!("the node has more than the {max} records recommended for the {engine} index");
     Some((Code::IndexOutgrown, what))
 }
 

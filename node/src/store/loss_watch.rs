@@ -18,16 +18,17 @@ use std::sync::Arc;
 use storage::disk::{Disk, is_full};
 use storage::store::StoreReader;
 
-/// The file in the data folder that lists the tallies (record counts) which the store no longer
-/// meets.
+/// The file in the data folder that tracks lost records. It lists earlier record counts that exceed
+/// the store's current ones.
 pub(crate) const FILE: &str = "losses";
-/// Maximum number of tallies kept. Further ones are merged into the newest.
+/// Maximum number of record-count snapshots kept to track losses. Further ones are merged into the
+/// newest.
 const TALLIES_MAX: usize = 16;
 /// Missing records are overdue once none has come back for this long. After a start, the first
 /// comparison with other owners takes some seconds.
 const OVERDUE_AFTER: Millis = Millis(10_000);
-/// The pause between counts, which block appends: a minimum, and a multiple of the last count's
-/// duration.
+/// The pause between recounts of lost records, which block appends: a minimum, and a multiple of
+/// the last recount's duration.
 const PAUSE: (Millis, u64) = (Millis(200), 50);
 
 /// The cluster's decisions that affect this node's lost records.
@@ -61,10 +62,12 @@ pub(crate) struct LossWatch {
     count_at: Millis,
 }
 
-/// The earlier record counts that the store no longer meets, and how many records are missing.
+/// Tracks lost records: the earlier record counts that exceed the store's current ones, and how
+/// many records are missing.
 #[derive(Debug, Default)]
 struct LossLedger {
-    /// The unmet tallies, each reduced to the partitions that lack records.
+    /// Earlier record counts that exceed the store's current ones, for the affected partitions
+    /// only.
     tallies: Vec<RecordTally>,
     /// How many records were missing at the last count, and since when.
     missing: (u64, Millis),
@@ -142,7 +145,10 @@ impl LossWatch {
             (Ok(()), None) => {}
             // The tally is unchanged, so the next start detects the same loss.
             (Err(error), _) => {
-                tracing::debug!(error = &error as &dyn Error, "cannot record lost records")
+                tracing::debug!(
+                    error = &error as &dyn Error,
+                    "cannot save the counts of lost records"
+                )
             }
         }
         if !self.ledger.tallies.is_empty() || !self.saved.is_empty() {
@@ -189,7 +195,7 @@ impl LossWatch {
 struct Uncountable;
 
 impl LossLedger {
-    /// Adds a tally to check the store against.
+    /// Adds earlier record counts, against which the store is checked for lost records.
     fn add(&mut self, tally: RecordTally) {
         if tally.counts.is_empty() {
             return;

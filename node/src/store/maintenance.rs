@@ -42,7 +42,8 @@ pub(crate) struct MaintenanceWorker {
     pub(crate) maintenance: StoreMaintenance,
     pub(crate) reader: StoreReader,
     pub(crate) state: Arc<NodeState>,
-    /// Weak: the writer ends once all other senders are dropped.
+    /// Sends jobs to the store's writer task. It is weak so that the writer ends once all other
+    /// senders are dropped.
     pub(crate) writer: WeakSender<WriterJob>,
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) workers: BlockingWorkers,
@@ -111,7 +112,7 @@ impl MaintenanceWorker {
                     let error = &error as &dyn Error;
                     tracing::warn!(
                         error,
-                        "the next segment could not be prepared; the writer will do it"
+                        "cannot prepare the next log segment early; it will be created when needed"
                     );
                 }
             }
@@ -147,7 +148,8 @@ impl MaintenanceWorker {
         }
     }
 
-    /// Whether a caller waits for the next step, or soon will.
+    /// Whether maintenance should run without pausing, because a caller waits for its next step or
+    /// soon will.
     fn is_urgent(&self) -> bool {
         self.maintenance.is_urgent() || self.spare.as_ref().is_some_and(SpareJob::is_late)
     }

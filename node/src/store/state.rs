@@ -16,7 +16,8 @@ use tokio::sync::{Notify, watch};
 
 /// How long after its last request a node counts as idle.
 const IDLE_AFTER: Duration = Duration::from_millis(500);
-/// How long after a single query or write the next one is expected.
+/// After a single-question query or single-record write, the node expects another for this long,
+/// and keeps a core free of long scans.
 const NEXT_SINGLE_WITHIN: Duration = Duration::from_millis(100);
 
 /// Other nodes' verdict on this node's wall clock. A node cannot tell by itself that its clock was

@@ -38,7 +38,8 @@ pub(super) struct RecordTally {
 #[derive(Debug)]
 pub(crate) struct TallyFile {
     path: PathBuf,
-    /// `None` if the file could not be opened or created: a node must start even on a full disk.
+    /// The file of record counts. `None` if it could not be opened or created: a node must start
+    /// even on a full disk.
     file: Option<Box<dyn DiskFile>>,
     written: Mutex<WrittenTally>,
 }
@@ -47,10 +48,10 @@ pub(crate) struct TallyFile {
 struct WrittenTally {
     /// The latest tally, kept encoded since it is written often and rarely read.
     bytes: Vec<u8>,
-    /// A lower bound for the next tally's stamp.
+    /// A lower bound for the stamp that is saved with the next record counts.
     until: Stamp,
-    /// The number of the index that was checked against the tally. Only its counts may overwrite
-    /// it.
+    /// Identifies the store index that was checked for lost records. Only that index may overwrite
+    /// the saved record counts.
     index: Option<u64>,
     /// The log position that the index had applied at the last count.
     applied: Option<LogPosition>,
@@ -97,14 +98,16 @@ impl TallyFile {
         }
     }
 
-    /// Returns the last tally, or `None` if this index has already been checked against it.
+    /// Returns the last saved record counts, or `None` if the store index numbered `index` was
+    /// already checked against them.
     pub(super) fn to_compare_with(&self, index: u64) -> Option<RecordTally> {
         let written = lock(&self.written);
         (written.index != Some(index))
             .then(|| RecordTally::decode(&written.bytes).unwrap_or_default())
     }
 
-    /// Allows counts from this index to overwrite the tally, with stamps of at least `until`.
+    /// Resumes saving record counts, now that the store index numbered `index` was checked for
+    /// losses. They are saved with stamps of at least `until`.
     pub(super) fn resume(&self, index: u64, until: Stamp) {
         let mut written = lock(&self.written);
         (written.index, written.applied) = (Some(index), None);
@@ -137,7 +140,7 @@ impl TallyFile {
         }
     }
 
-    /// Makes the last tally durable.
+    /// Syncs the file of record counts to disk.
     pub(super) fn sync(&self) -> io::Result<()> {
         let is_due = std::mem::take(&mut lock(&self.written).is_unsynced);
         let file = self.file.as_ref().filter(|_| is_due);

@@ -59,7 +59,7 @@ struct FollowedIndexes {
     made: Option<u64>,
     /// Whether the files of all older indexes have been removed.
     is_tidy: bool,
-    /// How many more steps may defer their commit.
+    /// How many more indexing steps may skip committing the text index.
     deferrals_left: u8,
     /// Number of erasures reflected in the commit that serves searches.
     erased: u64,

@@ -37,7 +37,7 @@ pub(super) struct FollowingIndex {
 struct CommitNote {
     store_id: [u8; 16],
     has_words: bool,
-    /// The bits of [`StoreTail::span`].
+    /// The log range that the text index covers: [`StoreTail::span`], encoded as integers.
     span: [u64; 2],
     /// Number of erased records at the time of the commit. An index that missed a later erasure is
     /// rebuilt, since the log may have been compacted.

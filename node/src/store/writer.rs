@@ -61,7 +61,8 @@ pub(crate) enum WriterJob {
         newest: watch::Receiver<Arc<ControlState>>,
         reply: oneshot::Sender<Result<bool, SubmitError>>,
     },
-    /// Raise the clock ceiling, so that more stamps can be issued.
+    /// Raise the clock ceiling (the durable upper bound on this node's stamps), so that more stamps
+    /// can be issued.
     Reserve {
         reply: oneshot::Sender<Result<(), SubmitError>>,
     },
@@ -299,7 +300,7 @@ impl StoreWriterTask {
         }
     }
 
-    /// Reports a commit's duration to the clock, which reserves its ceilings that far ahead.
+    /// Reports a commit's duration to the clock, which reserves stamps that far in advance.
     async fn synced_since(&mut self, began: Duration) {
         self.workers.settle().await;
         let took = self.state.clock.monotonic().saturating_sub(began);
@@ -343,7 +344,7 @@ impl StoreWriterTask {
         dropped.map_err(|error| refused(&error))
     }
 
-    /// Seals the open segment if compacting it would gain something.
+    /// Seals the open log segment if it is worth compacting.
     fn roll(&mut self) {
         match self.appender.roll() {
             Ok(()) => {}
@@ -591,7 +592,7 @@ impl StoreWriterTask {
             Ok(_) => Ok(ErasureReceipt::Erased),
             Err(store::EraseError::NotFound) => Err(EraseError::NotFound),
             Err(store::EraseError::Damaged(position)) => {
-                tracing::error!(%position, %id, "both copies of this erasure are damaged");
+                tracing::error!(%position, %id, "both copies of an erasure entry are damaged");
                 Err(EraseError::Submit(SubmitError::Fault))
             }
             Err(store::EraseError::Append(error)) => {

@@ -19,7 +19,8 @@ impl AbsentPredicates {
         names.retain(|name| absent.contains(name));
     }
 
-    /// Notes that a full pass has read another slice, which may be its first or last.
+    /// Notes that a read of the whole table has finished another batch of rows, which may be its
+    /// first or last.
     pub(super) fn note_pass(&mut self, is_first: bool, is_last: bool) {
         self.has_read_start |= is_first;
         self.has_read_all |= self.has_read_start && is_last;

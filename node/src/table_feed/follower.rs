@@ -76,7 +76,7 @@ pub(crate) async fn follow_table(
 
 #[derive(Debug)]
 struct TableFeed {
-    /// `None` once the feed has ended.
+    /// Computes the table changes to send to the subscriber; `None` once the feed has ended.
     follower: Option<TableFollower>,
     _slot: OwnedSemaphorePermit,
 }
@@ -103,7 +103,8 @@ struct TableFollower {
     passed_at: Duration,
     /// The start of the subscription. The copy is current once it has all writes up to this time.
     began: Stamp,
-    /// Number of rulings at the start of the last pass that ran ahead of the stable time.
+    /// Number of operators' rulings at the start of the last full table read that did not wait for
+    /// the stable time.
     early_rulings: Option<usize>,
     is_current: bool,
 }
@@ -329,7 +330,8 @@ impl TableFollower {
         !self.is_current || self.source.monotonic() >= self.passed_at + self.pass_time * REST_FACTOR
     }
 
-    /// Compares the next slice of a step. Returns the remaining work, if any.
+    /// Queues the changes in the next batch of subjects for the subscriber. Returns the remaining
+    /// work of `step`, if any.
     async fn advance(&mut self, step: CopyStep) -> Result<Option<CopyStep>, ReadError> {
         let slice = match &step.subjects {
             SliceSubjects::After(after) => SliceSubjects::After(after.clone()),
@@ -428,7 +430,8 @@ impl TableFollower {
         Ok(SliceOutcome::Compared(end))
     }
 
-    /// Whether the nodes that read a slice may have lacked records from before a stable time.
+    /// Whether the rows in `slice` may still change, because the nodes that supplied them may have
+    /// lacked records stamped up to `time`.
     fn may_change(&self, slice: &TableSlice, time: Stamp) -> bool {
         let page = &slice.reading.page;
         page.stable_at < Some(time)

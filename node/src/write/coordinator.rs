@@ -66,7 +66,8 @@ type StoreAnswer = (
 struct TimedStore<'a> {
     writes: &'a WriteCoordinator,
     owner: NodeId,
-    /// The start time plus the network delay to the owner, which the write allows for separately.
+    /// The call's start time, moved later by the network delay to the owner so that the measurement
+    /// excludes it. The write's timeout adds that delay separately.
     began: Duration,
 }
 

@@ -86,7 +86,9 @@ impl WriteCoordinator {
             .await
             {
                 Ok(reply) if reply.verdicts.iter().all(StoreVerdict::is_synced) => Ok(()),
-                Ok(_) | Err(_) => Err(CallRefusal::Refused(format!("node {owner} did not sync"))),
+                Ok(_) | Err(_) => Err(CallRefusal::Refused(format!(
+                    "node {owner} did not sync the records"
+                ))),
             }
         };
         try_join_all(by_owner.into_iter().map(store))

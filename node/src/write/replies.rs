@@ -32,7 +32,8 @@ struct RecordReplies {
     assertion: bool,
     /// The stamp that this write gave the record.
     own: Stamp,
-    /// The smallest stamp that a node reported, or that of this write.
+    /// The earliest stamp that any node reported for the record; initially the stamp that this
+    /// write gave it.
     stamp: Stamp,
     /// The strongest evidence of which write first stored the record.
     origin: RecordOrigin,
@@ -228,7 +229,8 @@ impl RecordReplies {
     }
 }
 
-/// The latest stamp that these verdicts name.
+/// Returns the latest stamp under which a node stored, or already had, the records of these
+/// verdicts.
 pub(super) fn latest_stamp(verdicts: &[StoreVerdict]) -> Stamp {
     let stamps = verdicts.iter().filter_map(|verdict| match verdict {
         StoreVerdict::Created(stamp) | StoreVerdict::Exists(stamp) => Some(*stamp),

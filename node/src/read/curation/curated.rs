@@ -113,8 +113,8 @@ impl CuratedOutcomes {
     }
 }
 
-/// Minimum number of records read per signer when admission is restricted, since some may be
-/// barred.
+/// Minimum number of records read per signer when only admitted agents count, since some records
+/// may be discarded as not admitted.
 const BARRED_MAX: usize = 100;
 
 /// Reads the records by `signers` that refer to `to` by `relation`, stamped in `(after, as_of]` and

@@ -27,7 +27,7 @@ const RECORDS_MAX: usize = 500_000;
 pub(crate) struct ContextPast<'a> {
     pub(crate) reader: &'a StoreReader,
     pub(crate) standing: &'a AuthorStanding,
-    /// `None` if aliases are not followed.
+    /// The aliases to follow; `None` if the query ignores aliases.
     pub(crate) aliases: Option<&'a FollowedAliases>,
     pub(crate) as_of: Stamp,
 }

@@ -22,7 +22,8 @@ use std::sync::Arc;
 /// Minimum number of questions in a page's first scan. Each further scan is twice as long, since
 /// all of a scan's results may be displayed under other names.
 const STRETCH_QUESTIONS_MIN: u32 = 32;
-/// Maximum number of questions to which the doubling scans grow.
+/// Maximum number of questions per scan of a list with aliases. Each scan for a page is twice as
+/// long as the last, up to this limit.
 const STRETCH_QUESTIONS_MAX: u32 = 2_048;
 /// Maximum number of aliased subjects in one scanned range.
 const STRETCH_ALIASES_MAX: usize = 2_048;

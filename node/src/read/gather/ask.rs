@@ -251,7 +251,7 @@ impl ClaimGatherer {
             .map_err(AskError::Call)?;
         let nothing = || {
             AskError::Call(CallError::Malformed(
-                "the response does not mention the id".to_owned(),
+                "the response does not mention the requested record".to_owned(),
             ))
         };
         reply

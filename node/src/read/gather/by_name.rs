@@ -37,7 +37,7 @@ pub(super) struct ThingRequest<'a> {
     /// If set, only this predicate is read, and the answer uses this name for it.
     pub(super) predicate: Option<&'a Predicate>,
     pub(super) consistency: Consistency,
-    /// The remaining scan options. The selector is ignored.
+    /// The template for the scan of each of the entity's names. Its selector is ignored.
     pub(super) scan: &'a ScanRequest,
 }
 
@@ -202,7 +202,7 @@ pub(crate) fn joinable_votes(votes: VoteForm) -> VoteForm {
 struct ThingReading {
     scan: ScanRequest,
     consistency: Consistency,
-    /// The predicate after which scans of all of a name's predicates resume.
+    /// The paging cursor: a scan of all predicates of a subject resumes after this predicate.
     after: Option<Predicate>,
     heard: GatheredAnswers,
     found: Vec<ScannedQuestion>,

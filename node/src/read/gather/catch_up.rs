@@ -21,8 +21,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
-/// Maximum size of the cache of closed gaps. Beyond it the cache is cleared, and gaps are checked
-/// again.
+/// Maximum number of entries in the cache of missed writes that nodes have since received. Beyond
+/// it the cache is cleared, and nodes are checked again.
 const CLOSED_GAPS_MAX: usize = 65_536;
 
 /// For each node, write gap and partition, the stamp up to which the node is known to have caught
@@ -43,8 +43,8 @@ struct OpenGap {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum GapOutcome {
     ClosedForGood,
-    /// Closed for this request only: a later write may get an earlier stamp, and so leave the
-    /// client's token unchanged.
+    /// The node has caught up with the client's writes, but this must not be cached for later
+    /// requests: a later write may get an earlier stamp, and so leave the client's token unchanged.
     ClosedForNow,
     /// The nodes that hold the writes do not respond, and a prompt retry would not help.
     Unknown,
@@ -247,7 +247,8 @@ impl ClaimGatherer {
 }
 
 impl ClosedGaps {
-    /// Removes from `open` the partitions in which the gap is already closed.
+    /// Removes from `open` the partitions in which its target node is known to have received the
+    /// writes that it missed.
     fn narrow(&self, open: &mut OpenGap) {
         let closed = lock(&self.0);
         let is_open =

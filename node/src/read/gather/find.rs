@@ -109,7 +109,7 @@ async fn find_at(
     }
     if request.search.near.is_some() {
         return Err(unavailable(
-            "its release does not support vector search; upgrade it".to_owned(),
+            "the node's release does not support vector search; upgrade the node".to_owned(),
         ));
     }
     if let Some(below) = request.search.below {

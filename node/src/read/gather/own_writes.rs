@@ -24,7 +24,8 @@ use std::time::Duration;
 /// The writes that the answers to one request must show.
 #[derive(Debug)]
 pub(crate) struct OwnWrites {
-    /// `None` if the token is from another cluster, such as the one this cluster was restored from.
+    /// The client's write token. `None` if it is from another cluster, such as the one this cluster
+    /// was restored from.
     pub(crate) token: Option<WriteToken>,
     /// The token's gaps (writes that a node missed) already handled during this request.
     pub(crate) closed_gaps: ClosedGaps,

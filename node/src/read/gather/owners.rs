@@ -51,8 +51,8 @@ impl GatheredAnswers {
         }
     }
 
-    /// Keeps the worse copy count, freshness and stable time of the two, and returns `other`'s
-    /// records.
+    /// Merges the read statistics of `other` into these, keeping the worse copy count, freshness
+    /// and stable time. Returns `other`'s records.
     pub(crate) fn count_in(&mut self, other: Self) -> UnitedAnswers {
         self.copies = self.copies.min(other.copies);
         self.freshness_ms = older(self.freshness_ms, other.freshness_ms);

@@ -11,7 +11,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Maximum number of cores for one scan. Every core iterates over the same index entries.
 const CORES_MAX: usize = 8;
-/// Minimum question limit for one share of a scan, unless the whole scan's limit is lower.
+/// When a scan is split by partition, each part may return at least this many questions, unless the
+/// whole scan's limit is lower.
 const LIMIT_MIN: u32 = 100;
 
 /// Limits the number of cores that long scans use at once.

@@ -59,8 +59,8 @@ impl QueryCoordinator {
     }
 }
 
-/// Counts the answers that no unseen question can outrank, given that owners sent their `wanted`
-/// nearest. Owners rank by all claims, including those no longer in force.
+/// Counts the similarity results whose rank is final, given that each owner sent only its `wanted`
+/// most similar questions. Owners rank by all claims, including those no longer in force.
 fn certain(page: &AnswerPage, wanted: usize) -> usize {
     let answers = page.answers.iter();
     let mut found_by: Vec<_> = answers

@@ -36,7 +36,8 @@ pub(crate) struct ClaimContext<'a> {
     caches: &'a ReadCaches,
     /// The cluster-wide standing of authors, not narrowed to any subject.
     ruled: Arc<AuthorStanding>,
-    /// The standing on the last question's subject. All memoised values depend on its curators.
+    /// The authors' permissions on the subject of the question loaded last. All memoised values
+    /// depend on who its curators are.
     standing: Arc<AuthorStanding>,
     pub(crate) as_of: Stamp,
     sources: BTreeMap<RecordId, Option<KnownSource>>,

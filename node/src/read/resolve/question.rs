@@ -105,8 +105,8 @@ impl<'a> LoadedQuestion<'a> {
         }))
     }
 
-    /// Chooses the source that this question shares with its companions, and stores it in the
-    /// context.
+    /// If a rule requires several predicates to be answered from the same source, chooses that
+    /// source and stores it in the lens context.
     fn choose_joint_sources(&mut self, context: &mut ClaimContext<'_>) -> Result<(), ContextError> {
         let Some(joint) = &mut self.context.joint else {
             return Ok(());

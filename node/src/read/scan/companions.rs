@@ -20,7 +20,8 @@ pub(crate) struct CompanionFinder<'a> {
     rules: RuleLookup,
 }
 
-/// Whether a question's answer could depend on companions. Does not read the store.
+/// Whether a rule could require this question to be answered from the same source as others. Does
+/// not read the store.
 pub(crate) fn may_need_companions(plan: &QueryPlan, found: &ScannedQuestion) -> bool {
     plan.rule().is_none_or(|rule| rule == Rule::Evidence)
         && !state_one_value(found.claims.iter().map(|held| &held.record))
@@ -72,7 +73,8 @@ impl<'a> CompanionFinder<'a> {
         Ok(others.map(on_subject).collect())
     }
 
-    /// Returns the companions that a question needs but does not have yet.
+    /// Returns the questions that a rule resolves together with this one, and whose claims have not
+    /// been read yet.
     pub(crate) fn missing(
         &mut self,
         plan: &QueryPlan,

@@ -193,7 +193,8 @@ pub(crate) struct ScanResult {
     pub(crate) found: Vec<ScannedQuestion>,
     /// The last question scanned, from which to resume. `None` if the scan reached the end.
     pub(crate) looked_to: Option<Question>,
-    /// Hinted retractions and votes, whose question this node does not know.
+    /// Retractions and votes that this node holds as hints for other nodes. They name only a target
+    /// record, so this node cannot group them by question.
     pub(crate) loose: Vec<StoredRecord>,
 }
 
@@ -222,14 +223,14 @@ impl ScanError {
             Self::Read(error) => to_client_error(error),
             Self::Abandoned => ReadError::Overloaded,
             Self::TooManyHints => not_ready(format!(
-                "more than {HINTS_READ_MAX} records are kept for other nodes; ask again when they \
-                 have them, or with consistency=one"
+                "more than {HINTS_READ_MAX} records await delivery to other nodes; retry after \
+                 they are delivered, or with consistency=one"
             )),
             Self::Search(error) => to_search_error(error),
             Self::LoadingVectors => not_ready("the vectors are still being indexed".to_owned()),
             Self::DamagedHint => not_ready(
-                "a record kept for other nodes is damaged on disk; ask again when they have it, \
-                 or with consistency=one"
+                "a record awaiting delivery to other nodes is damaged on disk; retry once those \
+                 nodes have the record, or with consistency=one"
                     .to_owned(),
             ),
         }
@@ -274,7 +275,7 @@ pub(crate) fn scan(
             QuestionSource::Listed(quarantined(reader, standing, request.as_of)?)
         }
         proto::ScanSelector::Indexed(selector) => QuestionSource::Index(selector),
-        proto::ScanSelector::Named(_) => unreachable!("the sweep has read them"),
+        proto::ScanSelector::Named(_) => unreachable!("the sweep handles named subjects"),
     };
     let is_ranked = matches!(request.selector, proto::ScanSelector::Near(..));
     let limit = usize::try_from(request.limit).unwrap_or(usize::MAX);

@@ -366,7 +366,8 @@ fn is_admitted(record: &StoredRecord, standing: &AuthorStanding) -> bool {
     admission.bar(&record.agents(), record.stamp()).is_none()
 }
 
-/// Whether the signers of `record` are admitted, and may judge a record by `authors`.
+/// Whether the signers of `record` are admitted, and authorised to judge (for example, retract) a
+/// record signed by `authors`.
 fn judges(record: &StoredRecord, authors: &[AgentId], standing: &AuthorStanding) -> bool {
     standing.may_judge(&record.agents(), authors) && is_admitted(record, standing)
 }

@@ -37,7 +37,8 @@ const CLAIMS_MAX: usize = 1_024;
 /// Maximum total number of claims in the cache. A typical claim takes about 2 KB, including its
 /// rendered form.
 const CLAIMS_IN_ALL_MAX: usize = 50_000;
-/// A full cache admits one in this many small questions.
+/// When the answer cache is full, only one in this many misses on questions with few claims adds an
+/// entry.
 const ADMITTED_ONE_IN: u64 = 16;
 /// Maximum size of the claims on a small question: about fifty typical claims.
 const SMALL_BYTES_MAX: u64 = 32 << 10;

@@ -235,7 +235,8 @@ struct StretchSide<'a> {
     found: BTreeMap<&'a Question, &'a ScannedQuestion>,
     sources: ClaimContext<'a>,
     loaded: Option<LoadedQuestion<'a>>,
-    /// An empty context, for a question that has no claims on this side.
+    /// An empty lens context, used if a question had no claims at this one of the two compared
+    /// times.
     no_context: LensContext,
 }
 

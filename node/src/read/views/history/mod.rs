@@ -84,7 +84,7 @@ struct HistoryWalk {
 }
 
 impl HistoryWalk {
-    /// Adds the next earlier step. Returns `Break` once the page is complete.
+    /// Adds the next older answer to a page of history. Returns `Break` once the page is complete.
     fn push(&mut self, earlier: PastAnswer) -> ControlFlow<()> {
         if let Some(mut step) = self.pending.take() {
             step.is_changed = !hold_the_same(earlier.answer.as_ref(), step.answer.as_ref());

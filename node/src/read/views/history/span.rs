@@ -27,11 +27,11 @@ pub(super) struct HistorySpan {
     pub(super) ruled_at: Stamp,
 }
 
-/// How a history continues after a span.
+/// Whether and how a question's history continues once one time span has been read.
 pub(super) enum SpanEnd {
-    /// Continue with the earlier span that ends at this time.
+    /// Continue the history with the earlier time span that ends at this stamp.
     Follows(Stamp),
-    /// Gather this span again, with votes.
+    /// The lens needs votes, which were not read. Read this time span again with votes.
     LacksVotes,
     PageEnds,
 }
@@ -144,7 +144,7 @@ impl HistorySpan {
     }
 }
 
-/// Resolves each step of a span as of that step's time.
+/// Computes a question's past answer at each step in one time span of its history.
 struct SpanAnswers<'s, 'a> {
     all: &'s LoadedQuestion<'a>,
     events: &'s HistoryEvents,

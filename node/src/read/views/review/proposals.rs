@@ -27,7 +27,8 @@ const DISPUTES_MAX: usize = 2_000;
 /// Memory limit of the learner that proposes tolerances.
 const LEARNER_BYTES_MAX: usize = 32 << 20;
 
-/// Evidence for proposals, collected from the judged disputes and a sample of the open ones.
+/// Evidence from which a review proposes rules: the disputes that curators judged, and a sample of
+/// the open ones.
 pub(super) struct SampledDisputes {
     /// The subject prefix of the proposed rules.
     prefix: Option<Subject>,

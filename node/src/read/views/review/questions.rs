@@ -17,7 +17,8 @@ use model::review::{ReviewTally, Stratum, spread_over_predicates};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A draw gives up after skipping this many cells that cannot be judged.
+/// A review stops picking random cells for a curator after skipping this many that cannot be
+/// judged.
 const LEFT_OUT_MAX: usize = 1_000;
 /// Maximum number of values across all choices of a review question.
 const VALUES_MAX: usize = 200;

@@ -277,8 +277,8 @@ impl PeriodAnswer<'_> {
         }
     }
 
-    /// Builds a cell from the `held` values and this period's marks; `None` if `held` is empty. The
-    /// values of a set are sorted, so that a table does not depend on claim ids.
+    /// Builds this period's table cell from the winning values in `held`; `None` if there are none.
+    /// The values of a set are sorted, so that a table does not depend on claim ids.
     pub(super) fn cell(&self, mut held: Vec<&HeldClaimValue<'_>>) -> Option<ResolvedCell> {
         if !held.iter().any(|it| it.has_position) {
             held.sort_by(|one, other| order_in_a_set(one.quantity(), other.quantity()));

@@ -51,7 +51,7 @@ pub(crate) async fn rows_for_another(
         .stable_at(&request.homes)
         .min(replica.global_stable_at());
     let plan = api::relayed_table(std::mem::take(&mut request.query));
-    let mut plan = plan.ok_or_else(|| declined("this release cannot read the parameters"))?;
+    let mut plan = plan.ok_or_else(|| declined("this release cannot parse the table query"))?;
     plan.terms.selection.within = SubjectScope::of(&request.readable);
     let task = Arc::new(TableTask::new(gatherer, plan, request.as_of).await?);
     if task.aliases.set.digest != request.aliases {

@@ -59,7 +59,7 @@ pub(crate) async fn table_page(
     })
 }
 
-/// A page of statements, or of counted changes.
+/// Reads a table page that holds authors' statements or counts of changed answers instead of rows.
 async fn without_rows(
     gatherer: &Arc<ClaimGatherer>,
     mut walk: TableWalk<'_>,

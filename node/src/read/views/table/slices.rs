@@ -13,7 +13,7 @@ use std::sync::Arc;
 /// The rows of each subject that has any.
 pub(crate) type RowsBySubject = BTreeMap<Subject, Vec<ResolvedRow>>;
 
-/// The subjects of a slice.
+/// Selects the subjects whose table rows are read in one batch.
 #[derive(Debug)]
 pub(crate) enum SliceSubjects {
     /// The next batch of subjects after this one; `None` starts at the beginning.

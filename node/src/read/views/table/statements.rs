@@ -26,7 +26,7 @@ pub(super) struct SubjectStatements<'a> {
     cells: Vec<StatedCell<'a>>,
 }
 
-/// A statement, and the claim whose value is shown with it.
+/// An author's latest statement in a table cell, and the claim whose value is shown with it.
 struct StatedCell<'a> {
     statement: CellStatement<'a>,
     claim: Option<StoredClaim<'a>>,

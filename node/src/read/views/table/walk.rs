@@ -32,8 +32,8 @@ use std::sync::Arc;
 /// to `CLAIMS_MAX`.
 const FIRST_CLAIMS: u32 = 2_048;
 const CLAIMS_MAX: u32 = 16_384;
-/// Multiplier on a batch's claim budget for aliased rows, since most of their names are outside its
-/// range.
+/// A batch of table rows may read this many times its usual number of claims for subjects with
+/// aliases, since most aliases sort outside the batch's subject range.
 const JOINED_CLAIMS_FACTOR: usize = 4;
 /// How many questions are gathered at once.
 const GATHERED_QUESTIONS: NonZeroUsize = NonZeroUsize::new(1_000).unwrap();
@@ -47,7 +47,8 @@ pub(crate) struct TableWalk<'a> {
     /// The last subject that has been read.
     pub(super) after: Option<Subject>,
     claims: u32,
-    /// Whether owners are asked for rows, until one fails.
+    /// Whether partition owners resolve the rows. After one fails, this node fetches the claims and
+    /// resolves them itself.
     asks_owners: bool,
     reading: TableReading,
 }
