@@ -345,7 +345,7 @@ fn print(
     console.line(table.trim_fmt())
 }
 
-/// The time from which the ruling holds.
+/// The time at which a ruling on an agent, such as a block or an appointment, takes effect.
 fn start(ruled: &DatedRuling) -> Option<&str> {
     ruled.blocked_after.as_deref().or(ruled.since.as_deref())
 }

@@ -63,8 +63,9 @@ impl LearnCommand {
         }
         if report.status == LearningStatus::Differs {
             return Err(CommandFailure::Failed(
-                "the run in force does not follow from the records of its time: some were erased, \
-                 it comes from another cluster, or it is wrong; `stemedb learn` replaces it"
+                "the learning run in force cannot be reproduced from the records of its time: \
+                 some were erased, the run comes from another cluster, or it is wrong; `stemedb \
+                 learn` replaces it"
                     .to_owned(),
             ));
         }
@@ -132,7 +133,7 @@ fn basis(report: &LearningReport) -> String {
     }
     if report.sampled_one_in > 1 {
         let one_in = grouped(report.sampled_one_in);
-        text += &format!(" (one question in {one_in} fits learn.memory_bytes_max)");
+        text += &format!(" (sampled one question in {one_in} to fit learn.memory_bytes_max)");
     }
     text + "."
 }

@@ -165,7 +165,8 @@ impl SetPredicate {
     }
 }
 
-/// Sends a GET request for the records that apply to the subjects of `curator`, if one is given.
+/// Sends a GET request to `path`. With `curator`, the node returns only the records that apply to
+/// the subjects which that agent curates.
 pub(super) fn get_for_curator(
     client: &NodeClient,
     path: &str,

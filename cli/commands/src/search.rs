@@ -143,7 +143,7 @@ impl SearchCommand {
         let has_periods = periods.any(|period| !period.contains(console.now.into()));
         warn_of_loss(console, meta.may_be_incomplete)?;
         if result.hits.is_empty() && meta.cursor.is_some() {
-            console.line("The best matches no longer count.")?;
+            console.line("The claims that match best no longer count.")?;
         } else if result.hits.is_empty() {
             console.line("No matching claims were found.")?;
         } else {
@@ -153,7 +153,7 @@ impl SearchCommand {
             show_hits(&result.hits, &mut show)?;
         }
         if has_periods {
-            let hint = "Some of these are not valid now; --valid-at chooses a period.";
+            let hint = "Some of these values are not valid now; --valid-at chooses a period.";
             console.line(console.paint(TextTone::Dim, hint))?;
         }
         if !meta.guessed_words.is_empty() {

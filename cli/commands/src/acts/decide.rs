@@ -105,7 +105,8 @@ impl DecideCommand {
                     .then(|| "and more".to_owned()),
             );
             let note = format!(
-                "It replaces your decision on {}. To keep a value, name it again with the others.",
+                "This decision replaces your decision on {}. To keep a value, name it again with \
+                 the others.",
                 values.join(", ")
             );
             console.line(console.paint(TextTone::Warning, &note))?;

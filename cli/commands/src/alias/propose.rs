@@ -15,7 +15,7 @@ use terminal::text::{counted, harmless};
 
 /// Minimum score at which a saved proposal is marked as accepted, and a review skips the pair.
 pub(crate) const SCORE_SURE: f64 = 0.8;
-/// Minimum score at which a pair is worth showing to a reviewer.
+/// Minimum match score at which a proposed alias is worth showing to a reviewer.
 pub(crate) const SCORE_DOUBTFUL: f64 = 0.1;
 /// Maximum number of similar predicates, and of suspect subjects, listed after the proposals.
 const NAMED_MAX: usize = 10;
@@ -129,7 +129,7 @@ impl ProposeAliases {
             }
             (false, None) => {
                 "Accept with --accept-above SCORE or --out FILE; `stemedb review --pairs` asks \
-                 about the doubtful ones."
+                 about the doubtful pairs."
             }
         };
         console.line(console.paint(TextTone::Dim, next))

@@ -18,8 +18,8 @@ pub(crate) struct TwinSearch<'a> {
     pub(crate) prefix: Option<&'a str>,
     pub(crate) score_min: f64,
     pub(crate) within_sources: bool,
-    /// Whether to match subjects or predicates. Matching predicates needs only some of the
-    /// subjects.
+    /// Whether to look for aliases of subjects or of predicates. If there is too much data, a
+    /// subject search fails, while a predicate search uses only the first subjects.
     pub(crate) kind: AliasKind,
 }
 

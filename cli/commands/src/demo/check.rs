@@ -13,7 +13,7 @@ use terminal::failure::CommandFailure;
 
 /// Number of rounds of asking every node for a claim before it counts as unanswered.
 const ROUNDS_MAX: u32 = 5;
-/// How long to wait between two rounds.
+/// Pause before asking all nodes again when claims could not be read back.
 const REST: Duration = Duration::from_millis(300);
 
 /// Maximum number of pages read when counting claims.
@@ -103,7 +103,8 @@ fn count(client: &NodeClient, prefix: &str) -> Result<usize, CommandFailure> {
     Ok(ids.len())
 }
 
-/// The ids of the claims on a page, candidates or not.
+/// The ids of all claims in one page of a query response, including claims that do not count
+/// towards the answer.
 fn claims_of(page: &Value) -> BTreeSet<String> {
     let list = |value: &Value, name: &str| {
         value

@@ -18,11 +18,11 @@ pub(super) struct ImportedRelease {
     pub(super) source: String,
     /// Number of claims in the release.
     pub(super) claims: usize,
-    /// A time at which the cluster knew this release, and no later one.
+    /// An `as_of` time after this package release was imported, and before the next one was.
     pub(super) as_of: String,
 }
 
-/// The lines of one release.
+/// The NDJSON claims of one release of a demo data package.
 struct ReleaseLines {
     source: String,
     lines: Vec<Vec<u8>>,

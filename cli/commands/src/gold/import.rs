@@ -147,7 +147,11 @@ impl ImportGold {
         let replaced = changes.replaced.iter();
         let replaced = replaced.map(|(line, id)| signed(*line, retraction(*id), &key));
         let refusals = send_envelopes(client, self.dry_run, replaced)?;
-        report_refusals(&refusals, "their earlier values stay", console)?;
+        report_refusals(
+            &refusals,
+            "the earlier gold standards for those lines stay in force",
+            console,
+        )?;
         empty += table.cell_counts().rows_without_value;
         self.show(&changes, (empty, &units), console)
     }
@@ -239,7 +243,8 @@ impl ImportGold {
         let next = if self.dry_run {
             "This was a dry run: nothing is stored."
         } else {
-            "`stemedb gold check` compares the claims with them, and `stemedb learn` uses them."
+            "`stemedb gold check` compares the claims with the gold standards, and `stemedb \
+             learn` uses them."
         };
         Ok(console.line(console.paint(TextTone::Dim, next))?)
     }
@@ -278,7 +283,7 @@ fn unlike_unit(line: u64, claim: &UnsignedClaim) -> RefusedLine {
         line,
         code: RefusalCode::UnknownValue.as_str().to_owned(),
         field: UNIT_META_KEY.to_owned(),
-        expected: "a unit that converts to that of the predicate".to_owned(),
+        expected: "a unit that converts to the predicate's unit".to_owned(),
         found: unit.map(|(_, unit)| unit.to_owned()),
     }
 }

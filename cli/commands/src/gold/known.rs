@@ -34,7 +34,8 @@ struct GoldFields {
 }
 
 impl ListedStatement {
-    /// Builds a statement, parsing the ids and the timestamp from a response.
+    /// Builds a gold standard or claim from the fields of a node's response. Fails if an id or the
+    /// timestamp is invalid.
     pub(super) fn new(
         id: &str,
         authors: &[String],

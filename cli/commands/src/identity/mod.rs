@@ -181,7 +181,8 @@ fn take(folder: &KeyFolder, stored: &[StoredKey], file: &Path) -> Result<usize, 
         let path = folder.place_of(&key, name);
         if path.exists() {
             return Err(CommandFailure::Refused(format!(
-                "{} already has a different key in {}, so no key is imported: move it away first",
+                "{} already has a different key in {}, so no key is imported: move that file \
+                 away first",
                 harmless(&key.name),
                 path.display()
             )));

@@ -38,8 +38,8 @@ pub(crate) fn write_backup_key(path: &Path) -> Result<(), CommandFailure> {
     write_new(path, &node::serve::BackupKeys::file_text(&random()?.0))
 }
 
-/// Advances the cluster key file by one rotation step. At the first step, `with_sets` rotates the
-/// set key too.
+/// Advances the cluster key file by one rotation step. At the first step, `with_sets` also rotates
+/// the secret of the checksums with which nodes compare their sets of records.
 ///
 /// # Errors
 ///

@@ -13,7 +13,7 @@ use terminal::failure::CommandFailure;
 /// The state of the file that `key add --fill` would write a key to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum KeyPlace {
-    /// The file does not exist, so no key is wanted.
+    /// The key file does not exist, so `key add --fill` creates no key.
     Missing,
     /// The file is empty, and waits for a key.
     Empty,

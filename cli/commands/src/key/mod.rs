@@ -395,8 +395,8 @@ impl KeyOutput {
             console.line(token)?;
             if console.for_person {
                 let hint = format!(
-                    "It cannot be shown again. Commands read it from {VARIABLE}, or from the file \
-                     that --access-key names."
+                    "The key cannot be shown again. Commands read it from {VARIABLE}, or from \
+                     the file that --access-key names."
                 );
                 console.line(console.paint(TextTone::Dim, &hint))?;
             }

@@ -16,7 +16,8 @@ use storage::disk::StdDisk;
 use terminal::console::tell;
 use terminal::failure::CommandFailure;
 
-/// How long the node runs without a lease, so that the commands of a script share it.
+/// How long a background node keeps running after its last client has left, so that consecutive
+/// commands can reuse it.
 const IDLE_MAX: Duration = Duration::from_secs(3);
 const POLL_EVERY: Duration = Duration::from_millis(100);
 /// Timeout of the node's shutdown. After it the process exits anyway, and the next start runs
@@ -34,7 +35,8 @@ const FIXED_SETTINGS: [(&str, &str); 4] = [
     ("log.segment_bytes_max", "4MiB"),
 ];
 
-/// Runs the node until nobody needs it.
+/// Runs a background node on a data folder, and stops it once no process has used the folder for
+/// `IDLE_MAX`.
 pub(super) fn run(folder: LocalFolder) -> Result<(), CommandFailure> {
     setsid().map_err(|error| CommandFailure::of("cannot detach from the terminal", &error))?;
     let settings = settings(&folder)?;
@@ -63,7 +65,7 @@ fn settings(folder: &LocalFolder) -> Result<Settings, CommandFailure> {
         "it belongs to a cluster of several nodes"
     } else if !settings.wal_folder().is_dir() && folder.root_key().is_none() {
         // If `serve` keeps the claim log on another disk, this node would treat it as lost.
-        "its claim log is elsewhere"
+        "the folder's claim log is elsewhere"
     } else {
         return Ok(settings);
     };

@@ -11,7 +11,8 @@ use model::AgentId;
 use stemedb_client::typed::{get, post};
 use stemedb_client::{ClientError, NodeClient};
 
-/// Makes `agent` a curator, and opens the tiers that the folder's root key closed.
+/// Makes `agent` a curator of a local database. Also turns on `tiers_open`, which starts off in a
+/// folder with a root key, so that claims keep the tier that they state.
 pub(super) fn appoint(
     folder: &LocalFolder,
     admin: &NodeClient,

@@ -7,11 +7,12 @@ use terminal::failure::CommandFailure;
 /// A file lock in a data folder. It is held until its file is closed.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum FolderLock {
-    /// Shared by all users. The node takes it exclusively to stop.
+    /// The lock that every process using the data folder holds in shared mode. The background node
+    /// takes it exclusively before it stops.
     Leases,
     /// Held by the node from before its start until its process has ended.
     Node,
-    /// Held while missing files are created.
+    /// The lock held while a process creates the data folder's missing files.
     Setup,
 }
 

@@ -9,7 +9,7 @@ use super::plan::{MergePlan, PlanAddition, PlannedFile, inline_rule};
 use intake::{ClaimedColumn, ColumnRule, ColumnType, DUMPED_NULL, holds_codes};
 use std::collections::BTreeMap;
 
-/// The files that have a predicate, in the order of the plan.
+/// One predicate, and the merge's input files that have values for it, in the order of the plan.
 struct PredicateFiles<'a> {
     predicate: &'a str,
     files: Vec<FileValues<'a>>,
@@ -24,15 +24,15 @@ struct FileValues<'a> {
     rule: ColumnRule,
 }
 
-/// Gives each column for a new period, such as another year, the rule of the earlier periods'
-/// columns.
+/// When a file gains a column for a new period, such as another year, returns plan edits that map
+/// it like the columns of the earlier periods.
 pub(super) fn new_periods(files: &[DraftedFile]) -> Vec<PlanAddition> {
     let mut additions = Vec::new();
     for file in files {
         let source = file.file.source();
         let rules = file.file.mapping.rules_of_new_periods(&file.columns);
         additions.extend(rules.into_iter().map(|(column, rule)| PlanAddition {
-            guess: format!("{column} in {source} is read like its other periods"),
+            guess: format!("{column} in {source} is read like the columns of other periods"),
             entries: vec![file.entry(&["columns", column], inline_rule(&rule))],
         }));
     }
@@ -88,7 +88,8 @@ pub(super) fn set_value_types(files: &[DraftedFile], plan: &mut MergePlan) -> Ve
             {
                 let source = file.file.source();
                 guesses.push(format!(
-                    "{predicate} in {source}: {text:?} is a number, unless it gets type = \"text\""
+                    "{predicate} in {source}: {text:?} is a number, unless the plan gives its \
+                     column type = \"text\""
                 ));
             }
         }

@@ -47,7 +47,7 @@ pub(super) struct ColumnValues {
     sample_bytes: usize,
 }
 
-/// The units in a column.
+/// The first unit of measurement seen in a column, and whether the column has other units too.
 #[derive(Default)]
 pub(super) struct SeenUnits {
     pub(super) first: Option<String>,
@@ -153,8 +153,9 @@ impl ColumnValues {
         100 * self.sample.iter().filter(is_version).count() > self.sample.len()
     }
 
-    /// Finds a separator that splits this column's texts into items of the other files' `lists`,
-    /// and does not occur in those items.
+    /// Guesses the list separator of this column by comparing it with `lists`, the matching columns
+    /// of other files. The separator must split cells into values found there, and occur in none of
+    /// those values.
     pub(super) fn separator(&self, lists: &[&Self]) -> Option<char> {
         let is_listed = |part: &&str| lists.iter().any(|it| it.sample.contains(*part));
         // A text with exactly one known part, like `Washington, D.C.`, votes against the separator.

@@ -12,12 +12,13 @@ pub(super) struct MergedColumn {
     /// A note for the user on columns that were joined or kept apart, if their names do not make it
     /// obvious.
     pub(super) guess: Option<String>,
-    /// Plan entries that assign the predicate to new columns of files already in the plan.
+    /// Edits to the merge plan that map newly added columns of known files to this merged column's
+    /// predicate.
     pub(super) entries: Vec<PlanEntry>,
     pub(super) units: Vec<PlanAddition>,
 }
 
-/// One file's column in a group.
+/// One input file's column, within a group of columns that hold the same attribute.
 struct GroupMember {
     /// The file's index in the plan, and the column's index in the file.
     position: [usize; 2],
@@ -111,7 +112,7 @@ impl PlannedPredicates {
 }
 
 impl GroupMember {
-    /// The predicate that the column would have from its own file alone.
+    /// The predicate that the column would get if it were not matched with other files' columns.
     fn own_name(&self) -> &str {
         self.claimed
             .displaced_from
@@ -148,7 +149,8 @@ impl ColumnGroup {
         (!members.is_empty()).then_some(Self(members))
     }
 
-    /// Moves new columns into a second group if their file already uses this group's predicate.
+    /// Splits a group of matched columns so that no file gets one predicate twice: a new column
+    /// moves to a second group if another column of its file already has this group's predicate.
     fn split(self, planned: &PlannedPredicates) -> impl Iterator<Item = Self> {
         let lead = self.lead();
         let predicate = lead.is_settled.then(|| lead.matched.name.clone());
@@ -164,8 +166,8 @@ impl ColumnGroup {
             .filter(|it| !it.0.is_empty())
     }
 
-    /// The column after which the group is named. Columns headed only by years rank low, since they
-    /// are named after their file.
+    /// Picks the column that gives this group of matched columns its name. Columns headed only by
+    /// years rank low, since they are named after their file.
     fn lead(&self) -> &GroupMember {
         let lead = self.0.iter().min_by_key(|it| {
             let has_file_name = it.claimed.origin == PredicateOrigin::Measure
@@ -175,7 +177,8 @@ impl ColumnGroup {
         lead.expect("a group has a member")
     }
 
-    /// The group's name without a trailing unit, which the merged table's header shows anyway.
+    /// The name of this group of matched columns without a unit suffix like `_km`. The merged
+    /// table's header shows the unit anyway.
     fn plain_name(&self) -> String {
         let GroupMember { matched, unit, .. } = self.lead();
         let suffix = unit.as_ref().map(|it| format!("_{}", it.to_lowercase()));
@@ -183,8 +186,8 @@ impl ColumnGroup {
         bare.unwrap_or(&matched.name).to_owned()
     }
 
-    /// Chooses the group's predicate: its plain name if that is unambiguous, otherwise prefixed
-    /// with the source.
+    /// Chooses the predicate for a group of matched columns: the column name if that is
+    /// unambiguous, otherwise the name prefixed with its source.
     fn predicate(
         &self,
         has_namesake: bool,

@@ -43,11 +43,12 @@ pub(super) struct DraftedFile {
     pub(super) values: BTreeMap<String, ColumnValues>,
 }
 
-/// Reads files in the order of the plan.
+/// Reads and profiles a merge's input files, in the order of the plan.
 struct DraftReader<'a> {
     plan: &'a PlanFile,
     shared_key: &'a [String],
-    /// Collects the files' cells. `None` if columns need not be matched.
+    /// Collects the files' cells, to find columns that hold the same attribute. `None` if columns
+    /// need not be matched.
     table: Option<&'a mut RowTable>,
     files: Vec<DraftedFile>,
 }
@@ -75,7 +76,8 @@ impl DraftedFile {
         }
     }
 
-    /// Plan entries that set `key` to `value` in each of the column's rules that lacks that key.
+    /// Returns edits to the merge plan that add `key = value` to this column's mapping rules,
+    /// except where `key` is already set.
     pub(super) fn column_entries(
         &self,
         column: &ClaimedColumn,
@@ -96,8 +98,9 @@ impl DraftedFile {
         column.names.iter().filter(is_open).map(entry).collect()
     }
 
-    /// Plan entries that unassign `predicate` from names that no longer occur in the file's rows.
-    /// If such a name reappears alongside its replacement, it is matched again.
+    /// For a file whose rows name their predicates, returns plan edits that remove the mapping to
+    /// `predicate` from names that no longer occur. If such a name reappears alongside its
+    /// replacement, it is matched again.
     pub(super) fn release_predicate(&self, predicate: &str) -> Vec<PlanEntry> {
         let rules = self.file.mapping.predicates.iter();
         let former = rules.filter(|(_, rule)| rule.predicate.as_deref() == Some(predicate));
@@ -109,8 +112,8 @@ impl DraftedFile {
         former.map(|(name, _)| removal(name)).collect()
     }
 
-    /// A message listing the file's note columns, which the merged table omits although the plan
-    /// does not skip them.
+    /// Builds a notice that names the columns which only annotate other values, and so are left out
+    /// of the merged table. `None` if the file has none.
     pub(super) fn left_out(&self) -> Option<String> {
         let (source, names) = (self.file.source(), self.note_columns.join(", "));
         (!names.is_empty())
@@ -181,7 +184,8 @@ impl PlanDraft {
         entries.collect()
     }
 
-    /// Describes the guesses that the user should check, one per line.
+    /// Describes the guesses about the merge's input files, such as their key columns, one per
+    /// line, for the user to check.
     pub(super) fn guesses(&self, prefix: &str) -> Vec<String> {
         let files = self.files.iter().map(|DraftedFile { file, .. }| {
             let key = Vec::from_iter(file.mapping.subject.columns()).join(" + ");

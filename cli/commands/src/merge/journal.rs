@@ -30,7 +30,8 @@ pub(super) struct MergeJournal {
 /// The result of matching rows across the files.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct MatchOutcome {
-    /// A digest of the settings, aliases and refusals for which this result is valid.
+    /// A digest of the settings, aliases and refused aliases with which rows were matched. The
+    /// cached match is valid only while they are unchanged.
     pub(super) basis: String,
     /// For each file, the number of its rows that an alias joins to another row.
     pub(super) joined: Vec<u64>,
@@ -52,8 +53,9 @@ impl MergeJournal {
         Ok(Self { path, ..journal })
     }
 
-    /// The edition time of the files. It becomes `now` for all files whenever the fingerprint
-    /// changes or is unknown.
+    /// Returns the timestamp with which the merge imports its files. It stays the same between
+    /// runs, and becomes `now` if `fingerprint` (a digest of the plan and files) has changed or is
+    /// `None`.
     pub(super) fn edition_ms(&mut self, fingerprint: Option<String>, now: Timestamp) -> u64 {
         if fingerprint.is_none() || fingerprint != self.fingerprint {
             self.fingerprint = fingerprint;

@@ -51,7 +51,8 @@ pub(super) struct TablePlace {
     pub(super) separator: Option<char>,
 }
 
-/// A guess to show to the user, and the entries that record it in the plan.
+/// A guess about how to read an input file: its description for the user, and the edits that record
+/// it in the merge plan.
 pub(super) struct PlanAddition {
     pub(super) guess: String,
     pub(super) entries: Vec<PlanEntry>,

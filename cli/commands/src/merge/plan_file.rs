@@ -19,7 +19,8 @@ pub(super) struct PlanFile {
     pub(super) path: PathBuf,
     pub(super) text: String,
     pub(super) plan: MergePlan,
-    /// The guesses made in this run, one line each.
+    /// One line for each guess that this merge made about how to read its files, for the user to
+    /// check.
     pub(super) guesses: Vec<String>,
 }
 
@@ -96,7 +97,7 @@ impl PlanFile {
             surveyed = survey_files(&file, console)?;
         }
         if file.plan.files.is_empty() {
-            return Err(file.mistake("is missing or has no file: name the tables to merge"));
+            return Err(file.mistake("is missing or lists no file: name the tables to merge"));
         }
         file.guesses
             .extend(surveyed.iter().filter_map(DraftedFile::left_out));
@@ -197,8 +198,8 @@ impl PlanFile {
             for (place, _) in unnamed {
                 if let Some(alike) = new.iter().find(|it| may_be_edition(it, place)) {
                     return Err(self.mistake(&format!(
-                        "has {}: if {} is its new edition, change the `path` there; if it is \
-                         another source, name both",
+                        "has {}: if {} is its new edition, change the `path` in the plan; if it \
+                         is another source, name both files",
                         place.path, alike.path
                     )));
                 }
@@ -210,8 +211,8 @@ impl PlanFile {
             let edition = new.iter().rposition(|it| may_be_edition(it, place));
             let Some(edition) = edition.map(|at| new.remove(at)) else {
                 return Err(self.mistake(&format!(
-                    "also has {}: name it too, or change its [[file]] there; another --out begins \
-                     another merge",
+                    "also has {}: name that file too, or change its [[file]] in the plan; \
+                     another --out begins another merge",
                     place.path
                 )));
             };
@@ -237,8 +238,8 @@ impl PlanFile {
         names.is_empty() || keys.any(|key| names.iter().any(|it| is_same_name(it, key)))
     }
 
-    /// Whether a planned file has a column with one of these names, but does not use a shared key
-    /// for its subjects.
+    /// Whether the merge plan conflicts with `--on`: a file has one of the key columns in `names`,
+    /// but does not build its subjects from a shared key.
     fn ignores_key(&self, names: &[String]) -> bool {
         let mappings = self.plan.files.iter().map(|it| &it.mapping);
         let own = mappings.filter(|it| it.subject.prefix() != self.plan.settings.prefix);

@@ -11,7 +11,8 @@ use std::io;
 use terminal::console::{CommandConsole, TextTone};
 use terminal::text::{counted, grouped, harmless};
 
-/// Maximum number of guesses, and of disputed columns, that the summary shows.
+/// Maximum number of guesses about the input files, and of disputed columns, that a merge's summary
+/// shows.
 const GUESSES_SHOWN_MAX: usize = 14;
 const CONTESTED_SHOWN_MAX: usize = 3;
 

@@ -293,7 +293,8 @@ impl ClusterProgress {
             .join(", ")
     }
 
-    /// The failure that is reported when the user stops watching.
+    /// Builds the error for a user who stops waiting for a membership change. It says how much work
+    /// is left, and that the cluster continues.
     fn left_alone(&self) -> CommandFailure {
         let left = match self.0.moves.homes_left {
             0 => format!("{} is still draining", self.draining().join(", ")),

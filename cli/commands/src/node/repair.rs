@@ -113,7 +113,7 @@ fn accept_loss(admin: &NodeClient, console: &mut CommandConsole<'_>) -> Result<(
         .any(|finding| finding.code == "records_damaged")
     {
         console.line(
-            "This does not give up damaged records that an index still lists; see \
+            "--accept-loss does not cover damaged records that an index still lists; see \
              docs/runbooks/restore-from-backup.md.",
         )?;
     }
@@ -201,7 +201,7 @@ fn homes_to_move(admin: &NodeClient) -> Result<RepairWait, CommandFailure> {
     })
 }
 
-/// The state of `repair --now`: still waiting, with the reason, or finished, with the outcome.
+/// The state of `node repair --now`: still waiting, with the reason, or finished, with the outcome.
 #[derive(Debug, PartialEq, Eq)]
 enum RepairWait {
     For(String),

@@ -8,15 +8,15 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use unicode_segmentation::UnicodeSegmentation as _;
 
-/// Minimum number of words for a text to be compared.
+/// Minimum number of words for a text to be checked for near-duplicates.
 const WORDS_MIN: usize = 12;
 /// Minimum length of a compared text in bytes. In scripts with one character per word, twelve words
 /// may be just a name.
 const BYTES_MIN: usize = 72;
-/// Number of consecutive words in a shingle.
+/// Number of consecutive words that are hashed together (a shingle) to detect near-duplicate texts.
 const RUN: usize = 3;
-/// Number of minimum hashes in a sketch. The fraction that match estimates the similarity of two
-/// texts.
+/// Number of hashes in a text's MinHash signature. The fraction that match estimates the similarity
+/// of two texts.
 const HASHES: usize = 32;
 /// Hashes per band. Texts are compared if any band matches completely, which finds 98 % of the
 /// pairs that are 80 % similar.
@@ -25,8 +25,8 @@ const BAND: usize = 4;
 const ALIKE_MIN: usize = 24;
 /// Maximum number of remembered texts, at about 500 bytes each. The oldest are evicted.
 const TEXTS_MAX: usize = 100_000;
-/// Maximum number of texts indexed under one band. Only the earliest are kept, since more add no
-/// information.
+/// Maximum number of texts in one bucket of the near-duplicate index. Only the earliest are kept,
+/// since more add no information.
 const FOUND_MAX: usize = 64;
 
 /// The MinHash signature of a text.
@@ -59,7 +59,8 @@ impl TextSketch {
         equal.count() >= ALIKE_MIN
     }
 
-    /// Splits the sketch into bands, each with its index.
+    /// Splits the MinHash signature into numbered slices (bands), which are the keys for looking up
+    /// similar texts.
     fn bands(&self) -> impl Iterator<Item = (usize, Vec<u32>)> {
         self.0.chunks(BAND).map(<[u32]>::to_vec).enumerate()
     }
@@ -79,8 +80,8 @@ pub(super) struct KnownTexts<T> {
     texts: VecDeque<(TextSketch, T)>,
     /// The sequence number of the oldest entry in `texts`.
     first: u64,
-    /// Maps a band's index and hashes to the sequence numbers of the texts with that band,
-    /// ascending.
+    /// The buckets of the near-duplicate index. Maps a band (a slice of a MinHash signature, with
+    /// its position) to the ascending sequence numbers of the texts that have it.
     bands: BTreeMap<(usize, Vec<u32>), Vec<u64>>,
 }
 

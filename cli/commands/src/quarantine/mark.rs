@@ -92,8 +92,8 @@ impl Curator<'_> {
         }
         let agent = self.key.agent_id();
         Err(CommandFailure::Refused(format!(
-            "it was recorded without effect, since {agent} is not a curator of this subject: \
-             `stemedb agent curator add {agent} --prefix PREFIX` makes it one"
+            "the change was recorded without effect, since {agent} is not a curator of this \
+             subject: `stemedb agent curator add {agent} --prefix PREFIX` grants that role"
         )))
     }
 

@@ -88,7 +88,7 @@ impl QuarantineCommand {
     }
 }
 
-/// A claim under review.
+/// A claim that a curator is about to quarantine, release or reject.
 struct ReviewedClaim<'a> {
     curator: Curator<'a>,
     id: RecordId,
@@ -185,7 +185,8 @@ fn release(claim: &ReviewedClaim<'_>) -> Result<(), CommandFailure> {
     }
     if let Some(by) = others.first() {
         return Err(CommandFailure::Refused(format!(
-            "{id} was retracted by {by}: the signer of that record can retract it"
+            "{id} was retracted by {by}: to restore the claim, the signer of that retraction can \
+             retract it"
         )));
     }
     if marks.is_empty() {

@@ -55,7 +55,7 @@ const NO_ANSWERS: [&str; 5] = [
 pub(super) enum OddClaim {
     /// Another author stated nearly the same long text earlier, and neither claim cites a source.
     Copy,
-    /// The author gives the same long text to many subjects.
+    /// The author states the same long text as the value for many subjects.
     Flood,
     /// The value is empty, or a placeholder such as "null".
     Empty,
@@ -423,7 +423,8 @@ mod tests {
         assert!(!bold.stands_alone(&completed(json!({"result": {"answers": [many]}}))));
     }
 
-    /// A reworded reason would give a second mark for a claim that has one.
+    /// Quarantine reasons are signed, so rewording one would quarantine the same claim again with a
+    /// second record.
     #[test]
     fn signed_reasons_keep_their_released_wording() {
         use OddClaim::{Bold, Copy, Empty, Flood, Noise};

@@ -19,8 +19,8 @@ use terminal::text::{counted, grouped, harmless};
 const PAUSE_MIN: Duration = Duration::from_millis(200);
 /// The maximum pause between progress polls.
 const PAUSE_MAX: Duration = Duration::from_secs(2);
-/// Fields taken from the first response, because later responses no longer count the erased
-/// records.
+/// JSON fields that describe the erased records. They are kept from the first erasure response,
+/// because later polls no longer find those records.
 const FOUND: [&str; 5] = ["records", "kinds", "predicates", "ids", "learned_records"];
 /// The notice on backups that `--backups` cannot rewrite.
 const NOT_REWRITTEN: &str = "not rewritten: backups of a cluster that this one was restored from, \
@@ -149,8 +149,8 @@ struct ErasureAnswer {
     /// The raw response, for `--json`.
     json: Value,
     status: String,
-    /// The parsed response. For a single record, only the remaining locations and the number of
-    /// learned records are set.
+    /// The parsed erasure response. If one record was erased rather than a subject, it only says
+    /// where the data may remain, and how many learned records were erased too.
     report: SubjectErasure,
 }
 
@@ -259,16 +259,16 @@ fn show_preview(
     if let learned @ 1.. = answer.learned_records as u64 {
         let learned = counted(learned, "record");
         console.line(format_args!(
-            "{learned} of learned models, or of editions and rules with it as their prefix, would \
-             be erased too"
+            "{learned} of learned models, or of editions and rules with this subject as their \
+             prefix, would be erased too"
         ))?;
     }
     for line in remarks(answer) {
         console.line(line)?;
     }
     console.line(
-        "Subjects below it stay, and so do sources and other claims that mention it: `stemedb \
-         search` finds them.",
+        "Subjects below this subject stay, and so do sources and other claims that mention it: \
+         `stemedb search` finds them.",
     )?;
     console.line("Nothing was erased. To erase these records permanently, use --yes.")
 }

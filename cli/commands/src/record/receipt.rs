@@ -8,7 +8,7 @@ use std::fs;
 use std::path::Path;
 use terminal::failure::CommandFailure;
 
-/// The field with the signatures of the nodes.
+/// The JSON field of a write receipt that holds the nodes' signatures.
 const SIGNED_BY: &str = "signed_by";
 
 /// Writes a receipt to a file.

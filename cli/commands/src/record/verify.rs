@@ -84,10 +84,10 @@ impl VerifyCommand {
                 "{count} of its proofs do not verify"
             ))),
             1 => Err(CommandFailure::Refused(
-                "1 problem: nothing damaged is served; keep the folder".to_owned(),
+                "1 problem: nodes never serve damaged data; do not delete the folder".to_owned(),
             )),
             count => Err(CommandFailure::Refused(format!(
-                "{count} problems: nothing damaged is served; keep the folder"
+                "{count} problems: nodes never serve damaged data; do not delete the folder"
             ))),
         }
     }

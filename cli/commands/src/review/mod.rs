@@ -28,8 +28,8 @@ use terminal::text::{counted, grouped, harmless};
 
 /// Default number of questions that `--out` writes.
 const TABLE_QUESTIONS: u16 = 40;
-/// Number of questions fetched at a time in addition to the skipped ones. `QUESTIONS_MAX` is the
-/// node's limit.
+/// Number of review questions to fetch per request, plus one for each that the reviewer has
+/// skipped. `QUESTIONS_MAX` is the node's limit per request.
 const SPARE_QUESTIONS: usize = 10;
 const QUESTIONS_MAX: u16 = 1_000;
 
@@ -261,7 +261,7 @@ impl ReviewSession<'_> {
             )?,
             false if proposals.is_empty() => {}
             false => console.line(format_args!(
-                "Not signed: `stemedb review{} --count 0 --accept` signs them.",
+                "Not signed: `stemedb review{} --count 0 --accept` signs the proposals.",
                 self.command.part_flags()
             ))?,
         }
@@ -336,7 +336,9 @@ fn summarise(
     console.line(table.trim_fmt())?;
     if estimate.decided_left_out > 0 {
         let left_out = counted(estimate.decided_left_out, "decided answer");
-        warn(&format!("{left_out} not read: the rest is a random sample"));
+        warn(&format!(
+            "{left_out} not read: the estimate uses a random sample"
+        ));
     }
     if result.proposals.is_empty() {
         return Ok(());

@@ -260,7 +260,7 @@ impl SetRule {
 }
 
 impl RuleChangeOptions {
-    /// The rules that the signer may replace.
+    /// Fetches the predicate rules in force that the signing curator has the right to replace.
     fn replaceable(
         &self,
         client: &NodeClient,

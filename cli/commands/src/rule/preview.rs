@@ -64,7 +64,7 @@ pub(super) fn print(
         }
         if checked == checked_before {
             warn(&format!(
-                "no claim there has the predicate {}",
+                "no claim in the rule's scope has the predicate {}",
                 harmless(&predicate)
             ));
         }

@@ -12,7 +12,7 @@ use terminal::console::tell;
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, harmless};
 
-/// How long the node may survey its authors before it answers.
+/// How long a request for source names may wait while the node scans its claims for their authors.
 const SURVEY_WAIT_MS: u32 = 5000;
 /// Maximum number of source names listed in an error message.
 const LISTED_MAX: usize = 10;

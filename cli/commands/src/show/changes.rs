@@ -64,7 +64,10 @@ impl ChangesCommand {
             }
             let batch = TableChanges::deserialize(value).map_err(ClientError::NotUnderstood)?;
             if batch.reset && !std::mem::take(&mut expects_reset) {
-                tell("Something was erased, or the flags or rights differ. All answers follow.");
+                tell(
+                    "Cannot continue from the cursor: records were erased, or the flags or \
+                      access rights have changed. All answers follow.",
+                );
             }
             for warning in warnings(&batch).filter(|it| told.insert(it.clone())) {
                 tell(harmless(&warning));

@@ -19,7 +19,8 @@ pub(crate) struct SeenCluster {
     pub(crate) health: Value,
     pub(crate) ready: ReadyAnswer,
     pub(crate) figures: Result<StatusReport, CommandFailure>,
-    /// The status as JSON, so that the figures of later releases are shown too.
+    /// The queried node's status as raw JSON, so that fields added by later releases can be shown
+    /// too.
     pub(crate) own: Value,
     pub(crate) nodes: Vec<NodeReport>,
 }

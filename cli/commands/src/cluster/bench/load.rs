@@ -79,7 +79,8 @@ struct LoadRun<'a, N> {
     requests: &'a [PreparedRequest],
     /// Requests per second.
     rate: u32,
-    /// For each queue: a permit for each request that is due, and the number of its next request.
+    /// For each request queue: a semaphore that gains a permit whenever a request is due, and the
+    /// number of the next request to send.
     queues: Vec<(Semaphore, AtomicUsize)>,
     note: N,
 }

@@ -142,7 +142,7 @@ struct BenchRuns<'a> {
     shape: ClaimShape,
     turns: Vec<usize>,
     client: BenchClient<'a>,
-    /// The number of the next claim.
+    /// The sequence number of the next benchmark claim to generate.
     next: u64,
 }
 

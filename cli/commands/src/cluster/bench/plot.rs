@@ -7,13 +7,15 @@ use std::error::Error;
 use std::path::Path;
 use terminal::failure::CommandFailure;
 
-/// The size of the picture in pixels.
+/// Width and height of the latency plot in pixels.
 const SIZE: (u32, u32) = (880, 520);
-/// The right end of the x axis: the slowest request in this many (the 99.999th percentile).
+/// The right end of the latency plot's x axis: the slowest request in 100,000, or the 99.999th
+/// percentile.
 const ONE_OF_MAX: f64 = 100_000.0;
-/// Number of points on each line.
+/// Number of points on each curve of the latency plot.
 const POINTS: u32 = 200;
-/// Colours of the lines. They repeat if the mix has more kinds.
+/// Colours of the latency plot's curves, one per kind of request. They repeat if there are more
+/// kinds.
 const COLORS: [RGBColor; 6] = [
     RGBColor(20, 90, 180),
     RGBColor(200, 90, 40),

@@ -3,7 +3,8 @@
 //! [`RateRamp`] decides which rate is tried next, and nothing else: it doubles the rate until one
 //! fails, then bisects.
 
-/// Precision of the search: it ends when a sustained and a failed rate differ by at most 1/20.
+/// The search for the highest sustainable request rate ends when a sustained and a failed rate
+/// differ by at most 1/20.
 const APART: u32 = 20;
 
 /// The state of the search for the highest sustainable rate.

@@ -53,7 +53,8 @@ const BELONGS: [(&str, &str); 15] = [
     ("too_few_nodes", "copies"),
     ("stopping", "ready"),
 ];
-/// Points of a check that is made from a finding not listed in `BELONGS`.
+/// Points that `cluster doctor` assigns to a problem which a node reports and `BELONGS` maps to no
+/// existing check.
 const FINDING_POINTS: u32 = 20;
 
 /// Merges the findings that the queried node reports into the checks. The worse verdict wins.
@@ -154,7 +155,7 @@ pub(super) fn unreached(address: Option<&str>) -> Vec<DoctorCheck> {
         points_max: 20,
         verdict: CheckVerdict::Poor,
         finding: format!("does not answer at {at}"),
-        remedy: "start it, or open its client port to this machine: \
+        remedy: "start the node, or open its client port to this machine: \
                  docs/runbooks/server-wont-start.md"
             .into(),
     }]
@@ -433,7 +434,7 @@ fn cluster_key(scrapes: &[&ScrapedMetrics]) -> DoctorCheck {
             .len()
     };
     let (verdict, finding) = match ["\"used\"", "\"sets\"", "\"taken\""].map(of) {
-        [0, ..] => (CheckVerdict::Unknown, "a standalone node needs none"),
+        [0, ..] => (CheckVerdict::Unknown, "a standalone node needs no key"),
         [1, 0 | 1, 0] => (CheckVerdict::Good, "the same on all nodes"),
         _ => (CheckVerdict::Fair, "rotation in progress"),
     };
@@ -496,7 +497,9 @@ pub(super) fn of_watchers(
                 (_, None) => "no probe watches the load balancer's certificate".to_owned(),
                 (_, Some(left)) => format!("the earliest expiry is in {}", span(left.max(0.0))),
             },
-            remedy: "renew it, and reload the load balancer: docs/runbooks/rotate-keys.md".into(),
+            remedy: "renew the certificate, and reload the load balancer: \
+                     docs/runbooks/rotate-keys.md"
+                .into(),
         },
     ]
 }

@@ -21,7 +21,7 @@ use terminal::text::harmless;
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(300);
 /// How long a browser may take to send one request.
 const REQUEST_WITHIN: Duration = Duration::from_secs(5);
-/// The longest first line of a request, in bytes.
+/// Maximum length in bytes of the HTTP request line that the browser sends after a login.
 const LINE_BYTES_MAX: u64 = 16 * 1024;
 /// The redirect URI to use if none is registered: the loopback address, on any free port.
 const ANY_PORT: &str = "http://127.0.0.1/";

@@ -171,7 +171,8 @@ pub(crate) fn warnings(meta: &TableMeta) -> Vec<String> {
         .collect()
 }
 
-/// The number of rows as a table: one cell, or a row for each value of a column.
+/// Converts row counts into a printable table: a single total, or one count for each value of
+/// `column`.
 fn counts(answer: RowCountAnswer, column: Option<&str>) -> TypedRows {
     let count = |rows: u64| RowCell::Number(Some(rows as f64));
     let row = move |RowGroup { value, unit, rows }| {

@@ -32,7 +32,8 @@ pub(crate) struct RowSpool {
     /// How many cells of each predicate are marked as contested.
     pub(crate) contested: BTreeMap<String, u64>,
     first_ties: Vec<String>,
-    /// How many rows have only cells that are marked as decided, and the subject of the first.
+    /// Number of rows in which every value comes from a curator's decision, and the first such
+    /// row's subject. `None` if there is no such row.
     pub(crate) only_decided: Option<(u64, String)>,
 }
 
