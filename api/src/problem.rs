@@ -70,7 +70,7 @@ pub(crate) enum RequestFault {
     Submit(SubmitError),
     /// A database read failed.
     Read(ReadError),
-    /// An act cannot be carried out as it is.
+    /// The requested change to an agent's claims (an act) was refused.
     Act(ActRefusal),
     /// The cluster's state does not allow the change.
     Conflict(String),
@@ -287,7 +287,7 @@ impl Problem {
     }
 
     fn forbidden(detail: impl Into<String>) -> Self {
-        let title = "The key does not allow that";
+        let title = "The key does not allow this request";
         Self::new(StatusCode::FORBIDDEN, "forbidden", title, detail)
     }
 
@@ -487,7 +487,7 @@ impl From<RequestFault> for Problem {
             RequestFault::Conflict(detail) => Self::new(
                 StatusCode::CONFLICT,
                 "conflict",
-                "The state of the cluster does not allow that",
+                "The state of the cluster does not allow this change",
                 detail,
             ),
             RequestFault::Unready(parts, findings) => {

@@ -142,8 +142,9 @@ impl GuardedDatabase<'_> {
             if curators.of(signers).all(|reach| writes.includes(reach)) {
                 continue;
             }
-            let why = "its signer is a curator of subjects on which the key may not write, and it \
-                       would count there too: send it with a wider key, or have an operator \
+            let why = "the record's signer is a curator of subjects on which the key may not \
+                       write, and the record would count there too: \
+                       send it with a wider key, or have an operator \
                        confine the curator with `stemedb agent curator add AGENT --prefix PREFIX`";
             *refusal = match self.stays_within(body).await {
                 Ok(true) => None,

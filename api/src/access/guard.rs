@@ -528,8 +528,8 @@ impl<'a> GuardedDatabase<'a> {
     fn must_be_current(self) -> Result<(), RequestFault> {
         let is_remote = self.access.is_anybody() || self.access.grant().is_some();
         if is_remote && !self.database.knows_keys() {
-            let what = "keys: this node does not know yet whether there are any; try again a \
-                        little later"
+            let what = "keys: this node does not know yet whether there are any access keys; \
+                        try again a little later"
                 .to_owned();
             return Err(RequestFault::Read(ReadError::NotReady { what }));
         }

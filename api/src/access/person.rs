@@ -48,8 +48,8 @@ impl PersonClaims {
     }
 }
 
-/// A claim by its name, or else by a path like `realm_access.roles`. Names may have dots of their
-/// own, like `https://example.com/roles`.
+/// Finds a claim in a login token by its name, or else by a path like `realm_access.roles`. Names
+/// may have dots of their own, like `https://example.com/roles`.
 fn find<'a>(claims: &'a Map<String, Value>, path: &str) -> Option<&'a Value> {
     claims.get(path).or_else(|| {
         claims.iter().find_map(|(name, inner)| {

@@ -66,7 +66,7 @@ pub(crate) enum QuotaLimit {
     Bytes,
     TimeMs,
     Parallel,
-    /// Too many requests in a row were refused.
+    /// Too many of the client's requests in a row were refused as invalid.
     Refused,
     /// The records per second of one agent.
     Records,
@@ -313,7 +313,7 @@ impl MeterState {
         }
     }
 
-    /// How much of each limit this node grants in a second.
+    /// Returns the requests, bytes and processing time per second that this node allows a client.
     fn grants(&self, holder: &QuotaHolder, limits: &KeyLimits, now: Duration) -> [Option<f64>; 3] {
         let Some(id) = holder.id() else {
             return rates(limits).map(|(_, limit)| Some(limit? as f64));

@@ -78,7 +78,7 @@ pub fn retraction_account(KeyId(family): KeyId) -> KeyId {
     KeyId(family.map(|byte| !byte))
 }
 
-/// Adds to the bytes of a family.
+/// Adds to the stored bytes of a key family: a key and its rotated successors.
 pub fn add(sums: &mut StoredBytes, family: KeyId, bytes: u64) {
     let sum = sums.entry(family).or_default();
     *sum = sum.saturating_add(bytes);

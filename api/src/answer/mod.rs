@@ -142,7 +142,7 @@ pub(crate) fn print_part(
 /// Serialises an answer as JSON, which cannot fail.
 fn print(answer: &Answer) -> Arc<RawValue> {
     to_raw_value(answer)
-        .unwrap_or_else(|error| unreachable!("an answer is plain values: {error}"))
+        .unwrap_or_else(|error| unreachable!("an answer always serialises: {error}"))
         .into()
 }
 

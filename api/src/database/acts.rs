@@ -40,7 +40,7 @@ pub struct ActRound {
 /// Why an act could not be drafted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ActError {
-    /// The act cannot be carried out as it is.
+    /// The requested change to the agent's claims was refused.
     #[error(transparent)]
     Refused(#[from] ActRefusal),
     /// Reading the existing claims failed.

@@ -86,7 +86,8 @@ pub struct ServedRequest {
     pub body: Option<String>,
     /// The HTTP status of the response.
     pub status: u16,
-    /// 1, or 0 if this entry only lists more records of a request that another entry counts.
+    /// The number of requests that this audit entry counts: 1, or 0 if it only continues another
+    /// entry's list of record ids.
     pub count: u64,
     /// The records that the request sent or erased.
     pub records: Vec<RecordId>,

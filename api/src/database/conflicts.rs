@@ -21,7 +21,7 @@ pub struct ConflictFilter {
 /// Which periods to list when a question has conflicts that await a curator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OpenConflicts {
-    /// Every period with an open conflict.
+    /// Lists every period in which the question has a conflict that awaits a curator.
     Periods,
     /// Only the most contested period of each question; the latest wins a tie.
     Questions,
@@ -54,8 +54,8 @@ impl ConflictFilter {
     }
 }
 
-/// Whether conflicts requested by this kind await a curator regardless of their verdict. The
-/// verdict may treat values that do not differ in substance as one.
+/// Whether a filter for this `kind` of conflict skips the check that the question is contested.
+/// Values that differ only slightly, such as in spelling, may count as agreeing in the verdict.
 pub fn needs_no_verdict(kind: Option<ConflictKind>) -> bool {
     kind.is_some_and(|kind| kind != ConflictKind::Substance)
 }

@@ -48,7 +48,7 @@ pub struct ContestedPage {
     pub total: u64,
     /// The number of conflicts of each kind.
     pub counts: ConflictCounts,
-    /// How complete the list is.
+    /// The progress of the node's scan for disputes, which shows how complete the list is.
     pub survey: SurveyProgress,
 }
 
@@ -76,7 +76,7 @@ pub struct WorstConflict {
     pub is_settled: bool,
     /// How much the authors disagree, 0 to 1.
     pub score: f64,
-    /// How far numbers lie apart, 0 to 1.
+    /// The relative range of the conflicting numbers, 0 to 1.
     pub spread: f64,
     /// The severity of the conflict; see [`api_types::answer::Conflict::weight`].
     pub weight: u64,
@@ -105,7 +105,7 @@ pub struct SurveyedAuthors {
     /// The authors who side with [`AuthorsPlan::compared_with`], ordered by how many losing values
     /// they share.
     pub resembling: Vec<(AuthorTally, AuthorOverlap)>,
-    /// How complete the figures are.
+    /// The progress of the node's scan for disputes, which shows how complete the statistics are.
     pub survey: SurveyProgress,
 }
 
@@ -130,7 +130,7 @@ pub struct AuthorTally {
     pub alone: u64,
 }
 
-/// How often two authors meet in disputes.
+/// How often two authors have claims on the same disputed questions, and how often they agree.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct AuthorOverlap {
     /// The number of disputes in which both authors have a claim.

@@ -65,7 +65,7 @@ impl QuestionSelection {
     }
 }
 
-/// A list of questions that is read in several parts.
+/// The full range of a listing of questions that is split into several queries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WholeList {
     /// The byte prefix shared by the list's subjects.
@@ -94,10 +94,11 @@ pub struct ClaimFilter {
 /// How many owners must respond to a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum Consistency {
-    /// One owner.
+    /// One node that owns the partition must respond to the read.
     #[default]
     One,
-    /// All owners, and every node that may hold a hint.
+    /// All owners of the partition must respond to the read, and so must every node that may hold
+    /// records on their behalf (hints).
     All,
 }
 
@@ -128,7 +129,7 @@ impl ValidAt {
 /// How much detail an answer shows for claims that did not win.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum AnswerDetail {
-    /// All fields, as for the winner.
+    /// Claims that did not win are shown with all their fields, like the winner.
     #[default]
     Full,
     /// Only the main fields: value, authors, time, confidence, tier and weight.
@@ -152,7 +153,7 @@ pub struct QueryPlan {
     /// Ignores records accepted after this time. `None` reads everything accepted so far, and
     /// [`AnswerPage::as_of`] reports the time used.
     pub as_of: Option<Stamp>,
-    /// Only claims that hold at that moment are candidates.
+    /// The time at which a claim must be valid to be a candidate for the answer.
     pub valid_at: ValidAt,
     /// How fast weights decay.
     pub half_life: HalfLife,
@@ -554,13 +555,13 @@ pub struct StoredEnvelope {
 /// The state of the claim that a vote refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum VoteTarget {
-    /// The target is stored here, under the vote's subject.
+    /// The claim that was voted on is stored on this node, under the vote's subject.
     Known,
-    /// The target is not stored here, but may arrive later.
+    /// The claim that was voted on is not stored on this node, but may arrive later.
     Unknown,
     /// The target has a different subject, so the vote never counts.
     Misrouted,
-    /// The target was erased.
+    /// The claim that was voted on has been erased.
     Erased,
 }
 
@@ -624,7 +625,7 @@ pub enum ReadError {
     /// The subjects have vectors, but none of this length. Use the model that made them.
     #[error("the vector has {asked} elements, and the stored ones have {stored}")]
     VectorLength {
-        /// The length of the vector that was given.
+        /// The number of elements in the query's vector.
         asked: usize,
         /// The length of the longest stored vector.
         stored: u64,

@@ -28,10 +28,10 @@ pub struct ReviewState {
     pub questions_left_out: u64,
     /// The table's cell counts, and the judgements used to estimate its accuracy.
     pub tally: ReviewTally,
-    /// How many decided cells were not read.
+    /// How many cells with a curator's decision the review skipped, because there are too many.
     pub decided_left_out: u64,
-    /// How many judgements came before the present rules or weights, or were drawn from other
-    /// cells.
+    /// How many curator judgements the accuracy estimate ignores, because they predate the current
+    /// rules or weights, or were sampled from other cells.
     pub earlier_judgements: u64,
     /// The proposed rules, ordered by predicate.
     pub rules: Vec<ProposedRule>,

@@ -29,11 +29,11 @@ pub struct RecordTrace {
 /// How a chain of ancestors continues beyond the last one shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HiddenAncestors {
-    /// The chain is complete.
+    /// The record has no further ancestors.
     Nothing,
     /// The next ancestor is not known here, or was erased.
     Unknown(RecordId),
-    /// The chain was truncated: trace this record to continue.
+    /// The list of ancestors was truncated: trace this record to continue.
     More(RecordId),
 }
 

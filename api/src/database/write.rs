@@ -149,8 +149,8 @@ pub enum ErasureReceipt {
 pub struct BackupCopies {
     /// The names of the nodes that have yet to rewrite their backups.
     pub nodes: Vec<String>,
-    /// When the last such backup expires, in milliseconds since the Unix epoch, if backups are left
-    /// to expire.
+    /// When the last backup that may hold the erased record expires, in milliseconds since the Unix
+    /// epoch, if backups are left to expire.
     pub until_ms: Option<u64>,
 }
 

@@ -71,7 +71,7 @@ pub(crate) fn constraints(query: Option<&str>) -> Result<ConstraintsRequest, Req
         return Err(refuse(
             RefusalCode::TooDeep,
             "context",
-            "a subject with at most 31 others above it",
+            "a subject with at most 31 ancestors in its path",
         ));
     }
     let terms = super::must_name_a_time(plan(

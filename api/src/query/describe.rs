@@ -190,7 +190,7 @@ struct Described {
 
 const HEX_64_PATTERN: &str = "^[0-9a-f]{64}$";
 
-/// The one parameter that a request cannot leave out.
+/// The only required query parameter.
 const REQUIRED: &str = "context";
 
 const PARAMETERS: &[Described] = &[

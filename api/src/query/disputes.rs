@@ -44,7 +44,7 @@ pub(crate) fn contested(query: Option<&str>) -> Result<ContestedRequest, Request
     })?;
     let author = agent(&parameters, "author")?;
     if role.is_some() && author.is_none() {
-        let expected = "the author whose role is meant";
+        let expected = "the id of the author that `role` applies to";
         return Err(refuse(RefusalCode::MissingField, "author", expected));
     }
 

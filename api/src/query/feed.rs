@@ -17,7 +17,7 @@ const FORMATS: &str = "`sse` or `ndjson`";
 const FROM: &str = "`now`, `start`, a stamp `<ms>.<counter>`, an RFC 3339 time, percent-encoded, \
                     or the last cursor of a feed";
 
-/// The filters that mean the same as in a query.
+/// The feed parameters that filter records just as they do in a query.
 const AS_IN_QUERIES: [&str; 12] = [
     "subject",
     "predicate",

@@ -63,7 +63,8 @@ const BITS_DEFAULT: u32 = 8;
 #[derive(Debug)]
 pub(crate) struct QueryRequest {
     pub(crate) plan: QueryPlan,
-    /// The question whose remaining periods the plan resumes, if other questions may follow it.
+    /// The question whose periods did not all fit on the previous page. Set only if more questions
+    /// may follow it.
     pub(crate) resumed: Option<Question>,
     /// The parameters as the client sent them.
     pub(crate) parameters: QueryParameters,

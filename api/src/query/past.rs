@@ -15,7 +15,8 @@ use model::{Question, RecordId, RefusalCode, Stamp};
 pub(crate) struct PastRequest {
     /// The questions to read, how to resolve them, and where to resume.
     pub(crate) terms: QueryPlan,
-    /// The question whose remaining periods the plan resumes, if other questions may follow it.
+    /// The question whose periods did not all fit on the previous page. Set only if more questions
+    /// may follow it.
     pub(crate) resumed: Option<Question>,
     pub(crate) digest: QueryDigest,
     pub(crate) parameters: QueryParameters,
@@ -60,7 +61,7 @@ pub(crate) fn changes(query: Option<&str>) -> Result<ChangesRequest, RequestFaul
     let source = filter(parameters)?.source;
     let only_claimed = only_claimed(parameters)? || source.is_some();
     if from.is_none() && source.is_none() {
-        let expected = "the earlier of two times, or the `source` of an import";
+        let expected = "the earlier time to compare with, or the `source` of an import";
         return Err(refuse(RefusalCode::MissingField, "from", expected));
     }
     if to.is_some() && to < from {

@@ -88,7 +88,7 @@ pub(crate) fn count(
         CountedField::from_word,
     )?;
     if amounts(&parameters)?.is_some() {
-        let expected = "no unit: claims are counted by their numbers as stated";
+        let expected = "a number without a unit: counting claims does not convert units";
         return Err(refuse(RefusalCode::UnknownValue, "min", expected));
     }
     Ok(CountPlan {
@@ -183,7 +183,7 @@ fn ids(begin: &str) -> Option<[RecordId; 2]> {
     Some([end('0')?, end('f')?])
 }
 
-/// An end of a range.
+/// The parsed `min` or `max` bound of a search.
 #[derive(Clone, Copy)]
 enum RangeEnd {
     Number(f64),
@@ -218,7 +218,7 @@ fn range(parameters: &QueryParameters) -> Result<Ranges, RequestFault> {
     })
 }
 
-/// The range that `min` and `max` stand for if one of them has a unit.
+/// Parses `min` and `max` as a range of quantities; `None` if neither has a unit.
 fn amounts(parameters: &QueryParameters) -> Result<Option<AmountRange>, RequestFault> {
     let texts = ["min", "max"]
         .into_iter()
@@ -229,7 +229,7 @@ fn amounts(parameters: &QueryParameters) -> Result<Option<AmountRange>, RequestF
     };
     let predicate = parameters.text("predicate").unwrap_or_default();
     let end = |name| {
-        let expected = "a number, in a unit that converts to that of the other end";
+        let expected = "a number; `min` and `max` must have compatible units";
         parameters.get(
             name,
             RefusalCode::OutOfRange,

@@ -119,7 +119,7 @@ pub(crate) fn change_counts(query: Option<String>) -> Result<TableRequest, Reque
         refuse(
             RefusalCode::MissingField,
             "from",
-            "the earlier of two times",
+            "the earlier time to compare with",
         )
     };
     let from = parameters.time("from", describe::AS_OF, time::as_of)?;

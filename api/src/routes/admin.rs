@@ -183,12 +183,12 @@ pub(crate) async fn settings(
     }
     let copies = (new.replication_factor).map_or(settings.replication_factor, Into::into);
     if new.ack_copies > Some(copies) {
-        let expected = "at most the `replication_factor`: raise that too";
+        let expected = "at most the `replication_factor`: raise that setting too";
         let refusal = InputRefusal::new(RefusalCode::OutOfRange, "ack_copies", expected);
         return Err(RequestFault::Body(refusal));
     }
     if new.replication_factor.is_some() && new.ack_copies.unwrap_or(settings.ack_copies) > copies {
-        let expected = "at least the cluster's `ack_copies`: lower that too";
+        let expected = "at least the cluster's `ack_copies`: lower that setting too";
         let refusal = InputRefusal::new(RefusalCode::OutOfRange, "replication_factor", expected);
         return Err(RequestFault::Body(refusal));
     }

@@ -115,8 +115,8 @@ impl HandlerState {
         self.inflight.are_scarce() || self.streams.are_scarce()
     }
 
-    /// Waits up to a second while the node may be missing keys. Other nodes usually respond at
-    /// once.
+    /// Waits up to a second for this node to learn the cluster's access keys. Other nodes usually
+    /// respond at once.
     pub(crate) async fn until_keys_are_known(&self) {
         for _ in 0..KEYS_LOOKS_MAX {
             if !self.database.may_miss_keys() {

@@ -63,16 +63,16 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
                 Ok(traced) => of_retraction(app.database().ok()?, retraction, &traced),
             }
         }
-        RecordBody::Source(_) => Some(WriteEffect::of(true, "Claims can cite it.")),
+        RecordBody::Source(_) => Some(WriteEffect::of(true, "Claims can cite this source.")),
         RecordBody::Epoch(epoch) if epoch.succession.is_none() => {
-            Some(WriteEffect::of(true, "Claims can belong to it."))
+            Some(WriteEffect::of(true, "Claims can belong to this epoch."))
         }
         RecordBody::Opaque(_)
             if envelope.body().kind_word() == Some(RecordKind::Edition.as_str()) =>
         {
             Some(WriteEffect::of(
                 true,
-                "It confirms your claims that it covers.",
+                "The edition confirms your claims that it covers.",
             ))
         }
         RecordBody::Alias(_)
@@ -185,7 +185,7 @@ fn of_curated(database: GuardedDatabase<'_>, body: &RecordBody) -> Option<WriteE
     let explanation = match confined_to(database, signers).filter(|_| rule.is_none()) {
         Some(prefixes) => format!("It counts under {prefixes}, as their curator signed it."),
         None if rule.is_some_and(|rule| rule.terms == RuleTerms::default()) => {
-            "It cancels the previous rule.".to_owned()
+            "This rule cancels the previous rule.".to_owned()
         }
         None => "It counts, as a curator signed it.".to_owned(),
     };
@@ -215,9 +215,9 @@ fn of_retraction(
             is_final && other.counts && other.record.received_at < ours.record.received_at
         });
         let explanation = if was_retracted {
-            "Its target was already retracted."
+            "The target record was already retracted."
         } else if retraction.is_quarantine() && !is_by_author {
-            "It quarantines its target until a curator releases it."
+            "The claim is quarantined until a curator releases it."
         } else {
             "It retracts its target."
         };
@@ -242,7 +242,7 @@ fn of_retraction(
             Some(prefixes) => {
                 WriteEffect::of(true, format!("It retracts its target under {prefixes}."))
             }
-            None if is_by_author => WriteEffect::none("its target still counts"),
+            None if is_by_author => WriteEffect::none("the target record still counts"),
             None => WriteEffect::none("you are neither its author nor a curator"),
         },
     )
@@ -255,10 +255,10 @@ fn of_retraction(
 fn unknown_target(fault: &RequestFault) -> Option<WriteEffect> {
     match fault {
         RequestFault::NotFound(_) => Some(WriteEffect::none(
-            "its target is not known; it counts if the target arrives later",
+            "the target record is not known; this record counts if the target arrives later",
         )),
         RequestFault::Submit(SubmitError::Erased) => {
-            Some(WriteEffect::none("its target was erased"))
+            Some(WriteEffect::none("the target record was erased"))
         }
         _ => None,
     }
@@ -272,10 +272,10 @@ fn of_vote(vote: &Vote, target: Result<Envelope, RequestFault>) -> Option<WriteE
     let authors = target.body().authors().as_slice();
     let voters = vote.authors.as_slice();
     let Some(claim) = target.body().assertion() else {
-        return Some(WriteEffect::none("its target is not a claim"));
+        return Some(WriteEffect::none("the vote's target is not a claim"));
     };
     Some(if claim.subject != vote.subject {
-        WriteEffect::none("its subject differs from its target's")
+        WriteEffect::none("the vote's subject differs from the claim's")
     } else if voters.iter().all(|voter| authors.contains(voter)) {
         WriteEffect::none("an author cannot vote on its own claim")
     } else {
@@ -329,14 +329,14 @@ fn of_claim(claim: &Assertion, effect: Option<ClaimEffect>) -> WriteEffect {
 fn why_excluded(reason: ExclusionReason) -> &'static str {
     match reason {
         ExclusionReason::Retracted(_) => "it was retracted",
-        ExclusionReason::Quarantined(_) => "a curator has quarantined it",
-        ExclusionReason::SourceWithdrawn { .. } => "the source that it rests on was withdrawn",
+        ExclusionReason::Quarantined(_) => "a curator has quarantined the claim",
+        ExclusionReason::SourceWithdrawn { .. } => "the claim's source was withdrawn",
         ExclusionReason::Superseded(_) => "another claim supersedes it",
-        ExclusionReason::SupersededEpoch { .. } => "its epoch was superseded",
-        ExclusionReason::Inactive(_) => "it is deprecated or rejected",
+        ExclusionReason::SupersededEpoch { .. } => "the claim's epoch was superseded",
+        ExclusionReason::Inactive(_) => "the claim is deprecated or rejected",
         ExclusionReason::Blocked => "an operator has blocked you",
         ExclusionReason::NotAdmitted => "no operator has admitted you",
-        ExclusionReason::NotValid => "it does not hold now; `valid_at` asks for another time",
+        ExclusionReason::NotValid => "the claim does not hold now; query it with `valid_at`",
         ExclusionReason::Outdated(_) => "you have said something else since",
     }
 }

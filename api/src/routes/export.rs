@@ -67,7 +67,7 @@ pub(crate) async fn export(
                     ExportStep::End(0) => return Ok::<_, io::Error>(None),
                     ExportStep::End(damaged) => {
                         return Err(io::Error::other(format!(
-                            "{damaged} damaged regions are missing"
+                            "{damaged} damaged log regions were not exported"
                         )));
                     }
                 };
@@ -100,7 +100,7 @@ pub(crate) async fn export(
 #[derive(Clone, Copy, Debug, Default, ToSchema)]
 #[schema(rename_all = "snake_case")]
 enum WhatOfDamage {
-    /// Abort the response after the last readable record.
+    /// If any record is damaged, abort the export after the last readable record.
     #[default]
     Refuse,
     /// Skip the damaged records.

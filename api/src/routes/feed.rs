@@ -175,7 +175,7 @@ impl FeedForm {
                 "changes",
                 Some(&batch.cursor),
                 serde_json::to_string(&**batch)
-                    .unwrap_or_else(|error| unreachable!("it is plain values: {error}")),
+                    .unwrap_or_else(|error| unreachable!("a batch always serialises: {error}")),
             ),
             FeedItem::Erased(id) => ("erased", None, format!("{{\"erased\":\"{id}\"}}")),
             FeedItem::Missing(id) => ("missing", None, format!("{{\"missing\":\"{id}\"}}")),

@@ -42,12 +42,13 @@ pub(crate) enum RequestAdmission {
     Free,
     /// Admits all requests regardless of load, except those from web pages other than the console.
     Operators,
-    /// Like `Bounded`, but without a key or a quota: for clients that have yet to log in.
+    /// Admits clients that have yet to log in, without a key or a quota. The concurrency limit and
+    /// timeout of `Bounded` apply.
     Strangers,
     /// Admits any client within its quota, without a slot: the database limits the number of feeds.
     Endless,
-    /// Shares `inflight_requests_max` with `Bounded`, but may use only half of it: a stream can
-    /// last indefinitely, and other requests need slots too.
+    /// Admits uploads and exports to at most half of the `inflight_requests_max` slots: a stream
+    /// can last indefinitely, and other requests need slots too.
     Streams,
     /// Admits at most `inflight_requests_max` requests at once. The response must begin within
     /// `request_ms_max`.

@@ -17,7 +17,7 @@ pub(super) struct LookedUp<K, V>(Mutex<BTreeMap<K, KeptValue<V>>>);
 #[derive(Debug)]
 struct KeptValue<V> {
     until: Duration,
-    /// `None` if the lookup found nothing.
+    /// The cached result; `None` if the lookup found nothing.
     value: Option<Arc<V>>,
 }
 

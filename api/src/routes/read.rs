@@ -170,7 +170,7 @@ pub(crate) async fn layered(
 #[utoipa::path(
     get, path = "/v1/constraints", tag = "read", params(ConstraintsQuery),
     responses(
-        (status = 200, description = "Every rule that binds.", body = ConstraintsAnswer),
+        (status = 200, description = "The constraints that apply.", body = ConstraintsAnswer),
         QueryProblems,
     ),
 )]

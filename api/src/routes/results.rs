@@ -33,9 +33,9 @@ const EARLY_MAX: Duration = Duration::from_secs(1);
 #[schema(rename_all = "snake_case")]
 #[schema(as = Begins)]
 pub(super) enum ResultStart {
-    /// After the request has fully arrived.
+    /// The results of a bulk write are sent after the request has fully arrived.
     Late,
-    /// While the request is still arriving.
+    /// The results of a bulk write are sent while the request is still arriving.
     Early,
 }
 
@@ -48,8 +48,8 @@ impl ResultStart {
         }
     }
 
-    /// The default for a request: a client that sends `Content-Length` has already decided on the
-    /// whole body.
+    /// Chooses when to send a bulk write's results by default. A client that sends `Content-Length`
+    /// has already decided on the whole body, so it needs no early results.
     pub(super) fn of_request(headers: &HeaderMap) -> Self {
         if headers.contains_key(header::CONTENT_LENGTH) {
             Self::Late

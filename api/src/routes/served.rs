@@ -175,7 +175,7 @@ impl Drop for NotedRequest {
 }
 
 impl SentRecords<'_> {
-    /// Leaves out the records that are certainly not stored.
+    /// Adds the batch's record ids to the audit entry, except those that were certainly not stored.
     pub(super) fn end(mut self, outcomes: &[Result<WriteReceipt, SubmitError>]) {
         let mut outcomes = outcomes.iter();
         self.ids.retain(|_| {

@@ -25,7 +25,7 @@ use utoipa_axum::routes;
 /// The response for an accepted record: 201 if it is new, 200 if it already existed.
 type WriteResponse = (StatusCode, [(HeaderName, String); 1], Json<Receipt>);
 
-/// The routes of this file. Three paths also list what was written there.
+/// The routes that store one record. Three of their paths also list the stored records on GET.
 pub(super) fn routes() -> DescribedRoutes {
     DescribedRoutes::default()
         .routes(routes!(assert))

@@ -10,7 +10,7 @@ const ITEM_SEPARATOR: &str = "; ";
 /// The type of a column's cells.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ColumnType {
-    /// A text that is never missing.
+    /// A text column that has a value in every row.
     Label,
     /// Text.
     Text,

@@ -27,7 +27,8 @@ pub enum LayoutError {
     /// The table has too many columns. Select fewer.
     #[error("the table would have more than 16,000 columns")]
     TooWide,
-    /// A record has arrived late, between the two passes. Retry.
+    /// The table's columns changed between finding them and writing the rows, because a record
+    /// arrived late. Retry.
     #[error("the columns changed while the table was read")]
     Changed,
 }

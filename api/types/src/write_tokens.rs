@@ -7,7 +7,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// Maximum number of parts, so that proxies accept the header. The oldest writes are dropped first.
+/// Maximum number of parts in a merged write token, so that proxies accept the header. The oldest
+/// writes are dropped first.
 const PARTS_MAX: usize = 128;
 const NAME_BYTES_MAX: usize = 40;
 const DIGITS: usize = 16;

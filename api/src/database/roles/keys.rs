@@ -27,8 +27,8 @@ pub trait DatabaseKeys: Send + Sync {
         true
     }
 
-    /// Whether this node is asking the others for keys: it is new, or it knows none and may have
-    /// missed the first one. Cheap.
+    /// Whether this node is still asking other nodes for the cluster's access keys: it is new, or
+    /// it knows no key and may have missed the first one. Cheap.
     fn may_miss_keys(&self) -> bool {
         false
     }

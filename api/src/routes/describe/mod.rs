@@ -168,9 +168,9 @@ fn problem(status: u16) -> Response {
              parameter."
         }
         401 => "The cluster has keys, and the request has no valid one.",
-        403 => "The key does not allow that.",
+        403 => "The key does not allow this request.",
         404 => "There is no such record.",
-        409 => "The cluster's state does not allow it; the detail says why and what to do.",
+        409 => "The cluster's state prevents the change; the detail says why and what to do.",
         408 => "The body took too long to arrive.",
         410 => "The record was erased.",
         413 => "The body is too large.",

@@ -17,7 +17,7 @@ pub(crate) struct EnvelopeLines(String);
 #[serde(untagged)]
 #[expect(dead_code, reason = "it only describes a response")]
 pub(crate) enum EventStream {
-    /// The whole body, as text.
+    /// The whole stream of server-sent events, as text.
     Text(String),
     /// One parsed event.
     Event {
@@ -59,7 +59,7 @@ pub(crate) enum LineResult {
         code: &'static str,
         /// A human-readable description of the error.
         detail: String,
-        /// The field at fault.
+        /// The field that made the uploaded line invalid.
         #[serde(skip_serializing_if = "Option::is_none")]
         field: Option<String>,
         /// A description of the input that would have been accepted.

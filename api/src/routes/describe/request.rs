@@ -147,7 +147,7 @@ pub(crate) struct VoteEnvelope {
     subject: String,
     /// The claim voted on.
     target: Hex64,
-    /// How strongly the voters agree.
+    /// How strongly the voters agree with the claim, from -1 to 1.
     #[schema(minimum = -1, maximum = 1)]
     weight: f64,
     /// One signature for each voter, ascending by `agent_id`.
@@ -330,9 +330,9 @@ pub(crate) struct OutcomeEnvelope {
     agent: Hex64,
     /// Whether the claim agrees with the gold standard.
     correct: bool,
-    /// The claim.
+    /// The id of the claim that was judged.
     claim: Hex64,
-    /// The gold standard.
+    /// The id of the gold standard that the claim was judged against.
     gold: Hex64,
     /// One signature for each author, ascending by `agent_id`.
     #[schema(min_items = 1, max_items = 16)]
@@ -415,7 +415,7 @@ pub(crate) struct RuleEnvelope {
     /// The public keys of the authors to believe, the best first.
     #[schema(required = false, min_items = 1, max_items = 64)]
     sources: Vec<Hex64>,
-    /// The value to take where `sources` do not decide.
+    /// Which value wins if the rule's preferred `sources` do not settle a conflict.
     #[schema(required = false, pattern = "^(newest|largest|smallest|longest)$")]
     fallback: String,
     /// With `strict`, `sources` and `fallback` override the evidence. Otherwise they only break

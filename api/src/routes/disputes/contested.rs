@@ -17,7 +17,7 @@ use axum::response::Response;
 use model::lens::Rule;
 use std::sync::Arc;
 
-/// The claims of each value that a row shows.
+/// Limits the list of contested questions to the first 20 claims for each value.
 const SHOWN_CLAIMS: ClaimWindow = ClaimWindow { from: 0, max: 20 };
 
 /// List the contested questions, the worst first, with their number by kind.

@@ -16,7 +16,7 @@ use std::sync::Arc;
 #[utoipa::path(
     get, path = "/v1/history", tag = "read", params(HistoryQuery),
     responses(
-        (status = 200, description = "One page of steps.", body = AnswerHistory),
+        (status = 200, description = "One page of the answer's history.", body = AnswerHistory),
         QueryProblems,
     ),
 )]

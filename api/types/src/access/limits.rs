@@ -34,7 +34,7 @@ pub struct KeyLimits {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(minimum = 1, nullable = false)]
     pub agent_records: Option<u64>,
-    /// Bytes of records per second for each such agent.
+    /// Bytes of records per second for each agent that signs under this key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(minimum = 65536, nullable = false)]
     pub agent_bytes: Option<u64>,

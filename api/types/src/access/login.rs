@@ -16,8 +16,8 @@ pub struct TokenIssuer {
     /// The client secret, if the issuer requires one.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub client_secret: String,
-    /// The loopback addresses to which a command may have the browser redirected. If absent: any
-    /// port of `http://127.0.0.1/`.
+    /// The loopback addresses to which the issuer may redirect the browser during a command-line
+    /// login. If absent: any port of `http://127.0.0.1/`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub redirect_uris: Vec<String>,
     /// The scopes to request. If absent: `openid`, `profile`, `email`, and `groups` if the issuer

@@ -58,7 +58,7 @@ pub struct AffectedClaim {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub period: Option<ShownPeriod>,
-    /// The reason, if the claim is marked as a decision.
+    /// The reason given for the decision, if the claim is marked as one.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub decision: Option<String>,
@@ -103,12 +103,12 @@ impl ShownActEffect {
             return "Your earlier claims could not be read.".to_owned();
         }
         let ended = match self.ended.count {
-            0 => "It ends none of your claims.".to_owned(),
-            count => format!("It ends {count} of your claims."),
+            0 => "The act ends none of your claims.".to_owned(),
+            count => format!("The act ends {count} of your claims."),
         };
         let restored = self.restored.count;
         let sentences = [
-            self.decides.then(|| "It is a decision.".to_owned()),
+            self.decides.then(|| "The act is a decision.".to_owned()),
             self.void.then(|| {
                 "It does not count: you are barred, or have said something else since.".to_owned()
             }),

@@ -204,7 +204,7 @@ impl RequestBody for ActRequest {
         ("now", "whole milliseconds since the Unix epoch"),
         ("timestamp", "whole milliseconds since the Unix epoch"),
         ("subject", "a string"),
-        ("predicate", "a string; only `forget` needs none"),
+        ("predicate", "a string; only `forget` may omit it"),
         (
             "values",
             "1 to 10,000 typed values; to add, remove or forget, at most 1,000",

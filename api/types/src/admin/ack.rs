@@ -6,16 +6,16 @@ use utoipa::ToSchema;
 /// How many different nodes must have synced a record before it is acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum AckLevel {
-    /// The number given by the cluster's settings.
+    /// A write waits for as many nodes as the cluster's settings require.
     #[default]
     Default,
-    /// One node.
+    /// A write waits for one node.
     One,
-    /// Every copy that the cluster keeps.
+    /// A write waits for every copy that the cluster keeps.
     All,
-    /// The default number of nodes, spread over two zones.
+    /// A write waits for the default number of nodes, spread over two zones.
     Zones,
-    /// The default number of nodes, in the coordinator's zone if it has enough.
+    /// A write waits for the default number of nodes, in the coordinator's zone if it has enough.
     Local,
 }
 
@@ -25,12 +25,14 @@ pub enum AckLevel {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum AckScope {
-    /// On whichever nodes respond first, as in releases without this setting.
+    /// A write is acknowledged once enough nodes have it, whatever their zones. Releases without
+    /// this setting behave this way.
     #[default]
     Nodes,
-    /// In two zones at least.
+    /// A write is acknowledged once it is stored in at least two zones.
     Zones,
-    /// In one zone, and soon in a second.
+    /// A write is acknowledged once it is stored in one zone, and must reach a second zone soon
+    /// after.
     Local,
 }
 

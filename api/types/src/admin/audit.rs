@@ -146,7 +146,8 @@ pub struct AuditedRequest {
     /// The response status; 499 if the client disconnected first.
     #[schema(examples(200))]
     pub status: u16,
-    /// The number of requests; 0 in an entry that only lists more of their records.
+    /// The number of identical requests that this audit entry stands for; 0 if it only continues
+    /// another entry's list of record ids.
     pub count: u64,
     /// The ids of the records that the requests sent and that may have been stored, or that they
     /// erased with a subject. When the audit log is full, the oldest ids are dropped before their

@@ -56,7 +56,8 @@ pub struct CurrentAuthorities {
     pub history: Vec<DatedRuling>,
 }
 
-/// A release without `agents_open` counts the records of all agents.
+/// The default for a missing `agents_open`: releases without that field count the records of all
+/// agents.
 pub(super) fn is_open_by_default() -> bool {
     true
 }

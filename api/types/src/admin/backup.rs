@@ -15,7 +15,7 @@ pub struct BackupSummary {
     pub taken_at_ms: u64,
     /// How many records the node had when the backup started, excluding erased ones.
     pub records: u64,
-    /// Bytes of the log.
+    /// The size of the backed-up log, in bytes.
     pub bytes: u64,
     /// How many bytes of the log this backup had to copy.
     pub bytes_copied: u64,

@@ -54,7 +54,7 @@ pub struct ChangeReceipt {
     /// The active version of formats and protocol after the change.
     #[schema(minimum = 1)]
     pub active_version: u16,
-    /// Every node concerned, ascending by name.
+    /// The partition counts of each node concerned, before and after the change, sorted by name.
     pub nodes: Vec<NodeShare>,
 }
 

@@ -37,10 +37,10 @@ pub struct SurvivedFailures {
     /// A human-readable summary of `nodes` and `zones`.
     #[schema(examples("any 2 nodes, or any 1 zone"))]
     pub summary: String,
-    /// How many nodes may be lost, whichever they are.
+    /// How many nodes the cluster can lose and keep working, whichever nodes they are.
     pub nodes: usize,
-    /// How many zones may be lost instead of nodes: 0 or 1. With local acknowledgement, the latest
-    /// writes of a lost zone are lost too.
+    /// How many whole zones the cluster can lose, as an alternative to losing `nodes`: 0 or 1. With
+    /// local acknowledgement, the latest writes of a lost zone are lost too.
     pub zones: usize,
     /// Why a cluster with several zones would not survive the loss of one of them; otherwise null.
     pub zone_risk: Option<String>,
@@ -170,7 +170,8 @@ pub struct ClusterSettings {
 }
 
 impl Default for ClusterSettings {
-    /// Two copies, tiers as they are claimed, and the lenses of a new cluster.
+    /// The settings of a new cluster: each record has two copies, and claims keep their declared
+    /// tiers.
     fn default() -> Self {
         Self {
             replication_factor: 2,

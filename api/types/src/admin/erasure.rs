@@ -11,7 +11,7 @@ use utoipa::ToSchema;
 pub struct FileCopies {
     /// Nodes that have not purged their files yet, or do not respond.
     pub nodes: Vec<String>,
-    /// Nodes that run an earlier release, which cannot purge.
+    /// Nodes that run an earlier release, which cannot purge erased records from its files.
     pub earlier_release: Vec<String>,
 }
 
@@ -66,14 +66,14 @@ pub struct SubjectErasureOrder {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum SubjectErasureStatus {
-    /// Nothing was changed.
+    /// The erasure was only previewed; nothing was erased.
     #[default]
     Preview,
     /// Records remain. Repeat the request: each one erases some of them.
     UnderWay,
-    /// Nothing is left on any node.
+    /// No node has any records about the subject left.
     Erased,
-    /// A status of a later release. No node sends this value.
+    /// An erasure status that only a later release knows. No node sends this value.
     #[serde(other, skip_serializing)]
     Unknown,
 }
@@ -104,8 +104,8 @@ pub struct SubjectErasure {
     /// The nodes whose log, indexes or audit log may still contain traces of the records.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub in_files_of: Vec<String>,
-    /// The nodes on an earlier release, whose index and audit log keep names until they are
-    /// upgraded.
+    /// The nodes on an earlier release, whose index and audit log keep names from the erased
+    /// records until the nodes are upgraded.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_purged_at: Vec<String>,
     /// The nodes whose backups are to be rewritten and may still hold records.

@@ -20,7 +20,7 @@ pub struct ReportedFinding {
     pub what: String,
     /// A description of what still works despite the problem.
     pub meanwhile: String,
-    /// The command or runbook that helps.
+    /// The command or runbook that fixes the problem.
     pub remedy: String,
 }
 

@@ -17,11 +17,11 @@ pub struct LearningOrder {
 /// How the result of a learning run is used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LearningMode {
-    /// The result is stored and takes effect.
+    /// The learned model is stored and takes effect.
     Store,
-    /// The result is only reported.
+    /// The result of learning is reported, but not stored.
     DryRun,
-    /// The run in force for the prefix is repeated, and the two are compared.
+    /// Repeats the learning run in force for the prefix, and checks that the result is the same.
     Check,
 }
 
@@ -29,19 +29,19 @@ pub enum LearningMode {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum LearningStatus {
-    /// A new run is in force.
+    /// The learning run was stored, and its weights now apply.
     Stored,
-    /// The dry run found that a new run would be stored.
+    /// The dry run found that learning would store a new model.
     WouldStore,
-    /// The run in force has the same model, so nothing was stored.
+    /// Learning produced the model that is already in force, so nothing was stored.
     Unchanged,
     /// No question has claims to compare, so nothing was stored.
     NothingToLearn,
-    /// The check reproduced the run in force byte for byte.
+    /// Repeating the learning run in force reproduced its model byte for byte.
     Verified,
-    /// The check computed a model that differs from the run in force.
+    /// Repeating the learning run in force produced a different model.
     Differs,
-    /// An outcome of a later release. No node sends this value.
+    /// A learning outcome that only a later release knows. No node sends this value.
     #[serde(other, skip_serializing)]
     Unknown,
 }
@@ -55,7 +55,7 @@ pub struct LearningReport {
     pub run: Option<String>,
     /// The id of the run that was previously in force for the prefix.
     pub run_before: Option<String>,
-    /// The name of the method.
+    /// The name of the method used to learn the reliability of authors.
     pub method: String,
     /// The run used the records accepted up to this time, `<ms>.<counter>`.
     pub as_of: String,
@@ -71,8 +71,8 @@ pub struct LearningReport {
     /// Such authors are weighted by gold standards only.
     #[serde(default)]
     pub questions_among_few: u64,
-    /// The sampling rate: one question in this many fitted into `learn.memory_bytes_max`; 1 if all
-    /// did.
+    /// Learning sampled one question in this many, to fit into `learn.memory_bytes_max`; 1 if it
+    /// used all questions.
     pub sampled_one_in: u64,
     /// How many new records were stored.
     pub records_stored: u64,
@@ -98,7 +98,8 @@ pub struct ReportedAuthor {
     /// On how many questions the author agrees with the gold standard or, without one, with the
     /// winner. Agreement is not truth: see `checked`.
     pub right: u32,
-    /// How many of the author's questions could be compared.
+    /// The number of questions on which learning compared the author's value with a gold standard
+    /// or the winner.
     pub of: u32,
     /// The author's track record on questions with a gold standard; absent if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]

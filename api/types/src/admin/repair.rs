@@ -54,7 +54,7 @@ pub struct RepairPeer {
 pub enum RepairState {
     /// The nodes had the same records when they were last compared.
     Same,
-    /// Records are being transferred.
+    /// Missing records are being transferred between the two nodes.
     Repairing,
     /// The nodes differ, but repair has not started or is paused on one of them.
     Differing,
@@ -66,11 +66,12 @@ pub enum RepairState {
 /// Totals of the comparisons since a node started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RepairTotals {
-    /// Comparisons that this node ran. In each pair of nodes, one compares for both.
+    /// How many times this node compared its records with a peer's. In each pair of nodes, one
+    /// compares for both.
     pub comparisons: u64,
     /// The network traffic of comparisons in both directions, excluding the records.
     pub metadata_bytes: u64,
-    /// Records that this node received through comparisons, from any peer.
+    /// The number of missing records that this node received from its peers during repair.
     pub bodies: u64,
     /// How many of the received records the node already had.
     pub needless_bodies: u64,
@@ -88,10 +89,10 @@ pub struct AcceptedLoss {
     pub records: u64,
 }
 
-/// The losses that were accepted.
+/// The losses of records that an operator has accepted as permanent.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct AcceptedLosses {
-    /// One for each node that had lost records.
+    /// The accepted losses, one for each node that had lost records.
     pub accepted: Vec<AcceptedLoss>,
 }
 
@@ -108,7 +109,7 @@ pub struct RepairSteering {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, minimum = 65536, maximum = 68719476736u64)]
     pub bytes_per_second: Option<u64>,
-    /// Whether to compare with every other node at once.
+    /// Whether this node compares its records with every other node's immediately.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub now: Option<bool>,

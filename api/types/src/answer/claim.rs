@@ -227,9 +227,9 @@ pub struct Claim {
 pub struct ShownConfirmation {
     /// The id of the edition.
     pub edition: String,
-    /// The timestamp of the claim.
+    /// The claim's original timestamp, before an edition confirmed it.
     pub timestamp: u64,
-    /// The source that the claim names.
+    /// The source that the claim originally cited, before an edition confirmed it.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub source_hash: Option<String>,

@@ -57,7 +57,8 @@ pub struct ListedConflict<A = Answer> {
     /// How much the authors disagree, 0 to 1.
     #[schema(value_type = f64)]
     pub score: Decimal,
-    /// How far numbers lie apart, as a share of the largest; 1 for other values.
+    /// The range of the conflicting numbers, as a fraction of the largest; 1 if the values are not
+    /// numbers.
     #[schema(value_type = f64)]
     pub spread: Decimal,
     /// If claims have validity periods, a time in the most contested one.
@@ -90,7 +91,7 @@ pub struct ContestedMeta {
     /// The names of sources and authors, and the cursor.
     #[serde(flatten)]
     pub page: PageMeta,
-    /// How complete the list is.
+    /// The progress of the node's scan for disputes, which shows how complete the list is.
     pub survey: SurveyProgress,
 }
 
@@ -133,7 +134,7 @@ pub struct AuthorList {
     pub total: u64,
     /// Where the next page begins; null on the last page.
     pub cursor: Option<String>,
-    /// How complete the figures are.
+    /// The progress of the node's scan for disputes, which shows how complete the statistics are.
     pub survey: SurveyProgress,
 }
 
@@ -185,7 +186,7 @@ pub struct AuthorProfile {
     pub author: Option<AuthorSummary>,
     /// Up to ten other authors, sorted by how many losing values they share with this author.
     pub resembles: Vec<SimilarAuthor>,
-    /// How complete the figures are.
+    /// The progress of the node's scan for disputes, which shows how complete the statistics are.
     pub survey: SurveyProgress,
 }
 

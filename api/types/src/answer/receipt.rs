@@ -86,8 +86,9 @@ pub struct NodeSignature {
     pub received_at: String,
     /// The epoch of the placement table that the node used.
     pub epoch: u64,
-    /// Covers `stemedb-v1-receipt:`, the 32 bytes of the id, and the stamp and the epoch as 8
-    /// big-endian bytes each. The stamp is its milliseconds times 65,536, plus its counter.
+    /// The node's signature over `stemedb-v1-receipt:`, the 32 bytes of the id, and the stamp and
+    /// the epoch as 8 big-endian bytes each. The stamp is its milliseconds times 65,536, plus its
+    /// counter.
     #[schema(pattern = "^[0-9a-f]{128}$")]
     pub signature: String,
 }
@@ -115,7 +116,7 @@ impl Receipt {
 }
 
 impl WriteEffect {
-    /// An effect that replaces no claim.
+    /// Describes the effect of a written record that replaces no earlier claim.
     pub fn of(counts: bool, explanation: impl Into<String>) -> Self {
         Self {
             counts,

@@ -71,17 +71,17 @@ pub struct ReviewEstimate {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub accuracy: Option<ShownAccuracy>,
-    /// The cells on which sources disagree.
+    /// The review statistics for the table cells on which sources disagree.
     pub contested: ShownStratum,
-    /// The cells on which sources do not disagree.
+    /// The review statistics for the table cells on which sources do not disagree.
     pub uncontested: ShownStratum,
-    /// How many cells curators have decided. They count as right.
+    /// How many table cells curators have decided. The accuracy estimate counts them as correct.
     pub decided: u64,
     /// How many decided cells were not read because there are too many. The rest are a random
     /// sample.
     pub decided_left_out: u64,
-    /// How many judgements do not count: they may have shaped the present rules or weights, or were
-    /// drawn from other cells.
+    /// How many curator judgements the accuracy estimate ignores, because they may have shaped the
+    /// current rules or weights, or were sampled from other cells.
     pub earlier_judgements: u64,
 }
 

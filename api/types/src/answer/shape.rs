@@ -74,7 +74,8 @@ impl fmt::Display for Decimal {
 /// The resolved result of a query, and how it was produced.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct QueryAnswer<A = Answer> {
-    /// Depends only on the records: identical on every node for the same parameters and `as_of`.
+    /// The answers. They depend only on the records, so they are identical on every node for the
+    /// same parameters and `as_of`.
     #[schema(value_type = QueryResult)]
     pub result: QueryResult<A>,
     /// How this node produced the result.
@@ -220,16 +221,16 @@ pub struct Unanswered {
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[serde(untagged)]
 pub enum Answer {
-    /// From the lens `none`.
+    /// The answer of the lens `none`: all candidate claims, without a winner.
     Candidates(Candidates),
-    /// From the lenses `evidence`, `recency`, `confidence`, `consensus`, `vote_aware_consensus`,
-    /// `authority` and `trust_aware_authority`.
+    /// An answer with a winning claim, from the lenses `evidence`, `recency`, `confidence`,
+    /// `consensus`, `vote_aware_consensus`, `authority` and `trust_aware_authority`.
     Decision(Box<Decided>),
-    /// From the lens `skeptic`.
+    /// The answer of the lens `skeptic`: the competing values, and how contested they are.
     Conflict(Box<Contested>),
-    /// From the lens `layered`.
+    /// The answer of the lens `layered`: a winner for each tier.
     Layers(Box<Layered>),
-    /// From the lens `constraints`.
+    /// The answer of the lens `constraints`: every stated value applies.
     Constraints(Ruled),
 }
 
@@ -330,7 +331,7 @@ pub struct Decided {
     /// The lens's confidence in the winner, 0 to 1; null without a winner.
     #[schema(value_type = Option<f64>)]
     pub confidence: Option<Decimal>,
-    /// Which comparison decided; null without a winner.
+    /// The criterion by which the winning claim was chosen; null without a winner.
     #[schema(value_type = Option<String>, examples("higher_tier"))]
     pub reason: Option<Word>,
     /// A human-readable explanation.
@@ -410,7 +411,7 @@ pub struct Tier {
     /// The lens's confidence in the winner, 0 to 1.
     #[schema(value_type = f64)]
     pub confidence: Decimal,
-    /// Which comparison decided.
+    /// The criterion by which the tier's winning claim was chosen.
     #[schema(value_type = String, examples("only_candidate"))]
     pub reason: Word,
     /// A human-readable explanation.
@@ -448,7 +449,8 @@ pub struct Ruled {
 /// The rules that bind an agent that is about to act, and how they were found.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct ConstraintsAnswer {
-    /// Depends only on the records: identical on every node for the same parameters and `as_of`.
+    /// The constraints. They depend only on the records, so they are identical on every node for
+    /// the same parameters and `as_of`.
     pub result: Constraints,
     /// How this node produced the result, combined over all the questions read.
     pub meta: Meta,
@@ -480,14 +482,14 @@ pub struct Binding {
     pub constraint: Constraint,
 }
 
-/// A claim that would be a rule, but does not bind.
+/// A `must_use` or `forbidden` claim that is excluded, and so does not constrain agents.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Unbinding {
     /// The subject of the claim.
     pub subject: String,
     /// `must_use` or `forbidden`.
     pub predicate: String,
-    /// The claim, and why it does not bind.
+    /// The excluded claim, and why it does not apply as a constraint.
     #[serde(flatten)]
     pub excluded: Excluded,
 }

@@ -18,8 +18,8 @@ pub struct StatementList {
 pub struct StatementsResult {
     /// The statements, sorted by subject.
     pub statements: Vec<ListedStatement>,
-    /// Whether an edition can be based on this list: editions are enabled, and no subject is
-    /// hidden.
+    /// Whether an importer may use this list to confirm unchanged claims with an edition record:
+    /// editions are enabled, and no subject is hidden.
     pub takes_editions: bool,
 }
 

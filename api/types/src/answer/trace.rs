@@ -27,7 +27,7 @@ pub struct SignedRecord {
     pub signature: Option<String>,
 }
 
-/// A record that refers to another record.
+/// A record that retracts or supersedes another, and whether it takes effect.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Judgement {
     /// Whether the judgement counts, because a curator or an author of its target signed it.

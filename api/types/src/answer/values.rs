@@ -119,7 +119,8 @@ pub struct ShownReliability {
     /// On how many questions the author agrees with the gold standard or, without one, with the
     /// winner. Agreement is not truth: see `checked`.
     pub right: u32,
-    /// How many of the author's questions were compared.
+    /// The number of questions on which learning compared the author's value with a gold standard
+    /// or the winner.
     pub of: u32,
     /// The author's track record on questions with a gold standard; absent if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]

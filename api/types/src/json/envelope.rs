@@ -304,7 +304,7 @@ impl EnvelopeFields {
                     return read;
                 }
                 self.unknown.get_or_insert_with(|| {
-                    path.refuse(RefusalCode::UnknownField, "only the fields of the kind")
+                    path.refuse(RefusalCode::UnknownField, "only fields of this record kind")
                 });
                 reader.skip(path)
             }
@@ -494,7 +494,7 @@ impl EnvelopeFields {
             (epochs, how) => {
                 let how = required(how, "supersession", SUPERSESSIONS)?;
                 Some(EpochSuccession::new(
-                    required(epochs, "supersedes", "the epochs that it supersedes")?,
+                    required(epochs, "supersedes", "the ids of the superseded epochs")?,
                     how,
                 )?)
             }

@@ -71,7 +71,7 @@ pub(super) fn object(
     let missing =
         |key, expected| JsonPath::Member(&path, key).refuse(RefusalCode::MissingField, expected);
     let kind = kind.ok_or_else(|| missing("type", TYPES))?;
-    let value = value.ok_or_else(|| missing("value", "a value of that type"))?;
+    let value = value.ok_or_else(|| missing("value", "a value that matches `type`"))?;
     match (&*kind, value) {
         ("Text", ScalarText::Text(text)) => Text::new(text).map(Object::Text),
         ("Reference", ScalarText::Text(text)) => Subject::new(text)
@@ -212,10 +212,8 @@ pub(super) fn refuse_foreign(
 ) -> Result<(), InputRefusal> {
     let mut fields = fields.into_iter();
     match fields.find(|(_, is_present, belongs)| *is_present && !belongs) {
-        Some((name, ..)) => {
-            Err(JsonPath::Field(name)
-                .refuse(RefusalCode::UnknownField, "only the fields of the kind"))
-        }
+        Some((name, ..)) => Err(JsonPath::Field(name)
+            .refuse(RefusalCode::UnknownField, "only fields of this record kind")),
         None => Ok(()),
     }
 }

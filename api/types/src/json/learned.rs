@@ -11,7 +11,7 @@ use model::{InputRefusal, RecordId, RecordKind, RefusalCode, Stamp, Timestamp};
 const STAMP: &str = "a stamp, `<ms>.<counter>`";
 const COUNT: &str = "a whole number, 0 to 2^53 - 1";
 const DATA: &str = "1 to 49,152 bytes in lower-case hex";
-const PARTS: &str = "1 to 1,024 ids of parts";
+const PARTS: &str = "1 to 1,024 ids of the learned model's parts";
 
 /// The fields of a learned run or part that have been parsed so far.
 #[derive(Default)]

@@ -12,7 +12,7 @@ const KEY_CHARS_SHOWN: usize = 64;
 /// A path into a JSON text: its last segment, which links to its parent.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum JsonPath<'p> {
-    /// The whole text.
+    /// The path of the whole JSON text.
     Body,
     /// A member of the outermost object.
     Field(&'p str),

@@ -119,7 +119,7 @@ impl RequestBody for ChangeRequest {
             Some(field) => Err(InputRefusal::new(
                 UnknownField,
                 field,
-                "no such field with this change",
+                "only fields that apply to this kind of change",
             )),
             None => Ok((change, self.plan)),
         }

@@ -131,7 +131,7 @@ impl RequestBody for RulingRequest {
             Some(field) => Err(InputRefusal::new(
                 UnknownField,
                 field,
-                "no such field with this ruling",
+                "only fields that apply to this kind of ruling",
             )),
             None => Ok(ruling),
         }
