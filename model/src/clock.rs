@@ -9,12 +9,14 @@
 
 use crate::time::Stamp;
 
-/// How far ahead of the wall clock a ceiling is reserved, in milliseconds.
+/// How far ahead of the wall clock the ceiling (the durable upper bound on issued stamps) is set,
+/// in milliseconds.
 pub const CEILING_RESERVE_MS: u64 = 1_000;
 /// Maximum time that a ceiling is reserved ahead when syncs are slow, in milliseconds. The reserve
 /// is also capped at half of `clock_offset_max`.
 pub const CEILING_RESERVE_MS_MAX: u64 = 5_000;
-/// The ceiling's reserve, as a multiple of the sync time. It is renewed when half is used.
+/// The ceiling on stamps is set this many disk sync times ahead of the clock. It is renewed when
+/// half of that reserve is used.
 const SYNCS_RESERVED: u64 = 3;
 /// The wall clock may drift from the monotonic clock by 1 ms per this many milliseconds without
 /// counting as a jump. Tools such as `ntpdate` in `cron` step only the wall clock. They correct
@@ -66,7 +68,7 @@ pub enum ClockError {
         "stamp {stamp} lies {ahead_ms} ms ahead of the wall clock, more than {offset_ms_max} ms"
     )]
     TooFarAhead {
-        /// The stamp.
+        /// The peer's stamp that lies in the future.
         stamp: Stamp,
         /// How far the stamp is ahead of the wall clock, in milliseconds.
         ahead_ms: u64,
@@ -86,7 +88,7 @@ pub struct HybridClock {
     last: Stamp,
     ceiling: Stamp,
     offset_ms_max: u64,
-    /// How far ahead ceilings are reserved now.
+    /// How far ahead of the wall clock the next upper bound on stamps is set, in milliseconds.
     reserve_ms: u64,
     /// Baseline of wall minus monotonic time, in milliseconds; `None` before the first check.
     believed_offset_ms: Option<i64>,

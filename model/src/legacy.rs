@@ -16,7 +16,8 @@ use crate::time::{Timestamp, ValidTime};
 /// The first format version with proper types for dates before 1970 and for quarantines.
 pub const TYPED_SINCE: u16 = 3;
 
-/// The first moment after 1970-01-01 whose millisecond value is too large to be a day code.
+/// The first moment in 1970 whose millisecond value cannot be mistaken for a day code, which
+/// encodes an earlier date as days since the year 0.
 pub const AFTER_DAY_CODES: ValidTime = ValidTime(-ValidTime::MIN.0 / DAY_MS + 1);
 
 const DAY_MS: i64 = 86_400_000;
@@ -30,7 +31,8 @@ pub fn decode_time(number: ValidTime) -> ValidTime {
     }
 }
 
-/// The inverse of [`decode_time`]; `None` if the time needs a day code but is not at midnight.
+/// Encodes a validity bound for legacy formats; the inverse of [`decode_time`]. `None` if the time
+/// must be encoded as a whole day but is not at midnight.
 pub fn encode_time(time: ValidTime) -> Option<Timestamp> {
     let number = match time < AFTER_DAY_CODES {
         true => (time.0 % DAY_MS == 0).then_some((time.0 - ValidTime::MIN.0) / DAY_MS)?,

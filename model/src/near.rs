@@ -10,14 +10,14 @@ use crate::record::{ArchivedAssertion, Assertion, Vector};
 pub enum SimilarityQuery {
     /// Matches claims whose vector has the same length and a high enough cosine similarity.
     Vector {
-        /// The vector.
+        /// The embedding to search for.
         vector: Vector,
         /// The minimum cosine similarity, in millionths.
         similarity: Millionths,
     },
     /// Matches claims whose image hash differs in few enough bits.
     Image {
-        /// The hash.
+        /// The perceptual hash of the image to search for.
         hash: VisualHash,
         /// The maximum Hamming distance, 0 to 64.
         bits_max: u32,

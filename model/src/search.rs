@@ -125,7 +125,7 @@ pub struct SearchRank {
     pub score_bits: u32,
     /// The claim's timestamp in milliseconds or, in an unscored search, the bits of its stamp.
     pub time: u64,
-    /// The claim.
+    /// The id of the matching claim.
     pub id: RecordId,
 }
 
@@ -157,7 +157,7 @@ impl SearchRank {
     }
 }
 
-/// A question on which a claim was found.
+/// A search result: a question with at least one matching claim.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FoundClaim {
     /// The question.
@@ -199,7 +199,7 @@ pub struct SearchStatistics {
     pub words: Vec<Option<WordCount>>,
 }
 
-/// How many claims have a word.
+/// The number of claims that match one search word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WordCount {
     /// The strictest mode in which any claim matches the word.
@@ -286,15 +286,15 @@ impl SearchWeights {
 /// The field by which claims are grouped and counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CountedField {
-    /// The subject.
+    /// Counts claims by subject.
     Subject,
-    /// The subject's next path segment after a prefix of this many bytes.
+    /// Counts claims by the subject's next path segment after a prefix of this many bytes.
     Prefix(u16),
-    /// The predicate.
+    /// Counts claims by predicate.
     Predicate,
-    /// The author. A claim with several authors counts for each.
+    /// Counts claims by author. A claim with several authors counts for each.
     Agent,
-    /// The cited source.
+    /// Counts claims by the source that they cite.
     Source,
 }
 

@@ -27,8 +27,8 @@ impl SetLeaf {
     /// The length of a leaf in bytes.
     pub const LENGTH: usize = 16;
 
-    /// The leaf of a record. Every node of every release must agree. Cost: one hash of 72 bytes,
-    /// about 150 ns.
+    /// Computes the hash that represents a record when replicas compare their sets. It must be the
+    /// same on every node and in every release. Cost: one hash of 72 bytes, about 150 ns.
     pub fn of(id: &RecordId, stamp: Stamp, signatures_digest: &[u8; 32]) -> Self {
         let mut hasher = blake3::Hasher::new();
         hasher

@@ -20,7 +20,7 @@ impl Timestamp {
     /// The beginning of 1970.
     pub const EPOCH: Self = Self(0);
 
-    /// The first value that is refused: 2^53.
+    /// The exclusive upper bound of timestamps, in milliseconds: 2^53.
     pub const LIMIT: u64 = 1 << 53;
 
     /// A timestamp of `ms` milliseconds since the Unix epoch; `None` from 2^53 on.
@@ -92,9 +92,11 @@ impl From<Stamp> for ValidTime {
     }
 }
 
-/// The smallest number assumed to be in seconds: 1973 as seconds, 2 January 1970 as milliseconds.
+/// The smallest timestamp that is assumed to be in seconds by mistake: 1973 as seconds, 2 January
+/// 1970 as milliseconds.
 const SECONDS_FROM: u64 = 100_000_000;
-/// The end of the range assumed to be in seconds: 2286 as seconds, April 1970 as milliseconds.
+/// The upper end of the timestamps that are assumed to be in seconds by mistake: the year 2286 as
+/// seconds, April 1970 as milliseconds.
 const SECONDS_TO: u64 = 10_000_000_000;
 /// The first millisecond of the year 10000.
 const YEAR_10000_MS: u64 = 253_402_300_800_000;

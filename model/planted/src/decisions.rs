@@ -13,7 +13,7 @@ macro_rules! decisions {
         }
 
         impl Decision {
-            /// All decisions.
+            /// All tracked fault-handling code paths.
             pub const ALL: &[Self] = &[$(Self::$decision,)*];
 
             /// The decision's name in reports.
@@ -54,11 +54,11 @@ decisions! {
 }
 
 thread_local! {
-    /// Bit set of the decisions that were reached.
+    /// Bit set of the fault-handling code paths that this thread's simulation has taken.
     static REACHED: Cell<u64> = const { Cell::new(0) };
 }
 
-/// Notes that a node in this thread's simulation has made a decision.
+/// Records that a node in this thread's simulation has taken a fault-handling code path.
 pub fn reached(decision: Decision) {
     if AWAKE.get() {
         REACHED.set(REACHED.get() | bit(decision));

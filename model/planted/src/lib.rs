@@ -32,7 +32,8 @@ pub enum PlantedBug {
     FirstEnvelopeStays,
     /// A read of all owners repairs only the first of them.
     ReadRepairSkipsOneSide,
-    /// An owner that returns serves reads at once, before it is in sync with another one.
+    /// An owner that was offline serves reads as soon as it returns, before it is in sync with
+    /// another owner.
     ServedBeforeItMet,
     /// A stamp that lies too far ahead is accepted, and the clock rises to it.
     StampOfTheFutureAdopted,
@@ -58,8 +59,8 @@ pub enum PlantedBug {
     /// A founder that lost its disk founds a cluster of its own, though others report an existing
     /// one.
     WipedFounderFoundsAgain,
-    /// The smaller of two stamps stays even if an owner has closed that time, whichever node sent
-    /// the record.
+    /// When a record arrives again with an earlier stamp, an owner adopts that stamp from any
+    /// sender, even if it has already closed that time to new records.
     MinMergeBelowClosedFrontier,
     /// A new owner reports at once that it has caught up, serves reads, and reports a stable time
     /// up to its closed time.

@@ -117,7 +117,8 @@ fn settle(candidates: &mut [UncheckedSignature<'_>], keys: usize) {
     }
 }
 
-/// `[8](sum(z R) + sum(z k A) - sum(z S) B) = 0`, with one term for each distinct A.
+/// Checks the batch verification equation `[8](sum(z R) + sum(z k A) - sum(z S) B) = 0`, with one
+/// term for each distinct public key A.
 fn all_hold(candidates: &[UncheckedSignature<'_>], keys: usize) -> bool {
     let coefficients = coefficients(candidates);
     let mut base = Scalar::ZERO;

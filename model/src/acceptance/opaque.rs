@@ -29,7 +29,7 @@ pub(super) fn check_authors(opaque: &OpaqueBody) -> Result<(), InputRefusal> {
         _ => Err(InputRefusal::new(
             RefusalCode::BadSignature,
             "authors",
-            "the authors that the canonical bytes name",
+            "the same authors as in the record's signed body",
         )),
     }
 }

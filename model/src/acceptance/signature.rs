@@ -21,11 +21,12 @@ pub(super) enum SignatureVerdict {
 /// The parts of a signature that passed every check but the equation.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SignatureParts {
-    /// R, decoded.
+    /// The signature's curve point R, decoded.
     pub(super) commitment: EdwardsPoint,
-    /// S, below L.
+    /// The signature's scalar S, which is below the group order L.
     pub(super) response: Scalar,
-    /// k, the hash of R, A and the message, modulo L.
+    /// The Ed25519 challenge k: the hash of the point R, the public key and the message, modulo the
+    /// group order.
     pub(super) challenge: Scalar,
 }
 

@@ -7,14 +7,15 @@ use crate::lens::{self, LensTerms};
 use crate::record::{Object, Validity};
 use crate::{InputRefusal, RefusalCode};
 
-/// Maximum number of values that an act may adopt.
+/// Maximum number of currently winning values that an agent may restate as the start of its own
+/// list.
 const VALUES_MAX: usize = 1_000;
 
 /// The values that currently win under the default lens, for an act to restate.
 #[derive(Default)]
 pub(super) struct AdoptedList {
     pub values: Vec<ActValue>,
-    /// The claims that state the adopted values.
+    /// The currently winning claims, whose values the agent will restate as its own.
     pub claims: ClaimSet,
     /// True if there are several values and their order has no meaning.
     pub is_set: bool,

@@ -11,7 +11,8 @@ use crate::{Assertion, Envelope, RecordId, Stamp};
 pub struct ActDraft {
     /// The new claims.
     pub claims: Vec<DraftedClaim>,
-    /// The current values that the act restates before its own. Empty unless it adopts them.
+    /// The currently winning values, which the agent restates before the values that it adds. Empty
+    /// unless the act asks to adopt them.
     pub adopted: Vec<ActValue>,
     /// The retractions.
     pub retractions: Vec<DraftedRetraction>,
@@ -24,8 +25,8 @@ pub struct ActDraft {
     pub effect: ActEffect,
     /// Size of the retractions and their targets, which counts against the budget of one round.
     pub used_bytes: usize,
-    /// True if another round is needed after these records are stored. New claims come in the last
-    /// round.
+    /// True if the act's records did not fit in this draft: store these, then draft again. New
+    /// claims come in the last round.
     pub is_cut: bool,
 }
 
@@ -50,9 +51,9 @@ pub struct DraftedRetraction {
 /// The effect of an act on its agent's earlier claims, within the act's period.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ActEffect {
-    /// The claims that stop counting.
+    /// The agent's earlier claims that stop counting because of the act.
     pub ended: OwnClaims,
-    /// The claims that still count.
+    /// The agent's earlier claims that still count after the act.
     pub kept: OwnClaims,
     /// Replaced claims that count again. This happens if their period differs from that of the
     /// claim that had replaced them.

@@ -103,7 +103,7 @@ pub enum ActRefusal {
     #[error("the claims on this question are about certain periods")]
     AmbiguousPeriod(PeriodChoices),
     /// The act would retract a claim that also holds outside the act's period.
-    #[error("your claim also holds outside that period, and can only be retracted as a whole")]
+    #[error("your claim also holds outside the given period, and can only be retracted as a whole")]
     WiderClaim(PeriodChoices),
     /// The agent may not decide, because it is not a curator of the subject.
     #[error("nothing is decided: agent {0} is not a curator of that subject")]
@@ -111,7 +111,7 @@ pub enum ActRefusal {
     /// The decision would not count.
     #[error(
         "nothing is decided: the agent is blocked or not admitted, has retracted this same \
-         decision, or has said something else since"
+         decision, or has replaced it with a newer claim"
     )]
     WithoutEffect,
     /// The act or one of its records is invalid.

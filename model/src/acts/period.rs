@@ -17,9 +17,11 @@ pub enum ActPeriod {
     /// A period given by name. The bounds come from claims on the question that use this name, or
     /// else from the calendar.
     Named {
-        /// A name such as `2015-2020`, which some sources end at the start of 2020.
+        /// The period's name, such as `2015-2020`. Sources differ on its bounds: some end it at the
+        /// start of 2020.
         name: String,
-        /// The name's bounds on the calendar, if it has any. The act never extends beyond them.
+        /// The bounds that the period's name has on the calendar, if any. The act never extends
+        /// beyond them.
         calendar: Option<Validity>,
     },
 }

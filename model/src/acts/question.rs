@@ -12,8 +12,8 @@ use std::collections::BTreeSet;
 /// The input for drafting an act: the claims on one question, including aliases, and the limits.
 #[derive(Clone, Copy)]
 pub struct ActQuestion<'a> {
-    /// All of the agent's claims, in any order. Includes other agents' claims if
-    /// [`super::Act::reads_others`].
+    /// All of the acting agent's claims on this subject and predicate, in any order. Also includes
+    /// other agents' claims on them if [`super::Act::reads_others`].
     pub claims: &'a [StoredClaim<'a>],
     /// The archived body of each claim, in the same order.
     pub archives: &'a [&'a ArchivedStoredBody<Assertion>],

@@ -27,7 +27,7 @@ pub(super) struct StatementTerms<'a> {
     pub follows: Option<&'a Assertion>,
     /// True if the claims start an unordered list.
     pub is_set: bool,
-    /// The unit of the numbers that a decision chooses between.
+    /// The unit shared by the competing numbers, for a curator's decision that gives no unit.
     pub decided_unit: Option<&'a str>,
 }
 

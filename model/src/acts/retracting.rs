@@ -98,8 +98,8 @@ fn meant(act: &Act, view: &AgentView<'_>, counting: &ClaimSet) -> ClaimSet {
     meant
 }
 
-/// Finds the agent's claims in each period whose statement may lose its last value. They would
-/// count again unless they are also retracted.
+/// Finds the agent's replaced claims that would count again if retracting `ending` emptied its
+/// latest statement for a period, so that they can be retracted too.
 fn replaced_by(
     kind: ActKind,
     view: &AgentView<'_>,

@@ -269,7 +269,8 @@ fn replace(
 }
 
 /// Drafts as many retractions as fit in one round, and returns their targets. One decision and one
-/// claim of `in_the_way` are left for the final round, so that it drafts as the first round did.
+/// claim of `in_the_way` are retracted last, so that the final round drafts the same new claims as
+/// the first would have.
 fn retract(
     act: &Act,
     view: &AgentView<'_>,

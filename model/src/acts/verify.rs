@@ -57,7 +57,11 @@ impl Act {
         let names = self.other_names(draft);
         let is_of_question =
             names == OtherNames::default() || (self.follows_aliases && names == *aliases);
-        ensure(is_of_question, "subject", "only claims on the question")?;
+        ensure(
+            is_of_question,
+            "subject",
+            "only claims on the requested subject and predicate",
+        )?;
         draft.follows.clone().map(accept).transpose()?;
         for drafted in &draft.retractions {
             let is_asked = !matches!(self.kind, ActKind::Say | ActKind::Add)
@@ -73,7 +77,7 @@ impl Act {
         ensure(
             may_adopt || draft.adopted.is_empty(),
             "adopted",
-            "only the act's own values",
+            "only the requested values, with none adopted from other claims",
         )?;
         self.after_adopting(&draft.adopted).verify_claims(draft)
     }
@@ -91,7 +95,7 @@ impl Act {
         ensure(
             has_each_once,
             "claims",
-            "one for each value that the act states",
+            "one claim for each requested value",
         )?;
         let Some(first) = draft.claims.first().map(|it| &it.claim) else {
             return Ok(());
@@ -106,7 +110,7 @@ impl Act {
         ensure(
             is_timely,
             "timestamp",
-            "the timestamp of the act or its list, or a time shortly after now",
+            "the requested timestamp, that of the list being extended, or a time shortly after now",
         )?;
         let period = NamedPeriod::of(first);
         let is_in_period = match &self.period {

@@ -58,6 +58,7 @@ fn is_printed_as(number: f64, text: &str) -> bool {
     ryu_js::Buffer::new().format_finite(number) == text
 }
 
+/// Whether `text` matches JSON's number grammar:
 /// `-? (0 | [1-9][0-9]*) (. [0-9]+)? ([eE] [+-]? [0-9]+)?`
 fn is_json_number(text: &str) -> bool {
     let unsigned = text.strip_prefix('-').unwrap_or(text);

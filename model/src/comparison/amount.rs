@@ -27,7 +27,7 @@ pub(crate) struct CommonAmount<'a> {
 pub(crate) struct CommonUnits<'a> {
     predicate: &'a str,
     met: Vec<ConvertedUnit<'a>>,
-    /// Maximum number of entries in `met`.
+    /// Maximum number of distinct units that are parsed and cached in `met`.
     room: usize,
 }
 

@@ -23,8 +23,9 @@ pub(super) struct ValueCentres {
     leaders: Vec<Option<usize>>,
     /// The centres, in the order in which they were chosen.
     centres: Vec<usize>,
-    /// The centres of stronger tiers that a finer value may still join. Each accepts only one,
-    /// because two days in the same year do not agree with each other.
+    /// The cluster centres from stronger tiers that a more precise value may still join, as a day
+    /// joins its year. Each accepts only one, because two days in the same year do not agree with
+    /// each other.
     unrefined: BTreeSet<usize>,
     free: FreeWeights,
 }
@@ -109,7 +110,7 @@ impl ValueCentres {
     }
 }
 
-/// The weights of the values that no centre has taken.
+/// The weights of the values that are not yet in any cluster.
 struct FreeWeights {
     weights: BTreeMap<usize, Millionths>,
     /// A 1-based Fenwick tree of the weights, for prefix sums.

@@ -280,7 +280,8 @@ fn join_near_numbers(variants: &mut [ValueVariant<'_>], tolerance: Tolerance) {
     }
 }
 
-/// Assigns numbers to `leader`, stopping at the first that already has a centre.
+/// Assigns consecutive values to the cluster of `leader`, stopping at the first value that is
+/// already in a cluster.
 fn take_free<'a>(centres: impl Iterator<Item = &'a mut Option<usize>>, leader: usize) {
     for centre in centres.take_while(|centre| centre.is_none()) {
         *centre = Some(leader);

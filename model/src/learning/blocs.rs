@@ -6,7 +6,8 @@ use super::sample::{QuestionSample, SampledQuestion};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-/// A copier differs from the author that it copies in at most one in this many claims.
+/// An author counts as copying another only if at most 1/N of its claims differ from the other's,
+/// where N is this number.
 const DEPARTS_ONE_IN: usize = 10;
 /// Number of an author's rarest claims that are used to search for the author it copies.
 const PROBES_MAX: usize = 8;
@@ -14,7 +15,8 @@ const PROBES_MAX: usize = 8;
 const ORIGINALS_MAX: usize = 32;
 /// Maximum number of possible originals that are compared with an author in full.
 const COMPARISONS_MAX: usize = 4;
-/// If a question has more voices than this, all from one bloc, they do not check each other.
+/// If more voices than this answer a question and all belong to one bloc of copying authors, their
+/// agreement is not taken as evidence of reliability.
 const BLOC_WITNESSES_MAX: usize = 3;
 
 /// Computes each author's bloc and number of checked statements. Clears `compared` on questions
@@ -34,7 +36,7 @@ pub(super) fn footings(sample: &mut QuestionSample) -> Vec<AuthorFooting> {
     blocs.into_iter().zip(checks).map(footing).collect()
 }
 
-/// A value of a question.
+/// Statistics on one claimed value of a question, used to detect authors who copy each other.
 #[derive(Clone, Copy)]
 struct StatedValue {
     authors: u32,
@@ -108,7 +110,8 @@ fn stated_values(sample: &QuestionSample) -> (Vec<StatedValue>, Vec<Vec<u32>>) {
     (values, stated)
 }
 
-/// Finds the original authors that share the most of an author's rarest claims.
+/// Finds the authors that an author may be copying: the non-copiers that share the most of its
+/// rarest claims.
 fn suspects(
     own: &[u32],
     values: &[StatedValue],
@@ -131,7 +134,8 @@ fn suspects(
     best.map(|(original, _)| original)
 }
 
-/// Whether nearly all of `own` is among `theirs`, and nearly all of its contested part too.
+/// Whether one author appears to copy another: nearly all of its values (`own`) are among the
+/// other's (`theirs`), also when only contested values are counted.
 fn copies(own: &[u32], theirs: &[u32], values: &[StatedValue]) -> bool {
     let is_contested = |place: &&u32| values.get(**place as usize).is_some_and(|v| v.contested);
     let nearly_all = |places: &[u32]| {

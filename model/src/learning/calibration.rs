@@ -4,7 +4,8 @@ use super::arithmetic::{logarithm, power, scaled};
 use crate::lens::{Millionths, WHOLE};
 use std::collections::BTreeMap;
 
-/// Minimum number of gold trials needed to fit a curve.
+/// Minimum number of answers checked against gold standards that is needed to fit a calibration
+/// curve.
 const TRIALS_MIN: usize = 10;
 /// Log odds are clamped to ±12 bits.
 const ODDS_MAX: i64 = 12 * 256;
@@ -14,9 +15,11 @@ const ODDS_STEP: i64 = 64;
 const UNIT: i64 = 16;
 const SLOPE_MAX: u8 = 64;
 const SHIFT_MAX: i8 = 96;
-/// Penalty per squared step between the slope and 1, in 256ths of a bit.
+/// Regularisation of the calibration curve: the penalty per squared step by which its slope differs
+/// from 1, in 256ths of a bit.
 const SLOPE_COST: u64 = 2;
-/// Penalty per squared step between the shift and 0, in 1,024ths of a bit.
+/// Regularisation of the calibration curve: the penalty per squared step by which its shift differs
+/// from 0, in 1,024ths of a bit.
 const SHIFT_COST: u64 = 2;
 
 /// The result of answering a question with its gold standard held out.

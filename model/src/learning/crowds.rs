@@ -6,10 +6,12 @@
 use super::sample::{QuestionSample, SampledQuestion};
 use std::collections::BTreeMap;
 
-/// Minimum effective number of authors in a crowd. Authors with few claims count fractionally.
+/// Minimum effective number of authors for their agreement to show who is reliable. Authors with
+/// few claims count fractionally.
 pub const CROWD_AUTHORS_MIN: usize = 6;
 
-/// Marks each question whose authors belong to a crowd, on its predicate or over all predicates.
+/// Marks each question that has enough connected authors to weigh them by agreement, on its
+/// predicate or over all predicates.
 pub(super) fn mark(sample: &mut QuestionSample) {
     let overall = AuthorCircles::of(sample.questions());
     for predicate in sample.predicates.values_mut() {
@@ -29,7 +31,8 @@ struct AuthorCircles {
     sizes: BTreeMap<u32, CircleSize>,
 }
 
-/// The sum, and the sum of squares, of the statement counts of a circle's authors.
+/// The sum, and the sum of squares, of the statement counts in a group of authors connected by
+/// shared questions.
 #[derive(Clone, Copy, Default)]
 struct CircleSize {
     sum: u128,

@@ -18,8 +18,9 @@ use crate::comparison::Tolerance;
 use crate::lens::{Millionths, WHOLE};
 use std::collections::BTreeMap;
 
-/// To replace the default method (weighted vote or confusion tables), the other one must lead by
-/// more than this: one gold question.
+/// A predicate switches from its default method (weighted vote or confusion tables) only if the
+/// other method scores more than this much higher on gold standards. The margin equals one right
+/// answer.
 const LEAD_MAX: Millionths = 1_000_000;
 /// A predicate gets confusion tables only if labels other than the commonest win at least this
 /// percentage of questions.
@@ -46,7 +47,7 @@ pub struct LearningOutcome {
     pub tolerances: Vec<(String, Tolerance)>,
 }
 
-/// Collects questions and learns from them.
+/// Collects the claims on many questions, and learns from them how reliable each author is.
 #[derive(Debug)]
 pub struct ReliabilityLearner {
     method: LearningMethod,
@@ -219,7 +220,8 @@ fn study(
     (learned, trials)
 }
 
-/// Whether at least half of a predicate's compared questions are answered by a crowd.
+/// Whether at least half of a predicate's compared questions have enough authors to weigh them by
+/// agreement.
 fn is_of_crowd(predicate: &SampledPredicate) -> bool {
     let questions = || predicate.questions.iter();
     questions().filter(|q| q.weighs()).count() >= questions().filter(|q| q.is_among_few()).count()
@@ -242,7 +244,8 @@ fn truth_varies(
     100 * (all - commonest) >= OTHER_WINNERS_PER_CENT_MIN * all
 }
 
-/// Answers each question that has gold and one true value. `answer` gives supports and odds.
+/// Tests `answer` on each single-valued question that has a gold standard. `answer` returns each
+/// value's support and the log odds of the best value.
 fn try_gold(
     predicate: &SampledPredicate,
     answer: impl Fn(&SampledQuestion) -> (Vec<Millionths>, i64),

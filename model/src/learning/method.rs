@@ -2,15 +2,19 @@
 
 use crate::lens::LensVersion;
 
-/// How a model is made, stored and applied. A run names its method, so that it can be repeated.
+/// The algorithm that learns, encodes and applies a model of author reliability. Each learning run
+/// records its method, so that it can be repeated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LearningMethod {
-    /// The method of lens versions 4 and 5. It weighs authors by agreement however few they are,
-    /// treats decisions as a sample of the truth, and gives a probability that ignores who the
-    /// authors are.
+    /// The older way to learn authors' reliability, used by lens versions 4 and 5.
+    ///
+    /// An author gains weight by agreeing with others, even if there are too few authors for that
+    /// to be meaningful. Curators' decisions are used as if they were an unbiased sample of true
+    /// values. An answer's probability does not depend on which authors support it.
     Agreement2,
-    /// Weighs authors by agreement only within a crowd, and checks them only against gold
-    /// standards.
+    /// The way to learn authors' reliability under lens version 6. Agreeing with others raises an
+    /// author's weight only where enough authors answer the same questions. Accuracy is checked
+    /// only against gold standards.
     Agreement3,
 }
 

@@ -11,7 +11,8 @@ const UNCHECKED_FACTOR: Millionths = 250_000;
 /// The evidence that an author is established and independent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct AuthorFooting {
-    /// Number of the author's statements that could be checked.
+    /// Number of the author's statements that could be compared with a gold standard or with other
+    /// authors.
     pub(super) checks: u64,
     /// The number, from 1, of the bloc of authors who copy each other; 0 for none.
     pub(super) bloc: u32,
@@ -31,7 +32,8 @@ impl AuthorFooting {
         UNCHECKED_FACTOR + (WHOLE - UNCHECKED_FACTOR) * self.checks.min(PROVEN_FROM) / PROVEN_FROM
     }
 
-    /// The author's pool: its bloc, or 0 for a new author; `None` if it counts independently.
+    /// The pool of possibly dependent authors whose combined weight is limited: this author's bloc
+    /// of copiers, or 0 for a new author. `None` if the author counts independently.
     fn pool(self) -> Option<u32> {
         if self.bloc == 0 && self.checks >= PROVEN_FROM {
             return None;

@@ -57,7 +57,8 @@ pub(super) struct LearnedPredicate {
     /// number.
     pub(super) records: Vec<(u32, AuthorRecord)>,
     pub(super) tables: Option<ConfusionTables>,
-    /// Calibrates the odds of the confusion tables if there are any, else those of the vote.
+    /// Converts an answer's odds to a probability. The odds come from the predicate's confusion
+    /// tables if it has any, or else from the weighted vote.
     pub(super) curve: Option<CalibrationCurve>,
 }
 

@@ -16,10 +16,11 @@ const AUTHOR_BYTES: usize = 256;
 const PREDICATE_BYTES: usize = 8192;
 /// Maximum length of a value that can be a label.
 const LABEL_BYTES_MAX: usize = 256;
-/// Number of extra halvings of the sample that a question with a gold standard survives.
+/// The training sample is halved whenever it exceeds its memory limit. A question with a gold
+/// standard survives this many extra halvings.
 const GOLD_HALVINGS: u32 = 16;
 
-/// A testimony in compact form.
+/// One voice's statement of one value, stored compactly in the training sample.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SampledClaim {
     pub(super) voice: u32,
@@ -28,7 +29,7 @@ pub(super) struct SampledClaim {
     pub(super) confidence: u32,
 }
 
-/// A question with gold, or with two voices or more.
+/// A training question, which has a gold standard or at least two independent voices.
 #[derive(Debug)]
 pub(super) struct SampledQuestion {
     pub(super) claims: Box<[SampledClaim]>,
@@ -37,12 +38,13 @@ pub(super) struct SampledQuestion {
     pub(super) labels: Box<[u8]>,
     pub(super) gold: Box<[usize]>,
     pub(super) many: bool,
-    /// Whether the question's voices can check each other.
+    /// Whether the question has several independent voices, so that their values can be compared.
     pub(super) compared: bool,
     /// Whether there are enough authors for their agreement to show who is reliable.
     pub(super) is_of_crowd: bool,
     pub(super) numbers: Option<NumberShape>,
-    /// Number of halvings of the sample that this question survives.
+    /// How often the training sample can be halved, to save memory, before this question is
+    /// dropped.
     halvings: u32,
 }
 
@@ -52,11 +54,13 @@ pub(super) struct SampledPredicate {
     pub(super) questions: Vec<SampledQuestion>,
     /// The comparison keys of the predicate's values, unless it is `open`.
     pub(super) labels: Vec<String>,
-    /// True if the values are too many or too long to be labels, or come in lists.
+    /// True if the predicate's values cannot be treated as a small set of class labels: they are
+    /// too many, too long, or come in lists.
     pub(super) open: bool,
 }
 
-/// All questions, or those whose hash ends in `halvings` zero bits.
+/// The training sample: all questions if they fit in memory, or else those whose hash ends in
+/// `halvings` zero bits.
 #[derive(Debug, Default)]
 pub(super) struct QuestionSample {
     pub(super) predicates: BTreeMap<String, SampledPredicate>,
@@ -167,7 +171,8 @@ impl SampledQuestion {
         (self.claims).chunk_by(|a, b| self.many && a.voice == b.voice)
     }
 
-    /// Whether this question can check its authors, against gold or against each other.
+    /// Whether the authors' values on this question can be compared with a gold standard or with
+    /// each other.
     pub(super) fn checks(&self) -> bool {
         self.compared || !self.gold.is_empty()
     }

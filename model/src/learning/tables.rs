@@ -45,7 +45,8 @@ pub(super) struct ConfusionTables {
     pub(super) costs: Vec<u16>,
 }
 
-/// Learns the tables of one predicate.
+/// Learns each author's confusion table for one predicate: how likely it is to state each label,
+/// given the true one.
 #[derive(Debug)]
 pub(super) struct TableLearner<'a> {
     pub(super) tables: ConfusionTables,
@@ -257,7 +258,7 @@ impl<'a> TableLearner<'a> {
         self.tables.costs = costs;
     }
 
-    /// Appends the table of the author of these claims.
+    /// Appends to `costs` the confusion table of the author who made `claims`.
     fn table(&self, claims: &[(u32, u32, u8)], mean: Millionths, costs: &mut Vec<u16>) {
         let labels = self.tables.labels.len();
         let mut counts = vec![LabelNumbers::default(); labels];

@@ -45,9 +45,11 @@ const NAMING_WORDS: [&str; 19] = [
 /// How a question's two most often stated numbers relate to each other.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct NumberShape {
-    /// Index of the smallest tolerance in `STEPS` within which they agree; `None` if there is none.
+    /// Index of the smallest tolerance in `STEPS` within which the question's two most often stated
+    /// numbers agree; `None` if there is none.
     step: Option<u8>,
-    /// The number of digits, if both numbers are integers of the same length.
+    /// The digit count of the question's two most often stated numbers, if both are integers of the
+    /// same length.
     digits: Option<u8>,
 }
 

@@ -12,7 +12,8 @@ const ROUNDS: usize = 10;
 const PRIOR_STATEMENTS: u64 = 10;
 /// Strength, in statements, of the previous error estimate when gold standards update it.
 const PRIOR_GOLD: u64 = 4;
-/// Minimum number of gold-checked statements before they affect an author outside a crowd.
+/// Minimum number of an author's statements checked against gold standards before they affect its
+/// weight, where there are too few authors to weigh by agreement.
 const GOLD_STATEMENTS_MIN: u64 = 5;
 /// Error rates are clamped to stay at least this far from 0 and from 1.
 const ERROR_MIN: Millionths = 1000;
@@ -36,8 +37,8 @@ pub(super) struct WeightedVote<'a> {
     mean_error: Millionths,
     /// Each author's results against the gold standards of all predicates.
     pub(super) gold: AuthorTallies,
-    /// The authors that are in no crowd and have too little gold to be ranked. They all weigh the
-    /// same.
+    /// The authors with too few peers and too few gold standards to estimate their reliability.
+    /// They all weigh the same.
     unranked: BTreeSet<u32>,
 }
 
@@ -123,7 +124,8 @@ impl<'a> WeightedVote<'a> {
     }
 }
 
-/// Finds the authors that are in no crowd and have too few gold-checked statements.
+/// Finds the authors with too few peers and too few gold-checked statements to estimate their
+/// reliability.
 fn unranked(sample: &QuestionSample, gold: &AuthorTallies) -> BTreeSet<u32> {
     let authors_of = |is_wanted: fn(&SampledQuestion) -> bool| {
         let questions = sample

@@ -27,7 +27,7 @@ const CONTESTED_FROM: Millionths = WHOLE / 2;
 /// the fractional parts of their logarithms are unchanged.
 const SPREAD: u64 = 1 << 16;
 
-/// A value that a voice states.
+/// One value that a voice (an independent author or source) states, with its claim and weight.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StatedValue<'c, 'a> {
     /// The number of the voice.

@@ -18,21 +18,22 @@ use std::cmp::Reverse;
 /// How the support for a value is counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SupportRule {
-    /// Each voice counts 1.
+    /// A value's support is its number of voices (independent authors).
     Authors,
-    /// Each voice counts 1,000,000, and votes are added in millionths.
+    /// A value's support is 1,000,000 per voice (independent author), plus its votes in millionths.
     AuthorsAndVotes,
 }
 
-/// A candidate, with the voices that are counted through it.
+/// A candidate claim, with the voices (independent authors) that it contributes to its value's
+/// support.
 struct SupportedCandidate<'s, 'c, 'a> {
     rank: usize,
     candidate: &'s OrderedClaim<'c, 'a>,
     voices: Vec<usize>,
 }
 
-/// The candidates of one value: first those through which a voice counts, then the rest, each
-/// newest first.
+/// The candidate claims that state one value. Claims that contribute a voice come first; both parts
+/// are sorted newest first.
 struct ValueCamp<'m, 's, 'c, 'a> {
     members: &'m [SupportedCandidate<'s, 'c, 'a>],
     /// The voices that state the value, in ascending order.

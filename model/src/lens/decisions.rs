@@ -62,8 +62,8 @@ pub(super) fn is_decision(candidate: &OrderedClaim<'_, '_>, context: &LensContex
         && context.standing.has_curator(candidate.claim.authors)
 }
 
-/// Where the predicate has no unit, gives decisions without one the unit that all other numbers
-/// have: a curator decides between the claims as they stand.
+/// Infers the unit of each curator's decision that states a bare number: the unit shared by the
+/// other claimed numbers. Does nothing if the predicate defines a unit.
 pub(super) fn imply_units(candidates: &mut [OrderedClaim<'_, '_>], context: &LensContext) {
     if context.decisions.is_empty() || !context.unit.trim().is_empty() {
         return;

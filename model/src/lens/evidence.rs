@@ -26,7 +26,7 @@ use crate::learning::{WeighedValues, add_at, stands, weigh};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The decision of the lens, and the numbers behind it.
+/// The winner under the `evidence` lens, with the weights and ties of the competing values.
 pub(super) struct WeighedEvidence {
     pub decision: WinningClaim,
     pub confidence_kind: ConfidenceKind,
@@ -135,7 +135,8 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         median.or_else(|| self.by_support(best, context))
     }
 
-    /// The answer from the preferred claims, whose source was chosen for several predicates.
+    /// Builds the answer from the one source that a rule chose for several related predicates, such
+    /// as latitude and longitude. `tied_groups` are the values of equally good sources.
     pub(super) fn by_joint_source(&self, tied_groups: &BTreeSet<usize>) -> Option<WeighedEvidence> {
         let mut evidence = self.by_preferred_source()?;
         let tied = (self.candidates.iter()).filter(|it| tied_groups.contains(&it.group));
@@ -326,8 +327,9 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         numbers
     }
 
-    /// The median of the numbers in the predicate's unit if there are any, else in the unit with
-    /// the most weight. From version 6 on, those that convert to it count too.
+    /// Answers with the weighted median of the numbers in one unit: the predicate's unit if any
+    /// number has it, or else the unit with the most weight. From lens version 6 on, numbers that
+    /// convert to that unit count too.
     fn by_median(
         &self,
         comparison: ValueComparison,

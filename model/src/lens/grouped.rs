@@ -102,8 +102,8 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
         (self.listed(outcome), Some(summary))
     }
 
-    /// How the candidates differ. From version 6 on, the values of a list that all authors state
-    /// do not differ from each other: only the forms of each one do.
+    /// Classifies how the candidates' values differ. From lens version 6 on, if all authors state
+    /// the same list, its items are not a conflict: only different forms of the same item are.
     fn conflict_kind(&self) -> Option<ConflictKind> {
         if self.groups < 2 || !self.context.has_version_6() || !self.is_one_list() {
             return self.kind;
@@ -151,7 +151,8 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
         outcome
     }
 
-    /// The question as learning sees it: the voices of all tiers, and what curators hold true.
+    /// Converts the candidates into input for learning reliability: the values that authors of all
+    /// tiers state, and the true values according to curators.
     pub(super) fn observed(&self, subject: &'a str, predicate: &'a str) -> ObservedQuestion<'a> {
         let mut held = held(&self.candidates, self.context);
         held.retain(|held| !decisions::is_decision(held.candidate, self.context));

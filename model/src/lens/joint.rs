@@ -20,7 +20,7 @@ pub struct JointRule {
     pub choices: Vec<JointChoice>,
 }
 
-/// The source of several predicates of one subject, in one period.
+/// The one source chosen to supply several related predicates of a subject in one period.
 #[derive(Clone, Debug, PartialEq)]
 pub struct JointChoice {
     /// The period.
@@ -35,13 +35,13 @@ pub struct JointChoice {
 pub(super) struct JointClaims {
     /// The candidate ranks of the source's claims.
     pub ranks: BTreeSet<usize>,
-    /// The groups of other values stated by sources that tie with the chosen one.
+    /// The indices of the competing value groups whose sources rank equally with the chosen source.
     pub tied_groups: BTreeSet<usize>,
 }
 
 impl JointClaims {
-    /// Finds the jointly chosen source's claims; `None` if they would not change the answer
-    /// `alone`.
+    /// Finds the claims of the source that a rule chose for several predicates together. `None` if
+    /// they would not change `alone`, the answer for this predicate by itself.
     pub(super) fn overruling(
         alone: &WeighedEvidence,
         candidates: &[OrderedClaim<'_, '_>],

@@ -4,7 +4,7 @@
 /// How the claims on one question are resolved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Lens {
-    /// The rule.
+    /// The rule by which this lens resolves conflicting claims.
     pub rule: Rule,
     /// Whether claims of superseded epochs are dropped before the rule sees any.
     pub epoch_aware: bool,
@@ -74,9 +74,10 @@ rules! {
     Consensus = "consensus";
     /// The value with the most support from authors and votes together.
     VoteAwareConsensus = "vote_aware_consensus";
-    /// The highest confidence times trust within the strongest populated tier.
+    /// Picks the claim with the highest confidence times author trust, within the strongest tier
+    /// that has claims.
     Authority = "authority";
-    /// Confidence times trust, whatever the tier.
+    /// Picks the claim with the highest confidence times author trust, regardless of tier.
     TrustAwareAuthority = "trust_aware_authority";
     /// A row per value with its share, and how contested the question is.
     Skeptic = "skeptic";
@@ -115,7 +116,7 @@ impl Rule {
 }
 
 impl Lens {
-    /// Every rule, alone and then epoch-aware.
+    /// All lenses: each resolution rule in its plain and its epoch-aware form.
     pub fn all() -> impl Iterator<Item = Self> + Clone {
         [false, true].into_iter().flat_map(|epoch_aware| {
             Rule::ALL.iter().map(move |rule| Self {

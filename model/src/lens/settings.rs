@@ -12,11 +12,11 @@ use super::{Lens, Rule};
 pub enum LensVersion {
     /// Values are compared exactly, and a tie goes to the newer claim, then to the smaller id.
     V4,
-    /// Spellings of a value agree and numbers in different units do not, the number of authors
-    /// breaks a tie before the id does, and answers group their claims by value.
+    /// Different spellings of a value agree, but numbers in different units do not. Ties are broken
+    /// by the number of authors before the claim id. Answers group their claims by value.
     V5,
-    /// Values agree across units, aliases and precision, the order of a list counts, and no tier
-    /// changes which values agree in a stronger one.
+    /// Values can agree despite different units, aliases or precision. Lists in different orders
+    /// disagree. Claims in a weaker tier never affect which values agree in a stronger tier.
     V6,
 }
 

@@ -90,7 +90,8 @@ fn all_differ(claims: &[OrderedClaim<'_, '_>]) -> bool {
 struct LastWordsByAuthor<'s, 'c, 'a> {
     /// The newest statements overall, sorted by author. Empty with cardinality `many`.
     of_anything: Vec<(&'a ArchivedAgentId, LastWords<'s, 'c, 'a>)>,
-    /// The newest statements of a claim's value, keyed by its rank and the author's index in it.
+    /// For each claim and each of its authors, that author's newest statements of the same value.
+    /// Keyed by the claim's rank and the author's index among its authors.
     of_the_same: Vec<((usize, usize), LastWords<'s, 'c, 'a>)>,
 }
 

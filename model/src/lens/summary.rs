@@ -17,7 +17,8 @@ pub struct ValueSummary {
     pub kind: Option<ConflictKind>,
     /// The predicate's unit, which applies to numbers that state none. May be empty.
     pub unit: String,
-    /// From version 6 on, the units that decisions without one take from the other claims.
+    /// The unit inferred from the other claims for each curator's decision that states a number
+    /// without a unit. Empty before lens version 6.
     pub implied_units: BTreeMap<RecordId, String>,
     /// Whether equal amounts in different units agree.
     pub converts_units: bool,
@@ -73,13 +74,13 @@ impl WinnerSupport {
 /// [reason](super::DecidingReason)).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AppliedRule {
-    /// The rule.
+    /// The curator's rule that was applied.
     pub known: Arc<KnownRule>,
     /// Whether some values agree only because this rule lists them as synonyms.
     pub joins_synonyms: bool,
 }
 
-/// One value, in all its spellings.
+/// A summary of the support for one value, including all of its spellings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ValueRow {
     /// Index of the value's best claim.

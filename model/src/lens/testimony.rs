@@ -23,9 +23,11 @@ pub(super) struct HeardQuestion<'s, 'c, 'a> {
 /// one whose claim was accepted first.
 #[derive(Clone, Copy)]
 pub(super) enum VoiceSpeaker {
-    /// The author with the most weight, so that an agreeing author never weakens the voice.
+    /// A shared voice is represented by its author with the most weight, so that an agreeing author
+    /// never weakens it.
     Heaviest,
-    /// The author that signed the source, so that nobody gains its track record by citing it.
+    /// A shared voice is represented by the author that signed the source, so that nobody gains
+    /// that author's track record by citing it.
     Source,
 }
 

@@ -31,7 +31,7 @@ pub struct StoredOutcome<'a> {
     pub signers: &'a [rkyv::Archived<AgentId>],
     /// The agent whose claim was judged.
     pub agent: AgentId,
-    /// The gold standard.
+    /// The id of the gold standard against which the claim was judged.
     pub gold: RecordId,
     /// Whether the claim agrees with the gold standard.
     pub correct: bool,

@@ -38,7 +38,8 @@ pub(super) struct VoiceCounts {
 }
 
 impl VoiceCounts {
-    /// Counts each voice once in every slot to which `place_of` assigns one of its claims.
+    /// Counts the distinct voices in each of `places` buckets. `place_of` maps a claim to its
+    /// bucket, such as its value.
     pub(super) fn of(
         held: &[HeldClaim<'_, '_, '_>],
         places: usize,

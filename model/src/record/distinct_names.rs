@@ -16,9 +16,9 @@ pub struct DistinctNames<Name> {
     pub authors: Authors,
     /// When the authors made the statement.
     pub timestamp: Timestamp,
-    /// One name.
+    /// The first of the two names that are declared distinct.
     pub from: Name,
-    /// The other name.
+    /// The second of the two names that are declared distinct.
     pub to: Name,
 }
 

@@ -170,7 +170,8 @@ impl OpaqueKind for Edition {
         (edition.is_well_formed() && edition.canonical() == canonical).then_some(edition)
     }
 
-    /// The topic is the prefix, so an access key must cover all of the edition's subjects.
+    /// Uses the edition's subject prefix for access checks, so an access key must cover all of its
+    /// subjects.
     fn topic(self) -> OpaqueTopic {
         OpaqueTopic {
             subject: self.prefix,

@@ -21,7 +21,7 @@ macro_rules! text_field {
         pub struct $name(String);
 
         impl $name {
-            /// The limit in bytes of UTF-8.
+            /// Maximum length of the text, in bytes of UTF-8.
             pub const BYTES_MAX: usize = $max;
 
             /// Validates `text` against the type's limits.

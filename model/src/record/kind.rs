@@ -18,7 +18,7 @@ pub enum RecordKind {
     Retraction,
     /// A document or data set that claims cite.
     Source,
-    /// A state of knowledge that claims belong to.
+    /// A named revision that claims can belong to, such as a version of a standard.
     Epoch,
     /// A known true value.
     GoldStandard,
@@ -26,13 +26,15 @@ pub enum RecordKind {
     Outcome,
     /// The definition of a predicate: its meaning and cardinality.
     Predicate,
-    /// A piece of a learned model.
+    /// A chunk of an encoded model of author reliability.
     LearnedPart,
-    /// A run of learning, which names the pieces of its model.
+    /// One run of learning authors' reliability. It lists the records that store the resulting
+    /// model.
     LearnedRun,
     /// Two predicates that have the same meaning.
     PredicateAlias,
-    /// A source still stands by its claims, at a new date.
+    /// A new edition of a source, which confirms its earlier claims at a new date without repeating
+    /// them.
     Edition,
     /// Which source to believe on a predicate, and which of its values mean the same.
     PredicateRule,

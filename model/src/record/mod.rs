@@ -91,7 +91,7 @@ pub enum RecordBody {
     Retraction(Box<Retraction>),
     /// A document or data set that claims cite.
     Source(Box<Source>),
-    /// A state of knowledge that claims belong to.
+    /// A named revision that claims can belong to, such as a version of a standard.
     Epoch(Box<Epoch>),
     /// A known true value.
     GoldStandard(Box<GoldStandard>),

@@ -19,8 +19,8 @@ pub struct Outcome {
     pub agent: AgentId,
     /// Whether the claim agrees with the gold standard.
     pub correct: bool,
-    /// The claim.
+    /// The id of the claim that was judged.
     pub claim: RecordId,
-    /// The gold standard.
+    /// The id of the gold standard against which the claim was judged.
     pub gold: RecordId,
 }

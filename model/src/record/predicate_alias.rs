@@ -17,7 +17,7 @@ pub struct PredicateAlias {
     pub authors: Authors,
     /// When the authors made the alias.
     pub timestamp: Timestamp,
-    /// Another name of `to`.
+    /// The alias: another name for the predicate `to`.
     pub from: Predicate,
     /// The preferred name.
     pub to: Predicate,

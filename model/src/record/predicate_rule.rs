@@ -51,13 +51,13 @@ pub struct RuleTerms {
 /// How a rule chooses between values when its preferred sources do not decide.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RuleFallback {
-    /// The value with the newest claim.
+    /// Prefers the value with the newest claim.
     Newest,
-    /// The largest number, or the latest date.
+    /// Prefers the largest number, or the latest date.
     Largest,
-    /// The smallest number, or the earliest date.
+    /// Prefers the smallest number, or the earliest date.
     Smallest,
-    /// The text with the most characters.
+    /// Prefers the text with the most characters.
     Longest,
 }
 
@@ -126,7 +126,7 @@ impl RuleTerms {
         let mut keys = BTreeSet::new();
         for set in &self.synonyms {
             if set.len() < 2 || set.iter().any(|value| value.as_str().trim().is_empty()) {
-                let expected = "sets of two or more values, none of them empty";
+                let expected = "synonym sets of two or more values, none of them empty";
                 return refuse(RefusalCode::Empty, "synonyms", expected.into());
             }
             let key = |value: &Brief| comparison_key(ClaimValue::Text(value.as_str()));

@@ -19,12 +19,14 @@ pub struct Validity {
     to: Option<i64>,
 }
 
-/// Subtracted when storing an early time that is not a day code, to mark it as negative. All other
-/// bounds are stored exactly as they appear in the signed body.
+/// Subtracted when storing an early time that is not a day code (the legacy encoding of dates
+/// before 1970), to mark it as negative. All other bounds are stored exactly as they appear in the
+/// signed body.
 const EARLY_BIAS: i64 = 1 << 62;
 
 impl Validity {
-    /// The body version `v` of a claim with a bound that would otherwise be read as a day code.
+    /// The body version `v` which says that a claim's validity bounds are plain milliseconds. Used
+    /// if a bound would otherwise be read as a day code, the legacy encoding of dates before 1970.
     pub const EXACT_BODY_VERSION: u64 = 2;
     /// The description of a valid bound, for error messages.
     pub const EXPECTED: &str =

@@ -36,7 +36,7 @@ impl<Entry> QuestionLottery<Entry> {
         }
     }
 
-    /// Total number of questions offered so far.
+    /// Total number of questions considered for the sample so far, whether kept or not.
     pub fn offered(&self) -> u64 {
         self.offered
     }

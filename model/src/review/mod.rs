@@ -19,6 +19,6 @@ pub use estimate::{AccuracyInterval, ReviewAdvice, ReviewTally, Stratum, Stratum
 pub use proposals::{ProposedOrder, SourceRecords};
 pub use question::{JudgedAnswer, ReviewedQuestion, SourceVerdict};
 
-/// The meta key that marks a decision on a question which was drawn at random. Its value names
-/// the cells that it was drawn from.
+/// The meta key that marks a curator's decision as part of a random review sample. Its value names
+/// the table cells from which the sample was drawn.
 pub const SAMPLE_META_KEY: &str = "sample";

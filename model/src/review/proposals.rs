@@ -9,7 +9,8 @@ use crate::id::AgentId;
 use crate::record::RuleTerms;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Minimum number of judged disputes, over all predicates, needed to propose an order.
+/// Minimum number of disputes that curators must have judged, over all predicates, before a ranking
+/// of sources is proposed.
 const DISPUTES_MIN: usize = 10;
 /// Strength, in judgements, of the broader accuracy that serves as a prior.
 const PRIOR_JUDGEMENTS: f64 = 4.0;
@@ -28,7 +29,8 @@ pub struct SourceRecords {
 pub struct ProposedOrder {
     /// The sources, best first.
     pub sources: Vec<AgentId>,
-    /// True if the order does better when it overrides the evidence than when it only breaks ties.
+    /// True if the proposed ranking of sources gets more disputes right when it overrides the
+    /// evidence than when it only breaks ties.
     pub is_strict: bool,
     /// How many disputes were judged.
     pub judged: usize,

@@ -2,8 +2,8 @@
 
 use super::SYMBOLS_KEPT;
 
-/// The indices of an item below [`SYMBOLS_KEPT`], rising from 0: about `2 ln(SYMBOLS_KEPT/2 + 1)`
-/// of them.
+/// An iterator over the indices of the sketch symbols that contain one item. They rise from 0 and
+/// stay below [`SYMBOLS_KEPT`]; there are about `2 ln(SYMBOLS_KEPT/2 + 1)` of them.
 ///
 /// Index `i` is among them with probability `1/(1 + i/2)`, whichever others are. The next one after
 /// `i` then lies above `n` with probability `(i+1)(i+2) / ((n+1)(n+2))`, the product of `j/(j+2)`
@@ -49,7 +49,8 @@ impl Iterator for SymbolIndices {
     }
 }
 
-/// The least `n` for which `(n+1)(n+2) / ((i+1)(i+2))` is above `2^32 / (draw+1)`; `None` from
+/// Computes the next symbol index after `index` (`i`) from the random number `draw`. It is the
+/// least `n` for which `(n+1)(n+2) / ((i+1)(i+2))` is above `2^32 / (draw+1)`; `None` from
 /// [`SYMBOLS_KEPT`] on.
 ///
 /// `(n+1)(n+2)` is above a whole number `q` where `(2n+3)^2` is above `4q+1`. No step rounds: `i`
@@ -71,7 +72,7 @@ mod tests {
 
     const KEPT: u32 = 1_024;
 
-    /// [`after`] as its documentation defines it.
+    /// A reference implementation of [`after`], which searches for the index.
     fn after_by_search(index: u32, draw: u32) -> Option<u32> {
         let at = |n: u32| u128::from(n + 1) * u128::from(n + 2);
         (index + 1..KEPT).find(|n| at(*n) * (u128::from(draw) + 1) > at(index) << 32)

@@ -30,7 +30,7 @@ impl SketchKey {
         }
     }
 
-    /// The number with which this key was derived.
+    /// The number that was used to derive this sketch key from the cluster's set key.
     pub fn number(&self) -> u32 {
         self.number
     }
@@ -88,7 +88,7 @@ impl SketchItem {
     const MS_BITS: u32 = 47;
     const HASH_BITS: u32 = 40;
 
-    /// The item of an element. Cost: one hash of 16 bytes, about 150 ns.
+    /// Creates the sketch entry for a record. Cost: one hash of 16 bytes, about 150 ns.
     pub fn of(key: &SketchKey, home: Home, stamp: Stamp, leaf: SetLeaf) -> Self {
         Self {
             home,

@@ -31,9 +31,9 @@ pub struct CellView<'a> {
     pub values: Vec<Quantity<'a>>,
     /// Whether different spellings are different values.
     pub is_exact: bool,
-    /// Whether the question waits for a curator.
+    /// Whether the cell's value is disputed and awaits a curator's decision.
     pub is_contested: bool,
-    /// Whether an opposing value has as much support.
+    /// Whether an opposing value has as much support as the cell's winning value.
     pub is_tie: bool,
 }
 

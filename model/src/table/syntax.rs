@@ -150,7 +150,7 @@ struct TokenPhrase<'a> {
 impl<'a> TokenPhrase<'a> {
     fn condition(mut self) -> PhraseResult<ColumnCondition> {
         if self.split("or").len() > 1 {
-            return Err("`in (a, b)` in place of `or`, or quotes around a text with that word");
+            return Err("`in (a, b)` in place of `or`, or quotes around a text that contains `or`");
         }
         if self.take("not") || self.take("(") {
             return Err("a column first");

@@ -6,7 +6,7 @@ use crate::comparison::{
 use crate::lens::{ClaimValue, Resolution};
 use std::collections::BTreeMap;
 
-/// A value, and the unit in force if it is a number.
+/// A winning value, with its effective unit if it is a number.
 type HeldQuantity<'a> = (ClaimValue<'a>, String);
 
 /// The winning values of an answer. The default is empty.

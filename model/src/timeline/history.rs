@@ -53,7 +53,8 @@ pub struct AcceptanceStep {
 /// Why a history has a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum StepCause {
-    /// Anything else, such as a release from quarantine or the end of a period.
+    /// The step has a cause other than a new claim or a retraction, such as a release from
+    /// quarantine or the end of a period.
     Other,
     /// Claims were retracted or quarantined, or their source was withdrawn.
     Retraction,
@@ -89,7 +90,8 @@ struct AcceptanceSweep<'t> {
     retractions: BTreeMap<RecordId, Vec<(&'t ClaimRetraction, RetractionTimes)>>,
     /// Claims that have a parent, keyed by the parent's id.
     successors: BTreeMap<RecordId, Vec<StoredClaim<'t>>>,
-    /// The moments that the sweep has yet to visit, in ascending order.
+    /// The times at which claims may start or stop counting that the history has yet to visit, in
+    /// ascending order.
     moments: Vec<ClaimMoment>,
     live: LiveClaims<'t>,
     /// A scratch copy of the timeline's context, holding the retractions of one claim at a time.

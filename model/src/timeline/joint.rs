@@ -19,8 +19,8 @@ struct JointQuestion<'q, 't> {
     resolution: Resolution,
 }
 
-/// Chooses the joint source for each period. Pass one `evidence` timeline per predicate, in the
-/// rule's order.
+/// Chooses, for each period, one source for all predicates that a rule ties together. Pass one
+/// `evidence` timeline per predicate, in the rule's order.
 pub fn choose_joint_sources(timelines: &[QuestionTimeline<'_>]) -> Vec<JointChoice> {
     let mut periods = BTreeMap::<_, (Validity, Vec<JointQuestion<'_, '_>>)>::new();
     for timeline in timelines {
@@ -103,7 +103,8 @@ impl JointQuestion<'_, '_> {
             .collect()
     }
 
-    /// All claims of the values that contenders state. Other authors who agree add their weight.
+    /// The indices of all claims, by any author, that agree with a value stated by one of
+    /// `contenders`.
     fn agreeing_with(&self, contenders: &BTreeSet<AgentId>) -> Vec<usize> {
         let row = |number| self.resolution.support()?.row(number);
         let numbered = || self.claims.iter().copied().enumerate();

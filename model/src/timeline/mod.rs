@@ -58,7 +58,7 @@ pub struct QuestionTimeline<'t> {
 }
 
 impl TimelineTerms<'_> {
-    /// The answer for one moment.
+    /// Resolves `claims` as they stand at the single moment that these terms select.
     pub fn resolve(&self, claims: &[StoredClaim<'_>], context: &LensContext) -> Resolution {
         match self.lens {
             Some(lens) => lens::resolve_chosen(lens, claims, &self.terms, context, self.chosen),

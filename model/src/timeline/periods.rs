@@ -74,7 +74,8 @@ impl QuestionTimeline<'_> {
         sweep.into_periods(first)
     }
 
-    /// The undated claims that count; `None` if there is no time at which only they do.
+    /// The indices of the counting claims that have no validity period; `None` if there is no time
+    /// at which they are the only claims that count.
     fn undated(&self) -> Option<Vec<usize>> {
         let (dated, undated): (Vec<_>, Vec<_>) =
             (self.upheld_claims()).partition(|(_, claim)| claim.validity.is_bounded());
@@ -113,7 +114,8 @@ pub fn undated_moment(dated: impl IntoIterator<Item = Validity>) -> Option<Valid
     covered_to.or(latest_gap)
 }
 
-/// A cursor that moves between stretches in either direction. Stretch `n` comes after `n` cuts.
+/// A cursor that moves through time in either direction and tracks which claims are valid. A cut is
+/// a time at which a claim begins or ends; stretch `n` is the interval after `n` cuts.
 struct ValiditySweep<'t> {
     cuts: Vec<(ValidTime, ValidityCut)>,
     stretch: usize,

@@ -40,7 +40,8 @@ pub struct TableRow {
 
 struct ClaimTenure {
     validity: Validity,
-    /// The period of this tenure's row; `None` if an earlier tenure's row covers the whole claim.
+    /// The period of the table row for this stretch of time in which the claim wins; `None` if the
+    /// row of an earlier stretch covers the whole claim.
     row: Option<Validity>,
     is_dated: bool,
     period: usize,
@@ -277,7 +278,8 @@ mod tests {
         Validity::new(from, to).unwrap()
     }
 
-    /// Claims are named by a letter. A capital has a position in a list.
+    /// Builds a test period whose claims are named by letters. A capital letter means that the
+    /// claim has a list position.
     fn held(validity: Validity, claims: &[(char, Validity)]) -> HeldInPeriod {
         HeldInPeriod {
             validity,

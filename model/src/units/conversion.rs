@@ -10,7 +10,7 @@ use super::written::{UnitTerm, WrittenUnit};
 /// Significant digits kept when a conversion is not just a power of ten. Floating-point errors lie
 /// beyond them.
 const DIGITS: i32 = 14;
-/// A result with up to this many digits is not rounded: 6 ft is 1.8288 m.
+/// A converted number with up to this many digits is not rounded: 6 ft is 1.8288 m.
 const SHORT_DIGITS_MAX: i32 = 8;
 /// Minimum number of significant digits kept when a longer result is rounded.
 const STATED_DIGITS_MIN: i32 = 4;

@@ -26,7 +26,7 @@ pub(super) enum BaseQuantity {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct UnitSize {
     pub quantity: BaseQuantity,
-    /// 2 for an area, 3 for a volume.
+    /// The power of the base quantity: 2 for an area, 3 for a volume.
     pub exponent: i32,
     pub factor: f64,
     pub power: i32,

@@ -9,7 +9,7 @@ use crate::comparison::unit_key;
 const TEXT_BYTES_MAX: usize = 120;
 /// Maximum number of words in a unit's name.
 const NAME_WORDS_MAX: usize = 3;
-/// Names that stand for a quotient.
+/// Unit names that abbreviate one unit divided by another, with their expansions.
 const QUOTIENTS: [(&str, &str); 6] = [
     ("mph", "mi/h"),
     ("kph", "km/h"),
@@ -31,7 +31,7 @@ pub struct WrittenUnit {
 /// A numerator or a denominator: `1000 t of wheat`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct UnitTerm {
-    /// The power of ten.
+    /// The term's scale as a power of ten: 3 for `1000 t`.
     pub power: i32,
     /// The known unit at the start of the term, if any.
     pub measure: Option<UnitSize>,
