@@ -15,7 +15,7 @@ use terminal::text::{fraction, grouped, harmless, millionths, number, percent};
 pub enum ClaimPlace {
     /// The winning claim.
     Winner,
-    /// Another value that the winner does not contradict.
+    /// The value is not the winner, but does not conflict with it.
     Beside,
     /// A further claim that states a winning value.
     Supporting,
@@ -114,7 +114,7 @@ pub(crate) fn value_of<'a>(
     row.map_or((&claim.object, None), |row| (&row.object, row.share))
 }
 
-/// The values, in the order of [`placed`].
+/// Groups an answer's claims by value, in the order of [`placed`].
 pub(crate) fn value_lines(decided: &Decided) -> Vec<ValueLine<'_>> {
     let mut lines: Vec<_> = values(decided).iter().map(ValueLine::of).collect();
     for (claim, place) in placed(decided) {

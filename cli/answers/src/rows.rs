@@ -284,7 +284,7 @@ fn missing(meta: &Meta) -> impl Iterator<Item = String> {
     let warning = |count: usize, what: &str| {
         (count > 0).then(|| format!("{} {what}: see --json", counted(count as u64, "question")))
     };
-    let damaged = warning(meta.damaged.len(), "left out for damaged claims");
+    let damaged = warning(meta.damaged.len(), "left out because of damaged claims");
     let abridged = warning(meta.abridged.len(), "answered from the newest claims");
     let more = meta.more_claims.iter().map(more_claims);
     let lost = meta

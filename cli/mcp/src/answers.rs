@@ -51,7 +51,7 @@ impl AgentReply<'_> {
         lines.extend(named.map(|list| line("supports", list)));
         if ranked.supporting.len() > SUPPORTERS_MAX {
             let more = grouped((ranked.supporting.len() - SUPPORTERS_MAX) as u64);
-            lines.push(format!("{more} more support it: see the history"));
+            lines.push(format!("{more} more support this value: see the history"));
         }
         lines.extend(ranked.overruled.iter().map(|list| line("overruled", list)));
         let excluded = answer.excluded().iter();

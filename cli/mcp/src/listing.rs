@@ -98,7 +98,10 @@ pub(super) fn words(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String
         .map(|it| format!("{} ({})", it.name, it.claims))
         .collect();
     let notes = [
-        (words.len() > WORDS_MAX, "There are more: give a prefix."),
+        (
+            words.len() > WORDS_MAX,
+            "There are more properties: give a subject prefix.",
+        ),
         (is_behind, INDEX_BEHIND),
         (may_be_incomplete, INCOMPLETE),
     ];

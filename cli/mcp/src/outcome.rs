@@ -153,7 +153,7 @@ pub(super) fn remaining(call: &ToolCall<'_>, page: &QueryAnswer) -> Vec<String> 
     let mut lines: Vec<_> = known.map(line).take(NAMED_MAX + 1).collect();
     if lines.len() > NAMED_MAX {
         lines.truncate(NAMED_MAX);
-        lines.push("There is more: see `ask`.".to_owned());
+        lines.push("More values remain: see `ask`.".to_owned());
     }
     lines
 }

@@ -93,7 +93,7 @@ impl FoundLines {
         let is_partial = self.lines.first().is_some_and(|best| !best.has_all_words);
         let notes = [
             (!guessed.is_empty()).then(|| format!("Only approximate matches for: {guessed}.")),
-            is_partial.then(|| "None of these has all the words.".to_owned()),
+            is_partial.then(|| "No result has all the keywords.".to_owned()),
             self.is_behind.then(|| INDEX_BEHIND.to_owned()),
             self.may_be_incomplete.then(|| INCOMPLETE.to_owned()),
         ];

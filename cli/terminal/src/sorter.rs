@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 /// How many bytes are sorted in memory. Most imports have fewer, and need no file.
 const RUN_BYTES_MAX: usize = 4 << 20;
-/// How much of each run is read at once.
+/// Bytes read at a time from each sorted run in the temporary file.
 const READ_BYTES: usize = 4096;
 
 /// Sorts byte strings, spilling sorted runs to a temporary file.

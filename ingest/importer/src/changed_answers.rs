@@ -21,7 +21,7 @@ pub(super) struct ImportedSubjects {
     /// The first distinct subjects, up to `SUBJECTS_MAX + 1` so that overflow is detectable.
     first: BTreeSet<String>,
     prefix: Option<String>,
-    /// Whether answers may have changed on questions that got no claim.
+    /// Whether the import may also have changed answers to questions on which it made no claim.
     pub(super) reach_further: bool,
 }
 

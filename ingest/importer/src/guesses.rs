@@ -184,7 +184,7 @@ impl<'a> TableGuesses<'a> {
                 TextReason::Codes(_) | TextReason::Words(_) | TextReason::Width => stored.has_codes,
             };
             let (column_type, note) = if has_numbers && is_evident {
-                (ColumnType::Mixed, stays("like the stored ones"))
+                (ColumnType::Mixed, stays("like the values already stored"))
             } else if !has_numbers && (is_evident || is_stored_as_text) {
                 let note = format!(
                     "`{name}` {why}, so all its cells are text; --type '{name}=number' or \

@@ -155,7 +155,7 @@ fn begin(folder: &Path, stem: &str) -> io::Result<(File, String)> {
             opened => return Ok((opened?, name)),
         }
     }
-    Err(io::Error::other("too many imports have that name"))
+    Err(io::Error::other("too many imports have the same name"))
 }
 
 /// A finished or interrupted import, as read from its journal.

@@ -25,7 +25,8 @@ pub struct ImportLedger {
     path: PathBuf,
     /// Index of the entries that existed when `load` ran.
     index: Option<LedgerIndex>,
-    /// Timestamps carried over from entries in the older format, keyed by content hash.
+    /// Claim timestamps found under the ledger's older keys (line hashes), keyed here by content
+    /// hash.
     carried: BTreeMap<[u8; 32], Timestamp>,
     /// Results of the last `look_up`; `None` for a key that is not in the ledger.
     looked_up: BTreeMap<[u8; 32], Option<Timestamp>>,

@@ -64,7 +64,7 @@ impl TableDraft {
         let unfit = |fault, table: &Table, file: &ImportFile| {
             let mut failure = unfit(fault, table, &file.name);
             if let (CommandFailure::Refused(why), Some(_)) = (&mut failure, &options.planned) {
-                why.push_str("\nIf it is gone or has another name, change its line in the plan.");
+                why.push_str("\nIf the column is gone or renamed, change its line in the plan.");
             }
             failure
         };

@@ -124,7 +124,7 @@ impl ImportRun<'_, '_> {
             ListingEnd::Left => {}
             ListingEnd::TooLong => tell(
                 "the file was not compared with all earlier claims of its sources; `--prune \
-                 --dry-run` shows what it no longer has",
+                 --dry-run` shows the claims that the file no longer has",
             ),
             ListingEnd::Whole => {
                 if prune.is_some() && !self.sender.dry_run {
@@ -165,7 +165,8 @@ impl ImportRun<'_, '_> {
         Ok(())
     }
 
-    /// Sends the held claims that have this `fate` and whose author passes `is_meant`.
+    /// Sends the buffered claims whose comparison with the node gave `fate`, and whose author
+    /// passes `is_meant`.
     fn send_held(
         &mut self,
         held: &mut HeldClaims,

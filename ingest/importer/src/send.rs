@@ -44,7 +44,7 @@ pub(super) enum SendPayload {
     Envelope(Vec<u8>),
     /// An envelope that the import generated itself, such as a retraction or an edition.
     Own(OwnRecord, Vec<u8>),
-    /// The envelope of the source that the line names; it is not counted.
+    /// The signed source record that a line cites. It is not counted in the import's summary.
     Source(Vec<u8>),
     /// A claim that must be signed before it is sent.
     Claim(Box<ImportedClaim>),

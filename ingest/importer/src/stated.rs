@@ -186,8 +186,9 @@ impl StatedAnswer {
             .filter(move |claim| claim.period.is_none() || periods.contains(&claim.period))
     }
 
-    /// Selects the claims to re-sign, with their new timestamps: claims of the file that do not
-    /// count although nothing in it is newer, and all its other claims of the same date.
+    /// Selects the claims to re-sign, with their new timestamps. These are the file's claims that
+    /// do not count on the node although the file has no newer one, plus its other claims of the
+    /// same date.
     fn said_anew(
         &self,
         known: &[KnownClaim],

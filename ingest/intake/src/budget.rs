@@ -8,11 +8,12 @@ use std::time::Duration;
 pub(crate) const MEMORY_BYTES_MAX: usize = 2 << 30;
 /// The byte budget that every file gets, however small.
 const BASE_BYTES: usize = 128 << 20;
-/// Extra budget per byte of the file. `{},` in JSON is the densest ordinary text, at 235.
+/// Bytes of memory allowed per byte of the file, on top of the base budget. The most expensive
+/// ordinary input, `{},` in JSON, needs 235.
 const BYTES_PER_BYTE: usize = 256;
 /// The time that every file gets for computing its rows.
 const BASE_TIME: Duration = Duration::from_secs(20);
-/// A file gets one extra second for this many bytes of its size.
+/// The time limit for reading a file grows by one second for this many bytes of its size.
 const BYTES_PER_SECOND: usize = 1 << 20;
 
 /// Counts the estimated size of a file's values, before they are allocated.

@@ -31,11 +31,11 @@ pub struct ClaimedColumn {
 /// Where a predicate's name comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PredicateOrigin {
-    /// A column name in the header.
+    /// The predicate comes from a column name in the header.
     Columns,
-    /// The mapping's own `predicate`.
+    /// The predicate comes from the mapping's `predicate` setting.
     Measure,
-    /// A cell of each row.
+    /// The predicate comes from a cell of each row.
     Rows,
 }
 
@@ -46,7 +46,8 @@ pub struct ColumnSurvey {
     planned: Mapping,
     /// `planned`, plus provisional predicates for columns whose predicates would collide.
     followed: Mapping,
-    /// Maps each provisional predicate to the one that was already taken.
+    /// For columns renamed to avoid a collision, maps the provisional predicate to the original
+    /// one.
     displaced: BTreeMap<String, String>,
     /// Columns that have a rule but have not appeared in any table yet.
     absent: BTreeSet<String>,
@@ -68,7 +69,8 @@ impl ColumnSurvey {
         }
     }
 
-    /// Gives a new column another predicate if its own is taken in this table.
+    /// Renames the predicate of each unplanned column that would collide with another in this
+    /// table.
     ///
     /// # Errors
     ///

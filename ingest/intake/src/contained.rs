@@ -28,7 +28,9 @@ pub(crate) fn contained<T>(read: impl FnOnce() -> Result<T, TableError>) -> Resu
     result.unwrap_or_else(|panic| {
         let text = panic.downcast_ref::<String>().map(String::as_str);
         let why = text.or_else(|| panic.downcast_ref::<&str>().copied());
-        Err(TableError::damaged(why.unwrap_or("it cannot be decoded")))
+        Err(TableError::damaged(
+            why.unwrap_or("the file cannot be decoded"),
+        ))
     })
 }
 

@@ -53,7 +53,7 @@ fn has_dimensions(head: &[u8]) -> bool {
     head.get(first.len()) == Some(&b'\t') && first.contains(&b'\\') && first.iter().all(is_name)
 }
 
-/// Gives each dimension in the first cell a cell of its own.
+/// Splits the first cell of a Eurostat TSV line, such as `unit,geo`, into one cell per dimension.
 fn split_dimensions((place, mut cells): CellLine) -> CellLine {
     let first = cells.first().and_then(Value::as_str).unwrap_or_default();
     let dimensions = first.split('\\').next().unwrap_or_default().split(',');

@@ -42,7 +42,7 @@ impl<R: Read> CountedLines<R> {
         }
     }
 
-    /// The number of the first line that was read since the last call and is not empty.
+    /// Returns the number of the first non-empty line read since the previous call.
     pub(crate) fn take_first_line(&mut self) -> u64 {
         self.first_line.take().unwrap_or(self.line)
     }

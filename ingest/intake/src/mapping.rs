@@ -146,9 +146,9 @@ impl ColumnRule {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ColumnType {
-    /// Texts, as they are written.
+    /// Cells are kept as text, exactly as written.
     Text,
-    /// Numbers, also with leading zeros. A row with anything else is refused.
+    /// Cells are parsed as numbers, even with leading zeros. A row with any other value is refused.
     Number,
     /// Each cell's type is inferred from its content.
     Mixed,

@@ -27,7 +27,8 @@ const AMONG_NUMBERS: [&str; 8] = [
 ];
 /// Eurostat's flag letters, which most other statistical offices also use.
 const FLAG_LETTERS: &[u8] = b"bcdefinprsuz";
-/// Units that consist of flag letters and must not be mistaken for flags.
+/// Units that could be mistaken for statistical flags (letters after a number, like `p` for
+/// provisional).
 const NO_FLAGS: [&str; 8] = ["bn", "bps", "cd", "cr", "in", "ins", "ns", "ps"];
 const FLAG_BYTES_MAX: usize = 12;
 /// Maximum distinct example texts remembered per column.

@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 /// Candidate names for the column that holds each record's key. The first one that no record uses
 /// is chosen.
 const KEYS: [&str; 3] = ["key", "member", "member key"];
-/// From this many members on, they count as records if most share one field. Fewer must be more
-/// alike.
+/// A JSON object with at least this many members is read as a table if most of them share one
+/// field. Members of smaller objects must be more alike.
 const MANY: usize = 20;
-/// Minimum members for an object to be preferred to a list. Two similar members are usually just
-/// parts of one response.
+/// Minimum members for a JSON object to be read as the table in preference to a list. Two similar
+/// members are usually just parts of one response.
 const MEMBERS_BESIDE_LIST_MIN: usize = 3;
 
 type Fields = Map<String, Value>;
@@ -111,14 +111,14 @@ impl MemberTable {
         };
         let note = format!(
             "each member{place} is a record, with its name as `{}`{left_out}; --records names a \
-             list, or `{WHOLE}` for the document as one",
+             list, or `{WHOLE}` for the document as one record",
             self.key
         );
         (records, Some(note))
     }
 }
 
-/// Whether all members share two fields with the first.
+/// Whether all members of a JSON object share two fields with its first member.
 fn are_all_alike(fields: &Fields) -> bool {
     let first = fields.values().next().and_then(Value::as_object);
     let is_like_first = |member: &Value| {
@@ -131,7 +131,7 @@ fn are_all_alike(fields: &Fields) -> bool {
     fields.len() >= 2 && fields.values().all(is_like_first)
 }
 
-/// Whether there are many members, and four of five have one field in common.
+/// Whether a JSON object has many members, and 80 % of them share a field.
 fn are_mostly_alike(fields: &Fields) -> bool {
     if fields.len() < MANY {
         return false;

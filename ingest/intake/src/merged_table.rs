@@ -195,9 +195,9 @@ impl Mapping {
         notes.map(ToString::to_string).collect()
     }
 
-    /// Adapts the mapping to one table: uses the table's spelling, and drops the rules of columns
-    /// that it lacks, as one file of a folder may. A skip rule stays and causes a refusal, since
-    /// the column may have been renamed.
+    /// Adapts the mapping to one table, such as one file of a folder: uses the table's spelling of
+    /// column names, and drops the rules for missing columns. A rule that skips a missing column
+    /// stays and causes a refusal, since the column may have been renamed.
     #[must_use]
     pub fn fitted_to(&self, table: &Table) -> Self {
         let mut mapping = self.clone();

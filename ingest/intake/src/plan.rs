@@ -143,7 +143,8 @@ impl TablePlan {
         }
     }
 
-    /// The role of a column in a row that names this predicate.
+    /// Returns a column's role in one row, applying the mapping rule of the predicate that the row
+    /// names.
     pub(crate) fn role_in_row(
         &mut self,
         column: &Arc<str>,

@@ -24,7 +24,7 @@ const ID_WORDS: [&str; 13] = [
     "icao",
     "iata",
 ];
-/// Words that indicate an id only in the first column. Elsewhere they indicate a count.
+/// Words in a column name that indicate an id if it is the first column, and otherwise a count.
 const FIRST_ID_WORDS: [&str; 3] = ["no", "nr", "number"];
 /// Maximum id columns tried as the subject.
 const IDS_MAX: usize = 4;

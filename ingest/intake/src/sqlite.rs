@@ -283,7 +283,7 @@ fn row(
         bytes += value.as_bytes().map_or(0, <[u8]>::len);
         let Some(cell) = cell(value).filter(|_| bytes as u64 <= LINE_BYTES_MAX) else {
             let expected = "UTF-8 text, and at most 16 MiB in a row";
-            let found = format!("something else in the column {name}");
+            let found = format!("invalid text or too much data in the column {name}");
             return Ok((Row::broken(place, expected, found), bytes));
         };
         cells.push((Arc::clone(name), cell));

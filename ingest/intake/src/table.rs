@@ -151,7 +151,7 @@ pub enum TableError {
     TooManyCells(u64),
     /// The table has too many columns.
     TooWide,
-    /// The line of this number is too long.
+    /// A line is too long. Holds its line number.
     LongLine(u64),
     /// The requested sheet or list does not exist. Holds the available names.
     NoSheet(Vec<String>),

@@ -71,7 +71,7 @@ pub(crate) fn holds_names(column: &str) -> bool {
 pub(crate) struct AmbiguousCell {
     /// The expected form, with the flag that resolves the ambiguity.
     pub(crate) expected: &'static str,
-    /// The cell, with both readings.
+    /// The ambiguous cell and its two possible meanings, for the error message.
     pub(crate) found: String,
 }
 

@@ -100,7 +100,7 @@ impl<'a> YamlReader<'a> {
         }
     }
 
-    /// The value that begins with `first`.
+    /// Parses the YAML value that starts with the event `first`, and converts it to JSON.
     fn value(&mut self, first: Event<'a>, depth: usize) -> Result<Value, TableError> {
         if depth > DEPTH_MAX {
             return Err(self.too_deep());

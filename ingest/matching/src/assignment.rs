@@ -20,7 +20,7 @@ const SURE_SIMILARITY: f32 = 0.35;
 /// Log-odds penalty if a row may have any number of matches, since no competing pair then lowers a
 /// weak pair's probability.
 const UNRIVALLED_LOG_ODDS: f32 = 4.0;
-/// A competing pair is mentioned in the reason if it has at least this share of the pair's
+/// The explanation of a match mentions a competing pair that has at least this share of the match's
 /// probability.
 const NAMED_RIVAL_SHARE: f32 = 0.2;
 

@@ -12,8 +12,8 @@ use std::collections::BinaryHeap;
 const GROUP_ROWS_MAX: usize = 64;
 /// Log-odds bonus for two rows that are linked through a third.
 const LINK_LOG_ODDS: f32 = 2.0;
-/// Minimum share of its probability that a pair keeps, however dissimilar the rows it would link,
-/// so that a person still reviews it.
+/// A pair's match probability is lowered if joining it would also link dissimilar rows. It keeps at
+/// least this share, so that a person still reviews the pair.
 const LINKED_SHARE_MIN: f32 = 0.25;
 
 /// A candidate pair with its match probability and its closest competitor.

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 /// Maximum pairs of rows sampled to compare columns.
 const SAMPLE_ROWS: usize = 1_000;
-/// Approximate limit on the pairs of values compared in those rows.
+/// Approximate limit on the pairs of values sampled to decide which columns match.
 const SAMPLE_VALUES: usize = 300_000;
 /// Maximum columns that share a blocking key. More common keys yield no candidates.
 const BLOCK_MAX: usize = 200;
@@ -29,13 +29,13 @@ const NAME_SLOPE: f32 = 10.0;
 const VALUES_SLOPE: f32 = 12.0;
 /// The level of agreement, from chance (0) to equal (1), that is no evidence either way.
 const VALUES_NEUTRAL: f32 = 0.25;
-/// Agreement is scaled by the headroom above chance, which is small for columns like years. This is
-/// added to the headroom to limit that scaling.
+/// Two columns' agreement is scaled by the gap between chance agreement and 1. This constant widens
+/// the gap, so that a small one (as with years) does not inflate the score.
 const ROOM_MIN: f32 = 0.15;
 /// Number of compared values at which their evidence gets half its full weight.
 const HALF_TRUSTED_VALUES: f32 = 3.0;
-/// Minimum compared values for keeping columns apart as unrelated, even under the same name. Their
-/// lead over chance must be below `UNRELATED_LEAD`.
+/// Minimum values compared before two columns, even of the same name, can count as unrelated. Their
+/// similarity must also exceed chance by less than `UNRELATED_LEAD`.
 const UNRELATED_COUNT_MIN: f32 = 8.0;
 const UNRELATED_LEAD: f32 = 0.05;
 
@@ -73,7 +73,8 @@ struct ColumnEvidence {
     in_twins: RunningMean,
     /// Similarity of the numbers in matching rows, without unit conversion.
     as_written: RunningMean,
-    /// Total similarity gained by unit conversion.
+    /// How much unit conversion raises the similarity of two columns, summed over the compared
+    /// values.
     conversion_gain: f32,
     /// Baseline similarity in unrelated rows. Two yes/no columns, for example, often agree by
     /// chance.

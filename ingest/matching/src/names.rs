@@ -17,7 +17,7 @@ pub(crate) struct NameWord {
     /// Whether a full stop follows the word, marking an abbreviation.
     is_shortened: bool,
     is_capitals: bool,
-    /// Rare words weigh more.
+    /// The word's weight when names are compared. Rare words weigh more.
     weight: f64,
 }
 

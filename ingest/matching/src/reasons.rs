@@ -4,11 +4,11 @@ use crate::clusters::ScoredPair;
 use crate::comparison::{Feature, RowComparer};
 use crate::table::TableCell;
 
-/// Minimum similarity at which a reason lists a column under "same".
+/// Minimum similarity at which the explanation of a match lists a column under "same".
 const SAME: f32 = 0.999;
-/// Minimum similarity at which a reason calls two values alike.
+/// Minimum similarity at which the explanation of a match calls two values alike.
 const ALIKE: f32 = 0.5;
-/// Maximum column names in one list.
+/// Maximum column names per list in the explanation of a match.
 const COLUMNS_NAMED_MAX: usize = 6;
 
 /// Explains a proposed alias. `shown` are the rows that the proposal names: the pair's own, or rows

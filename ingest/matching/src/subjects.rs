@@ -10,7 +10,7 @@ const NAME_LETTERS_MIN: usize = 3;
 /// as built from cells.
 const REPEATED_SHARE_MIN: f32 = 0.9;
 
-/// The role of a row's subject.
+/// How a row's subject is used in matching: as a name, as an id, or as a repeat of a cell.
 #[derive(Clone, Copy)]
 pub(crate) struct RowSubject<'t> {
     /// The subject's last path segment; empty if that is an id or is not needed for comparisons.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 /// Maximum values kept per row.
 const VALUES_MAX: usize = 1_024;
-/// Maximum characters of a text that a reason quotes.
+/// Maximum characters of a text quoted in the explanation of a match.
 const QUOTED_CHARS_MAX: usize = 60;
 
 /// The inclusive start and exclusive end of a period; `None` if unbounded.
@@ -58,7 +58,8 @@ pub(crate) struct FinishedTable {
     pub(crate) columns: Vec<TableColumn>,
     pub(crate) sources: Vec<String>,
     pub(crate) units: Vec<String>,
-    /// The period of undated values, if there are any.
+    /// The index of the unbounded period, which undated values use; `None` if there are no such
+    /// values.
     pub(crate) all_time: Option<u32>,
 }
 

@@ -24,7 +24,7 @@ pub(crate) struct TripleWeights(Vec<f32>);
 #[derive(Clone, Copy, Default)]
 pub(crate) struct TripleOverlap {
     pub(crate) cosine: f32,
-    /// The shared weight divided by the weight of the lighter set.
+    /// The weight of the shared trigrams, divided by the total weight of the lighter set.
     pub(crate) containment: f32,
 }
 

@@ -18,7 +18,8 @@ const VARIANCE_MIN: f32 = 0.03;
 /// The point between the mean similarity of non-matches (0) and of matches (1) that is no evidence
 /// either way.
 const NEUTRAL_PLACE: f32 = 0.45;
-/// A fitted neutral similarity is at least this share of its prior.
+/// Lower bound on a feature's learned neutral point (the similarity that is no evidence for or
+/// against a match), as a share of its prior.
 const NEUTRAL_SHARE_MIN: f32 = 0.6;
 
 /// The weight of each feature, indexed by [`Feature::place`].

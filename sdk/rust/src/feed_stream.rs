@@ -37,7 +37,7 @@ pub struct FeedStream<'a> {
     /// A client of the admin listener, used to discover other nodes for failover.
     admin: &'a NodeClient,
     path: &'static str,
-    /// For a table's changes, whether the reader has yet to catch up.
+    /// Whether a feed of table changes has yet to catch up. Unused for a feed of records.
     is_behind: bool,
     /// The query parameters that select the records.
     filters: Vec<(&'static str, String)>,

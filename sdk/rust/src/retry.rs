@@ -9,20 +9,20 @@ use std::time::Duration;
 pub struct RetryPolicy {
     /// Maximum number of consecutive attempts without progress.
     pub attempts_max: u32,
-    /// The first wait. Each further one is twice as long.
+    /// The delay before the first retry. It doubles with each further retry.
     pub wait_min: Duration,
-    /// The longest wait, even if a node asks for a longer one.
+    /// The maximum delay between retries, even if a node asks for a longer one.
     pub wait_max: Duration,
 }
 
 /// How one attempt ended.
 #[derive(Debug)]
 pub enum Attempt<T> {
-    /// Another attempt would change nothing.
+    /// The result is final: a retry would not change it.
     Final(T),
-    /// Another attempt may do better.
+    /// The attempt failed, but a retry may succeed.
     Retry {
-        /// The result, if no other attempt follows.
+        /// The result to return if the operation is not retried.
         outcome: T,
         /// Whether a part of the work got done. The count of attempts then starts again.
         made_progress: bool,

@@ -104,7 +104,7 @@ struct ContestedPage {
 struct ContestedQuestion {
     kind: ConflictKind,
     score: f64,
-    /// The range of the numbers, as a share of the largest; 1 for texts.
+    /// The range of the competing numbers, as a share of the largest; 1 for text values.
     spread: f64,
     rank: QuestionRank,
     /// When the values are valid; empty if they have no period.

@@ -156,7 +156,7 @@ fn unsigned(mut fields: JsonFields<'_>) -> Result<UnsignedClaim, InputRefusal> {
         return Err(InputRefusal::new(
             RefusalCode::UnknownField,
             "authors",
-            "no authors: the key of the source signs",
+            "no authors, since the import signs with the source's key",
         ));
     }
     fields.no_misspelt()?;

@@ -21,8 +21,8 @@ use stemedb_client::{ClientError, NodeClient};
 use terminal::failure::CommandFailure;
 use terminal::sorter::SortedEntries;
 
-/// Without `--prune`, the listing stops this many pages after it has cost as much as sending the
-/// file.
+/// Extra pages of stored statements to fetch once fetching has cost as much as resending the file.
+/// The comparison then stops, unless `--prune` is given.
 const SPARE_PAGES: u64 = 5;
 
 /// The result of comparing a file with the node's stored claims.
@@ -45,7 +45,7 @@ pub(crate) struct ComparedFile {
     dropped_cells: u64,
 }
 
-/// How far the node's list was read.
+/// Why the import stopped reading the node's list of stored statements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ListingEnd {
     Whole,
@@ -62,19 +62,19 @@ struct ComparedSource {
     confirmable: u64,
     /// Whether a stored, unchanged claim cites a different source record than the file does.
     changes_source: bool,
-    /// Stored cells within `extent` that the file lacks. This list and `changed` stop at one more
-    /// than the maximum exceptions of an edition.
+    /// Stored cells within `extent` that the file lacks. This list and `changed` stop growing once
+    /// they exceed the number of exceptions that an edition record can hold.
     lacking: Vec<CellKey>,
     changed: Vec<CellKey>,
 }
 
-/// Why a page of the list is missing.
+/// Why a page of the node's stored statements could not be read.
 enum ListingFailure {
     Node(ClientError),
     File(io::Error),
 }
 
-/// A cell as the node lists it.
+/// A stored cell (one source's values for a question and period), from the node's statement list.
 #[derive(Clone, Copy)]
 struct KnownCell<'a> {
     statement: &'a ListedStatement,
@@ -435,8 +435,8 @@ fn fate_of(claims: &[FileEntry<'_>], known: KnownCell<'_>) -> ClaimFate {
     }
 }
 
-/// Whether a new claim in one of the cells of a question would replace claims in another. Then all
-/// are sent, or none.
+/// Whether a question's claims must be sent all together or not at all. This holds if their periods
+/// overlap or one is unnamed, since a new claim could then replace those of another period.
 fn are_tied(claims: &[FileEntry<'_>]) -> bool {
     let mut spans = Vec::from_iter(claims.iter().map(|it| (it.from_ms, it.to_ms, it.period)));
     spans.sort_unstable();

@@ -13,7 +13,7 @@ use stemedb_client::NodeClient;
 /// The parameters of `GET /v1/statements`.
 pub(super) type ListTerms = Vec<(&'static str, String)>;
 
-/// A thread that fetches a page for each permit.
+/// A thread that prefetches the node's stored statements, one page per permit.
 #[derive(Debug)]
 pub(super) struct EarlyPages {
     terms: ListTerms,
@@ -42,7 +42,8 @@ impl EarlyPages {
         })
     }
 
-    /// Lets the thread fetch one more page. Permits keep a short file from fetching a long list.
+    /// Lets the prefetch thread fetch one more page of stored statements. This pacing keeps a short
+    /// file from fetching a long list.
     pub(super) fn permit_page(&self) {
         self.permits.try_send(()).ok(); // the thread is busy or finished
     }

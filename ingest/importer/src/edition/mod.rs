@@ -26,7 +26,7 @@ use terminal::sorter::EntrySorter;
 
 /// How many predicates and periods of a source are remembered. Further ones are never pruned.
 const NAMES_MAX: usize = 100_000;
-/// Fetching one page of the node's list costs about as much as sending this many claims.
+/// Fetching one page of stored statements costs about as much as sending this many claims.
 const CLAIMS_FOR_A_PAGE: u64 = 1_000;
 
 /// Which earlier claims `--prune` retracts.
@@ -43,7 +43,8 @@ pub enum PruneScope {
 /// Collects a file's claims from previously known sources, for comparison with the node.
 #[derive(Debug, Default)]
 pub(super) struct FileEdition {
-    /// Whether claims wait for the comparison. If not, they are sent as they come.
+    /// Whether claims are buffered until the file has been compared with the stored claims. If not,
+    /// they are sent at once.
     pub(super) holds_back: bool,
     /// The client for prefetching the statement list; `None` once that has started or is ruled out.
     client: Option<NodeClient>,
@@ -109,8 +110,8 @@ impl FileEdition {
         self.sources.extend(silent);
     }
 
-    /// Cancels prefetching because of a signed record: it is sent at once, and the list must
-    /// include it.
+    /// Cancels the prefetch of stored statements when the input has an already signed record. That
+    /// record is sent at once, so prefetched pages could miss it.
     pub(super) fn note_envelope(&mut self) {
         (self.client, self.early) = (None, None);
     }

@@ -30,7 +30,8 @@ pub struct UnitConverter {
     stored: StoredUnits,
     predicates: BTreeMap<String, MetPredicate>,
     pairs: usize,
-    /// Number of values whose (predicate, unit) pair was beyond `PAIRS_MAX`.
+    /// Number of values whose (predicate, unit) pair did not fit in the cache of `PAIRS_MAX`
+    /// entries.
     unlisted: u64,
 }
 

@@ -113,7 +113,7 @@ impl UnitNote<'_> {
         let example = conversion.apply(1.0).unwrap_or_default();
         let whose = match (self.is_defined, self.met.plan.is_adopted) {
             (true, _) => ", the predicate's unit",
-            (false, true) => ", as in its other claims",
+            (false, true) => ", as in the predicate's other claims",
             (false, false) => "",
         };
         Some(harmless(&format!(
@@ -127,8 +127,8 @@ impl UnitNote<'_> {
     fn kept(&self) -> Option<String> {
         let predicate = self.predicate;
         let why = match self.met.plan.doubt.as_ref()? {
-            UnitDoubt::Ambiguous => "it has several meanings; write the unit out".to_owned(),
-            UnitDoubt::Unknown => "it is not a known unit".to_owned(),
+            UnitDoubt::Ambiguous => "the unit is ambiguous; write its full name".to_owned(),
+            UnitDoubt::Unknown => "the unit is not recognised".to_owned(),
             UnitDoubt::UnlikeDefined(unit) => {
                 format!("it cannot be converted to the predicate's unit, {unit}")
             }

@@ -28,8 +28,8 @@ pub(super) struct UnitPlan {
     pub doubt: Option<UnitDoubt>,
     /// Whether the written unit is known but cannot be converted to the predicate's unit.
     pub is_unlike: bool,
-    /// Whether the target unit was adopted from elsewhere, rather than being the written unit
-    /// without its scale.
+    /// Whether the target unit is the predicate's, rather than just the written unit without its
+    /// scale (such as "thousand").
     pub is_adopted: bool,
 }
 

@@ -111,7 +111,8 @@ pub(super) fn understates_sizes(writer: &str) -> bool {
     version.lt([1, 2, 9])
 }
 
-/// The pages of a column in a row group. All its columns share `held_bytes`.
+/// Opens a page reader for one column of a Parquet row group. `held_bytes` tracks the page memory
+/// of all the group's columns.
 pub(super) fn column_pages(
     file: &ParquetBytes,
     chunk: &ColumnChunkMetaData,

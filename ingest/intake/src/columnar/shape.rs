@@ -204,7 +204,7 @@ impl<'a> RowAssembly<'a> {
             return Ok(None);
         }
         match self.columns.iter().find(|column| !column.is_used_up()) {
-            Some(column) => Err(column.damaged("does not fit the lists of its row")),
+            Some(column) => Err(column.damaged("does not match the list structure of its row")),
             None => Ok(Some(record)),
         }
     }

@@ -20,7 +20,7 @@ const BINARY: &str = "binary values, which are kept as hexadecimal text";
 /// The logical type of a column. The time variants hold the nanoseconds per tick.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum StoredAs {
-    /// Signed numbers, Booleans, and bytes that may be text.
+    /// A Parquet column of signed numbers, booleans, or bytes that may be text.
     Plain,
     Text,
     Binary,

@@ -21,11 +21,13 @@ pub(super) enum FirstLine {
 /// How a cell of the candidate header compares with the cells below it.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum CellLikeness {
-    /// A word or a year above numbers, or a word above dates.
+    /// The candidate header cell looks like a column name: a word or a year above numbers, or a
+    /// word above dates.
     Label,
-    /// A number above numbers, and whether it is of similar magnitude.
+    /// The candidate header cell is a number, like the cells below it. The boolean is true if their
+    /// magnitudes are similar.
     Number(f64, bool),
-    /// A date above dates, or a text that recurs below.
+    /// The candidate header cell looks like data: a date above dates, or a text that recurs below.
     Value,
     Open,
 }

@@ -56,7 +56,7 @@ impl<'a> HeaderSearch<'a> {
         self.lines.get(places).unwrap_or_default()
     }
 
-    /// The end of a header that begins at `top`.
+    /// Returns the end index of the header whose first line is at index `top`.
     fn end(&self, top: usize) -> usize {
         // A line of one cell is a title.
         let is_title = self.lines.get(top).is_none_or(|line| filled(&line.1) < 2);
@@ -151,8 +151,8 @@ impl<'a> HeaderSearch<'a> {
         named * 3 > self.used.len() * 2 || (reaches_the_end && named + 1 == self.used.len())
     }
 
-    /// Whether the line at `place` has numbers like the rows, directly below a header that leaves
-    /// up to half of the columns without a name.
+    /// Whether the line at `place` is the first data row: it has numbers like later rows, and
+    /// directly follows a line that names at least half of the columns.
     fn is_first_row(&self, place: usize) -> bool {
         let [upper, line, rows @ ..] = self.at(place.wrapping_sub(1)..self.lines.len()) else {
             return false;

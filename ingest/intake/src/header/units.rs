@@ -2,7 +2,7 @@
 
 use super::CellLine;
 
-/// How much of a title is quoted.
+/// Maximum characters of a table's title quoted in a warning.
 const TITLE_CHARS_MAX: usize = 120;
 /// Words that state a unit wherever they stand, in the singular and in lower case.
 const UNIT_WORDS: [&str; 21] = [

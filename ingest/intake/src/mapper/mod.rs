@@ -56,9 +56,10 @@ pub struct RowMapper {
 /// Statistics on the types of one predicate's values.
 #[derive(Clone, Debug, Default)]
 struct PropertyKinds {
-    /// Counts over all of the first rows, and over later rows that pass the filter.
+    /// Counts of numbers and texts in all of the first rows, and in later rows that pass the
+    /// filter.
     known: ValueKinds,
-    /// Counts over the emitted claims, excluding texts allowed by `--keep`.
+    /// Counts of numbers and texts in the emitted claims, excluding texts allowed by `--keep`.
     claimed: ValueKinds,
     evidence: TypeEvidence,
 }
@@ -206,7 +207,7 @@ impl RowMapper {
         Ok(reading)
     }
 
-    /// Adds the values of a cell that is not empty.
+    /// Parses a non-empty cell, and adds its values to `reading`.
     fn read_values(
         &mut self,
         (row, cell): (&Row, &Value),
@@ -309,7 +310,7 @@ impl RowMapper {
         })?;
         let source = filled(
             &mapping.source,
-            "a non-empty cell (--source names one for all rows)",
+            "a non-empty cell (--source sets one source for all rows)",
         )?;
         let date = mapping.published(row)?;
         // Without its period a value would count in every year.
@@ -522,7 +523,7 @@ fn type_of(value: &Value) -> &'static str {
     }
 }
 
-/// Adds the fields that a claim does not have.
+/// Sets each of `fields` on the JSON claim, unless the claim already has that field.
 fn fill_in<const N: usize>(claim: &mut Value, fields: [(&str, Option<Value>); N]) {
     for (name, value) in fields {
         if let (Some(value), Some(claim)) = (value, claim.as_object_mut()) {

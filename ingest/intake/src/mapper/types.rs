@@ -35,9 +35,9 @@ pub struct TextProposal {
 /// Why numbers may be meant as text.
 #[derive(Debug, PartialEq, Eq)]
 pub enum TextReason {
-    /// The column also has codes, like this one.
+    /// The column also has codes that are not numbers. Holds an example.
     Codes(String),
-    /// The column mostly has words; this is one of its numbers.
+    /// The column mostly has words. Holds one of its numbers as an example.
     Words(String),
     /// Only the column's name suggests codes.
     Name,

@@ -22,12 +22,13 @@ pub(super) struct BlankNames {
     names: Vec<(Digest, usize)>,
 }
 
-/// The statements on one side of a node: those that it is the subject of, or the object.
+/// The RDF statements in one direction of a blank node: either outgoing or incoming.
 #[derive(Clone, Debug, Default)]
 struct NodeEdges {
-    /// Statements whose other end is an IRI or a literal.
+    /// Hashes of the RDF statements that link this blank node to an IRI or a literal.
     ground: Vec<Digest>,
-    /// Statements whose other end is the blank node of this number.
+    /// Hashes of the RDF statements that link this blank node to another, each with the other's
+    /// index.
     links: Vec<(Digest, usize)>,
 }
 

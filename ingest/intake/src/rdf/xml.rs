@@ -10,7 +10,7 @@ use oxrdf::vocab::rdf;
 use oxrdf::{BlankNode, GraphName, Literal, NamedNode, NamedOrBlankNode, Quad, Term};
 
 const RDF: &str = "http://www.w3.org/1999/02/22-rdf-syntax-ns#";
-/// Names that belong to the syntax, or once did.
+/// The `rdf:` names that the RDF/XML syntax reserves, including obsolete ones.
 const RESERVED: [&str; 10] = [
     "RDF",
     "ID",
@@ -102,7 +102,8 @@ impl XmlScope {
         Ok(literal.into())
     }
 
-    /// The node that an element names by the attribute `by_iri`, or by `rdf:nodeID`.
+    /// Returns the RDF node that an element identifies with the attribute `by_iri` or with
+    /// `rdf:nodeID`; `None` if it has neither.
     fn named(
         &self,
         element: &XmlElement,

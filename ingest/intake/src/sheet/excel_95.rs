@@ -7,12 +7,13 @@ use bytes::Bytes;
 
 /// The constant prefix of the first record of a BIFF5 workbook.
 const WORKBOOK_START: &[u8] = b"\x09\x08\x08\x00\x00\x05\x05\x00";
-/// A stream of a compound file begins at a multiple of this.
+/// The alignment, in bytes, of streams in a compound file (the container of xls).
 const SECTOR_BYTES_MIN: usize = 64;
 const FORMAT_RECORD: u16 = 0x041e;
 const END_RECORD: u16 = 0x000a;
 
-/// Rewrites each number format in place, so that losing its first character does no harm.
+/// Rewrites the number formats of an Excel 5 or 95 file, so that `calamine` detects dates although
+/// it drops each format's first character.
 pub(super) fn with_padded_formats(file: Bytes) -> Bytes {
     let mut sectors = file.chunks(SECTOR_BYTES_MIN);
     let Some(first) = sectors.position(|sector| sector.starts_with(WORKBOOK_START)) else {

@@ -15,7 +15,8 @@ const SHARED_TEXT_CELL: u16 = 0x00fd;
 const ARRAY_FORMULA: u16 = 0x0221;
 const SHARED_FORMULA: u16 = 0x04bc;
 const BEGIN: u16 = 0x0809;
-/// Copies of each cell in memory: the library's, the one that it returns, and the grid's.
+/// How many copies of each cell are in memory: the spreadsheet library's, the one that it returns,
+/// and the grid's.
 const COPIES: usize = 3;
 /// Minimum size of a stream in regular sectors. Shorter ones are in the mini stream, and cannot
 /// expand much.
@@ -65,7 +66,7 @@ fn spend_on_workbook(stream: &[u8], budget: &mut ReadBudget) -> Result<(), Table
     Ok(())
 }
 
-/// The kind and the body of each record.
+/// Iterates over the BIFF records of an xls stream, yielding each record's type and body.
 fn records(mut stream: &[u8]) -> impl Iterator<Item = (u16, &[u8])> {
     std::iter::from_fn(move || {
         let (&[a, b, c, d], rest) = stream.split_first_chunk()?;
@@ -173,7 +174,7 @@ impl<'a> CompoundFile<'a> {
         }
     }
 
-    /// The streams that the library may take for the workbook.
+    /// Yields the compound file's streams that `calamine` might read as the workbook.
     fn workbooks(self) -> impl Iterator<Item = Vec<u8>> {
         const STREAMS_MAX: usize = 16;
         let first = number::<4>(self.file, 48);

@@ -16,7 +16,7 @@ pub(super) type CellPosition = (u32, u32);
 
 #[derive(Default)]
 pub(super) struct SheetGrid {
-    /// The cells of each row are in the order of their columns.
+    /// The filled cells by row index, each with its column index and sorted by it.
     rows: BTreeMap<u32, Vec<(u32, Value)>>,
     columns: BTreeSet<u32>,
     /// The first and the last cell of each merged area.

@@ -167,7 +167,8 @@ fn part(archive: &mut Archive, name: &str) -> Option<String> {
     Some(String::from_utf8_lossy(&text).into_owned())
 }
 
-/// Refuses a file that would fill the memory. The library unpacks no part beyond its stated size.
+/// Refuses a zipped workbook that is too large when unpacked. The declared sizes suffice, since the
+/// library never unpacks beyond them.
 fn check_size(archive: &mut Archive) -> Result<(), TableError> {
     // Sum the sizes here: the library has no total for an archive that was written as a stream.
     let mut unpacked = 0_u64;

@@ -140,10 +140,10 @@ fn cell(element: &XmlElement, text: String) -> Result<Value, TableError> {
     })
 }
 
-/// A start tag. Names are without their prefixes.
+/// An XML start tag. `name` and the attribute names have no namespace prefix.
 struct XmlElement {
     name: String,
-    /// The name with its prefix.
+    /// The element's name, including its namespace prefix.
     tag: String,
     attributes: BTreeMap<String, String>,
     /// Whether the cell holds an error, which LibreOffice marks with a second `value-type`.
@@ -174,7 +174,8 @@ impl XmlElement {
         self.attributes.get(attribute).map(String::as_str)
     }
 
-    /// A number of rows, columns or spaces: at least 1, which is also the default.
+    /// Parses an attribute that gives a number of rows, columns or spaces. The minimum and default
+    /// is 1.
     fn count(&self, attribute: &str) -> Result<u32, TableError> {
         let count = self.get(attribute).map_or(Ok(1), str::parse::<u64>);
         let count = count.map_err(|error| TableError::damaged(format!("{attribute}: {error}")))?;

@@ -16,8 +16,8 @@ const SCHEMA_INSTANCE: &str = "http://www.w3.org/2001/XMLSchema-instance";
 const FIELDS: [&str; 5] = ["field", "column", "col", "cell", "property"];
 /// The longest path of an element, in bytes.
 const PATH_BYTES_MAX: usize = 4096;
-/// Lists stay aligned for this many repeated elements: an element that lacks a cell leaves a null
-/// in that cell's list.
+/// Repeated XML elements become one list per field. For up to this many elements, a missing field
+/// is padded with null, so that the lists stay aligned.
 const ALIGNED_ELEMENTS_MAX: usize = 32;
 
 /// Whether a text begins like XML.
@@ -95,7 +95,7 @@ struct PathCount {
     has_text: bool,
 }
 
-/// The paths of the elements that have cells, such as `towns.town`.
+/// Statistics on the XML elements that could be rows, by dotted path such as `towns.town`.
 #[derive(Debug, Default)]
 struct ElementPaths {
     counts: BTreeMap<String, PathCount>,
