@@ -14,8 +14,9 @@ use std::time::Duration;
 /// The cap on the number of receivers in `rest_percent`. Without it, each would get so small a
 /// share that transfers would take for ever.
 const TAKERS_MAX: usize = 4;
-/// A step counts for no longer than this. It keeps a short stall of the machine from causing a long
-/// pause, and lets transfers finish even if clients use all capacity.
+/// Caps the pause after a step of stored records, and the step duration from which other background
+/// pauses are computed. A short stall of the machine then causes no long pause, and transfers
+/// finish even if clients use all capacity.
 const REST_MAX: Duration = Duration::from_millis(250);
 
 /// Work that clients do not wait for.
@@ -77,7 +78,7 @@ pub fn rest_percent(takers: usize, missing: bool) -> u32 {
 #[derive(Clone, Debug)]
 pub struct StorePace {
     bytes_per_second: u64,
-    /// When all bytes stored so far have drained.
+    /// The time at which the rate limit has caught up with all bytes stored so far.
     free_at: Millis,
 }
 

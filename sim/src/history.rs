@@ -25,7 +25,7 @@ pub struct Acknowledgement {
     pub created: bool,
     /// Number of nodes on which the record is durable.
     pub copies: u64,
-    /// The stamp, as printed.
+    /// The record's stamp, as the text in the response.
     pub received_at: String,
     /// Token that makes a later read include the record.
     pub write_token: String,

@@ -97,7 +97,7 @@ pub struct SimRun {
     /// The measurements so far.
     pub figures: RunFigures,
     invariants: Vec<Box<dyn Invariant>>,
-    /// Whether the faults begin with a cluster that serves.
+    /// Whether the cluster is founded and serving before faults are injected.
     is_founded: bool,
     /// Nodes that never come back, or do not belong to the cluster yet.
     gone: BTreeSet<usize>,

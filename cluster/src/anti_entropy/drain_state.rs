@@ -15,9 +15,10 @@ pub enum DrainState {
     /// The node accepts hints like any other.
     #[default]
     Open,
-    /// The node was found empty, and accepts no more hints.
+    /// The draining node was found to hold no records for other nodes, and accepts no more hints.
     Shut,
-    /// The node was found empty again, and no write that it accepted before is in flight.
+    /// The draining node can be removed: a further check found it empty, and no write that it
+    /// accepted is in flight.
     Ready,
 }
 

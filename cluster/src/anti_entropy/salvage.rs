@@ -60,7 +60,7 @@ pub enum Output {
     Over,
 }
 
-/// The stage of a salvage.
+/// A removed node's progress in handing over its records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum SalvageStage {
     /// The partitions have not been listed yet.
@@ -81,7 +81,7 @@ enum SalvageStage {
 pub struct Salvage {
     settings: Settings,
     salvagers: Vec<NodeId>,
-    /// Counts failures, so that each one selects the next member.
+    /// Round-robin index of the member that is sent the records. It advances after each failure.
     turn: usize,
     stage: SalvageStage,
     /// The number of attempts in a row without progress.

@@ -37,7 +37,8 @@ pub enum Input {
     Up(NodeId),
     /// A session with the given peer is due at once.
     Wanted(NodeId),
-    /// This peer runs a session of its own with the local node, which serves both.
+    /// The given peer has started an anti-entropy session with this node, which also counts as this
+    /// node's session with it.
     ComparedBy(NodeId),
     /// Time has passed.
     Tick,
@@ -114,7 +115,7 @@ impl SyncSchedule {
         self.start(now, out);
     }
 
-    /// Sets whether sessions that are due have to wait.
+    /// Pauses or resumes the start of new anti-entropy sessions.
     pub fn hold(&mut self, is_held: bool) {
         self.is_held = is_held;
     }

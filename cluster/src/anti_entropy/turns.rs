@@ -25,7 +25,8 @@ pub struct PeerTurns {
     searched: BTreeMap<NodeId, Millis>,
     /// Peers that this node has yielded to since they last transferred records.
     trusted: BTreeSet<NodeId>,
-    /// Peers that this node has yielded to in their current turn.
+    /// Peers whose running repair this node waits for, instead of repairing the same records
+    /// itself.
     awaited: BTreeSet<NodeId>,
 }
 

@@ -40,7 +40,7 @@ pub struct WriteDelay {
     /// The writes that were measured so far, and when.
     seen: (ClientWrites, Millis),
     looked_at: Millis,
-    /// The length of pauses, in percent of normal ones.
+    /// The length of the pauses between record transfers, in percent of the normal length.
     rests_percent: u32,
 }
 
@@ -96,7 +96,8 @@ impl WriteDelay {
         }
     }
 
-    /// The length of pauses, in percent of normal ones: 100 to 300.
+    /// The length of the pauses between record transfers, in percent of the normal length: 100
+    /// to 300.
     pub fn rests_percent(&self) -> u32 {
         self.rests_percent
     }

@@ -93,7 +93,7 @@ impl TimedRuling {
 /// All rulings, and the last time mark.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct AuthorityLog {
-    /// Strictly ascending by time.
+    /// All rulings, strictly ascending by time.
     rulings: Vec<TimedRuling>,
     #[serde(with = "forms::stamp")]
     marked: Stamp,

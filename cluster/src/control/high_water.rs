@@ -34,12 +34,12 @@ pub struct SealedHighWater {
     seal: [u8; 32],
 }
 
-/// The highest mark that each peer has reported to this node.
+/// The highest control log position that each peer has reported to this node.
 #[derive(Debug, Default)]
 pub struct HighWaters(BTreeMap<NodeId, SealedHighWater>);
 
 impl HighWater {
-    /// Whether `before` had a vote or an entry that this mark lacks.
+    /// Whether this control log position is behind `before` in its vote or its committed index.
     pub fn lacks(&self, before: &Self) -> bool {
         self.vote < before.vote || self.decided < before.decided
     }
@@ -54,7 +54,7 @@ impl HighWater {
 }
 
 impl SealedHighWater {
-    /// The mark, if the seal was made with `secret`.
+    /// Returns the control log position; `None` unless it was sealed with `secret`.
     pub fn open(&self, secret: &[u8; 32]) -> Option<HighWater> {
         let is_own = blake3::Hash::from(self.seal) == blake3::Hash::from(seal(&self.mark, secret));
         is_own.then_some(self.mark)
@@ -76,8 +76,8 @@ impl SealedHighWater {
 }
 
 impl HighWaters {
-    /// Takes the mark that `node` reports. Returns the highest one that it ever reported, this one
-    /// included.
+    /// Records the control log position that `node` reports. Returns the highest position that it
+    /// ever reported, including this one.
     pub fn received(&mut self, node: NodeId, now: SealedHighWater) -> SealedHighWater {
         match self.0.get_mut(&node) {
             Some(kept) if now.mark.lacks(&kept.mark) => kept.clone(),

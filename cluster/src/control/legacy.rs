@@ -15,7 +15,8 @@ use std::collections::BTreeSet;
 const LENSES: &[u8] = b"stemedb lens setting";
 const POLICY: &[u8] = b"stemedb write policy";
 const APPOINTMENT: &[u8] = b"stemedb@";
-/// Lens version 5 is in force while this id has a grant.
+/// A reserved agent id. Legacy formats record that lens version 5 is in force by granting it a
+/// tier.
 const VERSION_5: AgentId = AgentId(*b"stemedb lens settingv\x05\0\0\0\0\0\0\0\0\0\0");
 /// The rules of default lenses, numbered from 1.
 const RULES: [Rule; 7] = [
@@ -27,15 +28,16 @@ const RULES: [Rule; 7] = [
     Rule::TrustAwareAuthority,
     Rule::Evidence,
 ];
-/// Each durability with its number in the id, and the tier of its grant.
+/// The legacy encoding of each durability setting: a number in a reserved agent id, and the tier
+/// granted to that id.
 const DURABILITIES: [(Durability, u8, SourceClass); 4] = [
     (Durability::Nodes, 0, SourceClass::Anecdotal),
     (Durability::Zones, 1, SourceClass::Anecdotal),
     (Durability::Local, 2, SourceClass::Anecdotal),
     (Durability::PreferZones, 1, SourceClass::Community),
 ];
-/// An appointment is split into pieces, one per id. These are the offset of the piece number in the
-/// id, and the size of the payload after it.
+/// Legacy formats split a curator appointment into fragments, one per reserved agent id. These are
+/// the offset of the fragment number in the id, and the size of the payload after it.
 const NUMBER_AT: usize = 16;
 const PIECE_BYTES: usize = 15;
 
@@ -46,7 +48,8 @@ pub(super) fn is_reserved(id: &AgentId) -> bool {
         .any(|beginning| id.0.starts_with(beginning))
 }
 
-/// The one ruling that stands for [`RuledSetting::founded`]: only a founding can rule at time zero.
+/// The legacy encoding of a new cluster's initial settings ([`RuledSetting::founded`]). It is
+/// recognised by its time of zero, which no later ruling can have.
 pub(super) fn founded() -> TimedRuling {
     TimedRuling {
         at: Stamp::ZERO,
@@ -89,7 +92,7 @@ pub(super) fn write(change: &RuledSetting, asked: Stamp) -> Option<Vec<Authority
 /// Decodes setting changes from legacy rulings, which must be fed in order.
 #[derive(Debug, Default)]
 pub(super) struct GrantReader {
-    /// The pieces of appointments so far.
+    /// The reserved agent ids read so far that each encode a fragment of a curator appointment.
     pieces: BTreeSet<AgentId>,
 }
 
@@ -131,7 +134,8 @@ impl GrantReader {
         }
     }
 
-    /// Notes a piece. Returns the appointment of which it is piece 0, if all its pieces are there.
+    /// Collects one fragment of a curator appointment, which legacy formats split across reserved
+    /// agent ids. Returns the decoded appointment if this is fragment 0 and none is missing.
     fn appointment(&mut self, piece: AgentId) -> Option<PrefixAppointment> {
         piece.0.strip_prefix(APPOINTMENT)?;
         self.pieces.insert(piece);

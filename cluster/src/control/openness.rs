@@ -13,8 +13,9 @@ use std::collections::BTreeSet;
 
 /// After a longer stall than this, a node must confirm again that the cluster has no access key.
 const PAUSE_MAX: Millis = Millis(2_500);
-/// The stall limit for a node that saw no majority beforehand. It is longer because creating a key
-/// needs other nodes to return, and if they have not, this node cannot confirm at all.
+/// How long a node that saw no majority may stall before it must confirm again that the cluster has
+/// no access key. The limit is longer than usual: no key can be created until other nodes return,
+/// and without them this node cannot confirm at all.
 const LONE_PAUSE_MAX: Millis = Millis(60_000);
 
 /// A lease on a node's confirmation that the cluster has no access key. It lapses if the node
@@ -26,7 +27,8 @@ impl OpennessLease {
     /// How often a node that runs calls [`OpennessLease::renew`].
     pub const RENEW_EVERY: Millis = Millis(500);
 
-    /// The lease of a node that has just heard a majority, and found no key.
+    /// Starts the lease to serve without access keys, after a majority of nodes confirmed that none
+    /// exists.
     pub fn confirmed(now: Millis) -> Self {
         Self(Some(now + PAUSE_MAX))
     }

@@ -130,7 +130,7 @@ pub enum CommandRefusal {
     OnlyCopy(NodeId),
     /// Members were drained or removed since the goal was planned, or the goal has partitions in
     /// transit. Plan again.
-    #[error("the goal assigns partitions to nodes that may not own any")]
+    #[error("the target placement assigns partitions to nodes that may not own any")]
     Goal,
     /// The node does not support this format version. Run a release on it that does, or found the
     /// cluster with builds that have a version in common.
@@ -149,8 +149,9 @@ pub enum CommandRefusal {
         "there are {RULINGS_MAX} rulings on curators and tiers, so no further right can be granted"
     )]
     Rulings,
-    /// The last possible time was marked, or the rulings of a founding are out of order.
-    #[error("the ruling cannot be given a later time than those before it")]
+    /// Rulings must have increasing times, but the maximum time is already marked, or a new
+    /// cluster's initial rulings are out of order.
+    #[error("the ruling cannot be given a later time than the previous rulings")]
     Time,
     /// The command needs this format version. Activate it first.
     #[error("version {0} must be active first")]
@@ -359,7 +360,7 @@ impl ControlState {
             .is_ok_and(|next| Some(&next) == self.founded.as_ref())
     }
 
-    /// Plans the goal, if it is not planned yet.
+    /// Computes and applies the target placement table, unless it is up to date.
     fn set_out(&mut self) {
         let nobody = BTreeSet::new();
         if let Ok(Some(goal @ ControlCommand::SetGoal(_))) =

@@ -147,11 +147,11 @@ impl StopFacts<'_> {
 /// again, so if two claim the turn, at least one sees the other. The lower id keeps its claim.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StopTurn {
-    /// The node waits for its turn.
+    /// This node is waiting for its turn to shut down.
     Awaited,
-    /// The node has claimed the next turn.
+    /// This node has announced that it wants to be the next to shut down.
     Claimed,
-    /// The node has the turn, and stops.
+    /// This node's turn to shut down has come.
     Taken,
 }
 

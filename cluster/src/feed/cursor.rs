@@ -20,8 +20,8 @@ use model::{Home, Stamp, hex};
 use std::collections::BTreeSet;
 
 const VERSION: u8 = 1;
-/// How much a mark may be lowered to keep the text short, in milliseconds: about as far as the
-/// marks of a healthy cluster lie apart.
+/// How far a feed position may be rounded down to shorten a cursor, in milliseconds: about the
+/// spread of the partitions' positions in a healthy cluster.
 pub const ALIKE_MS: u64 = 5_000;
 /// Maximum number of stamps in one cursor.
 const STAMPS_MAX: usize = 8;
@@ -36,7 +36,7 @@ pub const TEXT_BYTES_MAX: usize =
 pub struct FeedCursor {
     /// The first bytes of the id of the cluster that issued the cursor.
     pub cluster: [u8; 8],
-    /// The marks up to which everything was sent.
+    /// The feed position in each partition up to which all records were sent.
     pub marks: FeedMarks,
 }
 

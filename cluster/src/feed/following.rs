@@ -34,7 +34,7 @@ pub enum Output {
         node: NodeId,
         /// The partitions to stream.
         homes: BTreeSet<Home>,
-        /// The marks to start from.
+        /// The feed position in each partition at which the stream starts.
         from: FeedMarks,
     },
     /// Close the stream of this number.
@@ -86,7 +86,7 @@ impl OwnerFollower {
         &self.homes
     }
 
-    /// The marks up to which everything was sent.
+    /// The feed position in each partition up to which the owners have sent all records.
     pub fn reached(&self) -> &FeedMarks {
         &self.reached
     }
@@ -106,7 +106,7 @@ impl OwnerFollower {
         self.unanswered() == 0 && self.followed.values().all(|followed| followed.is_level)
     }
 
-    /// Whether the stream of this number is the one for `home`.
+    /// Whether feed stream `number` is the current source of partition `home`.
     pub fn speaks_for(&self, number: u64, home: Home) -> bool {
         self.followed
             .get(&number)

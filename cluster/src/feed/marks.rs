@@ -15,7 +15,7 @@ impl FeedMarks {
         Self(homes().map(|_| stamp).collect())
     }
 
-    /// The mark of a partition.
+    /// The feed position in partition `home`.
     pub fn of(&self, home: Home) -> Stamp {
         self.0
             .get(usize::from(home.number()))
@@ -35,7 +35,7 @@ impl FeedMarks {
         homes().for_each(|home| self.raise(home, others.of(home)));
     }
 
-    /// Whether, for every partition in `of`, this mark is at or above the one in `others`.
+    /// Whether these feed positions are at or past `others` in every partition in `of`.
     pub fn cover(&self, others: &Self, of: &BTreeSet<Home>) -> bool {
         of.iter().all(|home| self.of(*home) >= others.of(*home))
     }

@@ -12,8 +12,8 @@ use std::sync::Arc;
 pub struct WindowReader {
     next: u64,
     cursor: FeedMarks,
-    /// Records above the cursor that the reader already got elsewhere, and the end of the window at
-    /// that time. They are forgotten once the reader is past it.
+    /// Ids of records to skip because the reader received them elsewhere, and the number of the
+    /// buffer's next entry at that time. Cleared once the reader has passed that point.
     known: Option<(Arc<BTreeSet<RecordId>>, u64)>,
 }
 
@@ -30,7 +30,8 @@ pub enum WindowStep<'a, T> {
 }
 
 impl WindowReader {
-    /// Continues from `cursor`, if the window for `homes` has everything above it.
+    /// Creates a feed reader that resumes at `cursor`; `None` if the buffer may lack later records
+    /// of the partitions `homes`.
     pub fn from<T>(
         cursor: FeedMarks,
         window: &FeedWindow<T>,
@@ -43,8 +44,8 @@ impl WindowReader {
         })
     }
 
-    /// Starts with the next entry. Every record that is accepted from now on must be stamped above
-    /// `cursor`.
+    /// Creates a feed reader that skips all entries buffered so far. Every record accepted from now
+    /// on must be stamped above `cursor`.
     pub fn from_now<T>(cursor: FeedMarks, window: &FeedWindow<T>) -> Self {
         Self {
             next: window.end(),
@@ -67,7 +68,7 @@ impl WindowReader {
         self.next
     }
 
-    /// The marks up to which the reader has everything.
+    /// The feed position in each partition up to which this reader has received all records.
     pub fn cursor(&self) -> &FeedMarks {
         &self.cursor
     }

@@ -29,7 +29,7 @@ pub enum FeedEntry<T> {
         /// The record; `None` if it was erased since.
         what: Option<T>,
     },
-    /// Everything up to these marks was sent before.
+    /// A checkpoint: all records up to these feed positions precede this entry.
     Reached(Arc<FeedMarks>),
     /// The body of a record was erased.
     Erased(RecordId),
@@ -53,7 +53,7 @@ pub struct FeedWindow<T> {
 }
 
 impl<T> FeedWindow<T> {
-    /// An empty window, to which everything above `floor` will be added.
+    /// Creates an empty feed buffer for the records after the positions in `floor`.
     pub fn new(floor: FeedMarks, bytes_max: usize) -> Self {
         let said = VecDeque::new();
         let ids = BTreeSet::new();
@@ -69,7 +69,8 @@ impl<T> FeedWindow<T> {
         }
     }
 
-    /// The marks above which everything is in the window or still to come.
+    /// The feed positions at which this buffer starts. Every later record is either buffered or
+    /// still to come.
     pub fn floor(&self) -> &FeedMarks {
         &self.floor
     }
@@ -110,7 +111,7 @@ impl<T> FeedWindow<T> {
         }
     }
 
-    /// Notes that everything up to these marks was sent.
+    /// Adds a checkpoint: all records up to these feed positions have been sent.
     pub fn reached(&mut self, marks: Arc<FeedMarks>) {
         self.push(FeedEntry::Reached(marks), MARKS_BYTES);
     }

@@ -158,8 +158,8 @@ codes! {
     /// A cluster exists, but the node is not a member of it yet.
     NotAdmitted: "not_admitted", Cluster, RefusesTraffic,
         "the nodes of the cluster take reads and writes",
-        "`stemedb node join` on a member, or `stemedb node replace` if it takes the place of a \
-         lost one: docs/runbooks/add-node.md";
+        "`stemedb node join` on a member, or `stemedb node replace` if this node replaces a lost \
+         node: docs/runbooks/add-node.md";
     /// Nodes with another cluster key, or of another cluster, try to reach this node, which is the
     /// only member of its own cluster.
     Strangers: "strangers", Cluster, Note,
@@ -189,8 +189,7 @@ codes! {
     Removed: "removed", Cluster, RefusesTraffic,
         "the other nodes serve its partitions",
         "stop the node once it has handed over its records: docs/runbooks/remove-node.md";
-    /// The disk is an older copy of itself, or has lost the node's votes: another node has to
-    /// replace this one.
+    /// The node's disk was rolled back or has lost its Raft votes, so the node must be replaced.
     ReplacementDue: "replacement_due", Cluster, RefusesTraffic,
         "the other nodes take reads and writes, and receive this node's records",
         "`stemedb node replace`: docs/runbooks/replace-node.md";
@@ -236,8 +235,9 @@ codes! {
     /// The node was asked to stop, and the cluster cannot spare it yet.
     StopWaits: "stop_waits", Process, NeedsAttention,
         "everything, until `shutdown_wait_ms` has passed",
-        "bring back the nodes that it waits for; SIGINT stops it at once: docs/stopping.md";
-    /// The node was asked to stop, and has claimed the next turn.
+        "bring back the nodes that this node waits for, or send SIGINT to stop it at once: \
+         docs/stopping.md";
+    /// The node was asked to stop, and has announced that it will be the next to shut down.
     StopsNext: "stops_next", Process, Note,
         "everything",
         "nothing, if the stop was intended";
@@ -245,7 +245,7 @@ codes! {
     Stopping: "stopping", Process, RefusesTraffic,
         "the node keeps serving for a short time, then the other nodes take over",
         "nothing, if the stop was intended";
-    /// A task that should run as long as the node has ended.
+    /// A task has exited that should run for the node's whole lifetime.
     TaskEnded: "task_ended", Process, RefusesTraffic,
         "the other nodes serve its partitions",
         "see the node's log for the cause, and restart the node: `systemctl restart stemedb`";
@@ -256,7 +256,7 @@ codes! {
     /// The process is close to its limit of open files.
     FilesExhausted: "files_exhausted", Process, RefusesTraffic,
         "open connections; file descriptors are reserved for the log",
-        "raise LimitNOFILE (deploy/systemd/stemedb.service) or `ulimit -n`, and restart it";
+        "raise LimitNOFILE (deploy/systemd/stemedb.service) or `ulimit -n`, and restart the node";
     /// No client request has obtained a slot for several seconds.
     RequestsStuck: "requests_stuck", Process, RefusesTraffic,
         "requests that are under way; the other nodes take new ones",
@@ -269,7 +269,7 @@ codes! {
     /// The process ended several times without being stopped.
     Crashes: "crashes", Process, NeedsAttention,
         "the other nodes serve its partitions while it is down",
-        "`journalctl -u stemedb` and `dmesg` on its machine show what kills it: \
+        "`journalctl -u stemedb` and `dmesg` on the node's machine show why it crashes: \
          docs/runbooks/server-wont-start.md";
     /// An operator paused repair.
     RepairPaused: "repair_paused", Cluster, Note,
@@ -293,26 +293,28 @@ codes! {
     /// A member is down.
     NodeDown: "node_down", Cluster, NeedsAttention,
         "the other nodes serve its partitions",
-        "start it; if it is lost, `stemedb node replace` with a new one: \
+        "start the node; if it is lost, run `stemedb node replace` with a new node: \
          docs/runbooks/replace-node.md";
     /// A member was not heard of since the queried node started.
     NodeUnheard: "node_unheard", Cluster, NeedsAttention,
         "the other nodes serve its partitions",
-        "start it; if it is lost, `stemedb node replace` with a new one: \
+        "start the node; if it is lost, run `stemedb node replace` with a new node: \
          docs/runbooks/replace-node.md";
     /// Gossip hears a member, but calls do not reach it.
     NodeUnreached: "node_unreached", Cluster, NeedsAttention,
         "the other nodes serve its partitions, and keep the writes that it misses",
-        "open its port for other nodes (`rpc_addr`, 18182) to this one: \
+        "let this node reach that node's RPC port (`rpc_addr`, 18182): \
          docs/runbooks/high-replication-lag.md";
     /// A member is alive, but responds late or stalls repeatedly.
     NodeSlow: "node_slow", Cluster, NeedsAttention,
         "reads and writes; the other nodes do not wait for it",
-        "look at its machine (`top`, `iostat -x 1`): docs/runbooks/high-query-latency.md";
+        "check the load on the node's machine (`top`, `iostat -x 1`): \
+         docs/runbooks/high-query-latency.md";
     /// A member does not report its state, because its release is older.
     NodeUntold: "node_untold", Cluster, Note,
         "everything, as far as is known",
-        "ask that node itself, or finish the upgrade: docs/runbooks/upgrade.md";
+        "check that node's health directly, or upgrade it to a release that reports its health: \
+         docs/runbooks/upgrade.md";
     /// A member lacks records that others have had for a long time.
     CopiesLate: "copies_late", Cluster, NeedsAttention,
         "reads and writes; some records are missing a copy",
@@ -323,16 +325,16 @@ codes! {
         "wait, and stop no node until all copies exist";
     /// The last root key to expire does so within two weeks.
     LastRootKeyExpires: "last_root_key_expires", Cluster, NeedsAttention,
-        "everything; after it expires, keys can be created only on a node's machine",
+        "everything; after the last root key expires, keys can be created only on a node's machine",
         "`stemedb key rotate NAME --expires 90d`: docs/runbooks/rotate-keys.md";
     /// Some access keys expire within two weeks.
     KeyExpires: "key_expires", Cluster, NeedsAttention,
-        "everything; after it expires, its holder gets 401",
+        "everything; after a key expires, requests with it get 401",
         "`stemedb key rotate NAME --expires 90d`, or `key remove NAME`: \
          docs/runbooks/rotate-keys.md";
     /// Access keys with a lifetime of two weeks or less are about to expire.
     TemporaryKeyExpires: "temporary_key_expires", Cluster, Note,
-        "everything; after it expires, its holder gets 401",
+        "everything; after a key expires, requests with it get 401",
         "nothing, if the key is meant to expire; otherwise `stemedb key rotate NAME --expires 90d`";
     /// The cluster has keys, and every root key has expired.
     NoRootKey: "no_root_key", Cluster, Note,

@@ -23,7 +23,8 @@ const SOFT: [Code; 6] = [
 pub enum MemberService {
     /// The member has no known problem.
     Serves,
-    /// The member has a finding that refuses traffic, soft or not, or is waiting to stop.
+    /// The member is waiting to stop, or reports a problem of severity `RefusesTraffic`, even one
+    /// with which it still answers correctly.
     Hindered,
     /// The member is down or unreachable from this node.
     Silent,

@@ -184,7 +184,7 @@ fn a_node_that_has_just_stopped_answering_is_down() {
         |members: &mut BTreeMap<_, _>| is_away(members.get_mut(&B).unwrap(), GossipContact::Silent);
     let (findings, service) = judged(silent);
     assert_eq!((codes(&findings), service.writes), (vec!["node_down"], 257));
-    assert!(findings[0].remedy.contains("start it"));
+    assert!(findings[0].remedy.contains("start the node;"));
 }
 
 #[test]

@@ -18,7 +18,7 @@ pub struct FoundingList(BTreeSet<NodeId>);
 /// never changes. A node that has promised to found a cluster never joins another.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum FoundingPromise {
-    /// Nothing: the node is fresh.
+    /// The node has no cluster, and has not promised to found one.
     Nothing,
     /// A promise to found with exactly these nodes, and never with others.
     Promise(FoundingList),

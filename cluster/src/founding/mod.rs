@@ -110,7 +110,7 @@ pub struct Founding {
     pending: Option<FoundingPromise>,
     /// The furthest state that each other node reported, and the time of its last message.
     received: BTreeMap<NodeId, (FoundingState, Millis)>,
-    /// Nodes that others know.
+    /// Nodes that peers have mentioned, and that are therefore worth polling.
     named: BTreeSet<NodeId>,
     /// When the node entered its current state, or when the process started if that is later.
     since: Millis,
@@ -217,7 +217,8 @@ impl Founding {
         }
     }
 
-    /// Emits the first action of a node that belongs to a cluster.
+    /// Emits `Start` if this node founded its cluster, `Join` if it was admitted, and otherwise
+    /// nothing.
     fn begin(&self, out: &mut Vec<Output>) {
         match &self.kept {
             FoundingPromise::Founded(list) => out.push(Output::Start(list.clone())),
@@ -356,7 +357,8 @@ impl Founding {
         })
     }
 
-    /// Adopts the promise of another node, if this node can make the same one.
+    /// Accepts the list of founders that another node has promised. Fails if there are competing
+    /// lists, or if the list omits this node or has the wrong size.
     fn adopt(&self, list: &FoundingList, lists: usize) -> Result<FoundingList, FoundingTrouble> {
         let expect = self.settings.bootstrap_expect;
         if lists > 1 {

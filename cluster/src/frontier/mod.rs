@@ -97,7 +97,8 @@ struct HomeFrontier {
 #[derive(Clone, Debug)]
 struct PeerAgreement {
     sum: SetSum,
-    /// By owner, the time that both it and this node had closed before they summed their sets.
+    /// For each other owner, a closed time that both it and this node had reached before they
+    /// compared their records.
     closed: BTreeMap<NodeId, Stamp>,
 }
 
@@ -231,8 +232,8 @@ impl FrontierTracker {
             .map(|_| self.closed)
     }
 
-    /// How to accept records of `home` from `peer`. `settled` is what the peer returned from its
-    /// own [`FrontierTracker::settled`].
+    /// Decides whether records of partition `home` from `peer` are merged, copied exactly, or
+    /// treated as new writes. `settled` is the result of [`FrontierTracker::settled`] on the peer.
     pub fn take(&self, peer: NodeId, home: Home, settled: Option<Stamp>) -> RecordAdmission {
         let Some(known) = self.homes.get(&home) else {
             return RecordAdmission::AsFromAnyone;

@@ -5,7 +5,8 @@ use super::identity::MemberIdentity;
 use foca::{Notification, Timer};
 use std::time::Duration;
 
-/// The effects of one call.
+/// The packets, timers and membership changes that result from one call into the foca gossip
+/// library.
 #[derive(Debug, Default)]
 pub(super) struct GossipEffects {
     /// Packets that are not sealed yet, with their receivers.

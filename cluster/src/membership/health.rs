@@ -33,7 +33,7 @@ impl LocalHealth {
         }
     }
 
-    /// 0 is healthy, `score_max` is the worst.
+    /// This node's health score, from 0 (healthy) to `score_max` (worst).
     pub(super) fn score(&self) -> u8 {
         self.score
     }

@@ -54,7 +54,8 @@ impl foca::Identity for MemberIdentity {
         self.id
     }
 
-    /// The addresses only break a tie, so that all nodes keep the same identity.
+    /// Whether this identity supersedes `other`. The higher generation wins; addresses break a tie,
+    /// so that all nodes choose alike.
     fn win_addr_conflict(&self, other: &Self) -> bool {
         (self.generation, self.gossip, self.rpc, self.api)
             > (other.generation, other.gossip, other.rpc, other.api)

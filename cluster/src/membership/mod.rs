@@ -80,7 +80,7 @@ pub enum Output {
     Send {
         /// The receiver.
         to: SocketAddr,
-        /// At most [`PACKET_BYTES_MAX`] bytes.
+        /// The datagram's payload, at most [`PACKET_BYTES_MAX`] bytes.
         bytes: Vec<u8>,
     },
     /// A node is up that was not up before.
@@ -134,7 +134,8 @@ pub struct Membership {
     reported: MemberIdentity,
     /// The highest generation that the others know of this node.
     own_generation_received: NodeGeneration,
-    /// Suspicions of this node below this incarnation are refuted already.
+    /// This node has already refuted all gossip suspicions against it whose incarnation number is
+    /// below this one.
     contradicted: foca::Incarnation,
     refused: DropCounts,
     /// The last sender that used this node's id from another address.

@@ -80,7 +80,7 @@ pub enum SettingsError {
 }
 
 impl Settings {
-    /// Checks what the types do not ensure.
+    /// Validates the gossip timing settings.
     ///
     /// # Errors
     ///

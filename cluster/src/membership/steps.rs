@@ -10,7 +10,8 @@ use foca::{Member, State, Timer};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
-/// How often a verdict is checked again while it waits because this node is unhealthy.
+/// How often to reconsider declaring a suspected node down, while this node's own poor health
+/// postpones the decision.
 const VERDICT_RECHECK: Millis = Millis(100);
 
 impl Membership {
@@ -100,7 +101,8 @@ impl Membership {
         }
     }
 
-    /// Notes the facts of a packet that foca does not keep.
+    /// Records details of a gossip packet that the foca library does not track, such as when its
+    /// sender was last heard.
     fn note(&mut self, packet: &GossipPacket, now: Millis) {
         let sender = packet.header.src.id;
         self.health.received(sender);
@@ -130,9 +132,9 @@ impl Membership {
         }
     }
 
-    /// A later generation of the sender that this node knows. A greeting to that identity tells the
-    /// sender which generation it has to outrank. Otherwise it would raise its generation one by
-    /// one, once a round trip.
+    /// Returns the sender's identity with a higher generation than it claims, if this node knows
+    /// one. Greeting that identity tells the sender which generation to exceed; otherwise it would
+    /// count up by one per round trip.
     fn outranking(&self, sender: &MemberIdentity) -> Option<MemberIdentity> {
         let mut known = self.foca.iter_membership_state().map(|member| *member.id());
         let later =

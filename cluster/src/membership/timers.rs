@@ -99,7 +99,7 @@ impl GossipTimers {
             .collect();
     }
 
-    /// Drops the timers of foca and the verdicts.
+    /// Cancels foca's timers and all suspicion timeouts, keeping only the announcement timer.
     pub(super) fn forget_gossip(&mut self) {
         self.pending
             .retain(|_, due| matches!(due, DueTimer::Announce));

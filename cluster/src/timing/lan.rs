@@ -21,7 +21,8 @@ pub const CALLER_PING_EVERY: Duration = Duration::from_secs(30);
 
 // Greetings and reports.
 
-/// How long a greeting may take, and the call back that it asks for. Neither waits for a disk.
+/// Timeout of the RPC in which two nodes exchange identities, and of the call back that tests the
+/// caller's address. Neither waits for a disk.
 pub const GREETING_DEADLINE: Duration = Duration::from_millis(500);
 /// How often other nodes are greeted. Each greeting costs two TLS handshakes.
 pub const GREET_EVERY: Duration = Duration::from_secs(5);
@@ -59,7 +60,8 @@ pub const SNAPSHOT_CHUNK_DEADLINE_MS: u64 = 2_000;
 /// How long to wait for a change of voters. openraft never answers for an entry that the snapshot
 /// of a later leader has replaced.
 pub const VOTERS_DEADLINE: Duration = Duration::from_secs(10);
-/// How long a proposal may take: the append before it and its own, each with a slow sync.
+/// Timeout of a Raft proposal. It allows for two log appends with slow syncs: the one in progress
+/// and the proposal's own.
 pub const PROPOSE_DEADLINE: Duration = Duration::from_secs(2);
 /// How long an operator's command waits for a leader: a few elections.
 pub const LEADER_DEADLINE: Duration = Duration::from_secs(5);

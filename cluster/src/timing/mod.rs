@@ -17,9 +17,11 @@ use crate::id::{Millis, NodeId};
 pub const LAN_ROUND_TRIP_MAX: Millis = Millis(8);
 /// The longest round trip that timeouts adapt to: half way round the earth.
 pub const ROUND_TRIP_MAX: Millis = Millis(300);
-/// From this distance on, a peer in another zone is remote. It exceeds twice a LAN's round trip, so
-/// if two nodes are remote from each other, every node has a peer at some distance. Each then knows
-/// without being told that messages may come at the longer periods.
+/// The round-trip time from which a peer in another zone counts as remote, and may get periodic
+/// messages less often.
+///
+/// It exceeds twice a LAN's round trip, so if two nodes are remote from each other, every node sees
+/// more than LAN latency to some peer. Each node thus knows to expect the longer intervals.
 pub const REMOTE_FROM: Millis = Millis(20);
 const _: () = assert!(REMOTE_FROM.0 > 2 * LAN_ROUND_TRIP_MAX.0);
 
@@ -42,7 +44,8 @@ pub const QUIET_AFTER: Millis = Millis(4_000);
 pub const QUIET_REPORT_EVERY: Millis = Millis(10_000);
 /// How often a quiet node compares its copies, and a quiet leader sets a time mark.
 pub const QUIET_COMPARE_EVERY: Millis = Millis(5_000);
-/// How often a quiet node sends its high-water mark to remote keepers, unless it has voted.
+/// How often an idle node sends its control log position to the remote peers that remember it,
+/// unless it has voted.
 pub const QUIET_HIGH_WATER_EVERY: Millis = Millis(60_000);
 /// How much longer a quiet node waits between two probes of gossip.
 const QUIET_PROBE_DELAY: Millis = Millis(1_000);
@@ -94,7 +97,7 @@ pub fn election_backoff(leaderless_terms: u32) -> Millis {
 pub struct GossipPace {
     /// The distance of the farthest member.
     pub farthest: Millis,
-    /// Whether this node is quiet.
+    /// Whether this node has no clients and the cluster is at rest.
     pub is_quiet: bool,
 }
 

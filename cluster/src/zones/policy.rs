@@ -7,11 +7,12 @@ use serde::{Deserialize, Serialize};
 /// with one zone. Their order is part of the disk format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Durability {
-    /// On the nodes that answered first, whatever their zones.
+    /// Acknowledged copies may be on any nodes, regardless of zone.
     Nodes,
-    /// In two zones at least.
+    /// Acknowledged copies must be in at least two zones.
     Zones,
-    /// In the coordinator's zone, and in a second one within [`AckPolicy::zone_lag_max`].
+    /// A write is acknowledged once it is stored in the coordinator's zone, and must reach a second
+    /// zone within [`AckPolicy::zone_lag_max`].
     Local,
     /// In two zones while the second one responds in time, otherwise on any nodes. This is the
     /// default where [`Durability::Zones`] would make every write depend on one node.
@@ -54,8 +55,9 @@ impl AckPolicy {
         Millis(1_000) * u64::from(self.zone_lag_max_s)
     }
 
-    /// Whether a zone that is `lag` ahead of the others may still acknowledge locally. It stops a
-    /// second early: a write takes time, and its nodes detect a lost link at different moments.
+    /// Whether writes may still be acknowledged within one zone while replication to other zones is
+    /// `lag` behind. This turns false a second before the limit: writes take time, and nodes detect
+    /// a lost link at different moments.
     pub fn allows_lag(self, lag: Millis) -> bool {
         lag + Millis(1_000) < self.zone_lag_max()
     }

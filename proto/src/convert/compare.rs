@@ -41,7 +41,8 @@ pub enum SyncQuestion {
     /// Compares the combined sum of the partitions that are not in transit, and asks for the
     /// separate sums of others.
     Sums {
-        /// The caller's combined sum and times. The sum is `None` if no partitions are combined.
+        /// The caller's combined set sum, closed time and stable times for the partitions that are
+        /// not in transit. The sum is `None` if there are no such partitions.
         whole: RestingSums,
         /// The partitions whose sums are wanted separately, ascending.
         apart: Vec<Home>,

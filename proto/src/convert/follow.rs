@@ -33,7 +33,7 @@ pub struct FollowPage {
     /// Stored or newly accepted records, at most [`PAGE_RECORDS_MAX`]. A record may be repeated,
     /// possibly with another stamp.
     pub found: Vec<FoundRecord>,
-    /// The marks up to which all records have been sent, at most [`MARKS_MAX`].
+    /// Feed positions up to which the owner has sent all records; at most [`MARKS_MAX`].
     pub reached: Vec<HomeMark>,
     /// Whether the stream has caught up: all records that existed when it began have been sent.
     pub level: bool,

@@ -87,7 +87,7 @@ pub struct KeyUse {
     pub key: u64,
     /// Number of requests.
     pub requests: u64,
-    /// Bytes, sent and received.
+    /// Total bytes sent and received for this access key's requests.
     pub bytes: u64,
     /// The total time taken to respond to the requests, in microseconds.
     pub time_us: u64,

@@ -15,9 +15,9 @@ pub struct SupplyRequest {
     pub target: u64,
     /// The partitions to supply, all of which the target stores.
     pub homes: HomeSet,
-    /// The span begins after this stamp.
+    /// The exclusive start of the time span whose records are to be sent.
     pub after: Stamp,
-    /// The last stamp of the span.
+    /// The inclusive end of the time span whose records are to be sent.
     pub until: Stamp,
 }
 

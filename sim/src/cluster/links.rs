@@ -9,13 +9,13 @@ use std::collections::BTreeSet;
 /// The state of the link between two hosts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum HostLink {
-    /// Everything arrives.
+    /// All packets on the link are delivered.
     Open,
     /// Packets are queued until the link is released.
     Held,
     /// Packets from the first host to the second are dropped; the reverse direction works.
     CutFrom(usize, usize),
-    /// Nothing arrives.
+    /// All packets on the link are dropped.
     Cut,
 }
 

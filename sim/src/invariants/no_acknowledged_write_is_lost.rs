@@ -22,7 +22,8 @@ use storage::store::IdLookup;
 
 /// How many records are requested at once.
 const QUESTIONS_AT_ONCE: usize = 256;
-/// A node is asked for one in this many of the records that it does not have.
+/// Sampling rate of the final read check. Through each node's API, it reads every record on that
+/// node's disk, plus one in this many of the other records.
 const ONE_IN: usize = 4;
 /// Maximum lost records listed in a failure message.
 const NAMED_MAX: usize = 3;

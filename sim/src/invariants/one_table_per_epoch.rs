@@ -167,7 +167,8 @@ impl OneTablePerEpoch {
         }
     }
 
-    /// Checks the reports against the tables on the disks.
+    /// Checks that each placement table that a node reported matches the table of the same epoch on
+    /// disk.
     fn is_true(&self) -> InvariantVerdict {
         if self.reported.is_empty() {
             return Err("no node reported a table".to_owned());

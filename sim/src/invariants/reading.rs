@@ -109,7 +109,7 @@ pub(super) fn subject_of(record: &Record) -> Option<String> {
         .map(|assertion| assertion.subject.as_str().to_owned())
 }
 
-/// The ids of all claims in all answers, excluded ones as well.
+/// Extracts all claim ids from a query response, including those of excluded claims.
 fn claims(answer: &serde_json::Value) -> BTreeSet<RecordId> {
     let list = |value: &serde_json::Value, field: &str| {
         let list = value.get(field).and_then(serde_json::Value::as_array);

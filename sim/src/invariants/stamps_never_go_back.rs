@@ -83,8 +83,8 @@ fn sent_often(writes: &[WrittenRecord]) -> BTreeSet<RecordId> {
     often
 }
 
-/// Checks that each stamp is above all stamps that were answered more than `doubt` before its
-/// attempt began.
+/// Checks that stamps increase: each write's stamp must exceed those of all writes acknowledged
+/// more than `doubt` before it began.
 fn rise(stamps: &[AcknowledgedStamp], doubt: Duration) -> InvariantVerdict {
     let mut by_begin = stamps.to_vec();
     let mut by_end = stamps.to_vec();

@@ -192,8 +192,8 @@ impl WhatIsStableStays {
         });
     }
 
-    /// Handles an answer. If it has a `stable_at`, the same query is sent as of that time, and the
-    /// second answer is kept.
+    /// Handles a query response. If it reports a stable time, repeats the query as of that time,
+    /// and saves that second response to check later that it has not changed.
     fn take(
         &mut self,
         cluster: &SimCluster,
@@ -383,7 +383,7 @@ fn stable_at(answer: &HttpAnswer) -> Option<Stamp> {
     answer.pointer("/meta/stable_at")?.as_str()?.parse().ok()
 }
 
-/// The bytes of `result`, which come first in an answer.
+/// Returns the text of a query response up to its `meta` field, which leaves only `result`.
 fn result(answer: &HttpAnswer) -> String {
     let text = answer.text();
     text.split_once(",\"meta\":{\"lens\"")

@@ -113,7 +113,7 @@ fn write_alone(run: &mut SimRun, node: usize, number: usize) -> Result<(), RunFa
     Ok(())
 }
 
-/// Checks that, once the others can be reached again, the node acknowledges no write with a copy of
+/// Checks that the removed node `gone`, once reconnected, acknowledges no write as replicated to
 /// another node.
 fn acknowledges_no_write(run: &mut SimRun, gone: usize) -> Result<(), RunFailure> {
     let begun = run.cluster.elapsed();

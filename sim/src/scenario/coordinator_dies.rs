@@ -13,9 +13,10 @@ use std::time::Duration;
 
 /// How many coordinators die.
 const DEATHS: u32 = 4;
-/// The power fails at one of this many disk calls.
+/// The power loss hits a random one of this many upcoming disk operations.
 const CALLS_MAX: u64 = 12;
-/// The longest delay of a coordinator's messages. It dies within that time.
+/// Maximum delay injected into a write coordinator's messages. The scenario crashes the coordinator
+/// within this time.
 const LATENESS_MAX: Duration = Duration::from_millis(40);
 /// How long a node may run until the armed power loss happens.
 const FUSE_MAX: Duration = Duration::from_secs(2);

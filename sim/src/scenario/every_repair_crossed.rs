@@ -90,8 +90,8 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     Ok(())
 }
 
-/// Lets one node after the other miss writes until this request is sent. Returns its sender and its
-/// receiver.
+/// Kills and restarts nodes in turn until a repair sends the request `question`. Returns that
+/// request's sender and receiver.
 fn until_asked(run: &mut SimRun, question: &'static str) -> Result<(usize, usize), RunFailure> {
     for away in AWAY {
         for node in run.staying() {

@@ -122,8 +122,8 @@ fn trouble(run: &mut SimRun, nodes: &[usize], builds: &mut [u16]) -> Result<(), 
     Ok(())
 }
 
-/// Gives a node the other build, unless all nodes would then have the next one, so that activation
-/// would be possible.
+/// Switches a random node between the old and the new build. At least one node keeps the old build,
+/// so that the new format version cannot be activated.
 fn exchange(run: &mut SimRun, nodes: &[usize], builds: &mut [u16]) -> Result<(), RunFailure> {
     let node = run.any_node();
     let former = nodes

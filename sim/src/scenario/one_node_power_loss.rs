@@ -11,7 +11,8 @@ use std::time::Duration;
 
 /// Number of times that the node goes down.
 const FALLS: u32 = 6;
-/// The power fails at one of this many disk calls: a second or two of writing.
+/// The power loss hits a random one of this many upcoming disk operations: a second or two of
+/// writing.
 const CALLS_MAX: u64 = 400;
 /// How long the node may run until the armed power loss happens.
 const FUSE_MAX: Duration = Duration::from_secs(30);

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 /// Number of power losses.
 const FALLS: u32 = 4;
-/// The power fails at one of this many disk calls.
+/// The power loss hits a random one of this many upcoming disk operations.
 const CALLS_MAX: u64 = 300;
 /// How long a node may run until the armed power loss happens. Then its power is cut anyway.
 const FUSE_MAX: Duration = Duration::from_secs(5);

@@ -14,9 +14,10 @@ use crate::run::{RunFailure, SimRun};
 use serde_json::{Value, json};
 use std::time::Duration;
 
-/// How long nothing can be committed.
+/// Duration of the Raft outage, in which nothing can be committed.
 const HOUR: Duration = Duration::from_secs(3600);
-/// How long a committed entry may still be on its way to the disks when the hour begins.
+/// Time allowed, at the start of the Raft outage, for entries that are already committed to reach
+/// the disks.
 const SETTLING: Duration = Duration::from_secs(10);
 /// How long the node that is killed stays down.
 const AWAY: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(600));

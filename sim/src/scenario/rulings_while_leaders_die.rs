@@ -20,7 +20,8 @@ const RULINGS: u32 = 4;
 const PATH: &str = "/v1/admin/authorities";
 /// The longest time between the request and the death of the leader. By then a ruling is committed.
 const DIES_WITHIN: Duration = Duration::from_millis(30);
-/// How long the node that got the request is cut off. A node looks for a leader for 5 s.
+/// Minimum and maximum isolation of the node that received the operator's request. Both are below
+/// the 5 s for which it waits for a leader.
 const DEAF: (Duration, Duration) = (Duration::from_millis(3_000), Duration::from_millis(4_500));
 /// How long an operator waits for an answer.
 const DEADLINE: Duration = Duration::from_secs(8);

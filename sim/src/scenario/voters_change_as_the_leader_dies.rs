@@ -16,7 +16,7 @@ use std::time::Duration;
 
 /// How long it may take until the change is half done.
 const HALF_DONE_MAX: Duration = Duration::from_secs(30);
-/// How long the leader is back before it is lost.
+/// How long the restarted leader runs before the scenario takes it down for good.
 const BACK: Duration = Duration::from_secs(10);
 
 pub(super) const SCENARIO: Scenario = Scenario {

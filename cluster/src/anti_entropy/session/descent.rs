@@ -46,7 +46,7 @@ impl OneSidedRecords {
     }
 }
 
-/// The next step of a descent.
+/// The next step in a top-down comparison of two Merkle trees.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum DescentStep {
     /// Send this request to both nodes.

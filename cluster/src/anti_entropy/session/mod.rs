@@ -279,9 +279,10 @@ struct DifferingRange {
 enum SearchMethod {
     /// Few records differ, about this many: use a sketch.
     Sketch(u64),
-    /// One node has this many more elements, which may lie in one time span: search the tree.
+    /// Search the Merkle tree, because one node has this many more records and they may all lie in
+    /// one time span.
     Tree(u64),
-    /// Search the whole tree, since nothing else is left to try.
+    /// Search the whole Merkle tree for differences, as a last resort.
     WholeTree,
 }
 
@@ -548,7 +549,7 @@ impl SyncSession {
         );
     }
 
-    /// Continues a descent once both nodes have answered.
+    /// Continues the Merkle tree comparison once both nodes have responded.
     fn descend(&mut self, out: &mut Vec<Output>) -> Result<(), InvalidAnswer> {
         if !matches!(self.stage, SessionStage::Descent(_, Some(_), Some(_))) {
             return Ok(());
@@ -562,7 +563,7 @@ impl SyncSession {
         Ok(())
     }
 
-    /// Takes the next step of a descent.
+    /// Takes the next step in the top-down comparison of the two nodes' Merkle trees.
     fn look(&mut self, mut descent: MerkleDescent, out: &mut Vec<Output>) {
         match descent.next() {
             DescentStep::Ask(question) => {

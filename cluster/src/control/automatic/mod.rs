@@ -117,7 +117,7 @@ pub enum MembershipWait {
         name: String,
         /// The id of the member.
         node: NodeId,
-        /// Why no other copy is certain.
+        /// Why the absent member's records may have no other copy.
         because: String,
     },
     /// The roster has a name that no member has: a node has yet to join, or a line is truncated.
@@ -201,7 +201,8 @@ impl MembershipFacts<'_> {
         Some(MembershipStep::Forget(entry.to_owned()))
     }
 
-    /// Deletes the mark of a drain that is neither under way nor due.
+    /// Returns a step that deletes an obsolete automatic-drain marker: one whose node is neither
+    /// draining nor omitted from the roster.
     fn unmarking(&self) -> Option<MembershipStep> {
         let leaving = self
             .members()

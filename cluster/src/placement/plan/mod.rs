@@ -129,7 +129,8 @@ struct EvenShare {
     more: usize,
 }
 
-/// How many copies each node has: the same for all, except in zones that reach their limit before.
+/// Divides all partition copies evenly among the nodes. Nodes get fewer if an even share would
+/// exceed their zone's limit.
 fn shares(zones: &[ZoneNodes], copies: usize) -> Vec<EvenShare> {
     let homes = usize::from(Home::COUNT);
     let mut left = copies * homes;
@@ -175,8 +176,8 @@ struct PlanLayout<'a> {
     copies: usize,
     network: FlowNetwork,
     end: Vertex,
-    /// The edges from each node to the end: directly, or through the remainder of a share that does
-    /// not divide evenly.
+    /// Each node's edges to the sink of the flow network: one path for its even share of copies,
+    /// and one for an extra copy from the remainder.
     shares: BTreeMap<NodeId, [Vec<Edge>; 2]>,
     sources: Vec<Vertex>,
     /// For each partition, all nodes in order of preference.

@@ -104,7 +104,7 @@ pub enum Input {
     Up(NodeId),
     /// The given node is in sync with another owner again, so its hints are checked at once.
     Same(NodeId),
-    /// The last discharge is done, or is not possible now.
+    /// The last request to release delivered hints has finished, or cannot be carried out now.
     Discharged,
     /// Time has passed.
     Tick,
@@ -172,7 +172,7 @@ pub struct HintDelivery {
     ended: bool,
     window: BTreeMap<HintPlace, BTreeMap<NodeId, OwnerCopy>>,
     nodes: BTreeMap<NodeId, HintOwner>,
-    /// Whether a discharge is in progress.
+    /// Whether delivered hints are being released from the store.
     discharging: bool,
     /// Partitions that this scan has not finished, and in which it left hints for an unreachable
     /// owner.
@@ -374,7 +374,8 @@ impl HintDelivery {
         }
     }
 
-    /// Whether another owner supplies `to` with this record.
+    /// Whether the owner `to` is catching up and may get this record from another owner, so that
+    /// the hint need not be sent yet.
     fn is_brought(&self, to: NodeId, owners: &BTreeMap<NodeId, OwnerCopy>, now: Millis) -> bool {
         self.nodes
             .get(&to)
@@ -382,8 +383,8 @@ impl HintDelivery {
             && self.may_have(to, owners, now, |_| true)
     }
 
-    /// Whether `to` is not to be asked about this record yet. If several owners are back at the
-    /// same time, each of them is asked.
+    /// Whether to postpone asking the newly returned owner `to` about this record, because another
+    /// owner may supply it. Owners that have just returned themselves do not count as suppliers.
     fn is_spared(&self, to: NodeId, owners: &BTreeMap<NodeId, OwnerCopy>, now: Millis) -> bool {
         let is_spared =
             |node: &NodeId| self.nodes.get(node).is_some_and(|node| node.is_spared(now));

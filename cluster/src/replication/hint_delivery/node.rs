@@ -83,8 +83,8 @@ impl HintOwner {
         self.failures > 0
     }
 
-    /// Number of records to send the owner now. If it accepts none or has not said yet, one is
-    /// tried.
+    /// The size of the next batch of hints for this owner: the number that it last offered to
+    /// accept, but at least 1.
     pub(crate) fn takes_now(&self) -> usize {
         self.takes.unwrap_or(1).max(1)
     }

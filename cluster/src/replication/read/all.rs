@@ -85,17 +85,17 @@ impl ReadAll {
     }
 }
 
-/// A record that an owner lacks, or has in another form.
+/// A record that an owner lacks, or holds with a different stamp or signatures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ReadRepair {
     /// The owner.
     pub to: NodeId,
     /// The record.
     pub id: RecordId,
-    /// A node that has the form which the owner lacks.
+    /// A node that has the variant of the record (stamp and signatures) that the owner lacks.
     pub from: NodeId,
-    /// The form to send. Owners may hold one id with different stamps and signatures until they
-    /// merge them.
+    /// The hash of the variant of the record to send. Until they merge them, owners may hold one id
+    /// with different stamps and signatures.
     pub leaf: SetLeaf,
 }
 

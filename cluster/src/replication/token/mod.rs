@@ -21,8 +21,8 @@ use model::{Home, Stamp, StoreRole};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-/// Set in the epoch part's number so that the part is kept: when a token has too many parts,
-/// clients drop those with the smallest numbers.
+/// Flag added to the placement epoch in a write token. Clients shorten a token by dropping the
+/// parts with the smallest numbers, so this bit keeps the epoch from being dropped.
 const EPOCH_BIT: u64 = 1 << 63;
 
 /// A session token that lets any node show a client its own writes.
@@ -35,7 +35,7 @@ pub struct WriteToken {
     /// The epoch of the newest table that routed one of the writes. An older table may name nodes
     /// that never got that write.
     pub epoch: TableEpoch,
-    /// The gaps, each with the latest stamp of the writes that it covers.
+    /// The groups of acknowledged writes that some node may lack, each with its latest stamp.
     pub gaps: BTreeMap<WriteGap, Stamp>,
     /// The nodes that synced a write that has a gap, each with the latest stamp of such a write.
     holders: BTreeMap<NodeId, Stamp>,
@@ -66,7 +66,7 @@ pub struct WriteCopies<'a> {
 }
 
 impl WriteToken {
-    /// The token of writes without gaps.
+    /// Creates a write token that lists no node as lacking its writes.
     pub fn new(cluster: ClusterId, epoch: TableEpoch, latest: Stamp) -> Self {
         Self {
             cluster: u64::from_be_bytes(cursor::tag(cluster)),
@@ -100,8 +100,8 @@ impl WriteToken {
         (token.latest > Stamp::ZERO).then_some(token)
     }
 
-    /// Adds a gap for each of the `keepers` that should have a record of `home` but has not synced
-    /// it as an owner.
+    /// Records in the token which nodes may lack a write to partition `home`: each of `keepers`
+    /// that has not synced it as an owner.
     pub fn add_gaps(
         &mut self,
         home: Home,
@@ -122,7 +122,7 @@ impl WriteToken {
         }
     }
 
-    /// The gaps that `node` may have, each with its latest stamp.
+    /// The groups of acknowledged writes that `node` may lack, each with its latest stamp.
     pub fn gaps_of(&self, node: NodeId) -> impl Iterator<Item = (WriteGap, Stamp)> {
         let gaps = self.gaps.iter().map(|(gap, stamp)| (*gap, *stamp));
         #[cfg(feature = "planted")]

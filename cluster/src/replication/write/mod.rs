@@ -113,8 +113,8 @@ pub struct Write {
     /// Nodes that were asked and have not answered, each with its deadline; `None` once it is late.
     waiting: BTreeMap<NodeId, Option<Millis>>,
     durable: BTreeSet<NodeId>,
-    /// Nodes that were asked for a hint, under any table: hints are delivered to the owners by the
-    /// newest one.
+    /// Nodes that were asked to store the record as a hint. They still count after the placement
+    /// table changes, since hints are delivered to the current owners.
     hinted: BTreeSet<NodeId>,
     /// Nodes that are leaving the partition and were sent the record, and whether they have synced
     /// it. They hand their records over to the owners, as with hints, so they can stand in for an
@@ -163,8 +163,8 @@ impl Write {
         write
     }
 
-    /// Continues under another table: nodes that have synced count, and all others are asked as if
-    /// for the first time.
+    /// Reroutes the write under a new placement table. Copies that are already synced still count;
+    /// all other nodes are treated as not asked yet.
     ///
     /// Targets by an older table than the requested one are ignored. The deadline and a reply
     /// already sent do not change.
@@ -339,7 +339,7 @@ impl Write {
         })
     }
 
-    /// The nodes that were asked and are not late.
+    /// The nodes that were asked to store the record, and have neither responded nor timed out.
     fn in_time(&self) -> impl Iterator<Item = NodeId> {
         (self.waiting.iter()).filter_map(|(node, deadline)| deadline.map(|_| *node))
     }
@@ -349,8 +349,9 @@ impl Write {
         self.durable.iter().copied().chain(self.in_time())
     }
 
-    /// Whether the record has all its copies. Hints for a local acknowledgement replace no owner
-    /// that is still in time.
+    /// Whether the record has as many copies as its partition has owners. Unless the durability is
+    /// `Nodes`, the copies must also span two zones, and every owner that was asked must have
+    /// responded or timed out.
     fn is_complete(&self) -> bool {
         self.copies_for_owners() >= self.owners.len()
             && (self.settings.durability == Durability::Nodes
@@ -377,7 +378,8 @@ impl Write {
         self.leaving.contains_key(&node)
     }
 
-    /// Whether the copies made and expected are too few, for the owners or for the client.
+    /// Whether another node must be asked: synced and pending copies are fewer than the partition's
+    /// owners, or than the client's acknowledgement needs.
     fn wants_more(&self) -> bool {
         let in_time = self.in_time().count();
         let owners = self.copies_for_owners() + in_time < self.owners.len();
