@@ -20,12 +20,15 @@ use model::{Assertion, Question, Stamp};
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
-/// Maximum number of a subject's questions that one round of an act covers.
+/// Maximum number of a subject's questions for which one request drafts the records of an act (a
+/// client's change, such as a retraction).
 const QUESTIONS_MAX: NonZeroUsize = NonZeroUsize::new(200).unwrap();
-/// A round ends once its retractions and their targets reach this size: about 1,700 short claims.
+/// Drafting stops for one request once the retractions and the claims that they retract reach this
+/// size: about 1,700 short claims.
 const ROUND_BYTES: usize = 1 << 20;
 
-/// Drafts the records for one round of an act.
+/// Drafts the records that carry out an act (a client's change, such as a retraction) on one page
+/// of questions.
 pub(crate) async fn draft(
     gatherer: &Arc<ClaimGatherer>,
     plan: ActPlan,
@@ -61,7 +64,8 @@ pub(crate) async fn draft(
     drafted.await.or(Err(ReadError::Fault))?
 }
 
-/// Gathers all claims that the act reads, or only the agent's newest if there are too many.
+/// Gathers the claims on the questions that the requested change affects, or only the acting
+/// agent's newest claims if there are too many.
 async fn gather(
     gatherer: &Arc<ClaimGatherer>,
     plan: &ActPlan,
@@ -96,7 +100,7 @@ async fn gather(
     ))
 }
 
-/// Drafts an act on the questions of one page.
+/// Drafts the records that carry out a client's requested change on one page of questions.
 struct RoundDrafter<'a> {
     plan: &'a ActPlan,
     context: ClaimContext<'a>,

@@ -13,7 +13,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use storage::disk::Disk;
 
-/// The file below the data folder with the promise of a node, or the cluster that it is in.
+/// The file in the data folder that records which cluster the node belongs to or has promised to
+/// found.
 const FILE: &str = "cluster";
 /// The file below the data folder with the first rulings of a cluster that this node founds.
 const RULINGS: &str = "rulings";

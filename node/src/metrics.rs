@@ -45,9 +45,9 @@ pub struct NodeMetrics {
     http_latency: HistogramVec,
     /// Bytes on disk, by part: `log` and `index`.
     pub disk_bytes: IntGaugeVec,
-    /// Free bytes on the file system of a part.
+    /// Free bytes on the file systems of the log and the index.
     pub disk_free: IntGaugeVec,
-    /// Size of the file system in bytes, by part.
+    /// Total bytes of the file systems of the log and the index.
     pub disk_size: IntGaugeVec,
     /// When the HTTPS certificate expires; no series if there is no certificate.
     certificate_expiry: GaugeVec,

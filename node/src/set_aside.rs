@@ -45,7 +45,7 @@ impl SetAsideData {
         })
     }
 
-    /// Whether a disk that holds the files is nearly full.
+    /// Whether a disk that holds the replaced node's files is nearly full.
     pub(crate) fn is_in_the_way(&self) -> bool {
         let rooms = [&self.folder, &self.log_folder].map(|folder| self.disk.room(folder));
         rooms

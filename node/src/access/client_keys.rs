@@ -39,7 +39,7 @@ pub(super) struct ClientKeys {
 
 #[derive(Debug, Default)]
 struct KnownKeys {
-    /// The entries as last seen, to notice when they change.
+    /// The control-plane entries from which the key ring was last built, to detect changes.
     entries: Vec<(String, Vec<u8>)>,
     ring: Arc<KeyRing>,
 }

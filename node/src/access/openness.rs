@@ -17,10 +17,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-/// Initial retry delay for a confirmation. It doubles up to the lease's renewal interval.
+/// Initial delay before asking other nodes again whether access keys exist. It doubles up to the
+/// lease's renewal interval.
 const RETRY_MIN: Duration = Duration::from_millis(10);
 
-/// Keeps confirming that the cluster is open, until this node has confirmed that there are keys.
+/// Keeps checking with other nodes that the cluster still has no access keys. Returns once keys
+/// exist and this node has them.
 pub(crate) async fn confirm_while_open(this: Arc<ClientAccess>) {
     this.node.first_table().await;
     let mut retry = RETRY_MIN;
@@ -67,7 +69,8 @@ impl ClientAccess {
         self.consensus.has_undecided_entry() && self.key_ring().is_open()
     }
 
-    /// Tries to renew the openness lease, and returns whether the lease is valid.
+    /// Tries to renew the lease during which this node may assume that the cluster has no access
+    /// keys. Returns whether the lease is valid.
     fn renew_lease(&self) -> bool {
         let mut alive: BTreeSet<_> = self.node.view.borrow().alive.keys().copied().collect();
         alive.insert(self.node.id);

@@ -24,7 +24,8 @@ const PUBLISH_EVERY: Duration = Duration::from_secs(5);
 pub(super) struct StoredBytesUpdate {
     before: Option<Vec<u8>>,
     value: Vec<u8>,
-    /// The bytes that this update adds.
+    /// The newly stored bytes, per key family, that this update adds to the node's published
+    /// totals.
     new: StoredBytes,
 }
 

@@ -24,7 +24,8 @@ const STORED_AT_ONCE: usize = 16;
 /// How many hints are deleted in one step. Each deletion makes several index changes, on nodes that
 /// are also serving all clients.
 const FORGOTTEN_AT_ONCE: usize = 32;
-/// How many ids an owner is asked to confirm in one step. The owner reads each record.
+/// Maximum number of hinted records that an owner is asked to confirm it holds in one step. The
+/// owner reads each record.
 const CONFIRMED_AT_ONCE: usize = 128;
 /// How often to check for a newer placement table, and for nodes that are back.
 const LOOK_EVERY: Millis = Millis(200);

@@ -16,7 +16,8 @@ impl AntiEntropy {
         }
     }
 
-    /// Whether to decline records from `peer` because it is remote and this zone is supplying them.
+    /// Whether to skip fetching records from `peer`, because it is in a remote zone and a node in
+    /// this zone recently sent missing records.
     pub(super) fn prefers_own_zone_to(&self, peer: NodeId) -> bool {
         let supplied_at = *lock(&self.sessions.supplied_at);
         supplied_at.is_some_and(|at| self.node.now() - at < REPAIR_TURN_LASTS)

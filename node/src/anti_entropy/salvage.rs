@@ -236,9 +236,9 @@ impl AntiEntropy {
 #[derive(Clone, Copy, Debug)]
 enum HeldFrom {
     First,
-    /// After this owned record.
+    /// Resume listing after this record, which the node holds as an owner.
     Held(Stamp, RecordId),
-    /// After this hint, or at the first hint if `None`.
+    /// Resume listing after this hint, or at the first hint if `None`.
     Hints(Option<RecordId>),
 }
 

@@ -26,13 +26,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use storage::store::{HomeElement, IdLookup, ReadError, StoreReader};
 
-/// How long a request is throttled. After that it neither pauses nor queues, since the caller is
-/// waiting.
+/// Maximum time for which a peer's anti-entropy request is throttled. After that it neither pauses
+/// nor queues, since the peer is waiting.
 const RESTS_FOR: Millis = Millis(1_000);
-/// How many partitions are summed in one step. A step takes a few milliseconds if each partition
-/// received hundreds of records within the hour.
+/// How many partitions get their checksums computed in one step. A step takes a few milliseconds if
+/// each partition received hundreds of records within the hour.
 const HOMES_AT_ONCE: usize = 4;
-/// How many elements are read at once.
+/// How many entries of a partition's record set are read from the index at once for anti-entropy.
 const ELEMENTS_AT_ONCE: usize = 4_096;
 
 impl AntiEntropy {
@@ -80,7 +80,9 @@ impl AntiEntropy {
                     .read(move |reader| items(reader, &homes, &spans, cutoff))
                     .await?;
                 let items = items.ok_or_else(|| {
-                    CallRefusal::Refused("too many elements for one response".to_owned())
+                    CallRefusal::Refused(
+                        "too many records to list in one anti-entropy response".to_owned(),
+                    )
                 })?;
                 Ok(SyncReply::Items(items))
             }
@@ -299,8 +301,9 @@ impl AntiEntropy {
         }
     }
 
-    /// Whether the peer's sessions cover both nodes. They do not if any shared partition is
-    /// compared separately: each node repairs its own copy of those, and so needs its own sessions.
+    /// Whether the anti-entropy sessions that `peer` starts repair this node too. They do not if
+    /// any shared partition is compared separately: each node repairs its own copy of such a
+    /// partition in its own sessions.
     pub(crate) fn leaves_all_to(&self, peer: NodeId) -> bool {
         self.node
             .table()

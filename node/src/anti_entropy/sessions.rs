@@ -34,7 +34,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use storage::store::{ReadError, StoreReader};
 
-/// Cutoffs are multiples of this interval, for which checksums are readily available.
+/// Replicas are compared up to a time that is a multiple of this interval, since checksums for such
+/// times are readily available.
 const CUTOFF_GRAIN_MS: u64 = 1_000;
 /// The longest extra pause between two sessions with one peer.
 const JITTER_MS_MAX: u64 = 100;
@@ -66,7 +67,8 @@ pub(crate) struct SyncSessions {
     compared_by: Mutex<BTreeSet<NodeId>>,
     /// Peers whose sessions are repairing both sides now.
     pub(crate) turns: Mutex<PeerTurns>,
-    /// Serialises the summing of time spans, including its pauses.
+    /// Held while checksums of time spans are computed, including throttling pauses, so that such
+    /// computations take turns.
     pub(crate) summing: tokio::sync::Mutex<()>,
     /// Operator overrides: pause transfers, or compare with all peers immediately.
     pub(crate) orders: RepairOrders,
@@ -316,7 +318,8 @@ struct OpenSession<'a> {
     settled: BTreeMap<Home, Stamp>,
     /// The partition in transit that the session compared most recently.
     looked_at: Option<Home>,
-    /// The reservation of `looked_at`; `None` if another session holds it.
+    /// This session's exclusive right to fetch the partition `looked_at`; `None` if another session
+    /// is fetching it.
     taken_up: Option<SessionHome<'a>>,
 }
 
@@ -494,7 +497,7 @@ impl OpenSession<'_> {
                     .read(move |reader| items(reader, &homes, &own, cutoff))
                     .await?;
                 let own =
-                    own.ok_or_else(|| broken("the elements no longer fit in one response"))?;
+                    own.ok_or_else(|| broken("too many local records to list in one response"))?;
                 let reply = self.ask(SyncQuestion::Items(range, spans)).await?;
                 let SyncReply::Items(peer) = reply else {
                     return Err(no_answer());
@@ -527,7 +530,8 @@ impl OpenSession<'_> {
 }
 
 impl AntiEntropy {
-    /// Whether this node leaves the repair of both sides to a session of the peer.
+    /// Whether this node skips repairing its differences with `peer`, because the peer's
+    /// anti-entropy session repairs both nodes.
     fn leaves_it_to(&self, peer: NodeId) -> bool {
         self.leaves_all_to(peer) && lock(&self.sessions.turns).gives_way(peer, self.node.now())
     }

@@ -54,7 +54,7 @@ const SWEEP_EVERY: Duration = Duration::from_secs(3_600);
 const FOLDER: &str = "audit";
 /// The audit log's subfolder for requests other than queries.
 const REQUESTS: &str = "requests";
-/// The request files' size limit is that of the query files divided by this.
+/// The audit log's size limit for queries, divided by this, is its limit for other requests.
 const REQUESTS_PART: u64 = 4;
 /// The window within which identical requests are logged once, with a count.
 const COUNTED_FOR: Duration = Duration::from_secs(1);

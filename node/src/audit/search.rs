@@ -11,9 +11,9 @@ use std::io;
 use std::path::Path;
 use storage::disk::Disk;
 
-/// After this many bytes a search opens no further file.
+/// A search of the audit log opens no further file after reading this many bytes.
 const BYTES_MAX: u64 = 16 << 20;
-/// How many low bits of a position hold the offset in the file at which a line begins.
+/// How many low bits of an audit log position hold the entry's byte offset within its file.
 const OFFSET_BITS: u32 = 32;
 
 /// An entry of the audit log.

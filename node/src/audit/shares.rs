@@ -27,11 +27,11 @@ pub(super) enum EntryKind {
     Refusal,
     /// The record ids inside entries of other kinds. They can be evicted while the entry stays.
     Records,
-    /// Any other entry.
+    /// An audit entry that is neither an operator's change nor a refused request.
     Other,
 }
 
-/// The fields of an entry that determine whose share it counts against.
+/// The fields of an audit entry that determine which disk space quota it counts against.
 #[derive(Default, Deserialize)]
 struct EntryKey<'a> {
     #[serde(borrow, default)]
@@ -44,7 +44,7 @@ struct EntryKey<'a> {
     count: Option<u64>,
 }
 
-/// How the bytes of one line divide among share holders.
+/// The parts of one audit log line, split by the disk space quota that each counts against.
 struct LineShares<'a> {
     holder: ShareHolder,
     /// The part of the line before its record ids; `None` if it has no ids that can be cut off.
@@ -91,7 +91,7 @@ impl<'a> LineShares<'a> {
     }
 }
 
-/// Returns how many bytes of these lines belong to each share holder.
+/// Sums the bytes of these audit log lines by access key and kind of entry.
 pub(super) fn bytes_by_key(lines: &[u8]) -> KeyBytes {
     let mut bytes = KeyBytes::new();
     for line in lines.split_inclusive(|byte| *byte == b'\n') {
@@ -158,7 +158,8 @@ pub(super) fn thinned(lines: &[u8], excess: &mut KeyBytes) -> Vec<u8> {
     left
 }
 
-/// Deducts `bytes` from a holder's excess. Returns `false` if the holder has no excess.
+/// Deducts `bytes` from the audit log space that `holder` must free. Returns `false` if it need not
+/// free any.
 fn gives_up(excess: &mut KeyBytes, holder: &ShareHolder, bytes: u64) -> bool {
     match excess.get_mut(holder) {
         Some(left) if *left > bytes => *left -= bytes,

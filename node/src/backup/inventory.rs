@@ -9,15 +9,16 @@ use super::{BackupRepository, BackupSnapshot, RepositoryError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// Interval between checks, multiplied by the pages of a listing to keep the daily cost constant.
+/// Interval between checks that the backup's objects still exist. It is multiplied by the number of
+/// pages in the object listing, to keep the daily cost constant.
 const CHECK_EVERY: Duration = Duration::from_secs(10);
-/// The longest time between two checks.
+/// Maximum interval between checks that the backup's objects are still intact.
 const CHECK_EVERY_MAX: Duration = Duration::from_secs(600);
 /// How many objects a store lists in one response.
 const PAGE_OBJECTS: usize = 1_000;
-/// Maximum number of objects that one check reads back.
+/// Maximum number of objects that one integrity check of a backup downloads.
 const READ_OBJECTS_MAX: usize = 64;
-/// A check stops reading objects back after this many bytes.
+/// An integrity check of a backup stops downloading objects after this many bytes.
 const READ_BYTES_MAX: u64 = 4 << 20;
 
 /// A node's knowledge of its own objects in the repository.
@@ -35,7 +36,7 @@ pub(super) struct BackupInventory {
     nodes: Vec<String>,
 }
 
-/// The result of a check.
+/// The result of checking a node's newest backup against the objects in the repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct InventoryCheck {
     /// How many objects of the newest backup are missing or damaged.
@@ -47,7 +48,7 @@ pub(super) struct InventoryCheck {
 }
 
 impl BackupInventory {
-    /// How long to wait between two checks.
+    /// Returns the interval between checks that the backup's objects are still intact.
     pub(super) fn check_every(&self) -> Duration {
         let pages = u32::try_from(self.stored.len() / PAGE_OBJECTS + 1).unwrap_or(u32::MAX);
         CHECK_EVERY.saturating_mul(pages).min(CHECK_EVERY_MAX)

@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 /// The layout version. Its JSON field is not called `format`: format-1 releases stop making backups
 /// for good when they see a later `format`, whereas an unknown field makes them start over.
 pub(super) const LAYOUT: u16 = 2;
-/// How many items a list has.
+/// The number of items per list in a backup snapshot's Merkle tree.
 const FAN_OUT: usize = 8;
 
 /// An item of a list or of a root.
@@ -83,7 +83,7 @@ pub(super) struct SnapshotObjects {
     pub(super) root: Vec<u8>,
 }
 
-/// Parses a root; the error says what is wrong.
+/// Parses the root object of a backup snapshot; the error says what is wrong.
 pub(super) fn parse(text: &[u8]) -> Result<ParsedRoot, String> {
     #[derive(Deserialize)]
     struct RootVersions {
@@ -243,7 +243,8 @@ impl TreeBuilder<'_> {
         items
     }
 
-    /// Replaces every full group of items by a list, level by level.
+    /// Builds the snapshot's Merkle tree bottom-up, replacing each full group of items by a
+    /// reference to a list. Returns the top-level items.
     fn fold(&mut self, items: Vec<ListItem>) -> Vec<ListItem> {
         if items.len() < FAN_OUT {
             return items;

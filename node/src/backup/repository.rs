@@ -99,7 +99,10 @@ pub(crate) enum RepositoryError {
     #[error("{name} is encrypted: backup.key_file must name a file with the key {key}")]
     Encrypted { name: String, key: String },
     /// The node was removed from the cluster, and still makes backups. Stop it, or wait a little.
-    #[error("{0} was removed from the cluster, and made backups until just now")]
+    #[error(
+        "{0} was removed from the cluster, but made a backup recently: stop that node, or \
+        wait"
+    )]
     Busy(String),
     /// A later release wrote this object. Use that release to read it.
     #[error("{name} has format {format}, and this release reads {LAYOUT}")]

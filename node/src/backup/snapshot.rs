@@ -131,7 +131,7 @@ impl BackupSnapshot {
         self.files.iter().map(|file| u64::from(file.bytes())).sum()
     }
 
-    /// The pieces of all its segments.
+    /// Iterates over the pieces of all log segments in this backup snapshot.
     pub(crate) fn pieces(&self) -> impl Iterator<Item = &SnapshotPiece> {
         self.files.iter().flat_map(|file| &file.pieces)
     }

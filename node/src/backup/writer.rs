@@ -25,7 +25,8 @@ use storage::log::SegmentExtent;
 const QUIET_FOR_MS: u64 = 10 * 60 * 1_000;
 /// A folder counts as shared for this many check intervals after another process wrote to it.
 const SHARED_FOR_CHECKS: u32 = 3;
-/// Maximum number of branches kept. The oldest are dropped first.
+/// Maximum number of snapshots kept because the log later diverged from them. The oldest are
+/// dropped first.
 const BRANCHES_MAX: usize = 8;
 
 /// The configuration and dependencies of a [`BackupWriter`].
@@ -188,7 +189,7 @@ impl BackupWriter {
         Ok(())
     }
 
-    /// How long to wait between two checks.
+    /// Returns the interval between checks that the backup's objects are still intact.
     pub(super) fn check_every(&self) -> Duration {
         self.inventory.check_every()
     }

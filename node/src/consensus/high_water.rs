@@ -20,7 +20,8 @@ use std::time::Duration;
 /// The context for deriving the key with which a node seals the high-water mark of its control log.
 /// Frozen: other nodes keep the sealed marks.
 pub(super) const KEY_CONTEXT: &str = "stemedb 2026 how far the control log of a node is";
-/// How many members store a node's high-water mark. Those with the lowest ids are chosen.
+/// How many members remember how far a node's control log has advanced, to detect a rolled-back
+/// disk. The members with the lowest ids are chosen.
 const KEEPERS_MAX: usize = 5;
 /// Retry interval for asking other members for the high-water mark at startup.
 const START_EVERY: Duration = Duration::from_millis(100);
@@ -28,8 +29,8 @@ const START_EVERY: Duration = Duration::from_millis(100);
 /// This node's disk was rolled back, or another node runs on a copy of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "data_dir is an older copy of this node's disk, or another node runs on a copy of it: \
-     it was at decision {} of term {} once, and is at {} of {} now",
+    "data_dir is an older copy of this node's disk, or another node runs on a copy of it: the \
+     control log had reached entry {} in term {}, but is now at entry {} in term {}",
     .before.decided,
     .before.vote.0,
     .now.decided,
@@ -72,7 +73,8 @@ impl ConsensusMember {
         }
     }
 
-    /// Returns once this node's control log lacks something that it once reported.
+    /// Returns once this node's control log is found to be behind the position that it earlier
+    /// reported to other members, as after a disk rollback.
     pub(super) async fn until_older(&self, control: &ControlPlane) -> OlderDiskCopy {
         let mut sent_to_all = None;
         loop {

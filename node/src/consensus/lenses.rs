@@ -19,7 +19,8 @@ use std::time::Duration;
 
 /// How often the active lens version is compared with the members' last greetings.
 const COMPARE_EVERY: Duration = Duration::from_millis(100);
-/// Delay before retrying when fresh greetings do not confirm the cached ones.
+/// Delay before retrying a lens version change, if the members' fresh greetings do not confirm the
+/// cached ones.
 const GREET_AGAIN_AFTER: Duration = Duration::from_secs(1);
 /// The error for choosing a default lens under lens version 4.
 const NOT_UPGRADED: &str = "the default lens stays `authority` until every member runs a release \

@@ -7,7 +7,8 @@ use api::database::ChangeError;
 use api_types::admin::AcceptedLoss;
 
 impl ConsensusMember {
-    /// Accepts the losses that this node knows of, and no later ones. Returns them.
+    /// Records the operator's acceptance that the records now known to be lost are gone; later
+    /// losses are not covered. Returns the accepted losses.
     ///
     /// # Errors
     ///
@@ -20,7 +21,8 @@ impl ConsensusMember {
             let before = self.node.control_state().entry(&name).map(<[u8]>::to_vec);
             let until = loss.until.to_bits().to_le_bytes().to_vec();
             if self.set_entry(name, before, Some(until)).await? == EntryChange::Overtaken {
-                let why = "another operator accepted a loss meanwhile: look at `stemedb status`";
+                let why = "another operator accepted a loss of records at the same time: look at \
+                    `stemedb status`";
                 return Err(ChangeError::Refused(why.to_owned()));
             }
             accepted.push(AcceptedLoss {

@@ -77,8 +77,8 @@ impl ConsensusMember {
         }
         let decided = asked_for(&ruling, asked);
         if decided.is_reserved() {
-            let why = "this is not an agent's id: the cluster keeps a lens setting or the prefix \
-                of a curator under it";
+            let why = "this is not an agent's id: the id is reserved for storing a lens setting \
+                or a curator's prefix";
             return Err(ChangeError::Refused(why.to_owned()));
         }
         if let OperatorRuling::AppointFor(agent, prefixes) = &ruling {
@@ -168,8 +168,8 @@ impl ConsensusMember {
         Ok(())
     }
 
-    /// Returns the time mark to propose if this node leads: its closed time, so that marks advance
-    /// and stop with the frontier.
+    /// Returns the command that makes rulings final up to this node's closed time, if this node
+    /// leads. These time marks thus advance and stop with the frontier.
     ///
     /// Returns `None` while a log entry is unapplied: without a quorum, marks would only fill the
     /// log.

@@ -210,7 +210,7 @@ impl Erasures {
                 Ok(EntryChange::Made) => return,
                 Ok(EntryChange::Overtaken) => tokio::time::sleep(PROGRESS_EVERY).await,
                 Err(error) => {
-                    tracing::debug!(%id, ?error, "cannot report the rewritten backups yet");
+                    tracing::debug!(%id, ?error, "cannot report the backup erasure as done yet");
                     return; // the next round retries
                 }
             }

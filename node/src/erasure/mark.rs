@@ -12,7 +12,7 @@ pub(crate) struct ErasureMark {
 }
 
 impl ErasureMark {
-    /// Returns the node's current mark.
+    /// Returns a fingerprint of the erasures that the node knows of now.
     pub(crate) fn of(node: &LocalNode) -> Self {
         Self {
             orders: erasures_digest(&node.control_state()),
@@ -21,8 +21,8 @@ impl ErasureMark {
         }
     }
 
-    /// Returns the part of the mark that is equal on all nodes, for cursors that move between
-    /// nodes.
+    /// Returns the part of the erasure fingerprint that is equal on all nodes, so that one node can
+    /// check a cursor that another issued.
     pub(crate) fn shared_bytes(self) -> Vec<u8> {
         let mut bytes = self.orders.as_bytes().to_vec();
         // A single node erases without an order.

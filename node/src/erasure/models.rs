@@ -48,7 +48,8 @@ pub(super) enum ErasedClaims<'a> {
 type ModelParts = Vec<(RecordId, Vec<u8>)>;
 
 impl ModelText {
-    /// Returns the texts of a claim or gold standard; none for other records.
+    /// Returns the predicate and value texts that a learned model may have copied from a claim or
+    /// gold standard; none for other records.
     pub(super) fn of(body: &RecordBody) -> Vec<Self> {
         let Some((predicate, object)) = statement(body) else {
             return Vec::new();

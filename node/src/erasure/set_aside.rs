@@ -9,9 +9,9 @@ use host::lock;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Maximum time for which set-aside files are kept.
+/// Maximum time for which the files of the previous node in this data folder are kept.
 const KEPT_MS_MAX: u64 = 24 * 3_600_000;
-/// How often to check whether the set-aside files must be deleted.
+/// How often to check whether the files of the previous node in this data folder must be deleted.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 impl Erasures {
@@ -34,7 +34,7 @@ impl Erasures {
         }
     }
 
-    /// Deletes the set-aside files now. Returns whether none are left.
+    /// Deletes the files of the previous node in this data folder. Returns whether none are left.
     pub(super) async fn delete_set_aside(&self) -> bool {
         let Some(data) = lock(&self.set_aside).clone() else {
             return true;

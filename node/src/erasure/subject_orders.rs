@@ -36,7 +36,8 @@ struct SubjectOrder {
     home: Home,
     /// Whether the partition's erased records must also be removed from backups.
     backups: bool,
-    /// Incremented when the order is reissued, so that earlier work does not count.
+    /// Incremented when the subject's erasure is ordered again, so that nodes must repeat their
+    /// cleanup.
     round: u32,
     left: BTreeSet<NodeId>,
 }
@@ -96,7 +97,8 @@ impl Erasures {
         ))
     }
 
-    /// Does this node's part of an order, as far as it can now.
+    /// Removes an erased subject from this node's audit log and, if ordered, its backups. Work that
+    /// cannot be done yet is left for a later call.
     async fn follow_order(
         &self,
         (digest, order): (SubjectDigest, &SubjectOrder),

@@ -287,7 +287,7 @@ impl GossipTask {
                     tracing::info!(
                         generation = own.generation.0,
                         rpc = %own.rpc,
-                        "this node renewed its identity"
+                        "this node renewed its gossip identity"
                     );
                 }
             }

@@ -166,7 +166,7 @@ fn is_here(host: &str) -> bool {
 fn advice(reason: DropReason) -> Option<&'static str> {
     match reason {
         DropReason::OtherKey => {
-            Some("compare the file that cluster_key_file names with that of the others")
+            Some("compare the file that cluster_key_file names with the other nodes' key file")
         }
         DropReason::OtherCluster => {
             Some("seeds or data_dir: the seeds and this data_dir belong to different clusters")

@@ -51,7 +51,8 @@ impl NodeInfo {
 pub(crate) struct ReceivedGreeting {
     pub(crate) from: NodeId,
     pub(crate) greeting: NodeGreeting,
-    /// This node's membership, as the sender knows it.
+    /// Whether the greeting's sender regards this node as a member of its cluster, as removed, or
+    /// as neither.
     pub(crate) membership: GreetedMembership,
     /// When the greeting was sent, estimated on this node's wall clock by subtracting the transit
     /// time.
@@ -192,7 +193,8 @@ impl LocalNode {
         waiting.map(|(_, greeting)| greeting.clone()).collect()
     }
 
-    /// Whether this node belongs to no cluster, has promised none, and has heard of none.
+    /// Whether neither this node nor any node whose greeting it has belongs to a cluster or has
+    /// promised to found one.
     pub(crate) fn knows_no_cluster(&self) -> bool {
         let is_fresh = |state: &FoundingState| matches!(state, FoundingState::Fresh { .. });
         let neighbours = lock(&self.greetings);

@@ -49,8 +49,8 @@ impl LocalNode {
         let is_open = Some(own.loss.until) > accepted(&self.control_state(), self.id);
         is_open.then(|| {
             format!(
-                "node {} lost at least {} records in {} partitions with a part of its log, and no \
-                 other node sends them back",
+                "node {} lost at least {} records in {} partitions because a part of its log is \
+                 gone, and no other node has supplied copies",
                 self.id,
                 own.loss.records,
                 own.loss.homes.len()
@@ -58,7 +58,8 @@ impl LocalNode {
         })
     }
 
-    /// Tells the store which of its losses no longer count, until the node stops.
+    /// Keeps telling the store which lost records to disregard: those whose loss an operator
+    /// accepted, and those in partitions that this node no longer holds.
     pub(crate) async fn follow_loss_decisions(self: Arc<Self>) {
         let mut states = self.control_states();
         loop {

@@ -46,7 +46,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 
-/// How long after its start a node that reaches no other one stops waiting for them.
+/// How long a newly started node waits to reach a peer before it assumes that it is isolated.
 pub(crate) const ALONE_AFTER: Millis = Millis(3_000);
 
 /// Timeouts and limits for calls to other nodes and for the requests of clients.
@@ -57,7 +57,7 @@ pub(crate) struct CoordinatorSettings {
     pub(crate) owner_deadline: Duration,
     /// The longest that a client waits for a write.
     pub(crate) write_deadline: Duration,
-    /// How long a node may be silent before another one is asked as well.
+    /// How long a read waits for one node's response before it also asks another node.
     pub(crate) read_hedge: Duration,
     /// The longest that a client waits for a read, and for each page of it.
     pub(crate) read_deadline: Duration,

@@ -12,7 +12,7 @@ const LOG_INCOMPLETE: &str = "log: a part of it is missing, and no other node ha
 /// A node that another one must replace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SupersededNode {
-    /// The reason, and the remedy.
+    /// Why the node must be replaced, and what the operator should do.
     pub(crate) why: String,
     /// Whether the node still serves its records to other nodes.
     pub(crate) serves_others: bool,

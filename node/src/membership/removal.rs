@@ -9,7 +9,8 @@ use std::sync::atomic::Ordering::Relaxed;
 pub(crate) enum SalvageState {
     /// The node has not listed its records yet.
     Unknown,
-    /// This many partitions are not yet confirmed by their owners.
+    /// The number of partitions whose owners have not yet confirmed that they hold this removed
+    /// node's records.
     Left(usize),
     /// The owners have all of this node's records.
     All,

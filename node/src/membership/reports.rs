@@ -46,7 +46,7 @@ impl MemberReports {
         lock(&self.0).insert(node, (since, report));
     }
 
-    /// Drops the report of a former member, unless it tells of a loss.
+    /// Drops a former member's status report, unless it reports lost records.
     pub(super) fn forget(&self, node: NodeId) {
         lock(&self.0).retain(|known, (_, report)| *known != node || report.loss.is_some());
     }
@@ -61,7 +61,7 @@ impl MemberReports {
         })
     }
 
-    /// The recent reports.
+    /// Returns each member's last status report, omitting expired ones.
     pub(crate) fn lately(&self, now: Millis) -> BTreeMap<NodeId, NodeReport> {
         let reports = lock(&self.0);
         let recent = reports
@@ -72,7 +72,7 @@ impl MemberReports {
             .collect()
     }
 
-    /// The losses in the last reports, however old those are.
+    /// Returns the record losses in the members' last status reports, however old the reports are.
     pub(crate) fn losses(&self) -> Vec<(NodeId, RecordLoss)> {
         let reports = lock(&self.0);
         let reports = reports.iter();

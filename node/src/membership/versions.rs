@@ -33,7 +33,7 @@ pub(crate) async fn follow_active_version(this: Arc<LocalNode>) {
                 tokio::time::sleep(RAISE_EVERY).await;
             }
             this.version_in_use.store(version.0, Ordering::Release);
-            tracing::info!(%version, "this node uses the active version now");
+            tracing::info!(%version, "this node now uses the cluster's active format version");
         }
         if newest.changed().await.is_err() {
             return;
@@ -61,7 +61,7 @@ impl LocalNode {
         match self.control_state().active_version() {
             Some(active) if active < since => {
                 let expected = format!(
-                    "a record of format version {active}, which is active: this one needs \
+                    "a record of format version {active}, which is active: this record needs \
                      `stemedb node activate {since}`"
                 );
                 Err(InputRefusal::new(RefusalCode::UnknownValue, "body", expected).into())
@@ -72,7 +72,8 @@ impl LocalNode {
         }
     }
 
-    /// The version that the log should have while `active` is active.
+    /// Returns the format version for this node's log: the cluster's `active` version, unless a
+    /// simulation has planted a bug.
     fn log_version(&self, active: FormatVersion) -> FormatVersion {
         #[cfg(feature = "planted")]
         if planted::is(planted::PlantedBug::NextWrittenBeforeActive) {

@@ -54,13 +54,15 @@ impl LocalNode {
         known.unwrap_or_else(|| self.look_at_zones())
     }
 
-    /// The distance of the farthest of these nodes, members or not.
+    /// Returns the largest network distance, by measured round-trip time, to any of these nodes,
+    /// members or not.
     pub(crate) fn farthest_of(&self, nodes: &BTreeSet<NodeId>) -> Millis {
         let distances = (nodes.iter()).map(|node| self.peers.round_trip(*node).distance());
         distances.max().unwrap_or_default()
     }
 
-    /// Whether this node is [quiet](cluster::timing). A request ends that at once.
+    /// Whether this node is [quiet](cluster::timing): the cluster has nothing to repair or move,
+    /// and the node has had no recent request.
     pub(crate) fn is_quiet(&self) -> bool {
         self.zone_state.is_at_rest.load(Ordering::Relaxed)
             && self.store.state.idle_for() >= QUIET_AFTER
@@ -100,7 +102,7 @@ impl LocalNode {
                 let age = lock(&self.zone_state.backlog).age(self.now());
                 let behind = (!policy.allows_lag(age)).then(|| {
                     format!(
-                        "writes have been in zone {} alone for {} s",
+                        "writes stored in zone {} have not reached a second zone for {} s",
                         self.info.zone,
                         age.0 / 1_000
                     )

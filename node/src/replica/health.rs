@@ -65,7 +65,8 @@ pub(super) struct HealthAccount {
 pub(crate) type InflightWrites = Arc<()>;
 
 impl HealthAccount {
-    /// Starts a new guard, so that later writes can be told from those in progress.
+    /// Replaces the guard that in-flight writes hold, so that the node can tell when all writes
+    /// that began before now have finished.
     pub(super) fn begin_anew(&mut self) {
         let earlier = std::mem::take(&mut self.under_way);
         self.earlier.push(Arc::downgrade(&earlier));

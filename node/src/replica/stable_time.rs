@@ -16,7 +16,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::store::{ReadError, StoreReader};
 
-/// How far back the cutoff of a comparison lies: far enough that no write before it is in progress.
+/// Replicas are compared only up to this long ago, so that writes in progress do not show as
+/// differences.
 pub(crate) const CUTOFF_BACK_MS: u64 = 2_000;
 /// How often a node advances the closed time of the partitions that it alone owns.
 const CLOSE_EVERY: Duration = Duration::from_secs(1);
@@ -39,7 +40,8 @@ pub(crate) async fn run(this: Arc<LocalReplica>) {
 }
 
 impl LocalReplica {
-    /// Returns the latest time that this node may close.
+    /// Returns the latest time that this node may close, which means to accept no more new writes
+    /// stamped up to that time.
     ///
     /// Closing must not force a new stamp on a write in progress, whichever node's clock stamped
     /// it. Nor may an owner that was away restamp records that the other owners hold under the old
@@ -97,8 +99,8 @@ impl LocalReplica {
         })
     }
 
-    /// Raises the clock ceiling to follow a peer's later closed time. The ceiling lags when clients
-    /// write only to other nodes.
+    /// Raises the store's clock ceiling, so that this node's closed time can catch up with a peer's
+    /// (`theirs`). The ceiling lags when clients write only to other nodes.
     pub(crate) async fn keep_up(&self, theirs: Stamp) {
         let until = self.may_close().min(theirs);
         if self.node.store.reader().closed() < until {
@@ -152,8 +154,8 @@ impl LocalReplica {
     }
 }
 
-/// Closes time up to `until`, then computes checksums. A partition that cannot be summed now is
-/// left out.
+/// Advances the closed time towards `until`, and returns it with each partition's checksum up to
+/// `cutoff`. A partition whose checksum is unavailable is left out.
 fn sum(
     reader: &StoreReader,
     until: Stamp,

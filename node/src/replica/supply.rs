@@ -13,15 +13,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use storage::store::{IdLookup, ReadError, StoreReader};
 use tokio::time::timeout;
 
-/// Maximum number of records compared for one supply request.
+/// Maximum number of records checked when another node's missing records are sent to it for a
+/// waiting query.
 const COMPARED_MAX: usize = 100_000;
-/// How many ids the target is asked about in one call.
+/// Maximum number of record ids in one call that asks the receiving node which records it already
+/// holds.
 const CONFIRMED_AT_ONCE: usize = 1_024;
 /// How many records are sent in one call.
 const SENT_AT_ONCE: usize = 64;
 
 impl LocalReplica {
-    /// Runs a supply request on `node`, which may be this node.
+    /// Asks `node`, which may be this node, to send the request's target the records that the
+    /// target lacks.
     pub(crate) async fn supply_from(
         &self,
         node: NodeId,

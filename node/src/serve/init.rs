@@ -40,7 +40,7 @@ pub fn init(settings: Settings) -> Result<String, NodeFailure> {
         if holds_files(folder) {
             let folder = folder.display();
             return Err(NodeFailure::Refused(format!(
-                "{folder} is not empty: if it holds a node, start that with `stemedb serve`"
+                "{folder} is not empty: if it holds a node, start the node with `stemedb serve`"
             )));
         }
     }

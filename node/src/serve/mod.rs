@@ -123,7 +123,7 @@ pub enum StartError {
     /// The OS could not provide a resource, such as a thread or random bytes. Check its limits.
     #[error("cannot get {what} from the system")]
     System {
-        /// The resource that was requested.
+        /// The resource that the OS could not provide, such as a thread.
         what: &'static str,
         /// The underlying I/O error.
         #[source]
@@ -148,7 +148,7 @@ pub enum StartError {
     #[error("the node cannot determine its advertised address")]
     Advertise(#[from] UnknownHost),
     /// The node cannot create its certificate for connections to other nodes.
-    #[error("the node has no certificate")]
+    #[error("cannot create the certificate for connections between nodes")]
     Certificate(#[from] NoCertificate),
     /// The founding state cannot be read or written.
     #[error("cannot determine the node's cluster")]
@@ -206,12 +206,13 @@ pub struct RunningNode {
     lock: Option<KeyReload>,
     certificate: Option<HttpsCertificate>,
     state: Arc<NodeState>,
-    /// Weak: the writer ends once all other senders are dropped.
+    /// A weak reference, so that it does not keep the store's writer running: the writer ends once
+    /// all senders to its queue are dropped.
     database: Weak<NodeDatabase>,
     consensus: Weak<ConsensusMember>,
     access: Weak<ClientAccess>,
     status: Weak<StatusReporter>,
-    /// How long a shutdown may wait for the cluster to be able to do without this node.
+    /// Maximum time that a shutdown waits until the cluster can safely do without this node.
     stop_wait: Duration,
     notice: Duration,
     drain: Duration,

@@ -4,7 +4,8 @@
 use crate::settings::Settings;
 use node_world::open_files;
 
-/// How many eighths of the open files go to the connections on each of the two addresses.
+/// How many eighths of the open-file limit each listener (client and admin) may use for
+/// connections.
 const PARTS_OF_EIGHT: u64 = 3;
 
 /// Raises the limit on open files as far as the system allows, and fits the number of connections
@@ -28,7 +29,8 @@ pub(super) fn fit(settings: Settings) -> Settings {
     }
 }
 
-/// How many connections each address may have under a limit on open files; `None` means no limit.
+/// Caps the `wanted` connections per listener to fit the open-file limit `files`, which is `None`
+/// if unlimited.
 fn connections(wanted: u64, files: Option<u64>) -> u64 {
     files.map_or(wanted, |files| {
         wanted.min(files / 8 * PARTS_OF_EIGHT).max(1)

@@ -86,7 +86,8 @@ impl RpcService for PeerService {
         request: TableRequest,
     ) -> Result<TableReply, CallRefusal> {
         if self.0.access.may_hide_a_key() {
-            let why = "this node does not know yet whether its last entries were committed";
+            let why = "this node does not know yet whether its last control log entries were \
+                committed";
             return Err(CallRefusal::Refused(why.to_owned()));
         }
         let state = self.0.node.control_state();

@@ -40,9 +40,14 @@ impl RosterVerdict {
     pub(super) fn restart(self) -> Option<(&'static str, Option<StartOrder>)> {
         match self {
             Self::Leave => None,
-            Self::Stay => Some(("since the roster no longer leaves it out", None)),
+            Self::Stay => Some((
+                "since the roster changed and no longer requires this node to \
+                leave the cluster",
+                None,
+            )),
             Self::Rejoin => Some((
-                "to join as a new node: this one was removed, and the others have all its records",
+                "to join as a new node: this node was removed, and the other nodes have all its \
+                 records",
                 Some(StartOrder::BeginAnew),
             )),
             Self::Restore => Some((

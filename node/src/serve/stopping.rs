@@ -37,7 +37,8 @@ impl RunningNode {
             }
             if self.state.clock.monotonic() >= deadline {
                 tracing::warn!(
-                    "shutdown_wait_ms has passed; this node stops although it is needed"
+                    "shutdown_wait_ms has passed; this node stops although the cluster still \
+                     needs it"
                 );
                 break;
             }
@@ -78,7 +79,7 @@ impl RunningNode {
         if roster.is_leaving().await != Some(true) {
             return;
         }
-        tracing::info!("the roster leaves this node out: it stops once it is drained");
+        tracing::info!("the roster does not list this node: the node stops once it is drained");
         self.state.leave_cluster();
         self.give_notice().await;
         self.close_listeners().await;

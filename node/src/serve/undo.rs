@@ -135,7 +135,7 @@ fn what_would_be_lost(
     let records = held.records() + held.erased + held.hints;
     (records > 0).then(|| {
         format!(
-            "the node holds {records} records; to move them, `stemedb record export` and \
+            "the node holds {records} records; to move them, use `stemedb record export` and \
              `stemedb import`"
         )
     })

@@ -32,7 +32,7 @@ pub fn verify(settings: Settings) -> Result<VerifyReport, NodeFailure> {
     if !settings.data_dir.join(identity::FILE).exists() {
         let folder = settings.data_dir.display();
         return Err(NodeFailure::Failed(format!(
-            "{folder} holds no node; name the folder of one with --data-dir"
+            "{folder} holds no node; name a node's data folder with --data-dir"
         )));
     }
     crate::private_files::restrict_node(&settings);

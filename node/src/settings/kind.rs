@@ -54,7 +54,7 @@ pub enum SettingKind {
     Host,
     /// Hosts with ports, comma-separated.
     Seeds,
-    /// A short name.
+    /// A short name of letters, digits, dots, dashes or underscores.
     Name,
     /// The id of a cluster.
     Cluster,

@@ -299,7 +299,7 @@ fn is_section(name: &str) -> bool {
     })
 }
 
-/// The variables that are not meant for other programs.
+/// Filters the environment variables to those that may be node settings.
 fn for_the_node(variables: &OutsideVariables) -> impl Iterator<Item = (&str, &str)> {
     let services = services(variables);
     variables.iter().filter(move |(name, _)| match *name {

@@ -44,7 +44,7 @@ pub(super) struct NodeDatabase {
     pub(super) writer: WriterQueue,
     pub(super) maintenance: Mutex<StoreMaintenance>,
     pub(super) blocking_pool: BlockingPool,
-    /// A pool with a single slot, separate from the one that serves clients.
+    /// Runs log compactions one at a time, outside the pool that serves clients.
     pub(super) compactions: BlockingPool,
     /// `None` if this node keeps no backups.
     pub(super) backups: Option<KeptBackups>,

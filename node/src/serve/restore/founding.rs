@@ -79,7 +79,8 @@ async fn decide(
     Ok(())
 }
 
-/// The commands that lead to the inherited state.
+/// Builds the control-plane commands that recreate the backed-up cluster's state on the restored
+/// node.
 fn commands(
     key: NodeKey,
     versions: VersionRange,

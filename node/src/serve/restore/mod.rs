@@ -391,7 +391,7 @@ impl<'a> NodeRestoration<'a> {
 
 /// Copies the records of several stores to one.
 struct RestoredUnion {
-    /// The last stamp that is copied.
+    /// Records stamped after this time are not restored.
     until: Stamp,
     wall_ms: u64,
     keys: KeyCache,
@@ -401,7 +401,7 @@ struct RestoredUnion {
 type RestoreFault = Box<dyn Error>;
 
 impl RestoredUnion {
-    /// Applies every erasure of a store.
+    /// Copies the tombstones from the backup's store `from` to the restored store `to`.
     fn erase(&mut self, from: &StoreReader, to: &mut StoreWriter) -> Result<(), RestoreFault> {
         let mut erasures: Vec<ErasedRecord> = Vec::new();
         each_element(
@@ -513,7 +513,8 @@ impl RestoredUnion {
     }
 }
 
-/// Looks up the elements of a store that are wanted, a page at a time.
+/// Looks up the records and tombstones up to `until` that `is_wanted` selects, and passes them to
+/// `take` a page at a time.
 fn each_element(
     from: &StoreReader,
     until: Stamp,
