@@ -37,8 +37,8 @@ impl ReferenceAnchor {
         Self([number; Self::LENGTH])
     }
 
-    /// The anchor of an opaque record's topic: its predicate if it has one, and otherwise its
-    /// subject with an empty predicate.
+    /// The index key for an opaque record's topic. It is derived from the topic's predicate if it
+    /// has one, and otherwise from its subject with an empty predicate.
     pub fn topic(topic: &OpaqueTopic) -> Self {
         match &topic.predicate {
             Some(predicate) => Self::predicate(predicate),
@@ -46,22 +46,24 @@ impl ReferenceAnchor {
         }
     }
 
-    /// The anchor of a predicate, computed as for a question with an empty subject.
+    /// The index key for references to a predicate, computed as for a question with an empty
+    /// subject.
     pub fn predicate(predicate: &Predicate) -> Self {
         Self::of_question("", predicate.as_str())
     }
 
-    /// The anchor of a subject.
+    /// The index key under which references to a subject are listed.
     pub fn subject(subject: &Subject) -> Self {
         Self::text(subject.as_str())
     }
 
-    /// The anchor of a question.
+    /// The index key under which references to a question are listed.
     pub fn question(subject: &Subject, predicate: &Predicate) -> Self {
         Self::of_question(subject.as_str(), predicate.as_str())
     }
 
-    /// The anchor for only those references to this anchor that `agent` signed.
+    /// Derives the index key that lists only the records signed by `agent` among those that refer
+    /// to this target.
     pub fn by_agent(&self, agent: &AgentId) -> Self {
         let mut hasher = blake3::Hasher::new();
         hasher.update(&self.0).update(&agent.0);
@@ -115,7 +117,8 @@ pub enum ReferenceKind {
     /// An opaque record refers to its [topic](ReferenceAnchor::topic) and to the
     /// [list](ReferenceAnchor::list) of its kind.
     Opaque,
-    /// A claim with a vector or an image hash refers to [`ReferenceAnchor::LIKENESS`].
+    /// Lists a claim with a vector or an image hash under [`ReferenceAnchor::LIKENESS`], for
+    /// similarity search.
     Likeness,
     /// A retraction that quarantines a claim refers to [`ReferenceAnchor::QUARANTINE`].
     Quarantine,

@@ -19,7 +19,7 @@ pub fn without_mark(text: &[u8]) -> io::Result<&[u8]> {
     if UTF_16_MARKS.iter().any(|mark| text.starts_with(mark)) {
         return Err(io::Error::new(
             io::ErrorKind::InvalidData,
-            "it is UTF-16: save it as UTF-8",
+            "the text is UTF-16: save it as UTF-8",
         ));
     }
     Ok(text.strip_prefix(UTF_8_MARK).unwrap_or(text))

@@ -7,7 +7,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// Number of recent writes over which the median is taken: about 15 seconds of time marks.
+/// Number of recent control log writes used for the median write time. Its periodic time entries
+/// alone produce this many in about 15 seconds.
 const WRITES: usize = 32;
 /// Smallest timeout multiplier worth applying; below it, the ordinary timeouts are used.
 const SLOWNESS_MIN: u128 = 4;

@@ -21,7 +21,8 @@ type FirstDeadline = Pin<Box<dyn Future<Output = ()> + Send>>;
 /// A stream whose reads time out unless the client reveals its HTTP version before a deadline.
 pub(crate) struct FirstBytes {
     stream: ByteStream,
-    /// The rest of the preface and its deadline; `None` once the version is known.
+    /// The bytes of the HTTP/2 preface not yet received, and their deadline; `None` once the
+    /// client's HTTP version is known.
     awaited: Option<(&'static [u8], FirstDeadline)>,
 }
 

@@ -411,7 +411,7 @@ fn split(path: &Path) -> io::Result<(&Path, &str)> {
 }
 
 fn injected() -> io::Error {
-    io::Error::other("a fault was asked for")
+    io::Error::other("injected disk fault")
 }
 
 fn to_u64(length: usize) -> u64 {
@@ -565,7 +565,9 @@ impl MemoryFile {
     ) -> io::Result<T> {
         let mut state = self.disk.state();
         if state.life != self.life || !state.files.contains_key(&self.file) {
-            return Err(io::Error::other("the handle is from before a crash"));
+            return Err(io::Error::other(
+                "the file was opened before a simulated crash",
+            ));
         }
         let fault = state.call();
         act(&mut state, fault)

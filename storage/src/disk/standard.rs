@@ -49,13 +49,13 @@ impl Disk for StdDisk {
             if error.kind() != io::ErrorKind::PermissionDenied {
                 return error;
             }
-            let way_out = format!("{error}: let the node's user or group read it; {MOUNTED}");
+            let way_out = format!("{error}: let the node's user or group read the file; {MOUNTED}");
             io::Error::new(error.kind(), way_out)
         })?;
         let about = file.metadata()?;
         if about.permissions().mode() & 0o007 != 0 {
             let path = path.display();
-            let way_out = format!("it is world-readable: run `chmod o= {path}`; {MOUNTED}");
+            let way_out = format!("the file is world-readable: run `chmod o= {path}`; {MOUNTED}");
             return Err(io::Error::new(io::ErrorKind::PermissionDenied, way_out));
         }
         read_up_to(file, bytes_max)

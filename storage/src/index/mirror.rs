@@ -49,7 +49,8 @@ impl IndexMirror {
         });
     }
 
-    /// Copies the next page. Returns whether there is another one.
+    /// Copies the next page of entries from `original` into the new index. Returns whether entries
+    /// remain.
     ///
     /// # Errors
     ///
@@ -85,7 +86,7 @@ impl IndexMirror {
         }
     }
 
-    /// Ends the copy, and returns it; `None` if none was begun, or it is not complete.
+    /// Stops copying the index and returns the copy; `None` if none was begun, or it is incomplete.
     ///
     /// # Errors
     ///
@@ -106,8 +107,8 @@ impl IndexMirror {
 }
 
 impl IndexCopy {
-    /// Applies the changes within the key range copied so far. Later keys are copied with their
-    /// page.
+    /// Applies a write to the index copy, but only for the keys copied so far. Later keys get their
+    /// new values when they are copied.
     fn follow(&mut self, batch: &IndexBatch) {
         let is_reached = |key: &[u8]| self.next.as_deref().is_none_or(|next| key < next);
         let mut reached = IndexBatch::default();

@@ -120,8 +120,7 @@ pub struct IndexBatch {
     changes: BTreeMap<InlineKey, Option<InlineValue>>,
 }
 
-/// Most keys and values are stored inline in the map's nodes, which avoids pointer chasing in
-/// lookups.
+/// An index key, stored inline if it is short, as most are. This avoids pointer chasing in lookups.
 type InlineKey = SmallVec<[u8; 64]>;
 type InlineValue = SmallVec<[u8; 24]>;
 

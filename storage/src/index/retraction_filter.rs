@@ -22,7 +22,7 @@ pub(super) struct RetractionFilter<Engine> {
     engine: Engine,
     /// The filter's bits. A bit is set before its index entry is visible, and is never cleared.
     words: Box<[AtomicU64]>,
-    /// The first key that is yet to be loaded.
+    /// The index key at which loading retractions into the filter resumes.
     load_from: Mutex<Vec<u8>>,
     is_loaded: AtomicBool,
 }

@@ -224,7 +224,7 @@ impl LogCompactor {
         Ok(())
     }
 
-    /// Begins a new generation under a temporary name.
+    /// Creates the temporary file for the compacted version of a segment.
     fn create(&self, number: u32, generation: u32) -> io::Result<Box<dyn DiskFile>> {
         let shared = self.shared.as_ref();
         let file = shared.disk.create(&shared.dir.join(COMPACTING))?;
@@ -239,7 +239,7 @@ impl LogCompactor {
         Ok(file)
     }
 
-    /// Writes the new generation under a temporary name and syncs it.
+    /// Writes the compacted segment under a temporary name and syncs it.
     fn write(
         &self,
         old: &SharedSegment,
@@ -372,7 +372,7 @@ impl LogCompactor {
         Ok(())
     }
 
-    /// Renames the new generation into place and opens it.
+    /// Renames the compacted segment's file into place and opens it.
     fn publish(
         &self,
         owner: BatchOwner,
@@ -427,10 +427,10 @@ struct SegmentRewrite {
     unsynced: u32,
     /// The offset table so far: each frame's original offset (`at`) and its new offset.
     pairs: Vec<u8>,
-    /// The old seal: its `at` and its reason.
+    /// The original offset and the reason of the seal frame in the segment being compacted.
     seal: (u32, SealReason),
     last: (u32, BatchHeader),
-    /// The `at` of the last frame that was read from the old segment.
+    /// The original offset of the last frame read from the segment being compacted.
     last_read: u32,
     /// The records expected in the rest of the old segment, by `at`. Loaded when damage is first
     /// found.
@@ -541,8 +541,8 @@ impl SegmentRewrite {
         self.kept += 1;
     }
 
-    /// Writes the batch if it is long enough, and syncs now and then; `number` is that of the last
-    /// old batch in it.
+    /// Writes the buffered frames to the compacted file once they fill a batch, and syncs after
+    /// every `PIECE` bytes. `number` identifies the last original batch that they came from.
     fn flush_if_long(&mut self, number: u64) -> io::Result<()> {
         let is_long = self.frames > 0 && narrow(self.buffer.len()) >= self.batch_bytes_max;
         if !is_long {

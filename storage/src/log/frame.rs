@@ -215,7 +215,7 @@ pub enum Frame<'a> {
     Offsets {
         /// The time of the compaction.
         now: Stamp,
-        /// Pairs of `at` and offset, 4 bytes each, ascending.
+        /// Each frame's offset before and after compaction, 4 bytes each, ascending.
         pairs: &'a [u8],
     },
     /// Records that a frame is damaged. Compaction writes it in place of that frame, and erasing an
@@ -235,7 +235,7 @@ pub enum Frame<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
     /// The frame has a format version that this node does not support.
-    #[error("it has format version {0}: run a release that speaks version {0}")]
+    #[error("the frame has format version {0}: run a release that speaks version {0}")]
     Version(u8),
     /// The frame's type does not exist in its format version.
     #[error("frame type {0} is unknown to this release; upgrade the node")]

@@ -12,7 +12,7 @@ use std::fmt::Write as _;
 use std::io;
 use std::path::Path;
 
-/// The name of the file.
+/// The file name of the manifest, which lists the log's segments.
 pub(super) const MANIFEST: &str = "MANIFEST";
 /// The temporary file name of a new manifest.
 pub(super) const MANIFEST_NEW: &str = "MANIFEST.tmp";

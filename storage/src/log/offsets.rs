@@ -16,14 +16,15 @@ const STRIDE: usize = 256;
 /// The offset table of one compacted segment.
 #[derive(Debug)]
 pub(super) enum SegmentOffsets {
-    /// A sparse index of the table on disk: the first `at` and the CRC of each [`STRIDE`] pairs,
-    /// plus the table's offset and number of pairs.
+    /// A sparse index of the offset table on disk: the first original offset and the CRC of every
+    /// [`STRIDE`] entries, plus the table's location and number of entries.
     Sparse {
         every: Vec<(u32, u32)>,
         pairs_at: u32,
         count: usize,
     },
-    /// All pairs in ascending order. Used when the table on disk is damaged.
+    /// The original and the current offset of every frame, ascending and held in memory. Used when
+    /// the table on disk is damaged.
     Full(Vec<(u32, u32)>),
 }
 
@@ -97,7 +98,8 @@ impl SegmentOffsets {
         Ok(Self::Full(all))
     }
 
-    /// All pairs of the table in the file; `None` if that is damaged.
+    /// Reads the original and the current offset of every frame in a compacted segment. Returns
+    /// `None` if its offset table is damaged.
     pub(super) fn table(&self, segment: &SharedSegment) -> io::Result<Option<Vec<(u32, u32)>>> {
         let Self::Sparse {
             every,

@@ -83,9 +83,9 @@ impl fmt::Display for LogDamage {
             DamageKind::Manifest => "the manifest was missing or unreadable and was rebuilt",
             DamageKind::SegmentHeader => "the segment's header is damaged",
             DamageKind::Frames => "damaged frames, which are never served",
-            DamageKind::BatchesMissing => "batches are missing here",
+            DamageKind::BatchesMissing => "write batches are missing from this part of the log",
             DamageKind::Padding => "the padding is not zero; no frame is affected",
-            DamageKind::Tail => "the unsealed end was torn, and was cut off",
+            DamageKind::Tail => "a torn write at the end of the log was cut off",
         };
         write!(
             f,

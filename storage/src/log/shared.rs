@@ -74,8 +74,8 @@ impl SharedSegment {
         self.end.load(Ordering::Acquire)
     }
 
-    /// The segment's end as the `at` of a position. It is `u32::MAX` for a compacted segment, whose
-    /// positions may exceed its file length.
+    /// The segment's end as an offset that is comparable with log positions. It is `u32::MAX` for a
+    /// compacted segment, whose positions may exceed its file length.
     fn end_position(&self) -> u32 {
         if self.is_compacted() {
             u32::MAX

@@ -36,7 +36,8 @@ pub struct SpareJob {
 }
 
 impl SpareJob {
-    /// Claims the job. Returns `None` if a spare is ready or already being prepared.
+    /// Reserves the job of preallocating the next segment. Returns `None` if that file is ready or
+    /// already being prepared.
     pub(super) fn take(shared: &Arc<SharedLog>) -> Option<Self> {
         let mut spare = shared.spare();
         if *spare != SpareSegment::Absent {

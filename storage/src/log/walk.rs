@@ -37,7 +37,7 @@ pub(super) enum WalkItem {
     Broken { from: u32, to: u32 },
     /// Batches are missing, without a trace, between these offsets.
     Missing { from: u32, at: u32 },
-    /// Bytes between batches that should be zero.
+    /// Padding between batches that should be zero but is not.
     Padding { from: u32, to: u32 },
     /// Invalid bytes after the last intact batch; always the last item before `End`.
     /// [`SegmentWalk::bytes`] returns them from `frames_at`, the expected offset of the first
@@ -120,8 +120,8 @@ impl ReadAhead {
 }
 
 impl<'f> SegmentWalk<'f> {
-    /// A walk from the first batch to `limit`; `first` is the number of the first batch, if it is
-    /// known.
+    /// Creates a cursor over a segment's batches, up to the offset `limit`. `first` is the number
+    /// of the first batch, if known.
     pub(super) fn new(
         file: &'f dyn DiskFile,
         owner: BatchOwner,
@@ -268,7 +268,8 @@ impl<'f> SegmentWalk<'f> {
         number && header.previous_end == self.end
     }
 
-    /// Reads the batch at `at`, which is in order; `None` if it was skipped.
+    /// Reads the batch at offset `at`, whose header is in sequence; `None` if the batch was
+    /// skipped.
     fn take(&mut self, at: u32, header: BatchHeader) -> io::Result<Option<WalkItem>> {
         let frames_at = at.saturating_add(BATCH_HEADER);
         let end = frames_at.saturating_add(header.length);
@@ -554,8 +555,8 @@ pub fn frames_written(bytes: &[u8], at: u32, visit: &mut dyn FnMut(Frame<'_>)) {
     });
 }
 
-/// Whether the header at the start of `rest` leads to the end, to another plausible header or to
-/// another batch.
+/// Whether the length in a frame's header can be trusted: skipping that many bytes of `rest`
+/// reaches its end, another plausible frame header or another batch.
 fn is_believable(rest: &[u8], at: u32, header: &FrameHeader, compacted: bool) -> bool {
     let length = header.length();
     let Some(next) = rest

@@ -92,7 +92,7 @@ pub enum AppendError {
     #[error("the clock cannot issue a stamp")]
     Clock(#[from] ClockError),
     /// A record could not be serialised for lack of memory. Retry.
-    #[error("a record cannot be archived")]
+    #[error("a record cannot be serialised")]
     Archive(#[source] rkyv::rancor::Error),
 }
 

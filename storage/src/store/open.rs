@@ -26,8 +26,8 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Opening checks an existing index for `open_frames_max` divided by this many frames, and leaves
-/// the rest to maintenance.
+/// Divides `open_frames_max` to give the number of log frames checked against an existing index at
+/// startup. The rest are checked in the background.
 const CHECKED_SHARE: u64 = 10;
 
 /// A namespace for [`Store::open`].
@@ -318,8 +318,8 @@ impl SharedStore {
         Ok(None)
     }
 
-    /// Catches up and checks until both are done or the budget is used up. Returns `false` if the
-    /// index proved unfit.
+    /// Brings the index up to date and checks it against the log, until done or until `budget`
+    /// frames are processed. Returns `false` if the index must be rebuilt.
     fn work_off(&self, writer: &mut IndexWriter, budget: &mut u64) -> Result<bool, StoreError> {
         while *budget > 0 {
             let frames = match self.step(writer) {
@@ -365,7 +365,7 @@ fn remember_loss(log: &mut LogWriter, recovery: &mut LogRecovery) -> Result<(), 
             let error = &error as &dyn std::error::Error;
             tracing::error!(
                 error,
-                "the end of the log is gone, and there is no space to record that"
+                "the end of the log is gone, and there is no disk space to record the loss"
             );
         }
         Err(error) => return Err(error),

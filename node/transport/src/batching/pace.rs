@@ -14,16 +14,17 @@ use tokio::time::{Instant, timeout, timeout_at};
 /// Minimum size at which a batch makes the next one wait. Smaller batches mean that the node is not
 /// busy.
 const BUSY_REQUESTS_MIN: usize = 3;
-/// A batch lingers for at most the previous batch's duration divided by this.
+/// Limits how long a batch waits for more requests: at most the previous batch's duration divided
+/// by this.
 const LINGER_PART: u32 = 3;
 
-/// Decides when a batch closes.
+/// Decides when a batch stops collecting requests and runs.
 #[derive(Debug)]
 pub struct BatchPace {
     /// Maximum time that a batch waits for the previous one.
     turn_wait_max: Duration,
-    /// Locked by a batch until it completes. The value is the time until which the next batch may
-    /// linger.
+    /// Locked by the running batch until it completes. The value is the time until which the next
+    /// batch may wait for more requests.
     turn: Mutex<Option<Instant>>,
     /// Counts the requests in flight: each holds a clone.
     callers: Arc<()>,

@@ -38,7 +38,7 @@ const STREAMS_MAX: usize = 64;
 const CONVERSATIONS_MAX: usize = 512;
 /// Maximum number of streams that follow this node's newly stored records. Each node uses a few.
 const FOLLOWERS_MAX: usize = 256;
-/// Maximum number of concurrent salvage calls from removed nodes.
+/// Maximum number of concurrent calls in which removed nodes hand over their records.
 const SALVAGES_MAX: usize = 2;
 /// Maximum number of unknown callers for which this node fetches a newer control state
 /// concurrently.

@@ -62,7 +62,7 @@ impl SyncStream {
             .open::<CompareReply>(first, CallDemand::Member)?;
         if !conversation.client.credentials.has_the_same_sums(&header) {
             return Err(CallError::Refused(
-                "its checksums use another set key, which is being rotated".to_owned(),
+                "the peer's checksums use another set key, which is being rotated".to_owned(),
             ));
         }
         Ok(conversation)

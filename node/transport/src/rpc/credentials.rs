@@ -35,7 +35,8 @@ pub struct Credentials {
     cluster: OnceLock<ClusterId>,
     epoch: AtomicU64,
     speaks: VersionRange,
-    /// The active version, as far as this node knows; 0 before there is one.
+    /// The format and protocol version active in the cluster, as far as this node knows; 0 before
+    /// there is one.
     active: AtomicU16,
     member_keys: watch::Sender<Arc<MemberKeys>>,
     /// The nodes that were removed from the cluster. They never become members again.
@@ -155,7 +156,7 @@ impl Credentials {
         self.active.fetch_max(version.0, Ordering::AcqRel);
     }
 
-    /// Whether the versions in a header are accepted.
+    /// Whether this node accepts one of the protocol versions that the sender offers in `header`.
     fn accepts_protocol(&self, header: &MessageHeader) -> bool {
         let active = FormatVersion(self.active.load(Ordering::Acquire));
         [header.protocol, header.protocol_max]

@@ -15,14 +15,14 @@ pub enum CallError {
     Deadline,
     /// This node's placement table is older than the receiver's. Fetch the newer one, then send
     /// again.
-    #[error("this node's table is older than epoch {}", theirs.0)]
+    #[error("this node's placement table is older than epoch {}", theirs.0)]
     StaleEpoch {
         /// The epoch of the receiver's table.
         theirs: TableEpoch,
     },
     /// The receiver's placement table is older than this node's, and it could not fetch the newer
     /// one. Retry elsewhere.
-    #[error("the receiver's table is still at epoch {}", theirs.0)]
+    #[error("the receiver's placement table is still at epoch {}", theirs.0)]
     BehindEpoch {
         /// The epoch of the receiver's table.
         theirs: TableEpoch,
@@ -44,7 +44,7 @@ pub enum CallError {
     )]
     WrongKey,
     /// Another node listens at the address. Look up the address again.
-    #[error("node {theirs} listens at the address")]
+    #[error("node {theirs} listens at the address, instead of the node that was called")]
     WrongNode {
         /// The node that actually listens at the address.
         theirs: NodeId,

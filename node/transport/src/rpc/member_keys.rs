@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The members of the cluster, as far as this node knows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) enum MemberKeys {
-    /// There is no cluster yet.
+    /// This node knows of no cluster yet, so no caller counts as a member.
     #[default]
     Nobody,
     /// The nodes that promised to found the cluster. Only their ids, which are prefixes of their

@@ -13,7 +13,7 @@ pub(super) fn status(refusal: CallRefusal, header: &MessageHeader) -> Status {
     let (code, text) = match &refusal {
         CallRefusal::StaleEpoch(epoch) => (
             Code::FailedPrecondition,
-            format!("stale epoch: the table is at epoch {epoch}"),
+            format!("stale epoch: the placement table is at epoch {epoch}"),
         ),
         CallRefusal::BehindEpoch(epoch) => (
             Code::FailedPrecondition,

@@ -109,7 +109,8 @@ pub trait RpcService: Send + Sync + 'static {
         request: ConfirmRequest,
     ) -> Result<ConfirmReply, CallRefusal>;
 
-    /// Sends a node the records that it lacks, on behalf of a pending read.
+    /// Sends the node named in the request the records that it lacks. A read on the calling node is
+    /// waiting for this.
     async fn supply(
         &self,
         _caller: CallingNode,

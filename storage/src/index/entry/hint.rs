@@ -5,7 +5,8 @@ use super::{IndexTable, joined, position, take};
 use crate::log::LogPosition;
 use model::{Home, RecordId, Stamp};
 
-/// The value of an `h` entry: segment (4), `at` (4), length of the whole frame (4), stamp (8).
+/// The value of a hint (`h`) index entry: segment (4 bytes), original offset (4), length of the
+/// whole frame (4), stamp (8).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HintEntry {
     /// The frame's position in the log.
@@ -53,7 +54,7 @@ pub fn hints_for(home: Home) -> Vec<u8> {
     joined(IndexTable::Hint, &[&home.number().to_be_bytes()])
 }
 
-/// Parses the key of an `h` entry; `None` if it is malformed.
+/// Parses the partition and record id from a hint (`h`) index key; `None` if it is malformed.
 pub fn hint(key: &[u8]) -> Option<(Home, RecordId)> {
     let mut rest = key.strip_prefix(b"h")?;
     let home = home(&mut rest)?;
@@ -61,7 +62,7 @@ pub fn hint(key: &[u8]) -> Option<(Home, RecordId)> {
     rest.is_empty().then_some((home, id))
 }
 
-/// The key of the `j` entry for `id`.
+/// The key of the index entry (`j`) that maps a hinted record's id to its partition.
 pub fn hint_home_key(id: &RecordId) -> Vec<u8> {
     joined(IndexTable::HintHome, &[&id.0])
 }

@@ -95,7 +95,7 @@ impl IndexTable {
     }
 }
 
-/// The value of an `i` entry: 23 bytes.
+/// The 23-byte value of an id (`i`) index entry, which locates a record in the log.
 ///
 /// | at | bytes | what |
 /// |---|---|---|
@@ -124,7 +124,7 @@ pub struct IdEntry {
     pub erased: bool,
 }
 
-/// Bit 0 of the flags of an `i` entry.
+/// The flag bit that marks a record as erased in its id (`i`) index entry.
 const ERASED: u8 = 1;
 
 /// Encodes a record's kind as bits 1 to 7 of the flags of an `i` entry.
@@ -215,7 +215,8 @@ impl StatementKey {
         *author
     }
 
-    /// Whether the `q` entry with this key tail is the one for its claim's first author.
+    /// Whether the question (`q`) index key that ends in `tail` belongs to the claim's first
+    /// author. A claim has one such key per author.
     pub fn is_first(tail: &[u8]) -> bool {
         tail.get(Self::LENGTH) == Some(&0)
     }
@@ -292,7 +293,7 @@ impl Posting {
         )
     }
 
-    /// Encodes the value of a `q` or `r` entry.
+    /// Encodes this posting as the value of a question (`q`) or reference (`r`) index entry.
     pub fn value(&self) -> Vec<u8> {
         let mut value = Vec::with_capacity(12);
         value.extend(self.length.to_le_bytes());
@@ -373,12 +374,13 @@ pub fn referring_to(anchor: &ReferenceAnchor, relation: ReferenceKind) -> Vec<u8
     joined(IndexTable::Reference, &[&anchor.0, &[relation.byte()]])
 }
 
-/// The tail of the key of an `r` entry, for [`Posting::decode`].
+/// Returns the end of a reference (`r`) index key, which holds the log position, for
+/// [`Posting::decode`].
 pub fn reference_tail(key: &[u8]) -> Option<&[u8]> {
     key.strip_prefix(b"r")?.get(ReferenceAnchor::LENGTH + 1..)
 }
 
-/// The id of an `i` entry, from its key.
+/// Parses the record id from an id (`i`) index key.
 pub fn entry_id(key: &[u8]) -> Option<RecordId> {
     let mut rest = key.strip_prefix(b"i")?;
     let id = take(&mut rest)?;
@@ -397,12 +399,12 @@ pub fn subjects_with(predicate: &Predicate, subject_prefix: &str) -> Vec<u8> {
     )
 }
 
-/// The key of the `p` entry for `question`.
+/// The key of the index entry (`p`) that lists `question` under its predicate.
 pub fn predicate_key(question: &Question) -> Vec<u8> {
     subjects_with(&question.predicate, question.subject.as_str())
 }
 
-/// The question of a `p` entry, from its key.
+/// Parses the question from a predicate (`p`) index key.
 pub fn predicate_question(key: &[u8]) -> Option<Question> {
     let (predicate, subject) = ended(key.strip_prefix(b"p")?)?;
     question(subject, predicate)
@@ -414,7 +416,8 @@ pub fn questions_of(origin: &ReferenceAnchor) -> Vec<u8> {
     joined(IndexTable::Origin, &[&origin.0])
 }
 
-/// The key of the `a` entry for `origin` and `question`.
+/// The key of the index entry (`a`) that lists `question` under `origin`, an author or a cited
+/// source.
 pub fn origin_key(origin: &ReferenceAnchor, question: &Question) -> Vec<u8> {
     let subject = question.subject.as_str();
     let predicate = question.predicate.as_str();
@@ -424,7 +427,7 @@ pub fn origin_key(origin: &ReferenceAnchor, question: &Question) -> Vec<u8> {
     )
 }
 
-/// The origin and the question of an `a` entry, from its key.
+/// Parses the author or source, and the question, from an origin (`a`) index key.
 pub fn origin_question(key: &[u8]) -> Option<(ReferenceAnchor, Question)> {
     let mut rest = key.strip_prefix(b"a")?;
     let origin = ReferenceAnchor(take(&mut rest)?);

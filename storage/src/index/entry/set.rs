@@ -10,12 +10,13 @@ use model::set::{SetLeaf, SetSum};
 use model::tree::TimeSpan;
 use model::{Home, RecordId, Stamp};
 
-/// The value of an `s` entry: the leaf (16), then flags (1; bit 0 = erased).
+/// The value of a record's set element (`s`) index entry: its hash (16 bytes), then flags (1 byte;
+/// bit 0 = erased).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ElementEntry {
     /// The element's contribution to its partition's set sum.
     pub leaf: SetLeaf,
-    /// Whether the record was erased; its leaf stays.
+    /// Whether the record was erased. Its hash still counts towards the partition's checksum.
     pub erased: bool,
 }
 
@@ -54,7 +55,8 @@ pub fn elements_of(home: Home) -> Vec<u8> {
     joined(IndexTable::Element, &[&home.number().to_be_bytes()])
 }
 
-/// Parses the key of an `s` entry; `None` if it is malformed.
+/// Parses the partition, stamp and record id from a set element (`s`) index key; `None` if it is
+/// malformed.
 pub fn element(key: &[u8]) -> Option<(Home, Stamp, RecordId)> {
     let mut rest = key.strip_prefix(b"s")?;
     let home = Home::from_number(u16::from_be_bytes(take(&mut rest)?))?;
@@ -63,8 +65,8 @@ pub fn element(key: &[u8]) -> Option<(Home, Stamp, RecordId)> {
     rest.is_empty().then_some((home, stamp, id))
 }
 
-/// The value of a `t` entry: the sum of all elements (24), the number of an hour (4), and the sum
-/// of that hour (24).
+/// The value of a partition's `t` index entry: the checksum of all its records (24 bytes), the
+/// number of its newest hour (4), and that hour's checksum (24).
 ///
 /// The stored hour is the partition's newest. The sums of earlier hours are in `u` entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -99,19 +101,19 @@ impl SumEntry {
     }
 }
 
-/// The key of the `t` entry of `home`.
+/// The key of the index entry (`t`) that holds a partition's total checksum.
 pub fn sum_key(home: Home) -> Vec<u8> {
     joined(IndexTable::Sum, &[&home.number().to_be_bytes()])
 }
 
-/// Parses the partition from the key of a `t` entry.
+/// Parses the partition from the key of a total checksum (`t`) index entry.
 pub fn sum_home(key: &[u8]) -> Option<Home> {
     let mut rest = key.strip_prefix(b"t")?;
     let home = Home::from_number(u16::from_be_bytes(take(&mut rest)?))?;
     rest.is_empty().then_some(home)
 }
 
-/// The prefix of the `u` entries of `home`.
+/// The key prefix of a partition's hourly checksum (`u`) index entries.
 pub fn hours_of(home: Home) -> Vec<u8> {
     joined(IndexTable::Hour, &[&home.number().to_be_bytes()])
 }
@@ -127,7 +129,7 @@ pub fn hour_key(home: Home, hour: TimeSpan) -> Vec<u8> {
     )
 }
 
-/// Parses the partition and the hour from the key of a `u` entry.
+/// Parses the partition and the hour from the key of an hourly checksum (`u`) index entry.
 pub fn home_hour(key: &[u8]) -> Option<(Home, TimeSpan)> {
     let mut rest = key.strip_prefix(b"u")?;
     let home = Home::from_number(u16::from_be_bytes(take(&mut rest)?))?;
@@ -135,7 +137,7 @@ pub fn home_hour(key: &[u8]) -> Option<(Home, TimeSpan)> {
     rest.is_empty().then_some((home, hour))
 }
 
-/// The number of an hour, which has 26 bits.
+/// Converts an hour span to the 26-bit number that identifies it in the index.
 fn hour_number(hour: TimeSpan) -> u32 {
     u32::try_from(hour.to_bits() >> DEPTH_BITS).unwrap_or(u32::MAX)
 }

@@ -107,7 +107,10 @@ impl<'a> BlockReader<'a> {
 
 /// The error for a block that cannot be decoded.
 pub(super) fn malformed() -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, "a block is malformed")
+    io::Error::new(
+        io::ErrorKind::InvalidData,
+        "a block of index entries is malformed",
+    )
 }
 
 fn push_length(bytes: &mut Vec<u8>, mut length: usize) {

@@ -11,7 +11,8 @@ use std::time::Duration;
 #[derive(Debug)]
 pub(super) struct DelayedFlusher {
     changed: SyncSender<()>,
-    /// Dropped to cut the delay short.
+    /// Dropping this sender wakes the flush thread, so that shutdown does not wait for the flush
+    /// delay.
     _running: SyncSender<()>,
     /// Declared last, because the thread only exits once both senders are dropped.
     _thread: JoinedWhenDropped,

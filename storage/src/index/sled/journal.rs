@@ -17,17 +17,19 @@ const PART: u8 = 1;
 const COMMIT: u8 = 2;
 /// Record kind: the first and last key of a range whose changes moved from the memtable into pages.
 const SWEPT: u8 = 3;
-/// Number of obsolete records removed with each new record, which spreads the cleanup over many
-/// writes.
+/// Number of obsolete journal records deleted with each new one, which spreads the cleanup over
+/// many writes.
 const REMOVED_PER_RECORD: usize = 4;
 
 /// Tracks the range of journal records stored in sled.
 #[derive(Debug, Default)]
 pub(super) struct IndexJournal {
     first: u64,
-    /// The oldest record still needed. All changes of earlier records are in pages.
+    /// The number of the oldest journal record needed for recovery. The changes of earlier records
+    /// are already in index pages.
     needed_from: u64,
-    /// The first record written during the current sweep, which may miss its changes.
+    /// The number of the first journal record written since the current pass of moving buffered
+    /// changes into pages began. The pass may miss changes from this record on.
     sweep_began: u64,
     next: u64,
 }
@@ -73,7 +75,7 @@ impl IndexJournal {
         Ok((journal, memtable))
     }
 
-    /// How many records are still needed.
+    /// Number of journal records that are still needed to recover the memtable.
     pub(super) fn needed_records(&self) -> u64 {
         self.next - self.needed_from
     }
@@ -106,7 +108,8 @@ impl IndexJournal {
         self.next += 1;
     }
 
-    /// Notes that a sweep has gone over all keys, and that the next one begins.
+    /// Records that a pass of moving buffered changes into pages has covered all keys, and that the
+    /// next pass begins.
     pub(super) fn end_sweep(&mut self) {
         self.needed_from = std::mem::replace(&mut self.sweep_began, self.next);
     }

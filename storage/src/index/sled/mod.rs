@@ -72,9 +72,9 @@ pub(super) struct SledIndex {
 #[derive(Debug)]
 struct SledWriter {
     journal: IndexJournal,
-    /// The key at which the sweep resumes.
+    /// The next key whose buffered changes are to be moved from the memtable into pages.
     sweep_from: Vec<u8>,
-    /// Number of pages that the sweep has written in this round.
+    /// Number of index pages rewritten in the current pass over the memtable.
     swept_pages: usize,
     /// Number of entries above which the memtable is swept. It never shrinks, because that would
     /// stall a write.

@@ -100,7 +100,7 @@ fn without_a_manifest_the_frame_tells_of_the_version() {
     };
     assert_eq!(
         source.to_string(),
-        "it has format version 3: run a release that speaks version 3"
+        "the frame has format version 3: run a release that speaks version 3"
     );
     assert_eq!(files(&disk), before);
     let (log, _) = open_up_to(&disk, 3).unwrap();

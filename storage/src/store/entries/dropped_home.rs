@@ -24,7 +24,8 @@ pub(crate) struct DroppedHome {
     /// The position of the last `HomeDropped` frame. The partition's earlier records must be
     /// removed; `out` equals this once they are.
     pub(crate) before: LogPosition,
-    /// The last element processed by a removal in progress.
+    /// The stamp and id of the last record processed while removing the dropped partition. Removal
+    /// resumes after it.
     pub(crate) after: (Stamp, RecordId),
 }
 
@@ -41,17 +42,19 @@ impl DroppedHome {
         self.before > self.out
     }
 
-    /// Whether the drop covers this entry's record, so that it no longer belongs to the store.
+    /// Whether the record of `entry` left the store with this partition: it was logged before the
+    /// partition was dropped, and is not erased.
     pub(crate) fn takes(&self, entry: &IdEntry) -> bool {
         !entry.erased && entry.position < self.before
     }
 
-    /// The key prefix of all `m` `dropped` entries.
+    /// The key prefix of the index entries (`m` `dropped`) that track the removal of dropped
+    /// partitions.
     fn prefix() -> Vec<u8> {
         meta_key(b"dropped")
     }
 
-    /// The key of a partition's `m` `dropped` entry.
+    /// The key of the index entry (`m` `dropped`) that tracks the removal of a dropped partition.
     pub(crate) fn key(home: Home) -> Vec<u8> {
         let mut key = Self::prefix();
         key.extend(home.number().to_be_bytes());

@@ -22,7 +22,7 @@ pub(crate) fn hint_entry(
     }
 }
 
-/// The entry of the hint of `id` for the owners of `home` in an index.
+/// Looks up the index entry of record `id`, kept as a hint for the owners of partition `home`.
 pub(crate) fn hint_in(
     index: &dyn Index,
     home: Home,

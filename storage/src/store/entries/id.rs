@@ -5,7 +5,7 @@ use crate::index::entry::IdEntry;
 use crate::store::error::{ReadError, unreadable};
 use model::RecordId;
 
-/// The `i` entry of `id` in an index.
+/// Looks up the index entry that locates record `id` in the log.
 pub(crate) fn id_entry_in(index: &dyn Index, id: &RecordId) -> Result<Option<IdEntry>, ReadError> {
     let value = index.get(&IdEntry::key(id))?;
     value

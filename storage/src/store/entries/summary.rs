@@ -66,11 +66,12 @@ impl RecordCounts {
 /// entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct IndexSummary {
-    /// The `i` entries reflect every frame before this position.
+    /// The log position up to which the id (`i`) index entries are complete.
     pub(crate) ids: LogPosition,
-    /// All other entries reflect every frame before this position. It is never after `ids`.
+    /// The log position up to which all index entries other than the id (`i`) entries are complete.
+    /// It is never after `ids`.
     pub(crate) postings: LogPosition,
-    /// The record counts as of `ids`.
+    /// The record counts for the part of the log before the position `ids`.
     pub(crate) counts: RecordCounts,
 }
 
@@ -86,7 +87,8 @@ impl IndexSummary {
         },
     };
 
-    /// The key of the `m` `state` entry.
+    /// The key of the metadata entry (`m` `state`) that holds the index's log position and record
+    /// counts.
     pub(crate) fn key() -> Vec<u8> {
         meta_key(b"state")
     }
@@ -171,19 +173,20 @@ pub(crate) struct SegmentGarbage {
 }
 
 impl SegmentGarbage {
-    /// The key prefix of all `m` `garbage` entries.
+    /// The key prefix of the index entries (`m` `garbage`) that count each segment's reclaimable
+    /// bytes.
     pub(crate) fn prefix() -> Vec<u8> {
         meta_key(b"garbage")
     }
 
-    /// The key for a segment.
+    /// The key of the index entry that counts a segment's reclaimable bytes.
     pub(crate) fn key(segment: u32) -> Vec<u8> {
         let mut key = Self::prefix();
         key.extend(segment.to_be_bytes());
         key
     }
 
-    /// The segment that a key is for.
+    /// Parses the segment number from the key of a garbage count in the index.
     pub(crate) fn segment(key: &[u8]) -> Option<u32> {
         key.strip_prefix(Self::prefix().as_slice())?
             .try_into()
@@ -191,7 +194,7 @@ impl SegmentGarbage {
             .map(u32::from_be_bytes)
     }
 
-    /// The value: bytes (8), erased bodies (4).
+    /// Encodes a segment's garbage size (8 bytes) and its number of erased bodies (4 bytes).
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut value = self.bytes.to_le_bytes().to_vec();
         value.extend(self.erased.to_le_bytes());
@@ -216,7 +219,8 @@ impl SegmentGarbage {
     }
 }
 
-/// The prefix of all entries `m` `superseded`.
+/// The key prefix of the index entries (`m` `superseded`) that list obsolete copies of records in
+/// the log.
 pub(crate) fn all_superseded() -> Vec<u8> {
     meta_key(b"superseded")
 }
@@ -280,7 +284,7 @@ pub(crate) fn superseded_position(key: &[u8]) -> Option<LogPosition> {
     })
 }
 
-/// The key, or key prefix, of the `m` entry called `name`.
+/// The key, or key prefix, of the index's metadata (`m`) entry called `name`.
 pub(crate) fn meta_key(name: &[u8]) -> Vec<u8> {
     [[IndexTable::Meta.byte()].as_slice(), name].concat()
 }

@@ -98,7 +98,7 @@ impl<'a> IndexChanges<'a> {
         Ok((self.batch, self.set))
     }
 
-    /// The `i` entry of `id`, including pending changes.
+    /// Looks up the index entry that locates record `id` in the log, including pending changes.
     pub(crate) fn id_entry(&self, id: &RecordId) -> Result<Option<IdEntry>, ReadError> {
         let value = self.get(&IdEntry::key(id))?;
         value

@@ -53,8 +53,8 @@ impl IndexChanges<'_> {
         Ok(digest_of(Some(&stored)))
     }
 
-    /// Removes the entries that [`IndexChanges::file`] added, except `p` and `a` entries that other
-    /// claims still need.
+    /// Removes the index entries that [`IndexChanges::file`] added for a record, except predicate
+    /// (`p`) and author or source (`a`) entries that other claims still need.
     pub(super) fn take_back(&mut self, old: &IdEntry) -> Result<(), ReadError> {
         let IdEntry {
             position,

@@ -78,7 +78,8 @@ impl SharedStore {
         Ok(())
     }
 
-    /// Compares the next items. The caller holds the writer lock, so the index cannot change.
+    /// Runs one step of comparing the index with the log, resuming at `check`. The caller holds the
+    /// writer lock, so the index cannot change.
     fn compare(
         &self,
         writer: &IndexWriter,

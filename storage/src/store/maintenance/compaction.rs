@@ -152,7 +152,7 @@ impl SharedStore {
         }
     }
 
-    /// Whether the log may hold a body of `id` before `position` that is not needed any more.
+    /// Whether the log may hold an obsolete copy of record `id` before `position`.
     fn has_superseded_before(
         &self,
         position: LogPosition,

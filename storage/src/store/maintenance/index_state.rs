@@ -44,16 +44,16 @@ pub enum RebuildReason {
 impl fmt::Display for RebuildReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NoIndex => f.write_str("there was none"),
-            Self::OtherEngine { was } => write!(f, "it was written by {was}"),
-            Self::OtherStore => f.write_str("it belongs to another store"),
-            Self::OtherFormat => f.write_str("another release wrote it"),
-            Self::OtherSetKey => f.write_str("its checksums use another set key"),
-            Self::Changed => f.write_str("its files have changed since the last clean stop"),
-            Self::AheadOfLog => f.write_str("it is ahead of the log"),
+            Self::NoIndex => f.write_str("there was no index"),
+            Self::OtherEngine { was } => write!(f, "the index was written by {was}"),
+            Self::OtherStore => f.write_str("the index belongs to another store"),
+            Self::OtherFormat => f.write_str("another release wrote the index"),
+            Self::OtherSetKey => f.write_str("the index's checksums use another set key"),
+            Self::Changed => f.write_str("the index files have changed since the last clean stop"),
+            Self::AheadOfLog => f.write_str("the index is ahead of the log"),
             Self::Failed(error) => write!(f, "{error}"),
-            Self::Disagrees => f.write_str("it disagrees with the log"),
-            Self::EndedTheProcess => f.write_str("the process died while last opening it"),
+            Self::Disagrees => f.write_str("the index disagrees with the log"),
+            Self::EndedTheProcess => f.write_str("the process died while last opening the index"),
         }
     }
 }

@@ -27,8 +27,9 @@ pub(crate) struct MissingSegments {
 }
 
 impl SharedStore {
-    /// Removes the records of `missing` segments from the sets, by scanning all `i` entries.
-    /// Requires the writer lock and an open index. `newest` is the greatest stamp in the log.
+    /// Removes the records of `missing` log segments from their partitions' anti-entropy sets, by
+    /// scanning all id (`i`) entries. Requires the writer lock and an open index. `newest` is the
+    /// greatest stamp in the log.
     pub(crate) fn leave_out(
         &self,
         missing: &BTreeSet<u32>,

@@ -23,11 +23,11 @@ const ONE_PASS_BYTES_MAX: u64 = if cfg!(test) { 4 << 10 } else { 8 << 20 };
 /// Which entries a pass over the log writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum RebuildPass {
-    /// Only the `i` entries.
+    /// Writes only the index entries for lookups by id.
     Ids,
-    /// All entries except the `i` entries.
+    /// Writes all index entries except those for lookups by id.
     Postings,
-    /// All entries in one pass.
+    /// Writes all kinds of index entry in a single pass over the log.
     All,
 }
 
@@ -124,7 +124,7 @@ impl SharedStore {
                 Err(error) => {
                     tracing::warn!(
                         error = &error as &dyn std::error::Error,
-                        "the index stays behind the log for now"
+                        "cannot index the latest log writes; maintenance will retry"
                     );
                     self.publish(&writer.summary);
                     return;

@@ -18,7 +18,8 @@ pub(super) struct FairShare {
     /// The current author's postings, newest statement first.
     author: FirstPostings<(StatementKey, Reverse<Stamp>)>,
     current: Option<[u8; 8]>,
-    /// The postings selected from earlier authors, ranked by their author's cumulative bytes.
+    /// The claims selected from the authors processed so far. Each is ranked by the bytes that its
+    /// author has used up to that claim, so prolific authors lose claims first.
     chosen: FirstPostings<(u64, Reverse<Stamp>)>,
     offered: u64,
 }
@@ -73,7 +74,8 @@ struct FirstPostings<Rank> {
     by_rank: BTreeMap<Rank, Vec<KeyedPosting>>,
     len: usize,
     bytes: u64,
-    /// The lowest rank that did not fit.
+    /// The lowest rank that exceeded the count or byte limit. Postings of this rank or higher are
+    /// dropped.
     cut: Option<Rank>,
 }
 

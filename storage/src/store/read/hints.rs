@@ -164,7 +164,7 @@ impl StoreReader {
 }
 
 impl SharedStore {
-    /// The entry of the hint of `id` for the owners of `home`.
+    /// Looks up the index entry of record `id`, kept as a hint for the owners of partition `home`.
     pub(crate) fn hint_entry(
         &self,
         home: Home,

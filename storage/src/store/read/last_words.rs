@@ -46,23 +46,26 @@ pub struct Coverage {
 }
 
 impl Coverage {
-    /// Covers neither end of the range.
+    /// The statement is in force at neither end of the queried time range.
     pub const NONE: Self = Self::of(false, false);
-    /// Covers both ends, and therefore the whole range.
+    /// The statement is in force at both ends of the queried time range, and therefore throughout
+    /// it.
     pub const ALL: Self = Self::of(true, true);
 
-    /// Creates a coverage from whether the first and the last moment are covered.
+    /// Creates a value that says whether a statement is in force at the start (`first`) and at the
+    /// end (`last`) of the queried time range.
     pub const fn of(first: bool, last: bool) -> Self {
         Self { first, last }
     }
 
-    /// Returns the union of two coverages.
+    /// Returns the ends of the queried time range that either `self` or `other` covers.
     #[must_use]
     pub fn and(self, other: Self) -> Self {
         Self::of(self.first || other.first, self.last || other.last)
     }
 
-    /// Whether this covers an end of the range that `covered` does not.
+    /// Whether `self` covers the start or the end of the queried time range where `covered` does
+    /// not.
     pub fn adds_to(self, covered: Self) -> bool {
         covered.and(self) != covered
     }
@@ -186,7 +189,8 @@ struct WordSearch<'r> {
     /// The ids collected so far. A claim with several authors is indexed under each of them.
     seen: BTreeSet<RecordId>,
     bytes: u64,
-    /// Whether a claim was moved, restamped or erased meanwhile.
+    /// Whether a claim was moved, restamped or erased during this search, so that the result is
+    /// stale.
     is_changed: bool,
     words: LastWords,
 }
@@ -267,7 +271,7 @@ impl WordSearch<'_> {
 /// A callback that receives a claim's index key, statement key and posting.
 type StatementVisitor<'v> = dyn FnMut(&[u8], StatementKey, Posting) -> ControlFlow<()> + 'v;
 
-/// The newest statements of some authors.
+/// One page of an index scan that finds each author's newest statement on a question.
 struct StatementPage {
     found: Vec<FiledStatement>,
     /// The start key of the next page; `None` on the last page.

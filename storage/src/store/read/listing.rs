@@ -192,7 +192,8 @@ struct ClaimLister<'a> {
 }
 
 impl ClaimLister<'_> {
-    /// Processes one `q` entry. Returns `None` if it is malformed.
+    /// Processes one claim's index entry for the listing, and returns how the scan continues.
+    /// Returns `None` if the entry is malformed.
     fn take(&mut self, key: &[u8], value: &[u8]) -> Option<ListingStep> {
         let (question_key, tail) = split_claim_key(key)?;
         if question_key != self.question_key {

@@ -41,7 +41,7 @@ pub enum StoreChange {
 pub enum TailError {
     /// Changes may have been skipped because of a damaged frame, a dropped partition or an index
     /// rebuild. Resynchronise from the record sets.
-    #[error("some records were skipped")]
+    #[error("some records were skipped while following the log")]
     Lost,
     /// Reading the store failed.
     #[error("cannot read the store")]

@@ -63,7 +63,7 @@ struct PostingScan {
     left_out: Option<LogPosition>,
     /// The position at which the next page begins.
     next: LogPosition,
-    /// The limit that ended the page, if any.
+    /// The error for the count or byte limit that stopped the scan; `None` if no limit was reached.
     full: Option<ReadError>,
 }
 

@@ -43,14 +43,16 @@ impl StoreReader {
 }
 
 impl SharedStore {
-    /// Notes that the log lost data, possibly its last ceilings, so the real closed time may be
-    /// later than the recovered one. The first write then closes all time up to its own.
+    /// Marks the closed time (up to which only other owners may add records) as possibly too early,
+    /// because the log lost data that may include its last clock ceilings. The first write then
+    /// advances the closed time to the present.
     pub(crate) fn forget_what_was_closed(&self) {
         self.closed_is_lost.store(true, Ordering::Relaxed);
     }
 
-    /// If the closed time was lost, closes all time up to `wall_ms`. Called before a write, with
-    /// the writer lock held. While the wall clock is suspect, the next call repeats this.
+    /// Advances the closed time to `wall_ms`, if data loss in the log left its earlier value
+    /// unknown. Called before a write, with the writer lock held. While the wall clock is suspect,
+    /// the next call repeats this.
     pub(crate) fn close_what_was(&self, wall_ms: u64) {
         if !self.closed_is_lost.load(Ordering::Relaxed) {
             return;

@@ -17,7 +17,8 @@ const ELEMENTS_AT_ONCE: usize = 1_024;
 /// nothing.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct GlobalMark {
-    /// The number of the index, and how many ids were erased.
+    /// The index generation and the count of erased records at this checkpoint. A change in either
+    /// invalidates the checkpoint.
     version: (u64, u64),
     sum: SetSum,
     last: Option<(Stamp, RecordId)>,

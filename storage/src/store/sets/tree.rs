@@ -118,16 +118,19 @@ impl SharedStore {
     }
 }
 
-/// Accumulates the sums of the children of the requested spans.
+/// Accumulates checksums for the children of the requested Merkle tree nodes. Each node is a time
+/// span.
 struct SpanSums {
     key: SetKey,
     spans: BTreeMap<TimeSpan, [SetSum; TimeSpan::CHILDREN]>,
     depths: BTreeSet<u8>,
-    /// The outermost requested spans that are longer than an hour.
+    /// The requested Merkle tree time spans that are longer than an hour, excluding those nested in
+    /// another.
     long: BTreeSet<TimeSpan>,
-    /// The hours that contain a requested span longer than 16 s and at most an hour long.
+    /// The hours that contain a requested Merkle tree time span of more than 16 s and at most an
+    /// hour.
     hours: BTreeSet<TimeSpan>,
-    /// The outermost requested spans of 16 s or less.
+    /// The requested Merkle tree time spans of 16 s or less, excluding those nested in another.
     short: BTreeSet<TimeSpan>,
 }
 
@@ -231,7 +234,8 @@ impl SpanSums {
         Ok(())
     }
 
-    /// Adds an element to the spans of these depths.
+    /// Adds a record's hash to the checksums of the requested time spans that contain `stamp`, at
+    /// the given Merkle tree depths.
     fn add(&mut self, stamp: Stamp, leaf: SetLeaf, depths: impl RangeBounds<u8>) {
         let mut sum = SetSum::ZERO;
         sum.add(&self.key, leaf);

@@ -25,10 +25,10 @@ pub(crate) struct FrameCounts {
     pub(crate) erased_in: BTreeSet<u32>,
     /// Whether some frames are damaged, so that the counts cannot be verified.
     pub(crate) is_damaged: bool,
-    /// `IndexWriter::rewrites` at the start of the check. If it has changed, the counts may be
-    /// stale.
+    /// The count of index writes that made a record frame obsolete, when the check began. If it has
+    /// since changed, the check's record counts may be stale.
     pub(crate) rewrites: u64,
-    /// `IndexWriter::discharges` at the start of the check. If it has changed, the hint count is
-    /// ignored, since hints change too often to restart the check.
+    /// The count of index writes that removed a hint, when the check began. If it has since
+    /// changed, the hint count is not verified, since hints change too often to restart the check.
     pub(crate) discharges: u64,
 }

@@ -20,7 +20,7 @@ use std::{fmt, io};
 
 /// The state file's first line, with its format version.
 const TITLE: &str = "stemedb-index 1";
-/// The name of the file.
+/// The name of the index's state file.
 const NAME: &str = "INDEX";
 /// The temporary name of a new state file.
 const TEMPORARY: &str = "INDEX.new";
@@ -45,7 +45,7 @@ pub(crate) struct IndexNote {
 pub(crate) enum IndexCondition {
     /// The index is in use, or was when the process crashed.
     Open,
-    /// Being opened after a crash; the outcome was not recorded.
+    /// A process began to open the index after a crash, and has not recorded whether it succeeded.
     Trying,
     /// The index was closed cleanly, with this listing of its files.
     Clean(String),

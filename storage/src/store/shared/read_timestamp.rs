@@ -77,7 +77,8 @@ impl ReadTimestamp {
         self.promised
     }
 
-    /// Whether the ceiling holds the time back by more than [`BEHIND_MS_MAX`].
+    /// Whether the durable clock ceiling, which caps read timestamps, is more than
+    /// [`BEHIND_MS_MAX`] behind the wall clock.
     pub(crate) fn is_behind(&self, wall_ms: u64) -> bool {
         wall_ms.saturating_sub(self.ceiling.ms()) > BEHIND_MS_MAX
     }
@@ -108,7 +109,8 @@ impl ReadTimestamp {
         }
     }
 
-    /// Records that the batch's write has ended, with at least its ceiling in the log.
+    /// Records that the pending batch's log write has ended. Its clock ceiling is durable, even if
+    /// some of its records are not.
     pub(crate) fn written(&mut self) {
         if !self.poisoned
             && let Some(pending) = &mut self.pending
@@ -124,7 +126,8 @@ impl ReadTimestamp {
         self.poisoned = true;
     }
 
-    /// Whether the contents of the log are unknown before a restart.
+    /// Whether a write failure stopped the log, so that only a restart reveals whether the pending
+    /// batch was stored.
     pub(crate) fn is_poisoned(&self) -> bool {
         self.poisoned
     }

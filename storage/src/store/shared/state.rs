@@ -89,9 +89,9 @@ pub enum StoreState {
 pub(crate) enum IndexNeeds {
     /// No requirement: the caller checks the index's progress itself.
     Nothing,
-    /// The `i` entries must be complete.
+    /// The operation needs only the index entries that map record ids to log positions.
     Ids,
-    /// All entries must be complete.
+    /// The operation needs the whole index, including the entries that queries use.
     Postings,
 }
 

@@ -46,7 +46,8 @@ pub(super) struct WatchedPrefix {
     pub(super) is_blind: bool,
 }
 
-/// A prefix that a batch changes, and the resulting state of its watches.
+/// An index key prefix that a write changes, and the new state for the watches of readers that read
+/// it.
 #[derive(Debug)]
 pub(crate) struct ChangedPrefix {
     prefix: PrefixHash,

@@ -13,7 +13,8 @@ use model::sketch::{SetSketch, SketchItem, SketchKey};
 use model::{RecordId, Stamp};
 use std::collections::BTreeSet;
 
-/// The number used to derive the sketch key. It is fixed: the sketch key changes with the set key.
+/// A fixed input for deriving the secret key of sketches from the cluster's set key. The derived
+/// key therefore changes only with the set key.
 const KEY_NUMBER: u32 = 1;
 /// Maximum number of recent elements kept for rolling a sketch back to a cutoff.
 const LATEST_MAX: usize = if cfg!(test) { 24 } else { 262_144 };
@@ -32,7 +33,8 @@ pub(crate) fn sketch_key_of(sets: &SetKey) -> SketchKey {
 /// The sketch of one partition's record set.
 #[derive(Debug)]
 pub(super) struct HomeSketch {
-    /// The sketch of the elements up to and including `made`.
+    /// The sketch of the partition's records. While it is being built, it covers only those that
+    /// sort at or before `made`.
     sketch: SetSketch,
     made: Option<ElementPlace>,
 }
@@ -66,8 +68,8 @@ impl HomeSketch {
         (self.made == Some(END)).then_some(&self.sketch)
     }
 
-    /// Adds an element if `comes`, and removes it otherwise. Ignores elements that the build has
-    /// not reached.
+    /// Adds a record to the partition's sketch if `comes`, and removes it otherwise. While the
+    /// sketch is being built, records that are yet to be scanned are ignored.
     pub(crate) fn change(
         &mut self,
         key: &SketchKey,
@@ -82,8 +84,8 @@ impl HomeSketch {
         }
     }
 
-    /// Adds the next elements of the build. `until` is the last one's sort key, or `None` if they
-    /// complete the sketch.
+    /// Adds the next records to a sketch that is being built. `until` is the last one's sort key,
+    /// or `None` if they complete the sketch.
     pub(super) fn make(
         &mut self,
         key: &SketchKey,
@@ -99,12 +101,12 @@ impl HomeSketch {
 #[derive(Debug, Default)]
 pub(super) struct LatestElements {
     items: BTreeSet<(Stamp, SketchItem)>,
-    /// `items` contains every element stamped after this.
+    /// The start of the window of recent records: `items` has every record stamped after this.
     after: Stamp,
 }
 
 impl LatestElements {
-    /// Adds an element if `comes`, and removes it otherwise.
+    /// Adds an item to the set of recently stamped records if `comes`, and removes it otherwise.
     pub(crate) fn change(&mut self, stamp: Stamp, item: SketchItem, comes: bool) {
         if !comes {
             self.items.remove(&(stamp, item));

@@ -74,7 +74,8 @@ impl HomeHours {
         Ok(later)
     }
 
-    /// Applies per-hour deltas, and adds the changed `t` and `u` entries to `batch`.
+    /// Applies per-hour deltas to a partition's checksums, and adds the changed total (`t`) and
+    /// hourly (`u`) index entries to `batch`.
     pub(crate) fn change(
         &mut self,
         index: &dyn Index,
@@ -200,7 +201,7 @@ pub(crate) fn stored_hours(
         SumEntry::decode(&value).ok_or_else(|| unreadable("t", &home))?;
     if hours.range(hour..).next().is_some() {
         return Err(IndexError::Disagrees(format!(
-            "partition {home} has a closed hour after its newest one"
+            "partition {home} has a past-hour checksum that is not before its newest hour"
         )));
     }
     if newest != SetSum::ZERO {
@@ -209,7 +210,7 @@ pub(crate) fn stored_hours(
     Ok(hours)
 }
 
-/// Visits a partition's `u` entries, starting at the hour `from`.
+/// Visits a partition's hourly checksums (`u` entries) in the index, starting at the hour `from`.
 pub(crate) fn visit_hours(
     index: &dyn Index,
     home: Home,

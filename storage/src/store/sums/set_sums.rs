@@ -39,7 +39,7 @@ impl SecondOfHour {
         }
     }
 
-    /// The last stamp that lies in both the second and the hour.
+    /// The last stamp of this second, or of its hour span if that ends first.
     fn last(self) -> Stamp {
         end_of(self.number).min(self.hour.last())
     }
@@ -70,7 +70,8 @@ pub(crate) struct ElementChange {
 }
 
 impl SetChange {
-    /// Records the addition or removal of an element.
+    /// Notes that a record joins or leaves its partition's set, so that the checksums can be
+    /// updated.
     pub(crate) fn note(&mut self, key: &SetKey, element: ElementChange) {
         let ElementChange {
             home,
@@ -118,20 +119,21 @@ impl SetChange {
 /// A partition's set sum at a cutoff, as far as it can be computed from memory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum CutoffSum {
-    /// The exact sum at the cutoff.
+    /// The exact checksum of the partition's records stamped at or before the cutoff.
     Exactly(SetSum),
-    /// The sum up to a later stamp in the same hour. The caller must subtract the elements between
-    /// the cutoff and that stamp.
+    /// The partition's checksum up to the given stamp, which is after the cutoff but in the same
+    /// hour. The caller must subtract the records between the two.
     Without(SetSum, Stamp),
-    /// The cutoff is in an hour before the per-second sums. The caller must compute the sum from
-    /// these hourly sums and the index.
+    /// The cutoff is too old for the per-second checksums in memory. The caller must compute the
+    /// partition's checksum from these hourly ones and the index.
     Earlier(HomeHours),
 }
 
 /// A partition's hourly sums up to a cutoff, as far as they are in memory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct CutoffHours {
-    /// The hourly sums available in memory. Other hours from `first` on, except `cut`, are empty.
+    /// The partition's hourly checksums that are in memory. An absent hour from `first` on has no
+    /// records, unless it is the hour `cut`.
     pub(crate) known: BTreeMap<TimeSpan, SetSum>,
     /// The earliest hour in memory. Earlier hours are in the index.
     pub(crate) first: TimeSpan,
@@ -148,23 +150,25 @@ pub(crate) struct UnchangedSince(Option<u64>);
 #[derive(Debug)]
 pub(crate) struct SetSums {
     homes: BTreeMap<Home, HomeSums>,
-    /// The values of the entries `m` `dropped`.
+    /// The removal progress of each dropped partition, as stored in the index's `m` `dropped`
+    /// entries.
     dropped: DroppedHomes,
     /// The first second for which per-second sums are kept.
     from_second: u64,
-    /// No stamp in the index lies in a later second.
+    /// An upper bound on the stamps in the index, in whole seconds.
     newest_second: u64,
     set_key: SetKey,
     sketch_key: SketchKey,
     latest: LatestElements,
     stretches: HourSums,
-    /// Number of changes prepared for each partition. `changing` lists the partitions with an
-    /// unpublished change.
+    /// A counter of index changes per partition, with which readers detect concurrent writes.
+    /// `changing` lists the partitions with a change in progress.
     changes: BTreeMap<Home, u64>,
     changing: BTreeSet<Home>,
     /// The number of hints in each partition that has any.
     hints: BTreeMap<Home, u64>,
-    /// The change that a planted bug holds back until the next one.
+    /// A checksum update that is delayed until the next one, by a bug planted to test the
+    /// simulator.
     #[cfg(feature = "planted")]
     late: SetChange,
 }
@@ -189,7 +193,8 @@ impl HomeSums {
         later.fold(SetSum::ZERO, |later, (_, sum)| later.plus(*sum))
     }
 
-    /// Whether `cutoff` ends its second, or that second has no elements.
+    /// Whether the per-second checksums can be split exactly at `cutoff`: it is the last stamp of
+    /// its second, or that second has no records.
     fn is_between_seconds(&self, cutoff: Stamp) -> bool {
         let second = SecondOfHour::of(cutoff);
         cutoff == second.last()
@@ -344,8 +349,8 @@ impl SetSums {
         self.latest.forget_until(before);
     }
 
-    /// Planted bug: holds `change` back until the next change to a set, and returns the one held
-    /// back before.
+    /// Simulates a bug for testing: delays the checksum update `change` until the next one, and
+    /// returns the update delayed before.
     #[cfg(feature = "planted")]
     pub(crate) fn delay(&mut self, change: SetChange) -> SetChange {
         if change.elements.is_empty() {
@@ -414,7 +419,7 @@ impl SetSums {
         self.all_dropped().find(|(_, dropped)| dropped.is_going())
     }
 
-    /// The sums of `home`.
+    /// Returns a partition's total checksum and the hourly checksums that are in memory.
     pub(crate) fn hours(&self, home: Home) -> HomeHours {
         self.homes
             .get(&home)
@@ -480,7 +485,8 @@ impl SetSums {
         self.from_second.checked_sub(1).map(end_of)
     }
 
-    /// Whether the per-second sums give the exact sum of the elements after `cutoff`.
+    /// Whether the per-second checksums in memory suffice to compute the exact checksum of a
+    /// partition's records stamped after `cutoff`.
     fn is_known(&self, sums: &HomeSums, cutoff: Stamp) -> bool {
         match self.known_after() {
             Some(known_after) if cutoff <= known_after => cutoff == known_after,

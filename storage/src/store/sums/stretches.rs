@@ -68,8 +68,8 @@ impl HourSums {
         );
     }
 
-    /// Adds an element if `comes`, and removes it otherwise. Does nothing if its hour is not
-    /// cached.
+    /// Adds a record's hash to the cached checksum of its time span if `comes`, and subtracts it
+    /// otherwise. Does nothing if its hour is not cached.
     pub(crate) fn change(&mut self, home: Home, stamp: Stamp, leaf: SetLeaf, comes: bool) {
         let Some(hour) = self.hours.get_mut(&(home, hour_of(stamp))) else {
             return;

@@ -24,7 +24,8 @@ struct ErasedRemains {
     home: Home,
     stamp: Stamp,
     signatures: [u8; 32],
-    /// The location of a damaged body, so that a rebuild knows of it.
+    /// The location of the record's frame if it is damaged. It is logged with the erasure, so that
+    /// a rebuilt index can still find the body.
     lost: Option<LostRecord>,
 }
 

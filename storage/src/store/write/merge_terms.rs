@@ -15,7 +15,7 @@ pub enum RecordSource {
     /// A node whose history this store adopts. If either copy is stamped at or below `until`, the
     /// sender's copy is stored unchanged. Otherwise the sender is treated as an owner.
     Followed {
-        /// The sender's closed time.
+        /// The sender's closed time, up to which its copies of records override this store's.
         until: Stamp,
     },
     /// Any other sender: a coordinator, a stand-in, a former owner or an archive. At or below the
@@ -31,12 +31,14 @@ pub(super) struct MergeTerms {
     /// Stamps at or below this are not accepted, and records stored there do not change. `None`
     /// means no restriction.
     pub(super) closed: Option<Stamp>,
-    /// The incoming copy replaces the stored one unchanged if either is stamped at or below this.
+    /// If either copy of the record is stamped at or below this, the incoming copy overwrites the
+    /// stored one instead of being merged with it.
     pub(super) follows: Option<Stamp>,
 }
 
 impl MergeTerms {
-    /// The terms for a record that the writer stamps itself, given the closed time.
+    /// Returns the merge rules for a record that this node stamps itself. A stored copy stamped at
+    /// or below `closed` is left unchanged.
     pub(super) fn new(closed: Stamp) -> Self {
         Self {
             stamp: None,
@@ -65,7 +67,8 @@ impl MergeTerms {
         }
     }
 
-    /// Whether the incoming copy replaces the stored one, stamped `known`, unchanged.
+    /// Whether the incoming copy of a record overwrites the stored copy instead of being merged
+    /// with it. `known` is the stored copy's stamp.
     pub(super) fn is_exact(&self, known: Option<Stamp>) -> bool {
         let is_below = |until| {
             [self.stamp, known]
@@ -76,7 +79,8 @@ impl MergeTerms {
         self.follows.is_some_and(is_below)
     }
 
-    /// Whether the stored record, stamped `known`, may still change.
+    /// Whether a merge may change the stored record, which it may not if its stamp `known` is at or
+    /// below the closed time.
     pub(super) fn may_change(&self, known: Option<Stamp>) -> bool {
         known
             .zip(self.closed)

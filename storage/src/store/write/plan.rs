@@ -48,7 +48,8 @@ struct HeldId {
     /// The record's stamp; `None` until the clock assigns one.
     stamp: Option<Stamp>,
     signatures: Vec<Signature>,
-    /// The archive with these signatures, if available. A hint always has one.
+    /// The encoded record, with the signatures planned for it, if available. Always present for a
+    /// hint.
     body: Option<RecordArchive>,
     write: IdWrite,
 }

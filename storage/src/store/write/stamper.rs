@@ -134,8 +134,9 @@ impl StoreWriter {
         Ok(())
     }
 
-    /// Registers the ceiling from `choose` with the read timestamp tracker; `None` if no new
-    /// ceiling was chosen.
+    /// Asks `choose` for a new clock ceiling (the upper limit for stamps), and tells the read
+    /// timestamp tracker that it is about to be logged. Returns the ceiling, or `None` if none is
+    /// needed.
     fn begin_ceiling(
         &self,
         choose: impl FnOnce(&HybridClock) -> Option<Stamp>,

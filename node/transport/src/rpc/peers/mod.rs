@@ -369,7 +369,7 @@ impl RpcPeers {
                 Ok(reply)
             } else {
                 Err(CallError::Malformed(
-                    "the records found are not the ones asked for".to_owned(),
+                    "the peer returned records other than those requested".to_owned(),
                 ))
             }
         })

@@ -13,8 +13,8 @@ use proto::{AnswerReply, AnswerRequest, RelayOutcome, RelayedQuestion, WireAnswe
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Maximum time that queries wait for the previous call. It is well below the delay before a read
-/// is hedged.
+/// Maximum time that queries relayed to a peer wait for the previous call to that peer to finish.
+/// It is well below the delay before a read is hedged.
 const TURN_WAIT_MAX: Duration = Duration::from_millis(5);
 
 type TracedQuestion = (RelayedQuestion, TraceParents);
