@@ -358,7 +358,7 @@ impl Founding {
     }
 
     /// Accepts the list of founders that another node has promised. Fails if there are competing
-    /// lists, or if the list omits this node or has the wrong size.
+    /// lists, or if the list has the wrong size or omits this node or a visible fresh node.
     fn adopt(&self, list: &FoundingList, lists: usize) -> Result<FoundingList, FoundingTrouble> {
         let expect = self.settings.bootstrap_expect;
         if lists > 1 {

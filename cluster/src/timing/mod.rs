@@ -97,7 +97,7 @@ pub fn election_backoff(leaderless_terms: u32) -> Millis {
 pub struct GossipPace {
     /// The distance of the farthest member.
     pub farthest: Millis,
-    /// Whether this node has no clients and the cluster is at rest.
+    /// Whether this node has had no recent request, and the cluster has nothing to repair or move.
     pub is_quiet: bool,
 }
 

@@ -15,8 +15,8 @@ use std::time::Duration;
 const DEATHS: u32 = 4;
 /// The power loss hits a random one of this many upcoming disk operations.
 const CALLS_MAX: u64 = 12;
-/// Maximum delay injected into a write coordinator's messages. The scenario crashes the coordinator
-/// within this time.
+/// Maximum delay injected into a write coordinator's messages. A kill comes within this time; a
+/// power loss may come later.
 const LATENESS_MAX: Duration = Duration::from_millis(40);
 /// How long a node may run until the armed power loss happens.
 const FUSE_MAX: Duration = Duration::from_secs(2);

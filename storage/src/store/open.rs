@@ -26,8 +26,8 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Divides `open_frames_max` to give the number of log frames checked against an existing index at
-/// startup. The rest are checked in the background.
+/// Divides `open_frames_max` to give the budget, in log frames, for updating and checking an
+/// existing index at startup. The rest is done in the background.
 const CHECKED_SHARE: u64 = 10;
 
 /// A namespace for [`Store::open`].

@@ -133,7 +133,7 @@ pub(crate) enum CutoffSum {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct CutoffHours {
     /// The partition's hourly checksums that are in memory. An absent hour from `first` on has no
-    /// records, unless it is the hour `cut`.
+    /// records up to the cutoff, unless it is the hour `cut`.
     pub(crate) known: BTreeMap<TimeSpan, SetSum>,
     /// The earliest hour in memory. Earlier hours are in the index.
     pub(crate) first: TimeSpan,

@@ -80,7 +80,7 @@ impl MergeTerms {
     }
 
     /// Whether a merge may change the stored record, which it may not if its stamp `known` is at or
-    /// below the closed time.
+    /// below `self.closed`.
     pub(super) fn may_change(&self, known: Option<Stamp>) -> bool {
         known
             .zip(self.closed)
