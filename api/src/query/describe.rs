@@ -190,7 +190,7 @@ struct Described {
 
 const HEX_64_PATTERN: &str = "^[0-9a-f]{64}$";
 
-/// The only required query parameter.
+/// The only one of `PARAMETERS` that the OpenAPI document marks as required.
 const REQUIRED: &str = "context";
 
 const PARAMETERS: &[Described] = &[

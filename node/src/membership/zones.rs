@@ -55,14 +55,14 @@ impl LocalNode {
     }
 
     /// Returns the largest network distance, by measured round-trip time, to any of these nodes,
-    /// members or not.
+    /// members or not. A node that is near or has not been measured counts as zero.
     pub(crate) fn farthest_of(&self, nodes: &BTreeSet<NodeId>) -> Millis {
         let distances = (nodes.iter()).map(|node| self.peers.round_trip(*node).distance());
         distances.max().unwrap_or_default()
     }
 
-    /// Whether this node is [quiet](cluster::timing): the cluster has nothing to repair or move,
-    /// and the node has had no recent request.
+    /// Whether this node is [quiet](cluster::timing): it saves traffic between zones, all members
+    /// answer, nothing needs repairing or moving, and the node has had no recent request.
     pub(crate) fn is_quiet(&self) -> bool {
         self.zone_state.is_at_rest.load(Ordering::Relaxed)
             && self.store.state.idle_for() >= QUIET_AFTER

@@ -40,8 +40,8 @@ pub(crate) async fn run(this: Arc<LocalReplica>) {
 }
 
 impl LocalReplica {
-    /// Returns the latest time that this node may close, which means to accept no more new writes
-    /// stamped up to that time.
+    /// Returns the latest time that this node may close. Once a time is closed, new writes get
+    /// later stamps.
     ///
     /// Closing must not force a new stamp on a write in progress, whichever node's clock stamped
     /// it. Nor may an owner that was away restamp records that the other owners hold under the old

@@ -170,8 +170,8 @@ pub struct ClusterSettings {
 }
 
 impl Default for ClusterSettings {
-    /// The settings of a new cluster: each record has two copies, and claims keep their declared
-    /// tiers.
+    /// Each record has two copies, claims keep their declared tiers, and the lenses are those of a
+    /// new cluster.
     fn default() -> Self {
         Self {
             replication_factor: 2,
