@@ -5,7 +5,7 @@ use api_types::answer::{Claim, Decided};
 use model::lens::{ADDED_META_KEY, POSITION_META_KEY};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// One author's claims, in order, which are shown together on one line of output.
+/// The claims shown on one line of output, in order: one author's, or a winning ordered list.
 pub(super) type ClaimList<'a> = Vec<&'a Claim>;
 
 /// An answer's statements, grouped into winning, supporting and overruled.

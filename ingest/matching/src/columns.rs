@@ -35,7 +35,7 @@ const ROOM_MIN: f32 = 0.15;
 /// Number of compared values at which their evidence gets half its full weight.
 const HALF_TRUSTED_VALUES: f32 = 3.0;
 /// Minimum values compared before two columns, even of the same name, can count as unrelated. Their
-/// similarity must also exceed chance by less than `UNRELATED_LEAD`.
+/// similarity must also be below chance plus `UNRELATED_LEAD`.
 const UNRELATED_COUNT_MIN: f32 = 8.0;
 const UNRELATED_LEAD: f32 = 0.05;
 

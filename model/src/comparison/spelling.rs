@@ -70,7 +70,7 @@ enum TextPiece {
     Word { letters: usize },
     /// A number, which may be followed by a unit, or by `pm` if it is a time of day.
     Number { clock: bool },
-    /// A token that is neither a word nor a number, and is kept as written.
+    /// Any other token, which is kept as written.
     Kept,
 }
 

@@ -29,7 +29,7 @@ pub(super) struct SampledClaim {
     pub(super) confidence: u32,
 }
 
-/// A training question, which has a gold standard or at least two independent voices.
+/// A training question, which has a gold standard or at least two voices.
 #[derive(Debug)]
 pub(super) struct SampledQuestion {
     pub(super) claims: Box<[SampledClaim]>,

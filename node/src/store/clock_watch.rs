@@ -11,8 +11,8 @@
 use crate::store::state::ClockReport;
 use model::clock::{ClockError, HybridClock};
 
-/// After a wall clock jump, a node without peers trusts the clock again once it has kept pace with
-/// the monotonic clock for this long.
+/// How long a wall clock that jumped must keep pace with the monotonic clock before a node without
+/// peers may trust it again.
 const SETTLED_AFTER_MS: u64 = 10_000;
 /// Maximum drift between the wall and monotonic clocks during `SETTLED_AFTER_MS` for a clock jump
 /// to count as settled.

@@ -300,7 +300,8 @@ impl StoreWriterTask {
         }
     }
 
-    /// Reports a commit's duration to the clock, which reserves stamps that far in advance.
+    /// Reports a commit's duration to the clock, which reserves stamps further ahead when commits
+    /// are slow.
     async fn synced_since(&mut self, began: Duration) {
         self.workers.settle().await;
         let took = self.state.clock.monotonic().saturating_sub(began);

@@ -22,7 +22,7 @@ use terminal::failure::CommandFailure;
 use terminal::sorter::SortedEntries;
 
 /// Extra pages of stored statements to fetch once fetching has cost as much as resending the file.
-/// The comparison then stops, unless `--prune` is given.
+/// Fetching then stops, unless `--prune` is given.
 const SPARE_PAGES: u64 = 5;
 
 /// The result of comparing a file with the node's stored claims.

@@ -61,8 +61,8 @@ pub(crate) struct QuestionRules {
 #[derive(Debug, Default)]
 pub(crate) struct RuleLookup {
     curators: Option<Vec<Arc<CuratorRules>>>,
-    /// The authors' permissions on the last subject looked up. `None` unless curators limited to a
-    /// prefix make them differ from the cluster-wide ones.
+    /// The authors' permissions on the last subject looked up. `None` until curators limited to a
+    /// prefix first make them differ from the view's.
     on_subject: Option<AuthorStanding>,
     /// The rules in force for each predicate: longest prefix first, then in the order of the
     /// predicate's names.

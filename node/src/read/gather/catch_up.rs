@@ -43,8 +43,8 @@ struct OpenGap {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum GapOutcome {
     ClosedForGood,
-    /// The node has caught up with the client's writes, but this must not be cached for later
-    /// requests: a later write may get an earlier stamp, and so leave the client's token unchanged.
+    /// The missed writes count as supplied for this request only: a later write may get an earlier
+    /// stamp, and so leave the client's token unchanged.
     ClosedForNow,
     /// The nodes that hold the writes do not respond, and a prompt retry would not help.
     Unknown,
