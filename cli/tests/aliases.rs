@@ -212,7 +212,7 @@ fn a_review_shows_doubtful_pairs_side_by_side_and_keeps_the_verdicts() {
         " name   Corvina Bakery  Corvina Steel Works",
         " staff  55              70",
         "doubtful pairs: 1 joined, 1 refused, 0 open",
-        "Not asked: 1 sure pair, which `stemedb alias propose --accept-above 0.8` joins.",
+        "Skipped 1 sure pair, which `stemedb alias propose --accept-above 0.8` joins.",
     ] {
         assert!(lines.contains(&line), "{shown}");
     }

@@ -290,7 +290,7 @@ fn a_decision_whose_row_got_another_key_is_pointed_out() {
     edit(&node, "atlas.csv", "\n6,", "\n66,");
     assert!(
         node.warns("merge")
-            .contains("1 row, like merged://atlas/6:")
+            .contains("1 row, such as merged://atlas/6:")
     );
     node.run("alias add merged://atlas/6 merged://atlas/66");
     assert_eq!(node.warns("merge"), "");

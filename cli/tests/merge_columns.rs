@@ -464,6 +464,19 @@ fn a_table_agrees_with_itself_as_texts_in_json() {
 }
 
 #[test]
+fn numbers_as_texts_keep_the_multiplier_of_their_row() {
+    let node = with_files();
+    node.write("a.csv", "id,pop\nx,5000\n");
+    let rows = json!([{"id": "x", "predicate": "pop", "value": "5", "UNIT_MULT": 3}]);
+    node.write("b.json", &rows.to_string());
+    assert_eq!(
+        node.json("merge a.csv b.json --on id")["table"]["contested"],
+        json!({})
+    );
+    assert_eq!(row(&node, "x"), "x,5000");
+}
+
+#[test]
 fn a_field_that_only_late_records_have_is_matched() {
     let node = with_files();
     node.write("a.csv", "id,height\nx,101\ny,2020\nz,33\n");

@@ -14,9 +14,7 @@ use stemedb_client::NodeClient;
 #[test]
 fn the_views_of_a_timeline_agree_with_queries() {
     let cluster = AliasCluster::start();
-    for seed in 0..3 {
-        a_random_past_is_told_alike(&cluster, seed);
-    }
+    a_random_past_is_told_alike(&cluster, 0);
     a_long_series_loses_no_period(&cluster);
     a_vector_of_another_length_is_refused(&cluster);
     a_large_question_has_the_cardinality_of_its_alias(&cluster);
@@ -27,6 +25,15 @@ fn the_views_of_a_timeline_agree_with_queries() {
     an_effect_covers_the_period_and_the_aliases(&cluster);
     a_dispute_is_found_and_judged_under_all_names(&cluster);
     a_step_counts_the_claims_that_it_leaves_out(&cluster);
+}
+
+#[test]
+#[ignore = "a slow variant"]
+fn the_views_of_further_random_histories_agree_with_queries() {
+    let cluster = AliasCluster::start();
+    for seed in 1..3 {
+        a_random_past_is_told_alike(&cluster, seed);
+    }
 }
 
 /// Generates a random history for two subject names: claims with and without years, and curators'

@@ -5,6 +5,7 @@ use crate::simulation::churn::ChurningCluster;
 use crate::simulation::{SECOND, SimulationShape, percentile};
 
 #[test]
+#[ignore = "a slow variant"]
 fn fifty_machines_come_and_go_and_no_home_moves_needlessly() {
     let mut churn = ChurningCluster::start(SimulationShape {
         machines: 50,

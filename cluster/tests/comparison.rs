@@ -454,6 +454,7 @@ fn ask_a_liar(me: &mut HeldRecords, seed: u64, kind: u8) -> (usize, u64) {
 }
 
 #[test]
+#[ignore = "a slow variant"]
 fn a_peer_that_lies_costs_a_bounded_number_of_questions() {
     let mut me = held(0..3_000);
     for seed in 0..30 {

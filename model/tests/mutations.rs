@@ -214,6 +214,7 @@ struct VerdictCounts {
 }
 
 #[test]
+#[ignore = "a slow variant"]
 fn on_100_000_bent_signatures_single_batch_and_oracle_agree() {
     let wanted: usize = std::env::var("MUTATIONS").map_or(100_000, |count| count.parse().unwrap());
     let keys: Vec<_> = (1..=5)

@@ -1354,7 +1354,7 @@ function members(checks) {
         known && value !== null,
         "unknown_field",
         below(path, key),
-        "only the fields of the kind, and no null",
+        "only fields of this record kind, and no null",
       );
       checks[known](value, below(path, key));
     }

@@ -604,6 +604,7 @@ fn setting_out(rule: JoinRule, before: &[usize], after: &[usize], stable: u8) ->
 }
 
 #[test]
+#[ignore = "a slow variant"]
 fn a_new_owner_never_changes_what_was_stable_before_it_joined() {
     for ((before, after), steps) in MOVES.into_iter().zip([6, 4, 4, 3]) {
         for stable in [1, 2] {

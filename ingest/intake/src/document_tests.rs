@@ -278,7 +278,7 @@ fn like_members_are_rows_wherever_they_are_and_whatever_one_of_them_holds() {
         (table.left_out.concat(), table.rows().count())
     };
     let (note, rows) = count(&items, &TableLayout::default());
-    assert!(rows == 50 && note.contains("left out: version"), "{note}");
+    assert!(rows == 50 && note.contains("skipped: version"), "{note}");
     assert_eq!(count(&items, &part("item-7.steps")).1, 2);
     let saved = TableLayout {
         named: vec!["cost".to_owned()],

@@ -1993,7 +1993,7 @@ pub struct ScanRequest {
     #[prost(bool, tag = "16")]
     pub abridge: bool,
     /// The range of times at which claims must be valid, in milliseconds since the Unix epoch; both 0
-    /// if unspecified. It lets the receiver omit an author's superseded claims.
+    /// if unspecified. It lets the receiver omit an author's replaced claims.
     #[prost(fixed64, tag = "17")]
     pub valid_first: u64,
     #[prost(fixed64, tag = "18")]

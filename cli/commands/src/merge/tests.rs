@@ -91,15 +91,6 @@ fn a_cell_is_split_if_another_file_lists_its_parts() {
 }
 
 #[test]
-fn numbers_as_texts_keep_the_multiplier_of_their_row() {
-    let rows = json!([{"id": "x", "predicate": "pop", "value": "5", "UNIT_MULT": 3}]);
-    assert_eq!(
-        claimed("id,pop\nx,5000\n", &rows, "pop"),
-        json!([[5000.0], [5000.0]])
-    );
-}
-
-#[test]
 fn codes_with_a_comma_become_no_decimal_number() {
     let rows = json!([{"id": "x", "code": "5"}, {"id": "w", "code": "1,2"}]);
     let codes = claimed("id,code\nx,5\ny,70\n", &rows, "code");

@@ -91,5 +91,5 @@ fn a_secret_is_trimmed_and_limited_and_is_no_bundle() {
     let error = AuthorityBundle::read("--ca", Some(file.path())).unwrap_err();
     assert!(crate::chain(&error).ends_with("the file contains no PEM certificate"));
     let endless = read_secret(Path::new("/dev/zero")).unwrap_err();
-    assert_eq!(endless.to_string(), "it has more than 65536 bytes");
+    assert_eq!(endless.to_string(), "the file has more than 65536 bytes");
 }

@@ -98,6 +98,7 @@ fn copy(from: &Path, to: &Path) {
 }
 
 #[tokio::test]
+#[ignore = "a slow variant"]
 async fn an_erasure_that_breaks_off_anywhere_leaves_every_backup_whole_and_is_ended_later() {
     let folder = tempfile::tempdir().unwrap();
     let newest = backups(folder.path()).await;

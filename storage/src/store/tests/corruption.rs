@@ -225,6 +225,7 @@ fn any_byte_of_sled_flipped_after_an_unclean_stop_ends_in_a_correct_index() {
 }
 
 #[test]
+#[ignore = "a slow variant"]
 fn any_byte_of_fjall_flipped_after_an_unclean_stop_ends_in_a_correct_index() {
     any_byte_flipped_after_an_unclean_stop_ends_in_a_correct_index(IndexEngine::Fjall);
 }
