@@ -173,9 +173,9 @@ impl ReferenceKind {
 /// A reference from a record to an anchor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RecordReference {
-    /// The target of the reference.
+    /// The index key of the thing that the record refers to.
     pub to: ReferenceAnchor,
-    /// The kind of reference.
+    /// How the record relates to the thing that it refers to.
     pub relation: ReferenceKind,
 }
 

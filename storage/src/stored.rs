@@ -55,7 +55,7 @@ pub struct RecordArchive {
 }
 
 impl RecordArchive {
-    /// Encodes an envelope.
+    /// Encodes a record's body and signatures as the rkyv archive that the log stores.
     ///
     /// # Errors
     ///
@@ -291,7 +291,7 @@ impl StoredRecord {
             .collect()
     }
 
-    /// The authors, ascending; read in place.
+    /// Returns the agents that signed the record, in ascending order, without deserialising it.
     pub fn agents(&self) -> Vec<AgentId> {
         let agents = by_kind!(self.kind,
             Known => self.in_place::<Known>().map(|signed| signed.body.agents()),

@@ -29,7 +29,7 @@ pub struct SystemClock {
 }
 
 impl SystemClock {
-    /// Starts counting monotonic time.
+    /// Creates a clock whose monotonic time starts now.
     pub fn start() -> Self {
         Self { started: steady() }
     }

@@ -35,7 +35,7 @@ pub struct KeptEntry {
     pub voters: Vec<BTreeSet<NodeId>>,
 }
 
-/// The contents of a control log.
+/// The decoded contents of one node's Raft log, for comparison with those of other nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KeptControlLog {
     /// The node's last vote, or the leader that it knows.

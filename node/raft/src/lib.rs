@@ -177,7 +177,7 @@ pub struct RaftMetrics {
     pub applied_index: Option<u64>,
     /// Index of the last entry in this node's snapshot.
     pub snapshot_index: Option<u64>,
-    /// The nodes with a vote.
+    /// The nodes that vote in Raft elections.
     pub voters: BTreeSet<NodeId>,
     /// The voter sets; a commit needs a majority of each. There are two during a change of voters,
     /// and none before the cluster is founded.
@@ -187,7 +187,7 @@ pub struct RaftMetrics {
 }
 
 impl OpenedControlLog {
-    /// Opens the log, or creates one.
+    /// Opens this node's Raft log in `settings.dir`, or creates an empty log there.
     ///
     /// # Errors
     ///
@@ -225,7 +225,7 @@ impl OpenedControlLog {
         })
     }
 
-    /// The contents of the log.
+    /// The decoded contents of the Raft log, as found when it was opened.
     pub fn kept(&self) -> &KeptControlLog {
         &self.kept
     }

@@ -66,7 +66,7 @@ pub(super) struct RaftChannels {
     pub(super) pause: Duration,
 }
 
-/// The connection to one node.
+/// Sends Raft's messages to one other node.
 pub(super) struct RaftChannel {
     peers: Arc<dyn RaftPeers>,
     pause: Duration,

@@ -21,7 +21,7 @@ pub(super) async fn with_entropy<T>(entropy: Arc<dyn Entropy>, work: impl Future
     ENTROPY.scope(entropy, work).await
 }
 
-/// Tokio, with the node's randomness.
+/// The async runtime for openraft: Tokio, but with the node's own source of randomness.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct RaftRuntime;
 

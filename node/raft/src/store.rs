@@ -36,7 +36,7 @@ pub(super) struct ControlStore {
     workers: BlockingWorkers,
     failures: FirstFailure,
     saved: watch::Receiver<Option<u64>>,
-    /// Durations of recent writes.
+    /// How long the recent writes to the control log took.
     writes: Arc<Mutex<SyncTimes>>,
     /// Every user of the log holds a clone. Once all are dropped, the log may be opened again.
     open: watch::Receiver<()>,

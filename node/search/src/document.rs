@@ -29,9 +29,9 @@ const LABEL_BYTES_MAX: usize = 200;
 pub enum TextValue<'a> {
     /// Text, or a reference to another subject.
     Text(&'a str),
-    /// A number.
+    /// The value of a numeric claim.
     Number(f64),
-    /// True or false.
+    /// The value of a boolean claim.
     Boolean(bool),
 }
 
@@ -75,7 +75,7 @@ pub struct SourceText<'a> {
     pub address: &'a str,
     /// The part of the source's content to index.
     pub content: &'a str,
-    /// The source's authors.
+    /// The agents that signed the source record.
     pub agents: &'a [AgentId],
 }
 

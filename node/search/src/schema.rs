@@ -46,13 +46,13 @@ pub(crate) struct Fields {
     pub(crate) question: Field,
     /// The id of each author.
     pub(crate) agent: Field,
-    /// The id of the source.
+    /// The id of the source that the claim cites.
     pub(crate) source: Field,
     /// A source's title, address and content, tokenised.
     pub(crate) source_words: Field,
     /// The partition of the subject.
     pub(crate) home: Field,
-    /// The stamp of the record.
+    /// The time at which a node accepted the claim.
     pub(crate) accepted: Field,
     /// The timestamp that the claim itself states.
     pub(crate) stated: Field,
@@ -62,7 +62,7 @@ pub(crate) struct Fields {
     pub(crate) date: Field,
     /// The claim's vector, quantised to one byte per element.
     pub(crate) vector: Field,
-    /// The hash of the image.
+    /// The claim's image hash, for similarity search.
     pub(crate) image: Field,
 }
 

@@ -41,7 +41,7 @@ pub trait ConnectionFilter: Clone + Send + 'static {
     fn receive(self, stream: ByteStream) -> impl Future<Output = Option<TakenConnection>> + Send;
 }
 
-/// An admitted connection.
+/// An incoming connection that the listener has accepted and admitted for serving.
 #[expect(missing_debug_implementations, reason = "it holds a future")]
 pub struct TakenConnection {
     /// The connection's byte stream.

@@ -36,9 +36,9 @@ pub enum IdentityError {
     /// There is a log but no key. Put the key file back, or restore the node under a new identity.
     #[error("{log} holds a claim log, but {key} is missing: put the key file of this node back")]
     LogWithoutIdentity {
-        /// The folder of the log.
+        /// The folder of the claim log whose node key is missing.
         log: PathBuf,
-        /// The file that is missing.
+        /// The expected path of the node's missing key file.
         key: PathBuf,
     },
     /// The key file does not contain 64 hex digits. Restore the correct file.

@@ -14,7 +14,7 @@ pub trait Entropy: Debug + Send + Sync + 'static {
     fn fill(&self, bytes: &mut [u8]) -> io::Result<()>;
 }
 
-/// The system's randomness.
+/// The operating system's secure random number generator.
 #[derive(Debug)]
 pub struct SystemEntropy;
 

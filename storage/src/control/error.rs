@@ -32,7 +32,7 @@ pub enum ControlLogError {
     /// A newer release wrote the file. Upgrade the node.
     #[error("{file} has version {version}, which this release does not know: upgrade the node")]
     Version {
-        /// The name of the file.
+        /// The name of the file whose format version is unsupported.
         file: &'static str,
         /// The file's format version.
         version: u16,
@@ -40,15 +40,15 @@ pub enum ControlLogError {
     /// An entry or a snapshot exceeds the size limit. The caller should refuse it.
     #[error("{bytes} bytes exceed the limit of {bytes_max} bytes")]
     TooLarge {
-        /// The actual length in bytes.
+        /// The length of the rejected data, in bytes.
         bytes: usize,
-        /// The maximum length in bytes.
+        /// The greatest length that the control log accepts, in bytes.
         bytes_max: usize,
     },
     /// An entry's index does not follow the previous one. This is a bug in the caller.
     #[error("entry {found} is out of order: expected {expected}")]
     Gap {
-        /// The next index in sequence.
+        /// The index that the next Raft entry must have.
         expected: u64,
         /// The index of the rejected entry.
         found: u64,

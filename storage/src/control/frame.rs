@@ -18,7 +18,7 @@ pub(super) enum ControlFrame {
     Purge(u64, Vec<u8>),
 }
 
-/// The version of a frame.
+/// The format version of the control log's frames.
 pub(super) const VERSION: u8 = 1;
 /// The length of a frame's header.
 pub(super) const HEADER: usize = 32;

@@ -54,7 +54,7 @@ impl HeldControl {
             .map(|(upto, id)| (*upto, id.as_slice()))
     }
 
-    /// The newest snapshot.
+    /// The newest Raft snapshot, or `None` if none has been saved.
     pub fn snapshot(&self) -> Option<&ControlSnapshot> {
         self.snapshot.as_ref()
     }

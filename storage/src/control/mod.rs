@@ -51,7 +51,7 @@ pub struct ControlRecovery {
     pub torn_bytes: u64,
 }
 
-/// An open control log.
+/// Durable storage for this node's Raft vote, log entries and snapshot, open for writing.
 #[derive(Debug)]
 pub struct ControlLog {
     disk: Arc<dyn Disk>,
@@ -189,7 +189,7 @@ impl ControlLog {
         Ok(())
     }
 
-    /// The log's current contents.
+    /// The Raft vote, entries and snapshot that the log currently holds.
     pub fn held(&self) -> &HeldControl {
         &self.held
     }

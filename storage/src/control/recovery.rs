@@ -23,7 +23,7 @@ pub(super) struct LogFileHead {
 }
 
 impl LogFileHead {
-    /// Encodes the header.
+    /// Encodes the header of the control log's file, with its CRC.
     pub(super) fn write(self) -> Vec<u8> {
         let mut bytes = MAGIC.to_vec();
         bytes.extend_from_slice(&FILE_VERSION.to_le_bytes());
@@ -73,7 +73,7 @@ pub(super) struct ReadLogFile {
     pub(super) torn_bytes: u64,
 }
 
-/// Reads a whole log file.
+/// Decodes a control log file, and replays its frames to recover the Raft state.
 ///
 /// # Errors
 ///

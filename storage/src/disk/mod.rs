@@ -69,7 +69,7 @@ pub struct DiskRoom {
     pub size_bytes: u64,
 }
 
-/// A tree of directories and files.
+/// The file system on which the logs are stored: a real one, or one simulated in memory.
 ///
 /// Creating, renaming and removing are durable only after [`Disk::sync_dir`] of the directory.
 pub trait Disk: Debug + Send + Sync {
@@ -189,7 +189,7 @@ pub trait Disk: Debug + Send + Sync {
 
 /// An open file, readable and writable at any offset, by several threads at once.
 pub trait DiskFile: Debug + Send + Sync {
-    /// Fills `buffer` from `offset` on.
+    /// Fills `buffer` with the file's bytes, starting at `offset`.
     ///
     /// # Errors
     ///
@@ -204,7 +204,7 @@ pub trait DiskFile: Debug + Send + Sync {
     /// been written.
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
 
-    /// The length in bytes.
+    /// Returns the file's length in bytes.
     ///
     /// # Errors
     ///

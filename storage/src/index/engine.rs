@@ -22,7 +22,7 @@ pub enum IndexEngine {
 }
 
 impl IndexEngine {
-    /// All engines.
+    /// Every storage engine that can hold the index.
     pub const ALL: &[Self] = &[Self::Sled, Self::Fjall, Self::Memory];
 
     /// The engine's name in settings.

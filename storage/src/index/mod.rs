@@ -41,7 +41,7 @@ pub trait Index: Send + Sync + fmt::Debug {
     /// Returns [`IndexError::Broken`] if the engine fails. The batch may still have been applied.
     fn apply(&self, batch: IndexBatch) -> Result<(), IndexError>;
 
-    /// The value at `key`.
+    /// Returns the value stored under `key`, or `None` if the index has no such key.
     ///
     /// # Errors
     ///

@@ -5,17 +5,17 @@ pub(super) fn array<const N: usize>(bytes: &[u8], at: usize) -> Option<[u8; N]> 
     bytes.get(at..)?.first_chunk().copied()
 }
 
-/// The `u16` at `at`.
+/// Reads a little-endian `u16` at offset `at`; `None` if `bytes` is too short.
 pub(super) fn u16_at(bytes: &[u8], at: usize) -> Option<u16> {
     array(bytes, at).map(u16::from_le_bytes)
 }
 
-/// The `u32` at `at`.
+/// Reads a little-endian `u32` at offset `at`; `None` if `bytes` is too short.
 pub(super) fn u32_at(bytes: &[u8], at: usize) -> Option<u32> {
     array(bytes, at).map(u32::from_le_bytes)
 }
 
-/// The `u64` at `at`.
+/// Reads a little-endian `u64` at offset `at`; `None` if `bytes` is too short.
 pub(super) fn u64_at(bytes: &[u8], at: usize) -> Option<u64> {
     array(bytes, at).map(u64::from_le_bytes)
 }

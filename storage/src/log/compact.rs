@@ -183,7 +183,7 @@ impl LogCompactor {
         })
     }
 
-    /// The segments that are missing, ascending.
+    /// The numbers of the log segments whose files are missing, in ascending order.
     pub fn missing(&self) -> Vec<u32> {
         self.shared.missing()
     }

@@ -95,7 +95,7 @@ pub enum FrameReadError {
     /// A newer release wrote the frame. Upgrade the node.
     #[error("cannot read the frame at {at}")]
     Upgrade {
-        /// The frame's position.
+        /// The log position of the frame that could not be read.
         at: LogPosition,
         /// The reason why the frame cannot be decoded.
         #[source]

@@ -43,21 +43,21 @@ fn version_of(number: u8) -> Option<u8> {
 /// [`model::RecordKind`] is stored as [`ArchiveKind::Opaque`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ArchiveKind {
-    /// A claim.
+    /// A claim, which gives a value to a subject and a predicate.
     Assertion,
-    /// A vote.
+    /// An agent's rating of another agent's claim.
     Vote,
-    /// An alias.
+    /// A record which says that two subjects name one thing.
     Alias,
-    /// A retraction.
+    /// A record that withdraws a claim or a source from answers.
     Retraction,
-    /// A source.
+    /// A record for the document or data set that claims rest on.
     Source,
-    /// An epoch.
+    /// A record that names a state of knowledge, to which claims can belong.
     Epoch,
-    /// A gold standard.
+    /// A curator's record of a known true value.
     GoldStandard,
-    /// An outcome.
+    /// A curator's record of whether a claim agrees with a gold standard.
     Outcome,
     /// A [`model::record::StoredOpaque`]: a record whose kind had no archive layout in the release
     /// that wrote it.
@@ -117,9 +117,9 @@ pub struct RecordFrame<'a> {
 /// The metadata that is still known about a record or an erasure whose frame is damaged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LostRecord {
-    /// The record's partition.
+    /// The partition of the record whose frame is damaged.
     pub home: Home,
-    /// The record's stamp.
+    /// The time at which a node accepted the lost record.
     pub stamp: Stamp,
     /// The position of the damaged frame.
     pub position: LogPosition,
@@ -127,7 +127,7 @@ pub struct LostRecord {
     pub length: u32,
     /// The record's kind; `None` if the damaged frame was an erasure.
     pub kind: Option<ArchiveKind>,
-    /// The record's id.
+    /// The id of the record whose frame is damaged.
     pub id: RecordId,
 }
 
@@ -146,22 +146,22 @@ pub enum SealReason {
 /// One entry of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Frame<'a> {
-    /// A record.
+    /// Stores a signed record, with its id, partition and stamp.
     Record(RecordFrame<'a>),
     /// Changes the stamp of a stored record.
     Stamp {
-        /// The record's partition.
+        /// The partition of the record whose stamp changes.
         home: Home,
-        /// The new stamp.
+        /// The acceptance time that replaces the record's previous stamp.
         stamp: Stamp,
-        /// The record's id.
+        /// The id of the record whose stamp changes.
         id: RecordId,
     },
     /// Raises the closed time: records stamped at or below it are accepted only from other owners.
     Close {
         /// The partition to which the closed time applies.
         home: Home,
-        /// The closed time.
+        /// The time at or below which the store accepts no new records, except from another owner.
         closed: Stamp,
     },
     /// Raises the clock's ceiling. The node issues no higher stamp until the next such frame.
@@ -171,7 +171,7 @@ pub enum Frame<'a> {
     },
     /// A partition moved to other nodes, so its records may be removed.
     HomeDropped {
-        /// The dropped partition.
+        /// The partition whose records this store no longer keeps.
         home: Home,
         /// The time at which the partition was dropped.
         now: Stamp,
@@ -180,11 +180,11 @@ pub enum Frame<'a> {
     },
     /// A record's body was erased. Its id is never accepted again.
     Erased {
-        /// The record's partition.
+        /// The partition of the erased record.
         home: Home,
-        /// The record's stamp.
+        /// The time at which a node accepted the record that is now erased.
         stamp: Stamp,
-        /// The record's id.
+        /// The id of the erased record.
         id: RecordId,
         /// BLAKE3 of the record's signatures.
         signatures: [u8; 32],
@@ -197,7 +197,7 @@ pub enum Frame<'a> {
     Hint(RecordFrame<'a>),
     /// Marks a hint as delivered.
     HintDone {
-        /// The record's partition.
+        /// The partition of the record whose hint was delivered.
         home: Home,
         /// The time at which this frame was written.
         now: Stamp,
@@ -208,7 +208,7 @@ pub enum Frame<'a> {
     Seal {
         /// The time at which the seal was written.
         now: Stamp,
-        /// The reason for the seal.
+        /// Why the segment was closed to further writes.
         reason: SealReason,
     },
     /// The offset table of a compacted segment, which maps original offsets to new ones.
@@ -225,7 +225,7 @@ pub enum Frame<'a> {
     Version {
         /// The time at which the version was raised.
         now: Stamp,
-        /// The new format version.
+        /// The format version to which the log is raised.
         version: u16,
     },
 }
@@ -434,9 +434,8 @@ impl FrameHeader {
 /// An undecoded frame with a valid CRC.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CheckedFrame<'a> {
-    /// The frame's header.
     pub(super) header: FrameHeader,
-    /// Header and payload.
+    /// The whole encoded frame, including its header.
     pub(super) bytes: &'a [u8],
 }
 

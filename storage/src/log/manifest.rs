@@ -62,7 +62,7 @@ impl ManifestEntry {
 pub(super) struct LogManifest {
     /// The format version that a reader of the log must support.
     pub(super) version: u16,
-    /// The store's id.
+    /// The id of the store that this log belongs to.
     pub(super) store: [u8; 16],
     /// The clock's ceiling when the open segment was begun.
     pub(super) ceiling: Stamp,

@@ -15,7 +15,7 @@ pub struct LogPosition {
 }
 
 impl LogPosition {
-    /// Before everything in the log.
+    /// A position that sorts before every frame in the log.
     pub const START: Self = Self { segment: 0, at: 0 };
 
     /// Packs the position into a number with the same sort order: the segment in the upper 32 bits,
@@ -24,7 +24,7 @@ impl LogPosition {
         u64::from(self.segment) << 32 | u64::from(self.at)
     }
 
-    /// The inverse of [`LogPosition::to_bits`].
+    /// Unpacks the segment number and offset that [`LogPosition::to_bits`] packed.
     pub fn from_bits(bits: u64) -> Self {
         let [a, b, c, d, e, f, g, h] = bits.to_be_bytes();
         Self {

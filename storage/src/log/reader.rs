@@ -61,7 +61,7 @@ impl OwnedFrame {
 }
 
 impl LogReader {
-    /// The store's id.
+    /// The id of the store that this log belongs to, as written in each segment's header.
     pub fn store_id(&self) -> [u8; 16] {
         self.shared.store
     }

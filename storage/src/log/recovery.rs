@@ -32,7 +32,7 @@ const LOCK: &str = "LOCK";
 /// File name suffix of unfinished files.
 const UNFINISHED: &str = ".tmp";
 
-/// See [`LogWriter::open`].
+/// Opens and recovers the claim log in `dir`, for [`LogWriter::open`].
 pub(super) fn open(
     disk: Arc<dyn Disk>,
     dir: &Path,

@@ -31,9 +31,9 @@ pub enum DamageKind {
 pub struct LogDamage {
     /// The kind of damage.
     pub kind: DamageKind,
-    /// The segment's number.
+    /// The number of the damaged log segment.
     pub segment: u32,
-    /// The segment's generation.
+    /// The generation of the damaged segment's file: 0 as first written, higher after compaction.
     pub generation: u32,
     /// The start offset of the range in this generation's file.
     pub from: u32,
@@ -129,7 +129,7 @@ pub struct LogRecovery {
 }
 
 impl LogRecovery {
-    /// The segments that are missing, ascending.
+    /// The numbers of the log segments whose files were not found, in ascending order.
     pub fn missing(&self) -> impl Iterator<Item = u32> {
         let missing = self
             .damages

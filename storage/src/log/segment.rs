@@ -26,7 +26,7 @@ pub(super) struct SegmentHeader {
     pub(super) number: u32,
     /// Number of times the segment has been compacted.
     pub(super) generation: u32,
-    /// The store's id.
+    /// The id of the store that this segment belongs to.
     pub(super) store: [u8; 16],
     /// The clock's ceiling when the segment was begun.
     pub(super) ceiling: Stamp,
@@ -42,7 +42,7 @@ pub(super) enum HeaderError {
 }
 
 impl SegmentHeader {
-    /// The header's bytes.
+    /// Encodes the header as the first 64 bytes of a segment file.
     pub(super) fn encode(&self) -> [u8; 64] {
         let flags = if self.generation > 0 { COMPACTED } else { 0 };
         let parts: [&[u8]; 8] = [
@@ -64,7 +64,7 @@ impl SegmentHeader {
         bytes
     }
 
-    /// Reads a header.
+    /// Decodes and validates the header at the start of a segment file.
     pub(super) fn read(bytes: &[u8]) -> Result<Self, HeaderError> {
         Self::checked(bytes).unwrap_or(Err(HeaderError::Damaged))
     }

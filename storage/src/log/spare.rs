@@ -83,7 +83,7 @@ impl SpareJob {
             && u64::from(written) * (length - taken_at.min(length)) < 2 * length * filled
     }
 
-    /// Runs the job to completion.
+    /// Runs all remaining steps of preparing the next segment's file.
     ///
     /// # Errors
     ///

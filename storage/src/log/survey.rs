@@ -31,7 +31,7 @@ pub(super) struct SegmentSurvey {
     pub(super) version: u16,
     /// The highest clock ceiling in the segment.
     pub(super) ceiling: Stamp,
-    /// The greatest stamp of a record.
+    /// The latest stamp among the segment's records.
     pub(super) greatest_stamp: Stamp,
     /// The seal at the end of the last intact batch, if any.
     pub(super) seal: Option<SealReason>,

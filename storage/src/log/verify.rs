@@ -30,7 +30,7 @@ pub struct ScrubProgress {
 #[derive(Debug)]
 pub struct LogScrubber {
     reader: LogReader,
-    /// The segment that comes next.
+    /// The number of the next segment to check for damage.
     segment: u32,
     /// The resume point within `segment`: generation, offset and next batch number.
     within: Option<(u32, u32, Option<u64>)>,

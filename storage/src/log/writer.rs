@@ -40,11 +40,11 @@ pub struct LogWriter {
     pub(super) active: Option<ActiveSegment>,
     /// The number of the next batch.
     pub(super) next_number: u64,
-    /// The highest ceiling in the log.
+    /// The highest upper bound on stamps that has been written to the log.
     pub(super) ceiling: Stamp,
     /// The greatest stamp of a record in the log.
     pub(super) greatest_stamp: Stamp,
-    /// A write or a sync failed.
+    /// Whether the writer has stopped because a write or a sync failed.
     pub(super) stopped: bool,
     /// A reused buffer for encoding one batch.
     pub(super) buffer: Vec<u8>,
@@ -58,7 +58,7 @@ pub(super) struct ActiveSegment {
     pub(super) end: u32,
     /// The offset of the next batch: after any cut tail, at a multiple of 8.
     pub(super) next: u32,
-    /// The length of the file.
+    /// The allocated length of the segment's file, in bytes.
     pub(super) capacity: u32,
     /// The last batch and where it begins.
     pub(super) last: Option<(u32, BatchHeader)>,
@@ -215,14 +215,14 @@ impl LogWriter {
             .map_err(failed("write the manifest"))
     }
 
-    /// A reader of this log.
+    /// Returns a handle for reading this log's frames.
     pub fn reader(&self) -> LogReader {
         LogReader {
             shared: Arc::clone(&self.shared),
         }
     }
 
-    /// A compactor of this log.
+    /// Returns a handle for rewriting sealed segments without their obsolete frames.
     pub fn compactor(&self) -> LogCompactor {
         LogCompactor {
             shared: Arc::clone(&self.shared),

@@ -10,7 +10,7 @@ use std::{fmt, io};
 pub struct RebuildProgress {
     /// Bytes read so far; the log is read twice.
     pub done: u64,
-    /// Total bytes to read.
+    /// The total number of log bytes that the rebuild must read.
     pub total: u64,
     /// Estimated seconds remaining; `None` until there is an estimate.
     pub seconds_left: Option<u64>,
@@ -96,7 +96,7 @@ pub enum AppendError {
     Archive(#[source] rkyv::rancor::Error),
 }
 
-/// Why a body was not erased.
+/// Why erasing a record's body failed.
 #[derive(Debug, thiserror::Error)]
 pub enum EraseError {
     /// No record of this id is known here. Ask the other nodes.

@@ -65,7 +65,7 @@ pub struct OpenReport {
     pub recovery: LogRecovery,
     /// The reason for rebuilding the index; `None` if the existing index was kept.
     pub rebuilt: Option<RebuildReason>,
-    /// The store's state after opening.
+    /// Whether the opened store is ready, or is still rebuilding its index.
     pub state: StoreState,
     /// Whether the index is still being checked against the log after an unclean stop.
     /// [`super::StoreMaintenance::step`] continues the check.

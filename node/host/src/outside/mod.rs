@@ -21,7 +21,7 @@ pub enum OutsideError {
     /// A variable has a value of the wrong form.
     #[error("{name} is not {expected}")]
     Malformed {
-        /// The name of the variable.
+        /// The name of the invalid environment variable.
         name: String,
         /// A description of the expected format.
         expected: &'static str,
@@ -31,7 +31,7 @@ pub enum OutsideError {
     Authorities {
         /// The variable or flag that names the file.
         name: String,
-        /// The path of the file.
+        /// The path of the file that could not be used.
         path: PathBuf,
         /// The error from reading or parsing the file.
         source: io::Error,

@@ -67,7 +67,7 @@ struct AdmittedCalls {
     stop: watch::Receiver<bool>,
 }
 
-/// An admitted call.
+/// An incoming RPC that has passed the admission checks.
 struct AdmittedCall<Q> {
     caller: CallingNode,
     request: Q,

@@ -22,7 +22,7 @@ const FRAME_BYTES: usize = 14;
 /// The response to one anti-entropy request, with the traffic that it caused.
 #[derive(Debug)]
 pub struct SyncAnswer {
-    /// The peer's response.
+    /// The peer's response to the anti-entropy request.
     pub reply: SyncReply,
     /// Size of the request and the response, including framing but excluding record archives.
     pub bytes: u64,
@@ -73,7 +73,7 @@ impl SyncStream {
         self.epoch
     }
 
-    /// Whether the stream has ended.
+    /// Whether the anti-entropy stream has ended, and so takes no more requests.
     pub fn is_over(&self) -> bool {
         self.is_over
     }

@@ -110,7 +110,7 @@ impl Credentials {
         Self { speaks, ..self }
     }
 
-    /// Replaces the cluster's keys.
+    /// Replaces the cluster keys with which this node makes and checks proofs of membership.
     pub fn set_keys(&self, keys: &ClusterKeys) {
         *self.proofs.write().unwrap_or_else(PoisonError::into_inner) = ProofKeys::with(keys);
     }

@@ -17,14 +17,14 @@ pub enum CallError {
     /// again.
     #[error("this node's placement table is older than epoch {}", theirs.0)]
     StaleEpoch {
-        /// The epoch of the receiver's table.
+        /// The epoch of the receiver's placement table.
         theirs: TableEpoch,
     },
     /// The receiver's placement table is older than this node's, and it could not fetch the newer
     /// one. Retry elsewhere.
     #[error("the receiver's placement table is still at epoch {}", theirs.0)]
     BehindEpoch {
-        /// The epoch of the receiver's table.
+        /// The epoch of the receiver's placement table.
         theirs: TableEpoch,
     },
     /// The receiver is in another cluster, or in none yet. An address or `cluster.id` is wrong, or
@@ -75,7 +75,7 @@ pub enum CallError {
 }
 
 impl CallError {
-    /// Whether the receiver certainly did nothing.
+    /// Whether the failed call is certain to have had no effect on the node that was called.
     pub fn nothing_was_done(&self) -> bool {
         match self {
             Self::Unreachable(_) | Self::Deadline | Self::Malformed(_) => false,

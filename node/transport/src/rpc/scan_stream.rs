@@ -11,12 +11,12 @@ use std::vec;
 /// too large.
 const POLLS_MAX: usize = 200_000;
 
-/// The next item of a scan.
+/// The next item of a scan of questions that another node streams to this one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ScanItem {
     /// A question with all records about it.
     Question {
-        /// The subject and predicate.
+        /// The subject and predicate that the scan has reached.
         question: Question,
         /// The question's records, in the order sent.
         records: Vec<HeldRecord>,
@@ -33,7 +33,7 @@ pub enum ScanItem {
     End(ScanEnd),
 }
 
-/// A scan, read question by question.
+/// Another node's streamed response to a scan, reassembled into one question at a time.
 #[derive(Debug)]
 pub struct ScanStream {
     pages: PageStream<ScanPage>,

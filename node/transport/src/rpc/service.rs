@@ -55,7 +55,7 @@ pub trait RpcService: Send + Sync + 'static {
         request: GreetRequest,
     ) -> Result<GreetReply, CallRefusal>;
 
-    /// Returns the control state.
+    /// Returns this node's copy of the control state, which includes the placement table.
     async fn table(
         &self,
         caller: CallingNode,

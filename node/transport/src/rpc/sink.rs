@@ -18,13 +18,13 @@ pub(super) const PAGES_WAITING_MAX: usize = 4;
 
 /// A page of a stream: a list of items, no longer than the format allows.
 pub trait StreamPage: Message {
-    /// The type of the items.
+    /// The type of the streamed items that a page holds.
     type Item: Send;
     /// Maximum number of items in a page.
     const ITEMS_MAX: usize;
     /// Returns the approximate encoded size of an item, in bytes.
     fn weight(item: &Self::Item) -> usize;
-    /// Makes a page of items.
+    /// Wraps `items` in one message of the stream.
     fn of(items: Vec<Self::Item>) -> Self;
 }
 

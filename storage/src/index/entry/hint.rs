@@ -9,11 +9,11 @@ use model::{Home, RecordId, Stamp};
 /// whole frame (4), stamp (8).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HintEntry {
-    /// The frame's position in the log.
+    /// The log position of the frame that holds the hinted record.
     pub position: LogPosition,
     /// The frame's length in bytes.
     pub length: u32,
-    /// The stamp of the record.
+    /// The time at which a node accepted the hinted record.
     pub stamp: Stamp,
 }
 
@@ -23,7 +23,7 @@ impl HintEntry {
         joined(IndexTable::Hint, &[&home.number().to_be_bytes(), &id.0])
     }
 
-    /// Encodes the entry's value.
+    /// Encodes the hint's position, length and stamp as a 20-byte index value.
     pub fn encode(&self) -> Vec<u8> {
         let mut value = Vec::with_capacity(20);
         value.extend(self.position.segment.to_le_bytes());

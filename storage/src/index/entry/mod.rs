@@ -50,7 +50,7 @@ pub enum IndexTable {
 }
 
 impl IndexTable {
-    /// All tables.
+    /// Every table of the index, one per type of entry.
     pub const ALL: [Self; 11] = [
         Self::Id,
         Self::Question,
@@ -110,13 +110,13 @@ impl IndexTable {
 /// are the kind's number, 0 for opaque.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct IdEntry {
-    /// The frame's position in the log.
+    /// The log position of the frame that holds the record, or its erasure.
     pub position: LogPosition,
     /// The length of the whole frame in bytes.
     pub length: u32,
     /// The record's partition.
     pub home: Home,
-    /// The record's stamp.
+    /// The time at which a node accepted the indexed record.
     pub stamp: Stamp,
     /// The record's kind. `Opaque` for an erased record whose body this index never saw.
     pub kind: ArchiveKind,
@@ -142,7 +142,7 @@ impl IdEntry {
         joined(IndexTable::Id, &[&id.0])
     }
 
-    /// Encodes the entry's value.
+    /// Encodes the record's location and metadata as a 23-byte index value.
     pub fn encode(&self) -> Vec<u8> {
         let mut value = Vec::with_capacity(23);
         value.extend(self.position.segment.to_le_bytes());
@@ -252,11 +252,11 @@ impl StatementKey {
 /// the stamp (8 bytes).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Posting {
-    /// The frame's position in the log.
+    /// The log position of the record that this posting points to.
     pub position: LogPosition,
     /// The length of the whole frame in bytes.
     pub length: u32,
-    /// The stamp of the record.
+    /// The time at which a node accepted the record that this posting points to.
     pub stamp: Stamp,
 }
 

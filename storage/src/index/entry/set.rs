@@ -33,7 +33,7 @@ impl ElementEntry {
         )
     }
 
-    /// Encodes the entry's value.
+    /// Encodes the element's leaf hash and erased flag as an index value.
     pub fn encode(&self) -> Vec<u8> {
         [self.leaf.0.as_slice(), &[u8::from(self.erased)]].concat()
     }
@@ -80,7 +80,7 @@ pub struct SumEntry {
 }
 
 impl SumEntry {
-    /// Encodes the entry's value.
+    /// Encodes the partition's set checksums as an index value.
     pub fn encode(&self) -> Vec<u8> {
         let mut value = Vec::with_capacity(2 * SetSum::LENGTH + size_of::<u32>());
         value.extend(self.total.to_bytes());

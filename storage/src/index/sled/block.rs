@@ -58,7 +58,7 @@ impl BlockWriter {
         &self.last_key
     }
 
-    /// Begins the next block.
+    /// Empties the writer, so that its buffers can be reused for the next block.
     pub(super) fn clear(&mut self) {
         self.bytes.clear();
         self.last_key.clear();

@@ -17,7 +17,7 @@ const BOUNDED: &[u8] = b"P";
 /// The key of the last page, and the last key in sled.
 const LAST: &[u8] = b"Q";
 
-/// A page read from sled.
+/// The index entries of one range of keys, read from sled as one block.
 #[derive(Debug)]
 pub(super) struct IndexPage {
     sled_key: IVec,

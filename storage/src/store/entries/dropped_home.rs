@@ -71,7 +71,7 @@ impl DroppedHome {
         value
     }
 
-    /// The inverse of [`DroppedHome::encode`].
+    /// Decodes an index value written by [`DroppedHome::encode`]; `None` if it is malformed.
     pub(crate) fn decode(value: &[u8]) -> Option<Self> {
         let (numbers, id) = value.split_at_checked(24)?;
         let mut numbers = numbers

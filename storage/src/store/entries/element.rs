@@ -11,9 +11,9 @@ use std::ops::ControlFlow;
 /// One element of a partition's record set, as anti-entropy compares it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct HomeElement {
-    /// The record's id.
+    /// The id of the record that this set element represents.
     pub id: RecordId,
-    /// The record's stamp.
+    /// The time at which a node accepted the record.
     pub stamp: Stamp,
     /// A hash of the record's id, stamp and signatures.
     pub leaf: SetLeaf,

@@ -113,7 +113,7 @@ impl IndexSummary {
         value
     }
 
-    /// The inverse of [`IndexSummary::encode`].
+    /// Decodes an index value written by [`IndexSummary::encode`]; `None` if it is malformed.
     pub(crate) fn decode(value: &[u8]) -> Option<Self> {
         let (positions, counts) = value.split_at_checked(16)?;
         let mut positions = positions
@@ -201,7 +201,7 @@ impl SegmentGarbage {
         value
     }
 
-    /// The inverse of [`SegmentGarbage::encode`].
+    /// Decodes an index value written by [`SegmentGarbage::encode`]; `None` if it is malformed.
     pub(crate) fn decode(value: &[u8]) -> Option<Self> {
         let (bytes, erased) = value.split_first_chunk::<8>()?;
         Some(Self {
@@ -248,7 +248,7 @@ pub(crate) fn superseded_key(id: &RecordId, position: LogPosition) -> Vec<u8> {
 pub(crate) struct RetiredHint {
     /// The record's partition.
     pub(crate) home: Home,
-    /// The record's stamp.
+    /// The time at which a node accepted the hinted or dropped record.
     pub(crate) stamp: Stamp,
     /// The frame's length in bytes.
     pub(crate) length: u32,
@@ -263,7 +263,7 @@ impl RetiredHint {
         value
     }
 
-    /// The inverse of [`RetiredHint::encode`].
+    /// Decodes an index value written by [`RetiredHint::encode`]; `None` if it is malformed.
     pub(crate) fn decode(value: &[u8]) -> Option<Self> {
         let (home, rest) = value.split_first_chunk::<2>()?;
         let (stamp, length) = rest.split_first_chunk::<8>()?;

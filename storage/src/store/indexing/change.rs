@@ -422,7 +422,7 @@ impl<'a> IndexChanges<'a> {
         self.count_garbage(position, length, erased);
     }
 
-    /// Counts a frame as garbage.
+    /// Adds an obsolete frame to the bytes that compaction can reclaim from its segment.
     pub(super) fn count_garbage(&mut self, position: LogPosition, length: u32, erased: u32) {
         let garbage = self.garbage.entry(position.segment).or_default();
         garbage.bytes += u64::from(length);

@@ -62,7 +62,8 @@ struct DuePurge {
 }
 
 impl SharedStore {
-    /// See [`crate::store::StoreMaintenance::purge`].
+    /// Removes the traces of erased records from files outside the log. See
+    /// [`crate::store::StoreMaintenance::purge`].
     pub(crate) fn purge(&self, rest: &mut dyn FnMut()) -> Result<bool, StoreError> {
         let _only_one = self.purging.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(due) = self.due_purge()? else {

@@ -18,7 +18,7 @@ const ENTRIES_MAX: usize = 1 << 19;
 /// The progress of warming the index cache.
 #[derive(Debug, Default)]
 pub(crate) struct IndexReadAhead {
-    /// The key at which to resume.
+    /// The index key at which warming the cache resumes.
     next: Vec<u8>,
     pub(crate) entries: usize,
 }

@@ -29,10 +29,10 @@ pub struct StoreMaintenance {
     ahead: Option<IndexReadAhead>,
 }
 
-/// The findings of one scrubbing step.
+/// The findings of one step of re-reading the log to detect damage.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ScrubResult {
-    /// Bytes that were read.
+    /// The number of log bytes that this step checked.
     pub bytes: u64,
     /// The damaged ranges found in the log.
     pub damages: Vec<LogDamage>,
@@ -143,7 +143,7 @@ impl StoreMaintenance {
         Ok(all)
     }
 
-    /// Like [`StoreMaintenance::compact_gently`], but without pauses.
+    /// Compacts a log segment like [`StoreMaintenance::compact_gently`], but without pauses.
     ///
     /// # Errors
     ///

@@ -12,7 +12,7 @@ use model::{Envelope, RecordId, acceptance};
 /// How many envelopes are verified together.
 const BATCH: usize = 512;
 
-/// The findings of [`StoreReader::verify`].
+/// The findings of [`StoreReader::verify`], which checks the log, its records and the index.
 #[derive(Debug, Default)]
 pub struct StoreVerification {
     /// Number of records read, including hints, and erased or superseded bodies still in the log.

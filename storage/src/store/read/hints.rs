@@ -22,14 +22,14 @@ pub const HINT_PAGE_BYTES_MAX: u64 = 4 << 20;
 pub struct Hint {
     /// The partition whose owners should receive the record.
     pub home: Home,
-    /// The record.
+    /// The record to deliver to the owners of its partition.
     pub record: StoredRecord,
 }
 
 /// A page of hints, ordered by partition and id.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct HintPage {
-    /// The readable hints.
+    /// The hints of this page whose records could be read from the log.
     pub hints: Vec<Hint>,
     /// The hints whose frames are damaged. They can be discharged as usual once every owner has the
     /// id.
@@ -57,7 +57,7 @@ impl StoreReader {
         self.hints_under(&IndexTable::Hint.prefix(), after, limit)
     }
 
-    /// Like [`StoreReader::hints`], but for one partition.
+    /// Reads a page of the hints for partition `home`. See [`StoreReader::hints`].
     ///
     /// # Errors
     ///

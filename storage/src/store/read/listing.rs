@@ -58,7 +58,7 @@ pub struct ClaimListing {
 /// A question, and where its claims are.
 #[derive(Clone, Debug)]
 pub struct ListedQuestion {
-    /// The subject and the predicate.
+    /// The subject and predicate whose claims are listed.
     pub question: Question,
     /// The postings of the claims; `None` if the question is too large to preload.
     postings: Option<Vec<Posting>>,
@@ -185,7 +185,7 @@ struct ClaimLister<'a> {
     /// The key prefix of the current subject.
     subject_key: Vec<u8>,
     question_key: Vec<u8>,
-    /// Whether the present subject is wanted.
+    /// Whether the subject that the scan has reached belongs in the listing.
     is_listing: bool,
     /// Number of entries scanned for the current question.
     passed: usize,

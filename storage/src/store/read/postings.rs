@@ -26,7 +26,7 @@ use std::ops::ControlFlow;
 /// The records found through a set of postings.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PostedRecords {
-    /// The readable records.
+    /// The matching records that could be read from the log.
     pub records: Vec<StoredRecord>,
     /// The log positions of the damaged records.
     pub damaged: Vec<LogPosition>,

@@ -19,7 +19,7 @@ use std::sync::Arc;
 /// The result of [`StoreReader::export`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ExportSummary {
-    /// How many records were visited.
+    /// The number of records that the export visited.
     pub records: u64,
     /// The damaged ranges found in the log.
     pub damages: Vec<LogDamage>,
@@ -85,12 +85,12 @@ impl StoreReader {
         self.shared.lookup(id)
     }
 
-    /// How many records there are.
+    /// Returns the numbers of records, erased ids and hints in the store.
     pub fn counts(&self) -> RecordCounts {
         self.shared.counts()
     }
 
-    /// The engine of the index.
+    /// The storage engine that holds this store's index.
     pub fn engine(&self) -> IndexEngine {
         self.shared.place.engine
     }
@@ -118,7 +118,7 @@ impl StoreReader {
         self.shared.generation()
     }
 
-    /// The id of the store.
+    /// The id that marks log segments and the index as belonging to this store.
     pub fn store_id(&self) -> [u8; 16] {
         self.shared.log.store_id()
     }

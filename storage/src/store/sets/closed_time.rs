@@ -66,7 +66,7 @@ impl SharedStore {
             .store(undoubted_ms < wall_ms, Ordering::Relaxed);
     }
 
-    /// The current closed time.
+    /// The time at or below which only another owner can add an owned record.
     pub(crate) fn closed(&self) -> Stamp {
         Stamp::from_bits(self.closed.load(Ordering::Acquire))
     }

@@ -31,15 +31,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 /// The store's location and configuration.
 #[derive(Debug)]
 pub(crate) struct StorePlace {
-    /// The disk of the log.
+    /// The file system that holds the claim log.
     pub(crate) disk: Arc<dyn Disk>,
     /// The log's folder, which also holds the index's state file.
     pub(crate) wal_dir: PathBuf,
     /// The parent folder of the index.
     pub(crate) db_dir: PathBuf,
-    /// The engine of the index.
     pub(crate) engine: IndexEngine,
-    /// The store's tuning settings.
     pub(crate) settings: StoreSettings,
     /// The secret key for computing set sums.
     pub(crate) set_key: SetKey,
@@ -67,7 +65,7 @@ pub(crate) struct IndexWriter {
     pub(crate) discharges: u64,
 }
 
-/// The availability of a store.
+/// Whether a store is ready, rebuilding its index, or closed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StoreState {
     /// The store serves all reads and writes.
@@ -95,7 +93,7 @@ pub(crate) enum IndexNeeds {
     Postings,
 }
 
-/// The index in use.
+/// Holds the store's index while one is open.
 #[derive(Debug)]
 enum IndexSlot {
     Open(Box<dyn Index>),
@@ -476,7 +474,7 @@ impl SharedStore {
         }
     }
 
-    /// Publishes the last stamp issued.
+    /// Makes the latest stamp that the store's clock issued visible to readers.
     pub(crate) fn publish_stamp(&self, stamp: Stamp) {
         self.published
             .write()
@@ -489,7 +487,7 @@ impl SharedStore {
         self.published().state
     }
 
-    /// How many records there are.
+    /// Returns the last published numbers of records, erased ids and hints.
     pub(crate) fn counts(&self) -> RecordCounts {
         self.published().counts
     }
@@ -524,7 +522,7 @@ impl SharedStore {
         self.published().checking
     }
 
-    /// The last stamp issued.
+    /// The latest stamp that the store's clock issued, as published to readers.
     pub(crate) fn stamp(&self) -> Stamp {
         self.published().stamp
     }

@@ -31,7 +31,7 @@ pub(crate) struct HomeHours {
 }
 
 impl HomeHours {
-    /// The sum of all elements.
+    /// The checksum of the partition's whole record set, across all hours.
     pub(crate) fn total(&self) -> SetSum {
         self.total
     }

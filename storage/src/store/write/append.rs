@@ -23,12 +23,12 @@ use std::sync::{Arc, MutexGuard};
 pub enum AppendOutcome {
     /// The record was new and is now durable.
     Created {
-        /// The stamp assigned to the record.
+        /// The acceptance time that the store assigned to the new record.
         stamp: Stamp,
     },
     /// The record was already stored, and is durable.
     Exists {
-        /// The stored record's stamp.
+        /// The acceptance time of the copy that was already stored.
         stamp: Stamp,
     },
     /// The record was erased earlier, and cannot be stored again.

@@ -30,7 +30,7 @@ pub struct IncomingRecord {
     pub source: RecordSource,
 }
 
-/// The result of merging one record.
+/// The result of storing one record that another node stamped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MergeOutcome {
     /// The record was new in its role (owned or hint), and is now durable.

@@ -126,7 +126,6 @@ pub(super) struct MergePlan {
 }
 
 impl MergePlan {
-    /// Creates an empty plan.
     pub(super) fn new(frame_bytes_max: usize) -> Self {
         Self {
             held: Vec::new(),
@@ -307,7 +306,7 @@ pub(super) enum KnownId {
     Sound {
         stamp: Stamp,
         signatures: Vec<Signature>,
-        /// The archive, loaded only for hints.
+        /// The encoded record, loaded only for hints.
         body: Option<RecordArchive>,
     },
     Damaged {
