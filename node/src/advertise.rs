@@ -29,7 +29,7 @@ pub struct UnknownHost {
     source: io::Error,
 }
 
-/// Finds the addresses to advertise.
+/// Finds the addresses at which clients and other nodes can reach this node.
 #[derive(Clone, Debug)]
 pub struct Advertiser {
     host: Option<HostAddress>,

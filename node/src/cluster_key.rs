@@ -67,7 +67,7 @@ pub struct SetKeys {
 /// The rotation step that was just taken, for messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyChangeStep {
-    /// A next key was added.
+    /// The next cluster key was added to the key file.
     Added,
     /// The next key is in use now.
     Used,

@@ -41,7 +41,7 @@ pub enum KeptError {
     Malformed(PathBuf),
 }
 
-/// Reads the node's founding state.
+/// Reads from `data_dir` whether the node is in a cluster or has promised to found one.
 pub(crate) fn load(disk: &dyn Disk, data_dir: &Path) -> Result<FoundingPromise, KeptError> {
     let Some(bytes) = read(disk, data_dir, FILE)? else {
         return Ok(FoundingPromise::Nothing);

@@ -31,7 +31,7 @@ impl KeyMetrics {
         })
     }
 
-    /// Replaces the exported totals.
+    /// Replaces the usage totals per access key that the metrics export.
     pub fn set(&self, totals: Vec<KeyTotals>) {
         *lock(&self.totals) = totals;
     }

@@ -237,7 +237,7 @@ impl RepairMetrics {
 /// Metrics of the feed and the audit log.
 #[derive(Debug)]
 pub struct ReaderMetrics {
-    /// Subscribers of the feed.
+    /// Number of subscribers to this node's feed.
     pub feed: IntGauge,
     /// Times that a subscriber read too slowly and resumed from its cursor.
     pub feed_behind: IntCounter,
@@ -283,7 +283,7 @@ pub struct CopyFigures {
     pub stable_age_ms: Option<u64>,
     /// How far this node's clock is ahead of the median peer clock, in milliseconds, if known.
     pub clock_offset_ms: Option<i64>,
-    /// Hints that this node holds.
+    /// Number of records that this node keeps for owners that were unreachable.
     pub hints: u64,
     /// Whether this node leads the control plane.
     pub is_leader: bool,
@@ -679,7 +679,7 @@ impl NodeMetrics {
         self.raft_is_leader.set(i64::from(copies.is_leader));
     }
 
-    /// Replaces the exported findings.
+    /// Replaces the problems (findings) that the metrics export, with one series for each.
     pub fn set_findings(&self, findings: &[ReportedFinding]) {
         self.findings.reset();
         for ReportedFinding {
@@ -696,7 +696,7 @@ impl NodeMetrics {
         }
     }
 
-    /// Sets the status of repair.
+    /// Updates the anti-entropy metrics from `repair`.
     pub fn set_repair(&self, repair: &RepairStatus) {
         self.repairs.set(repair);
     }

@@ -15,7 +15,7 @@ static BUILD: OnceLock<ProgramBuild> = OnceLock::new();
 pub struct ProgramBuild {
     /// The commit that the program was built from. Only optimised builds know it.
     pub commit: Option<&'static str>,
-    /// The console and the dashboard.
+    /// The embedded web pages of the console and the dashboard.
     pub pages: WebPages,
 }
 

@@ -20,7 +20,7 @@ pub struct UnreadableRoster {
     why: String,
 }
 
-/// The source of a roster.
+/// Where a node reads the names of the desired members (the roster): a file, or Kubernetes.
 #[derive(Debug)]
 pub(crate) enum RosterSource {
     File(Arc<dyn Disk>, PathBuf),
@@ -41,7 +41,7 @@ impl RosterSource {
         Ok(file.map(|file| Self::File(Arc::clone(disk), file)))
     }
 
-    /// Reads the current roster.
+    /// Reads the names of the nodes that the cluster should now have.
     pub(crate) async fn read(&self) -> Result<Roster, UnreadableRoster> {
         match self {
             Self::File(disk, path) => {

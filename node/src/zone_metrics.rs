@@ -5,7 +5,7 @@ use prometheus::core::Collector;
 use prometheus::{Gauge, GaugeVec, IntCounterVec, Opts};
 use std::time::Duration;
 
-/// The metrics about other zones.
+/// Metrics of the traffic, lag and round-trip time from this node to each other zone.
 #[derive(Debug)]
 pub(crate) struct ZoneMetrics {
     backlog: Gauge,

@@ -126,7 +126,7 @@ impl ClientAccess {
         self.node.now() < current + SILENCE_MAX
     }
 
-    /// All keys, ascending by id.
+    /// Returns all access keys of the cluster, in ascending order of id.
     pub(crate) fn client_keys(&self) -> Vec<ClientKey> {
         keys(&self.node.control_state())
     }

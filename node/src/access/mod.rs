@@ -29,7 +29,7 @@ pub(crate) struct ClientAccess {
     node: Arc<LocalNode>,
     consensus: Arc<ConsensusMember>,
     state: Arc<AccessState>,
-    /// Serialises the enrolment of agents.
+    /// A lock that makes this node enrol one agent at a time.
     enrolling: tokio::sync::Mutex<()>,
     openness: Mutex<OpennessLease>,
     /// Whether this node has obtained a control state from a majority or from its own disk.

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::store::IdLookup;
 
-/// How often damaged records are requested.
+/// How often this node asks other owners for intact copies of its damaged records.
 const EVERY: Duration = Duration::from_secs(1);
 /// Maximum number of damaged records requested at once.
 const ASKED_AT_ONCE: usize = 512;

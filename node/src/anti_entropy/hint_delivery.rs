@@ -47,7 +47,7 @@ const SETTINGS: Settings = Settings {
 /// Calls in progress, each with its result for the state machine.
 type DeliveryCalls = FuturesUnordered<BoxFuture<'static, Input>>;
 
-/// Delivers hints until the node stops.
+/// Delivers the records kept for unreachable owners (hints), until the node stops.
 pub(crate) async fn run(this: Arc<AntiEntropy>) {
     let table = this.node.first_table().await;
     let mut out = Vec::new();

@@ -305,7 +305,7 @@ pub(crate) async fn compare_by(
     SessionSummary::of_none(peer, terms.cutoff)
 }
 
-/// A session in progress.
+/// An anti-entropy session in progress, which compares this node's records with a peer's.
 struct OpenSession<'a> {
     repair: &'a Arc<AntiEntropy>,
     peer: NodeId,

@@ -54,7 +54,7 @@ pub(crate) struct AuditFiles {
     shares: BTreeMap<AuditFile, KeyBytes>,
 }
 
-/// The file that is being written.
+/// The audit log file to which entries are being appended.
 #[derive(Debug)]
 struct OpenAuditFile {
     sheet: AuditFile,

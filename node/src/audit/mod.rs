@@ -89,7 +89,7 @@ struct CountedRequests {
     records: Vec<RecordId>,
 }
 
-/// The limits of the audit log.
+/// The audit log's maximum size and age, and whether entries also go to stdout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct AuditLimits {
     /// Maximum bytes on disk; 0 disables the files.
@@ -101,7 +101,7 @@ pub(crate) struct AuditLimits {
 }
 
 impl AuditLimits {
-    /// The limits from the settings.
+    /// Reads the audit log's limits from the `audit_*` settings.
     pub(crate) fn of(settings: &Settings) -> Self {
         let keep = Duration::from_secs(settings.audit_keep_days.saturating_mul(86_400));
         Self {
@@ -123,7 +123,7 @@ pub(crate) struct AuditSender {
     pub(crate) folder: PathBuf,
 }
 
-/// Writes the queued entries to disk.
+/// Writes queued audit log entries to disk.
 #[derive(Debug)]
 pub(crate) struct AuditWriter {
     queue: mpsc::Receiver<AuditEvent>,
@@ -141,7 +141,7 @@ pub(crate) struct AuditWriter {
     counted_records: usize,
     /// When the oldest buffered request arrived, by the monotonic clock.
     requests_since: Duration,
-    /// Pending scrub orders.
+    /// Pending requests to remove erased data from the audit files.
     scrubs: Vec<ScrubOrder>,
     /// Whether files from an earlier release may hold search terms. True until the first scrub.
     may_have_words: bool,

@@ -19,7 +19,7 @@ const FLUSH_DEADLINE: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(super) struct AuditPrinter {
     lines: SyncSender<Vec<u8>>,
-    /// Closed when the thread ends.
+    /// A channel that closes when the printing thread ends.
     ended: Receiver<()>,
     unprinted: IntCounter,
 }

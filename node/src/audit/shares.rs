@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 /// The start of a request entry's last field. Its unescaped quotes cannot occur in a JSON string.
 const RECORDS: &[u8] = b",\"records\":[";
-/// The last bytes of every line.
+/// The bytes that end every JSON line of the audit log.
 const END: &[u8] = b"}\n";
 
 /// The holder of a share: an access key's name (`None` for all clients without a key) and a kind of
@@ -21,7 +21,7 @@ pub(super) type KeyBytes = BTreeMap<ShareHolder, u64>;
 /// A class of audit entries that has its own share of the space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum EntryKind {
-    /// A change by an operator.
+    /// An audit entry for a change that an operator made.
     Change,
     /// A request that was refused, which anybody can cause.
     Refusal,

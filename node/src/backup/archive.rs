@@ -55,7 +55,7 @@ pub(crate) struct BackupTerms {
     pub(crate) ancestors: Vec<Ancestor>,
 }
 
-/// The backups of one node.
+/// The state of the task that backs up this node.
 #[derive(Debug)]
 pub(crate) struct NodeBackups {
     pub(crate) node: String,

@@ -15,7 +15,7 @@ const PIECES_AT_ONCE: usize = 16;
 /// A copy of a node's log, in the folder `wal` below `data_dir`.
 #[derive(Clone, Debug)]
 pub struct LogCopy {
-    /// The name of the node.
+    /// The name of the node whose log was copied.
     pub node: String,
     /// When the backup started, in Unix milliseconds.
     pub taken_at_ms: u64,

@@ -75,7 +75,7 @@ impl BackupKeys {
         (!keys.is_empty()).then_some(Self(keys))
     }
 
-    /// The key for new backups.
+    /// Returns the key that encrypts new backups, or `None` if no key is configured.
     pub(super) fn current(&self) -> Option<&BackupKey> {
         self.0.first()
     }

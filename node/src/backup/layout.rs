@@ -33,7 +33,7 @@ pub(super) enum ListItem {
     Ruling(TimedRuling),
     /// A named entry, with its value in hex digits.
     Entry(String, String),
-    /// Begins the segment of this name.
+    /// Marks the start of the log segment with this name.
     Segment(String),
     /// The next piece of the current segment.
     Piece(SnapshotPiece),
@@ -203,7 +203,7 @@ impl BackupSnapshot {
     }
 }
 
-/// Collects the lists of a tree.
+/// Collects the lists that make up a snapshot's Merkle tree.
 struct TreeBuilder<'k> {
     key: Option<&'k BackupKey>,
     lists: Vec<(SnapshotPiece, Vec<u8>)>,

@@ -44,7 +44,7 @@ pub(super) type ReadLists = BTreeMap<String, Vec<ListItem>>;
 pub(crate) enum StoreKeys {
     /// Credentials are set in the environment, or the repository is a folder and needs none.
     Given,
-    /// No credentials are set.
+    /// No credentials for the object store are set.
     Missing,
     /// Credentials may be in AWS profile files, which StemeDB does not read.
     InFiles,
@@ -207,7 +207,7 @@ impl BackupRepository {
             .fold(self.prefix.clone(), |path, part| path.join(part))
     }
 
-    /// Writes an object.
+    /// Writes `bytes` to the backup repository as the object `name`.
     pub(crate) async fn put(&self, name: &str, bytes: Vec<u8>) -> Result<(), RepositoryError> {
         #[cfg(test)]
         self.change(name)?;
@@ -218,7 +218,7 @@ impl BackupRepository {
         put.map(drop).map_err(self.failed("write", name))
     }
 
-    /// Reads an object.
+    /// Reads the object `name` from the backup repository.
     pub(crate) async fn get(&self, name: &str) -> Result<Vec<u8>, RepositoryError> {
         let found = match self.store.get(&self.place(name)).await {
             Err(object_store::Error::NotFound { .. }) => {
@@ -310,7 +310,7 @@ impl BackupRepository {
         Ok(nodes)
     }
 
-    /// The key for new backups.
+    /// Returns the key that encrypts new backups, or `None` if no key is configured.
     pub(super) fn current_key(&self) -> Option<&BackupKey> {
         self.encryption.current()
     }
@@ -456,12 +456,12 @@ fn damaged(name: &str) -> impl FnOnce(String) -> RepositoryError + use<> {
     move |what| RepositoryError::Damaged { name, what }
 }
 
-/// The folder of a node's snapshots.
+/// Returns the folder in the backup repository that holds a node's snapshots.
 pub(super) fn snapshots(node: &str) -> String {
     format!("{node}/snapshots")
 }
 
-/// The folder of a node's pieces.
+/// Returns the folder in the backup repository that holds a node's data chunks (pieces).
 pub(super) fn pieces(node: &str) -> String {
     format!("{node}/pieces")
 }

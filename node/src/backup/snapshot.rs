@@ -39,7 +39,7 @@ pub(crate) struct BackupSnapshot {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SnapshotHead {
-    /// The node's name.
+    /// The name of the node that was backed up.
     pub(crate) node: String,
     /// The id of the node's cluster, if known.
     pub(crate) cluster: Option<String>,
@@ -62,7 +62,7 @@ pub(crate) struct SnapshotHead {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct LogBranch {
-    /// The snapshot's name.
+    /// The name of the last snapshot taken before the log lost data or was rolled back.
     pub(crate) snapshot: String,
     /// When the node found that its log had diverged from the snapshot.
     pub(crate) since_ms: u64,
@@ -75,7 +75,7 @@ pub(crate) struct ControlCopy {
     pub(crate) cluster: Option<ClusterCopy>,
     /// The rulings on curators, tiers, agents and lenses.
     pub(crate) rulings: Vec<TimedRuling>,
-    /// Every named entry, whatever its kind.
+    /// All control-plane entries, such as access keys, by name.
     pub(crate) entries: BTreeMap<String, Vec<u8>>,
     /// The clusters that this one was restored from, the oldest first.
     pub(crate) ancestors: Vec<Ancestor>,

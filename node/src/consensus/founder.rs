@@ -27,7 +27,7 @@ use tokio::sync::mpsc;
 pub(crate) enum ClusterBelonging {
     /// The node is one of the founders.
     Founder(FoundingList),
-    /// The node joined later.
+    /// The node joined this cluster after other nodes had founded it.
     Joined(ClusterId),
 }
 

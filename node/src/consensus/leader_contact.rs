@@ -31,7 +31,7 @@ impl LeaderContact {
         Millis(self.leader_at.load(Ordering::Relaxed))
     }
 
-    /// Records a message from a leader.
+    /// Records that a message from a Raft leader arrived at `now`.
     pub(super) fn hear_leader(&self, now: Millis) {
         self.leader_at.store(now.0, Ordering::Relaxed);
     }

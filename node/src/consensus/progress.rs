@@ -35,7 +35,7 @@ impl From<&NodeReport> for ReportedProgress {
 }
 
 impl MemberProgress {
-    /// Records a member's progress.
+    /// Stores a member's latest progress: which partitions it has copied, and whether it can leave.
     pub(crate) fn note(&self, node: NodeId, reported: ReportedProgress) {
         lock(&self.0).insert(node, reported);
     }

@@ -19,7 +19,7 @@ const DISPUTE_BYTES: usize = 320;
 const AUTHORS_MAX: usize = 20_000;
 /// Maximum number of single-author questions in a ledger.
 const LONE_ANSWERS_MAX: usize = 2_000_000;
-/// Estimated size of an author's entry.
+/// Estimated memory use of one author's tally in a `DisputeLedger`.
 const AUTHOR_BYTES: usize = 400;
 /// Estimated size of a single-author question's entry.
 const LONE_ANSWER_BYTES: usize = 24;

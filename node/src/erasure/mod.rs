@@ -54,7 +54,7 @@ impl Erasures {
         }
     }
 
-    /// Reads this node's store.
+    /// Runs `read` on this node's store, and reports any failure as "not ready".
     async fn read<T: Send + 'static>(
         &self,
         read: impl FnOnce(&StoreReader) -> Result<T, ReadError> + Send + 'static,

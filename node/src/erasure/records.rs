@@ -53,7 +53,7 @@ pub(crate) fn erasures_digest(state: &ControlState) -> blake3::Hash {
 /// The members that hold, or may hold, a record's body.
 #[derive(Debug, Default)]
 pub(super) struct KnownHolders {
-    /// Members that hold the body.
+    /// The members known to hold the body of the record to be erased.
     have: BTreeSet<NodeId>,
     /// Members that did not respond, and so may hold the body.
     pub(super) silent: BTreeSet<NodeId>,

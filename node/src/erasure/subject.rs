@@ -24,7 +24,7 @@ const ORDERS_MAX: usize = 256;
 /// How many erasure orders are proposed together, so that they share disk syncs.
 const ORDERED_AT_ONCE: usize = 32;
 
-/// The records about a subject.
+/// A summary of the records found about a subject that is to be erased.
 #[derive(Debug, Default)]
 struct SubjectListing {
     report: SubjectErasure,

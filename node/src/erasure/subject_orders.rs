@@ -24,7 +24,7 @@ const ENTRIES: &str = "subject-erasure/";
 const ORDER_VERSION: u8 = 1;
 /// How often a node works on pending subject erasure orders.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// Delay before retrying a failed order.
+/// Delay before retrying to remove an erased subject from the audit log or the backups.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 /// How long a completed order is kept, so that a caller that polls can see the result.
 const DONE_FOR: Millis = Millis(30_000);

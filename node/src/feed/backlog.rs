@@ -34,7 +34,7 @@ struct HomeQueue {
     is_last: bool,
 }
 
-/// One page of the backlog.
+/// One page of stored records that a feed has to catch up on.
 #[derive(Debug, Default)]
 pub(super) struct QueuePortion {
     pub(super) found: Vec<FoundRecord>,
@@ -67,7 +67,7 @@ impl FeedBacklog {
         }
     }
 
-    /// Reads the next page.
+    /// Reads the next page of stored records, in stamp order.
     ///
     /// # Errors
     ///

@@ -44,7 +44,7 @@ impl FeedListener for PageSink<FollowPage> {
     }
 }
 
-/// Why a stream has ended.
+/// Why an owner stopped streaming records to a follower.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FeedEnd {
     /// The follower has disconnected.
@@ -295,7 +295,7 @@ fn found(change: StoreChange) -> FoundRecord {
     }
 }
 
-/// Splits records into pages.
+/// Splits records into feed pages, limited by both record count and size.
 fn paged(found: Vec<FoundRecord>) -> Vec<Vec<FoundRecord>> {
     let mut pages = Vec::new();
     let mut bytes = PAGE_BYTES_FULL;

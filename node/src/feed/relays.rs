@@ -24,7 +24,7 @@ use tokio::task::JoinSet;
 
 /// Maximum number of shared relays. Each has one window, so this bounds their memory.
 const RELAYS_MAX: usize = 16;
-/// Maximum number of private relays.
+/// Maximum number of private relays, each of which serves one reader that must see its own writes.
 const PRIVATE_RELAYS_MAX: usize = 8;
 /// How long a subscriber waits for a private relay.
 const TURN_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -62,7 +62,7 @@ struct SharedRelays {
 struct OpenRelay {
     relays: Vec<Arc<OwnerRelay>>,
     runs: JoinSet<()>,
-    /// The last reader number issued.
+    /// A counter from which each new reader of the relay gets its number.
     readers: u64,
 }
 
@@ -91,7 +91,7 @@ impl FeedRelays {
         }))
     }
 
-    /// Adds a subscriber.
+    /// Opens a feed of the records that `plan` selects, served by a shared relay.
     pub(crate) async fn subscribe(&self, plan: FeedPlan) -> Result<Box<dyn Feed>, FeedError> {
         self.subscribe_in(plan, RelayKind::Shared).await
     }

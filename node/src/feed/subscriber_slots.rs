@@ -23,7 +23,7 @@ pub(crate) struct SubscriberSlots {
 
 #[derive(Debug, Default)]
 struct TakenSlots {
-    /// The last slot number issued.
+    /// A counter from which each new subscriber's slot gets its number.
     begun: u64,
     /// For each slot, the time of its subscriber's last read, and the client's network.
     last: BTreeMap<u64, (Duration, Option<ClientNetwork>)>,
@@ -50,7 +50,7 @@ impl TakenSlots {
     }
 }
 
-/// One subscriber's slot, released on drop.
+/// Counts one subscriber towards the feed's subscriber limit, until it is dropped.
 #[derive(Debug)]
 pub(crate) struct SubscriberSlot {
     slots: Arc<SubscriberSlots>,

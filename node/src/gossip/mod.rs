@@ -46,7 +46,7 @@ pub struct GossipHandle {
 /// The addresses that gossip needs, now and as they change.
 #[derive(Debug)]
 pub struct GossipWatch {
-    /// The seeds, for the first contact.
+    /// The gossip addresses of the nodes to contact first.
     pub seeds: SeedAddresses,
     /// The control state, which lists the members. Gossip keeps contacting any that are missing.
     pub control: watch::Receiver<Arc<ControlState>>,
@@ -150,7 +150,7 @@ impl GossipHandle {
 pub struct GossipKeyring(mpsc::WeakSender<GossipOrder>);
 
 impl GossipKeyring {
-    /// Replaces the cluster's keys.
+    /// Replaces the cluster keys that seal gossip packets.
     pub async fn set(&self, keys: ClusterKeys) {
         if let Some(orders) = self.0.upgrade() {
             orders.send(GossipOrder::Keys(keys)).await.ok(); // the node is stopping

@@ -10,7 +10,7 @@ use tokio::time::{sleep, timeout};
 
 /// How often a seed is looked up.
 const LOOK_UP_PERIOD: Duration = Duration::from_secs(5);
-/// Timeout for resolving one seed.
+/// Timeout for the DNS look-up of one seed node.
 const LOOK_UP_MAX: Duration = Duration::from_secs(5);
 
 /// Periodically sends every seed address to `found`, until its receiver is dropped.

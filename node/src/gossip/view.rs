@@ -87,7 +87,8 @@ impl GossipView {
         node == self.own.id || self.alive.contains_key(&node)
     }
 
-    /// The generation of a live node.
+    /// Returns the number that distinguishes a node's current run from earlier ones, or `None` if
+    /// the node is not among the live peers.
     pub fn generation(&self, node: NodeId) -> Option<NodeGeneration> {
         self.alive.get(&node).map(|member| member.generation)
     }

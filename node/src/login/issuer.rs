@@ -17,7 +17,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 /// Maximum size of an issuer's response, in bytes.
 const ANSWER_BYTES_MAX: usize = 1 << 20;
 
-/// A client of one issuer.
+/// Fetches signing keys and `UserInfo` claims from one `OpenID` Connect issuer.
 #[derive(Debug)]
 pub(super) struct IssuerClient {
     /// The issuer's URL, without a trailing slash.
@@ -34,7 +34,7 @@ struct KnownKeys {
     asked_at: u64,
 }
 
-/// An issuer's discovery document.
+/// An `OpenID` Connect discovery document, which lists an issuer's endpoints.
 #[derive(Debug, Deserialize)]
 struct IssuerDescription {
     issuer: String,

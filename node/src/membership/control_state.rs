@@ -101,7 +101,7 @@ impl LocalNode {
             .is_some_and(|members| members.len() == 1 && members.contains_key(&self.id))
     }
 
-    /// The newest placement table.
+    /// Returns the newest known assignment of partitions to nodes, or `None` if there is none yet.
     pub(crate) fn table(&self) -> Option<PlacementTable> {
         self.newest.borrow().table().cloned()
     }

@@ -46,7 +46,7 @@ impl NodeInfo {
     }
 }
 
-/// A greeting from another node.
+/// A handshake message (greeting) received from another node.
 #[derive(Clone, Debug)]
 pub(crate) struct ReceivedGreeting {
     pub(crate) from: NodeId,
@@ -60,7 +60,7 @@ pub(crate) struct ReceivedGreeting {
 }
 
 impl LocalNode {
-    /// Builds this node's current greeting.
+    /// Builds this node's handshake message: its addresses, versions, clock and founding state.
     pub(crate) fn greeting(&self) -> NodeGreeting {
         let AdvertisedAddresses {
             clients,
@@ -201,7 +201,7 @@ impl LocalNode {
         is_fresh(&self.founding.borrow()) && neighbours.values().all(|it| is_fresh(&standing(it)))
     }
 
-    /// The last greeting of a node.
+    /// Returns the last handshake message received from `node`, if any.
     pub(crate) fn neighbour(&self, node: NodeId) -> Option<NodeGreeting> {
         lock(&self.greetings).get(&node).cloned()
     }

@@ -133,9 +133,9 @@ pub(crate) struct LocalNode {
     clock_readings: Mutex<ClockReadings>,
     setup_trouble: Mutex<SetupTrouble>,
     standings: CachedStandings,
-    /// The last greeting of each node.
+    /// The last handshake message received from each node.
     greetings: Mutex<BTreeMap<NodeId, NodeGreeting>>,
-    /// The last report of each member.
+    /// The last status report that each member gave about itself.
     pub(crate) reports: MemberReports,
 }
 
@@ -205,7 +205,7 @@ impl LocalNode {
         self.founding.send_replace(state);
     }
 
-    /// Monotonic time.
+    /// Returns the time of this node's monotonic clock, in milliseconds.
     pub(crate) fn now(&self) -> Millis {
         Millis::from(self.clock.monotonic())
     }

@@ -40,7 +40,8 @@ pub(crate) fn is_intact(report: &NodeReport) -> bool {
 pub(crate) struct MemberReports(Mutex<BTreeMap<NodeId, (Millis, NodeReport)>>);
 
 impl MemberReports {
-    /// Stores a member's report.
+    /// Stores a member's latest status report. Its age counts from `now` or, if it came from a
+    /// remote member (`is_remote`), from when the next report is due.
     pub(crate) fn note(&self, node: NodeId, report: NodeReport, is_remote: bool, now: Millis) {
         let since = now + QUIET_REPORT_EVERY * u64::from(is_remote);
         lock(&self.0).insert(node, (since, report));

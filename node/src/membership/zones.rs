@@ -19,7 +19,8 @@ use tokio::sync::watch;
 /// How often the distances to other zones, and their reachability, are checked.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
-/// A node's mutable state about zones.
+/// This node's view of the zones, whether its own is cut off, and the writes that no second zone
+/// has yet.
 #[derive(Debug, Default)]
 pub(crate) struct ZoneState {
     view: Mutex<Option<Arc<ZoneView>>>,

@@ -71,12 +71,12 @@ impl Daemon {
         self.node.name()
     }
 
-    /// The address for clients.
+    /// Returns the address on which the node listens for client requests.
     pub fn client_addr(&self) -> SocketAddr {
         self.node.client_addr()
     }
 
-    /// The address for operators.
+    /// Returns the address on which the node serves the admin API.
     pub fn admin_addr(&self) -> SocketAddr {
         self.node.admin_addr()
     }

@@ -40,7 +40,7 @@ pub enum CertificateError {
     Unreadable {
         /// The setting that names the file.
         setting: &'static str,
-        /// The file's path.
+        /// The path of the TLS certificate or key file.
         path: PathBuf,
         /// The underlying I/O error.
         #[source]
@@ -51,7 +51,7 @@ pub enum CertificateError {
     Malformed {
         /// The setting that names the file.
         setting: &'static str,
-        /// The file's path.
+        /// The path of the TLS certificate or key file.
         path: PathBuf,
         /// The expected content: a certificate or a private key.
         expected: &'static str,

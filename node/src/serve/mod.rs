@@ -106,7 +106,7 @@ pub enum StartError {
          address"
     )]
     Listen {
-        /// The setting that names the address.
+        /// The setting that names the address on which the node could not listen.
         setting: &'static str,
         /// The address that could not be bound.
         address: SocketAddr,
@@ -135,7 +135,7 @@ pub enum StartError {
     /// An access key file cannot be read.
     #[error("cannot load an access key")]
     AccessKey(#[from] KeyFileError),
-    /// The roster cannot be read.
+    /// The list of desired members (the roster) cannot be read.
     #[error("cannot load the roster")]
     Roster(#[from] UnreadableRoster),
     /// The backup key cannot be read.
@@ -157,7 +157,7 @@ pub enum StartError {
     /// folder.
     #[error("cluster.id: the node in this data_dir belongs to cluster {is}, not to {wanted}")]
     OtherCluster {
-        /// The cluster that the setting names.
+        /// The id of the cluster that the settings expect this node to belong to.
         wanted: ClusterId,
         /// The cluster that the node belongs to.
         is: ClusterId,
@@ -428,12 +428,12 @@ impl RunningNode {
         &self.name
     }
 
-    /// The address for clients.
+    /// Returns the address on which the node listens for client requests.
     pub fn client_addr(&self) -> SocketAddr {
         self.client_addr
     }
 
-    /// The address for operators.
+    /// Returns the address on which the node serves the admin API.
     pub fn admin_addr(&self) -> SocketAddr {
         self.admin_addr
     }

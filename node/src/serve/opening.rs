@@ -92,7 +92,7 @@ fn store_settings(settings: &Settings, version_max: u16) -> store::StoreSettings
     }
 }
 
-/// Logs how the store opened.
+/// Logs the result of opening the store, including any missing or damaged parts of the log.
 pub(super) fn log_report(report: &store::OpenReport) {
     let recovery = &report.recovery;
     if recovery.missing().next().is_some() {

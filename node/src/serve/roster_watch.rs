@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// How often the roster is read.
+/// How often the list of desired members (the roster) is reread.
 const READ_EVERY: Duration = Duration::from_secs(1);
 /// For how long the roster may be unreadable before operators are told.
 const UNREADABLE_MAX: Millis = Millis(15_000);
@@ -87,7 +87,7 @@ impl RosterWatch {
         }
     }
 
-    /// Subscribes to the roster.
+    /// Subscribes to changes in the list of desired members (the roster).
     pub(super) fn rosters(&self) -> watch::Receiver<Option<Roster>> {
         self.roster.subscribe()
     }

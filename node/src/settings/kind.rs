@@ -27,27 +27,27 @@ pub enum SettingKind {
     Address,
     /// `true` or `false`.
     Switch,
-    /// One of these words.
+    /// One word from the given list of choices.
     Word(&'static [&'static str]),
     /// A size in bytes, written `1048576`, `1MiB` or `1MB`.
     Bytes {
-        /// The smallest value.
+        /// The smallest value that the setting accepts.
         min: u64,
-        /// The largest value.
+        /// The largest value that the setting accepts.
         max: u64,
     },
     /// A time in milliseconds, written `1500`, `1500ms`, `2s` or `5m`.
     Millis {
-        /// The smallest value.
+        /// The smallest value that the setting accepts.
         min: u64,
-        /// The largest value.
+        /// The largest value that the setting accepts.
         max: u64,
     },
     /// A whole number.
     Count {
-        /// The smallest value.
+        /// The smallest number that the setting accepts.
         min: u64,
-        /// The largest value.
+        /// The largest number that the setting accepts.
         max: u64,
     },
     /// An IP address or a host name.
@@ -79,7 +79,7 @@ pub enum SettingKind {
 }
 
 impl SettingKind {
-    /// The accepted values, as a phrase.
+    /// Describes the accepted values for use in messages, such as "true or false".
     pub fn accepts(self) -> String {
         match self {
             Self::Path => "a path".to_owned(),

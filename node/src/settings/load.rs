@@ -29,16 +29,16 @@ pub const COMMAND_VARIABLES: &[&str] = &[
     "STEMEDB_SCHEME_CLASSES",
 ];
 
-/// Where a value came from.
+/// Where a setting's value came from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SettingOrigin {
     /// The setting was not set.
     Default,
-    /// The settings file.
+    /// The value came from the settings file at this path.
     File(PathBuf),
-    /// An environment variable.
+    /// The value came from the environment variable with this name.
     Variable(String),
-    /// A flag, with its dashes.
+    /// The value came from this command-line flag, named with its leading dashes.
     Flag(String),
 }
 
@@ -68,7 +68,7 @@ pub struct SettingSources {
 /// Settings with the origin of each value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LoadedSettings {
-    /// The loaded values.
+    /// The effective value of every setting.
     pub settings: Settings,
     /// The origin of each value, by setting key. Settings at their default are not listed.
     pub origins: BTreeMap<&'static str, SettingOrigin>,

@@ -50,7 +50,7 @@ pub enum SettingProblem {
     Unknown {
         /// The unknown name, as written.
         name: String,
-        /// The source that contains the name.
+        /// The file, variable or flag that contains the unknown name.
         origin: SettingOrigin,
         /// The setting with the most similar name, spelt as in that source.
         nearest: Option<String>,
@@ -58,21 +58,21 @@ pub enum SettingProblem {
     /// A value that the setting does not take.
     #[error("{key} cannot be {value} ({origin}): expected {expected}")]
     Wrong {
-        /// The setting's key.
+        /// The name of the setting whose value is invalid.
         key: &'static str,
         /// The invalid value, as written.
         value: String,
-        /// The source of the value.
+        /// The file, variable or flag that supplied the invalid value.
         origin: SettingOrigin,
-        /// The accepted values.
+        /// A description of the values that the setting accepts.
         expected: String,
     },
     /// A value that contradicts another setting.
     #[error("{key} ({origin}) {reason}")]
     Contradiction {
-        /// The setting's key.
+        /// The name of the setting that contradicts another.
         key: &'static str,
-        /// The source of the value.
+        /// Where the contradicting value came from.
         origin: SettingOrigin,
         /// A description of the conflict and its remedy.
         reason: String,

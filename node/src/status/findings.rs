@@ -14,7 +14,7 @@ use proto::NodeReport;
 use std::collections::BTreeMap;
 
 impl StatusReporter {
-    /// The findings about this node.
+    /// Returns the problems (findings) that this node detects in itself.
     pub(crate) fn own_findings(&self) -> Vec<Finding> {
         let mut facts = self.node.store.facts();
         if facts
@@ -216,7 +216,7 @@ pub(super) fn to_wire_finding(finding: Finding) -> proto::WireFinding {
     }
 }
 
-/// Converts a finding for operators.
+/// Converts a detected problem (finding) into its admin API form.
 pub(crate) fn finding(finding: Finding) -> api_types::admin::ReportedFinding {
     let Finding {
         code,

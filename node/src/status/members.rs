@@ -92,7 +92,7 @@ impl StatusReporter {
         views.collect()
     }
 
-    /// Whether a node is alive.
+    /// Returns whether gossip sees `node` as alive, down or unknown.
     fn state_of(&self, node: NodeId) -> NodeState {
         let view = self.node.view.borrow();
         if node == self.node.id || view.alive.contains_key(&node) {

@@ -9,7 +9,7 @@ use node_raft::ControlPlane;
 use proto::{HomeHints, NodeReport};
 
 impl StatusReporter {
-    /// This node's report, for the others.
+    /// Builds the status report that this node sends to the other members.
     pub(crate) fn report(&self) -> NodeReport {
         let counts = self.node.store.reader().counts();
         let homes_owned = self

@@ -15,7 +15,7 @@ use storage::store::{StoreError, StoreMaintenance, StoreReader};
 /// Interval between checks for a segment to compact, unless one is requested sooner.
 const EVERY: Duration = Duration::from_secs(15);
 
-/// Compacts until the node stops.
+/// Compacts the log in the background until the node stops.
 pub(crate) async fn run(
     (mut maintenance, reader): (StoreMaintenance, StoreReader),
     blocking_pool: BlockingPool,

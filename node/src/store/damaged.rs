@@ -44,12 +44,12 @@ struct LostRecords {
     home: Home,
     /// When to next request the record from other nodes.
     due: Millis,
-    /// The backoff after the next request.
+    /// How long to wait before retrying, after the next request for an intact copy.
     rest: Millis,
 }
 
 impl DamagedParts {
-    /// Adds records that cannot be read.
+    /// Remembers unreadable records for repair, up to `DAMAGED_MAX` in total.
     pub(crate) fn note(&self, found: impl IntoIterator<Item = (Home, RecordId)>) {
         let mut all = self.lock();
         for (home, id) in found {
@@ -90,7 +90,7 @@ impl DamagedParts {
         self.lost().is_some_and(|segments| segments.is_restored)
     }
 
-    /// Forgets the missing segments.
+    /// Clears the note that segments of the log are missing.
     pub(crate) fn close_gaps(&self) {
         *self.segments() = None;
     }

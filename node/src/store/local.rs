@@ -74,7 +74,7 @@ impl LocalStore {
         verdicts.await.ok().ok_or_else(stopping)
     }
 
-    /// Verifies envelopes and stores nothing.
+    /// Verifies the signatures of submitted records without storing them.
     pub(crate) async fn verify(
         &self,
         envelopes: Vec<Envelope>,
@@ -129,7 +129,7 @@ impl LocalStore {
         done.await.ok().ok_or_else(stopping)?
     }
 
-    /// Durably deletes hints.
+    /// Durably deletes the given hints: records that were kept for unreachable owners.
     pub(crate) async fn discharge(&self, hints: Vec<(Home, RecordId)>) -> Result<(), SubmitError> {
         let (reply, done) = oneshot::channel();
         self.send(WriterJob::Discharge { hints, reply }).await?;

@@ -68,7 +68,7 @@ pub(crate) struct MaintenanceWorker {
 }
 
 impl MaintenanceWorker {
-    /// Works until the writer has ended.
+    /// Runs the store's background maintenance until the writer task has ended.
     pub(crate) async fn work(mut self, mut spares: Receiver<SpareJob>) {
         let mut period: u64 = 0;
         let mut rounded_at = self.state.clock.monotonic();
@@ -285,11 +285,11 @@ impl MaintenanceWorker {
     }
 }
 
-/// The next step of the worker.
+/// The next action of the store's maintenance worker.
 enum MaintenanceStep {
     /// Prepare the next log segment, as the writer requested.
     Prepare(SpareJob),
-    /// Check for due work.
+    /// Check whether any maintenance is due.
     Look,
     /// Stop, because the writer has ended.
     End,

@@ -63,7 +63,7 @@ impl TextIndex {
         }
     }
 
-    /// Returns the current searchable snapshot.
+    /// Returns a searchable snapshot of the text index. Fails while the index is being built.
     ///
     /// # Errors
     ///

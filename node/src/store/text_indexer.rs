@@ -66,7 +66,7 @@ struct FollowedIndexes {
 }
 
 impl TextIndexWorker {
-    /// Works until the node stops.
+    /// Keeps the text index up to date with the log until the node stops.
     pub(crate) async fn work(mut self) {
         // Priorities are per thread only on Linux; elsewhere this would slow the whole node.
         if cfg!(target_os = "linux")

@@ -40,7 +40,7 @@ pub(crate) struct Submission {
     pub(crate) then: Continuation,
 }
 
-/// Where envelopes go after verification.
+/// Where submitted records go once their signatures have been checked.
 #[derive(Debug)]
 pub(crate) enum Continuation {
     /// Stamp and append the records to the local log: the whole write path of a single node.

@@ -37,7 +37,7 @@ pub(crate) const COMMIT_RECORDS_MAX: usize = 2048;
 /// Maximum number of jobs taken from the queue for one commit.
 const COMMIT_JOBS_MAX: usize = 1024;
 
-/// Work for the writer.
+/// A request to the writer, the only task that changes the store.
 #[derive(Debug)]
 pub(crate) enum WriterJob {
     /// Store verified records.
@@ -669,7 +669,7 @@ fn refused(error: &AppendError) -> SubmitError {
     }
 }
 
-/// Monotonic time in whole milliseconds.
+/// Converts a duration to whole milliseconds, saturating at `u64::MAX`.
 pub(crate) fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }

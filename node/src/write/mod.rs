@@ -30,7 +30,7 @@ pub(crate) struct WriteCoordinator {
     replica: Arc<LocalReplica>,
     /// Looks up the targets of votes, and for dry runs the records themselves.
     gatherer: Arc<ClaimGatherer>,
-    /// Signs receipts.
+    /// This node's private key, which signs the receipts for writes.
     secret: NodeSecret,
     /// The cached routing table, from the newest control state at the time of the last write.
     routing: Mutex<Arc<RoutingTable>>,

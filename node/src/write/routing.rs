@@ -48,7 +48,7 @@ impl RoutingTable {
         }
     }
 
-    /// The epoch of the placement table.
+    /// Returns the number (epoch) of the placement table from which the routes were computed.
     pub(crate) fn epoch(&self) -> TableEpoch {
         epoch_of(&self.state)
     }

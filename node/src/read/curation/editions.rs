@@ -49,7 +49,7 @@ impl EditionLookup {
         Ok(*self.are_there_any.insert(found))
     }
 
-    /// Returns an author's editions.
+    /// Returns the records by which `author` confirms earlier claims (editions), and memoises them.
     pub(crate) fn of(
         &mut self,
         view: EditionView<'_>,

@@ -75,7 +75,7 @@ pub(crate) struct LearnedView<'a> {
     pub(crate) as_of: Stamp,
 }
 
-/// All runs that one agent signed.
+/// All learning runs that one agent signed, indexed by subject prefix.
 #[derive(Debug)]
 struct CuratorRuns {
     /// The runs for each subject prefix, in ascending order of [`ListedRun::rank`].

@@ -150,7 +150,8 @@ pub(crate) fn unite(
 }
 
 impl UnitedAnswers {
-    /// Keeps the first `limit` questions.
+    /// Keeps the first `limit` questions and, if any were dropped, records where the result now
+    /// ends.
     pub(crate) fn cut(&mut self, limit: u32) {
         if self.found.len() > limit as usize {
             self.found.truncate(limit as usize);

@@ -198,7 +198,7 @@ pub(super) async fn gather_questions(
     Ok((names, all))
 }
 
-/// A page without answers.
+/// Builds a page of query results at `as_of` that contains no answers.
 pub(crate) fn empty_page(gatherer: &ClaimGatherer, as_of: Stamp) -> AnswerPage {
     AnswerPage {
         answers: Vec::new(),

@@ -44,7 +44,7 @@ impl ScanCores {
         (0..shares).map(share).collect()
     }
 
-    /// Waits for a free core.
+    /// Waits for a permit to run a scan on one CPU core.
     pub(crate) async fn turn(&self) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.turns).acquire_owned().await.ok()
     }

@@ -173,7 +173,7 @@ fn is_wanted_loose(request: &ScanRequest, record: &StoredRecord) -> bool {
             || (request.votes == VoteForm::Whole && record.vote().is_some()))
 }
 
-/// The question that a claim answers.
+/// Returns the subject and predicate of `record`, or `None` if it is not a valid claim.
 pub(crate) fn question_of(record: &StoredRecord) -> Option<Question> {
     let claim = &record.assertion()?.body;
     let subject = Subject::new(claim.subject.as_str()).ok()?;

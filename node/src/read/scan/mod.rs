@@ -216,7 +216,7 @@ pub(crate) enum ScanError {
 }
 
 impl ScanError {
-    /// The error that the client gets.
+    /// Converts this scan failure into the error that the client receives.
     pub(crate) fn to_read_error(&self) -> ReadError {
         let not_ready = |what: String| ReadError::NotReady { what };
         match self {

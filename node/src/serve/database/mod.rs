@@ -58,7 +58,7 @@ pub(super) struct NodeDatabase {
     pub(super) db_dir: PathBuf,
 }
 
-/// The backups of this node.
+/// A handle to this node's backup task, with the retention period of its backups.
 #[derive(Debug)]
 pub(super) struct KeptBackups {
     pub(super) orders: mpsc::Sender<BackupOrder>,

@@ -44,7 +44,7 @@ use storage::store::{
 };
 use storage::stored::StoredRecord;
 
-/// The options of a restore.
+/// The options of `stemedb restore`: which backups to restore, and up to what time.
 #[derive(Clone, Debug)]
 pub struct RestoreOrder {
     /// Where the backups are: a folder, or `s3://bucket/folder`.
@@ -57,7 +57,7 @@ pub struct RestoreOrder {
     pub nodes: Vec<String>,
 }
 
-/// The result of a restore.
+/// Describes the node that `stemedb restore` created from backups.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RestoreReport {
     /// The new node's name.

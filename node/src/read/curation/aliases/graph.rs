@@ -113,7 +113,7 @@ impl<Name: Ord + Clone + Display> NameGraph<Name> {
             .map(|(name, _)| name)
     }
 
-    /// Whether a name has an alias.
+    /// Whether `name` has an alias that `is_seen` accepts.
     pub(crate) fn is_linked(&self, name: &Name, is_seen: SeenNames<'_, Name>) -> bool {
         let links = self.0.get(name);
         links.is_some_and(|links| links.keys().any(is_seen))

@@ -126,7 +126,8 @@ impl FollowedAliases {
         names.map_or(std::slice::from_ref(predicate), |names| names)
     }
 
-    /// The preferred name of a predicate.
+    /// Returns the preferred name among a predicate's aliases, or the predicate itself if it has
+    /// none.
     pub(crate) fn preferred<'a>(&'a self, predicate: &'a Predicate) -> &'a Predicate {
         self.predicates(predicate).first().unwrap_or(predicate)
     }
@@ -258,7 +259,7 @@ impl SubjectRows {
         })
     }
 
-    /// Whether the list selects this subject.
+    /// Whether `subject` matches a listed subject or prefix. An empty list matches every subject.
     pub(crate) fn lists(&self, subject: &Subject) -> bool {
         self.listed.is_empty() || self.listed.iter().any(|part| part.contains(subject))
     }

@@ -17,7 +17,7 @@ use std::sync::Arc;
 /// How many cells are gathered at once.
 const CELLS_IN_FLIGHT_MAX: usize = 32;
 
-/// A question in one period.
+/// One cell of a table: a subject and a predicate in one period.
 #[derive(Clone, Debug)]
 pub(super) struct TableCell {
     pub(super) subject: String,

@@ -47,7 +47,7 @@ pub(super) struct HeldClaimValue<'a> {
     has_position: bool,
 }
 
-/// Resolves one question for a table.
+/// Resolves the claims on one question into a table cell for each period.
 pub(super) struct CellResolver<'a, 'c> {
     pub(super) plan: &'c TablePlan,
     pub(super) question: &'a LoadedQuestion<'a>,

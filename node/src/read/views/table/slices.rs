@@ -22,7 +22,7 @@ pub(crate) enum SliceSubjects {
     Listed(Vec<Subject>),
 }
 
-/// The rows of some subjects.
+/// The table rows of one batch of subjects, as of a given time.
 #[derive(Debug)]
 pub(crate) struct TableSlice {
     pub(crate) rows: RowsBySubject,
