@@ -48,7 +48,7 @@ pub enum ClockError {
     Jumped {
         /// Size of the jump in milliseconds; negative if the wall clock went back.
         offset_ms: i64,
-        /// The limit, `clock_offset_max`.
+        /// The maximum allowed clock skew in milliseconds (`clock_offset_max`).
         offset_ms_max: u64,
     },
     /// The wall clock is behind stamps already issued. Correct it, or restart with
@@ -60,7 +60,7 @@ pub enum ClockError {
     BelowCeiling {
         /// How far the wall clock is behind the ceiling, in milliseconds.
         behind_ms: u64,
-        /// The limit, `clock_offset_max`.
+        /// The maximum allowed clock skew in milliseconds (`clock_offset_max`).
         offset_ms_max: u64,
     },
     /// A peer's stamp is in the future, so its clock or ours is wrong. Refuse the stamped data.
@@ -72,7 +72,7 @@ pub enum ClockError {
         stamp: Stamp,
         /// How far the stamp is ahead of the wall clock, in milliseconds.
         ahead_ms: u64,
-        /// The limit, `clock_offset_max`.
+        /// The maximum allowed clock skew in milliseconds (`clock_offset_max`).
         offset_ms_max: u64,
     },
     /// The largest possible stamp, in the year 10889, has been issued.
@@ -195,7 +195,7 @@ impl HybridClock {
             .clamp(least, most);
     }
 
-    /// Records that `ceiling` is durable.
+    /// Records that `ceiling`, an upper bound on issued stamps, is now on disk.
     pub fn reserved(&mut self, ceiling: Stamp) {
         self.ceiling = self.ceiling.max(ceiling);
     }

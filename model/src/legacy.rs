@@ -46,7 +46,7 @@ pub(crate) fn decode_quarantine(reason: &str) -> Option<&str> {
     reason.strip_prefix(QUARANTINE)
 }
 
-/// The inverse of [`decode_quarantine`].
+/// Encodes a quarantine's reason as a prefixed text, which [`decode_quarantine`] reads back.
 pub(crate) fn encode_quarantine(why: &str) -> String {
     format!("{QUARANTINE}{why}")
 }

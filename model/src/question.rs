@@ -16,7 +16,7 @@ pub struct Question {
 pub enum QuestionSelector {
     /// The questions about one subject.
     Subject {
-        /// The subject.
+        /// The subject whose questions are selected.
         subject: Subject,
         /// Restricts the selection to this predicate.
         predicate: Option<Predicate>,

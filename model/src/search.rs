@@ -160,7 +160,7 @@ impl SearchRank {
 /// A search result: a question with at least one matching claim.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FoundClaim {
-    /// The question.
+    /// The subject and predicate of the matching claims.
     pub question: Question,
     /// The rank of the question's best-matching claim.
     pub rank: SearchRank,
@@ -191,7 +191,7 @@ impl WordMatching {
 /// Corpus statistics for a search's words, over some partitions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SearchStatistics {
-    /// Total number of claims.
+    /// Total number of claims in the partitions that the statistics cover.
     pub claims: u64,
     /// Total number of words in all claims.
     pub length: u64,
@@ -265,7 +265,7 @@ impl SearchWeights {
         bytes
     }
 
-    /// The inverse of [`SearchWeights::to_bytes`].
+    /// Decodes weights written by [`SearchWeights::to_bytes`]; `None` if malformed.
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let (mean_length, rest) = bytes.split_first_chunk()?;
         let (words, rest) = rest.as_chunks::<6>();

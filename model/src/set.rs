@@ -116,7 +116,7 @@ impl fmt::Debug for SetKey {
 pub struct SetSum {
     /// The sum of the keyed hashes, modulo 2^128.
     pub sum: u128,
-    /// Number of leaves, modulo 2^64.
+    /// Number of leaf hashes in the set (one per record), modulo 2^64.
     pub count: u64,
 }
 
@@ -126,7 +126,7 @@ impl SetSum {
     /// The encoded length in bytes.
     pub const LENGTH: usize = 24;
 
-    /// Adds a leaf.
+    /// Adds one record's leaf hash to the checksum and the count.
     pub fn add(&mut self, key: &SetKey, leaf: SetLeaf) {
         *self = self.plus(Self {
             sum: key.weight(leaf),
@@ -142,7 +142,7 @@ impl SetSum {
         });
     }
 
-    /// The sum of both sets together.
+    /// Adds the checksums and counts of two sets.
     #[must_use]
     pub fn plus(self, other: Self) -> Self {
         Self {

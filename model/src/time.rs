@@ -181,7 +181,7 @@ impl Stamp {
         self.0
     }
 
-    /// The inverse of [`Stamp::to_bits`].
+    /// Rebuilds a stamp from the integer that [`Stamp::to_bits`] returns.
     pub fn from_bits(bits: u64) -> Self {
         Self(bits)
     }

@@ -10,7 +10,7 @@ pub(crate) fn optional_bits(stamp: Option<Stamp>) -> u64 {
     stamp.map_or(0, Stamp::to_bits)
 }
 
-/// The inverse of [`optional_bits`].
+/// Decodes a stamp written by [`optional_bits`], where 0 means `None`.
 pub(crate) fn optional_stamp(bits: u64) -> Option<Stamp> {
     (bits != 0).then(|| Stamp::from_bits(bits))
 }

@@ -22,14 +22,14 @@ use curve25519_dalek::traits::{IsIdentity, VartimeMultiscalarMul};
 use std::collections::BTreeMap;
 use std::iter;
 
-/// One signature to check.
+/// A signature with its signer and message, to be verified in a batch.
 #[derive(Clone, Copy, Debug)]
 pub struct SignatureItem<'m> {
     /// The claimed signer.
     pub agent: AgentId,
     /// The signed message.
     pub message: &'m [u8],
-    /// The signature.
+    /// The signature that `agent` is claimed to have made over `message`.
     pub signature: Signature,
 }
 

@@ -9,17 +9,17 @@ use crate::{Assertion, Envelope, RecordId, Stamp};
 /// so that an interruption never restores a replaced claim.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ActDraft {
-    /// The new claims.
+    /// The unsigned claims that the act adds.
     pub claims: Vec<DraftedClaim>,
     /// The currently winning values, which the agent restates before the values that it adds. Empty
     /// unless the act asks to adopt them.
     pub adopted: Vec<ActValue>,
-    /// The retractions.
+    /// The unsigned retractions by which the act withdraws earlier claims.
     pub retractions: Vec<DraftedRetraction>,
     /// The agent's signed claim from which the new claims inherit fields: the last item of the list
     /// that they extend, or the decision that they correct.
     pub follows: Option<Envelope>,
-    /// The period of the act.
+    /// The validity period that the act applies to.
     pub period: NamedPeriod,
     /// The changes that storing these records will cause.
     pub effect: ActEffect,
@@ -30,19 +30,19 @@ pub struct ActDraft {
     pub is_cut: bool,
 }
 
-/// A new claim.
+/// An unsigned claim drafted for one value of an act.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DraftedClaim {
     /// Index of the claim's value, counting the adopted values first and then the act's own.
     pub value: usize,
-    /// The claim.
+    /// The body of the new claim, for the agent to sign.
     pub claim: Assertion,
 }
 
-/// A new retraction.
+/// An unsigned retraction drafted for an act, with the claim that it withdraws.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DraftedRetraction {
-    /// The retraction.
+    /// The body of the new retraction, for the agent to sign.
     pub retraction: Retraction,
     /// The retracted claim, so that a client can see what it is retracting.
     pub target: Assertion,
@@ -79,7 +79,7 @@ pub struct OwnClaims {
     pub listed: Vec<OwnClaim>,
 }
 
-/// A stored claim of the agent.
+/// A stored claim signed by the agent that requests the act.
 #[derive(Clone, Debug, PartialEq)]
 pub struct OwnClaim {
     /// The id of the claim.

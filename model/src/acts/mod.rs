@@ -87,10 +87,10 @@ pub struct Act {
     pub lifecycle: Option<Lifecycle>,
 }
 
-/// A value that an act names.
+/// A value that an edit states or removes, with its optional unit.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ActValue {
-    /// The value itself.
+    /// The text, number, boolean or reference, without its unit.
     pub object: Object,
     /// The unit of a number.
     pub unit: Option<String>,
@@ -133,7 +133,7 @@ impl ActKind {
         }
     }
 
-    /// The inverse of [`ActKind::as_str`].
+    /// Parses a name from [`ActKind::as_str`], such as `say`; `None` if unknown.
     pub fn from_word(word: &str) -> Option<Self> {
         let all = [
             Self::Say,

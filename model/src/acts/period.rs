@@ -29,7 +29,7 @@ pub enum ActPeriod {
 /// A validity period with an optional name. Defaults to all time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NamedPeriod {
-    /// The bounds.
+    /// The start and end of the period; either may be unbounded.
     pub validity: Validity,
     /// The period's name, such as `2020-Q1`, which is signed with the bounds.
     pub name: Option<String>,
@@ -84,7 +84,7 @@ impl ActPeriod {
 }
 
 impl NamedPeriod {
-    /// The period of a claim.
+    /// Returns a claim's validity period, named from its metadata if the period is bounded.
     pub fn of(claim: &Assertion) -> Self {
         let name = claim
             .meta

@@ -21,7 +21,7 @@ pub struct ActQuestion<'a> {
     pub context: &'a LensContext,
     /// The node's time. No claim was accepted later.
     pub as_of: Stamp,
-    /// The active format version.
+    /// The cluster's active format version, which drafted records must conform to.
     pub format: u16,
     /// Soft limit on the bytes of retractions and their targets in one round.
     pub room_bytes: usize,

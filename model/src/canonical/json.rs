@@ -10,7 +10,7 @@ pub(crate) struct JsonObject<'o> {
 }
 
 impl<'o> JsonObject<'o> {
-    /// Opens an object.
+    /// Starts writing a JSON object to `out`.
     pub(crate) fn open(out: &'o mut Vec<u8>) -> Self {
         Self {
             out,
@@ -27,7 +27,7 @@ impl<'o> JsonObject<'o> {
         self.out
     }
 
-    /// Closes the object.
+    /// Ends the JSON object with its closing brace.
     pub(crate) fn close(self) {
         if self.separator == b'{' {
             self.out.push(b'{');

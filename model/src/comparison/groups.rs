@@ -35,7 +35,7 @@ impl ConflictKind {
         }
     }
 
-    /// The inverse of `as_str`.
+    /// Parses a conflict kind's JSON name, such as `spelling`; `None` if unknown.
     pub fn from_word(word: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|kind| kind.as_str() == word)
     }
@@ -51,7 +51,7 @@ pub struct ValueGroups {
     pub group_of: Vec<usize>,
     /// For each value, the index of its variant. Values of one variant are equal.
     pub variant_of: Vec<usize>,
-    /// How many groups there are.
+    /// Number of groups of values that agree.
     pub groups: usize,
     /// How the values differ; `None` if all are equal.
     pub kind: Option<ConflictKind>,
@@ -167,7 +167,7 @@ impl ValueGroups {
     }
 }
 
-/// One of the distinct values.
+/// One of the distinct values claimed on a question.
 struct ValueVariant<'a> {
     value: ClaimValue<'a>,
     /// Number of times that the value is stated.

@@ -38,7 +38,7 @@ use std::collections::BTreeMap;
 /// A value with its unit. Two are equal only if they are written alike.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Quantity<'a> {
-    /// The value.
+    /// The claimed value, without its unit.
     pub value: ClaimValue<'a>,
     /// Its [unit in force](unit_in_force), which counts only for a number. May be empty.
     pub unit: &'a str,

@@ -29,7 +29,7 @@ struct RoundedAmount<'a> {
 pub(super) struct ValueContainers(BTreeSet<(usize, usize)>);
 
 impl ValueContainers {
-    /// The values that contain this one.
+    /// The indices of the coarser values that contain `value`, as a year contains a day.
     pub(super) fn of(&self, value: usize) -> impl Iterator<Item = usize> {
         let pairs = self.0.range((value, 0)..=(value, usize::MAX));
         pairs.map(|(_, coarser)| *coarser)

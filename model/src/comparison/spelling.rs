@@ -74,7 +74,7 @@ enum TextPiece {
     Kept,
 }
 
-/// A builder for a folded text.
+/// Builds the normalised form of a text, in which different spellings compare equal.
 struct FoldedText<'a> {
     out: &'a mut String,
     /// Where the text begins in `out`.

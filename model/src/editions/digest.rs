@@ -69,7 +69,7 @@ impl fmt::Display for ContentDigest {
 }
 
 impl ClaimArchive {
-    /// Archives a claim.
+    /// Serialises a claim with rkyv, as nodes store it.
     pub fn of(claim: &Assertion) -> Self {
         Self(rkyv::to_bytes::<Panic>(claim).always_ok())
     }
@@ -86,7 +86,7 @@ impl ClaimArchive {
         rkyv::access::<ArchivedAssertion, Panic>(&self.0).always_ok()
     }
 
-    /// The archived bytes.
+    /// The claim's rkyv serialisation.
     pub fn bytes(&self) -> &[u8] {
         &self.0
     }

@@ -30,7 +30,7 @@ pub struct KnownEdition {
     pub id: RecordId,
     /// When a node accepted the edition.
     pub received_at: Stamp,
-    /// The body of the edition.
+    /// The signed content of the edition, which says which earlier claims it confirms.
     pub edition: Edition,
 }
 
@@ -48,7 +48,7 @@ pub struct Confirmation {
 /// A claim that its author's editions may confirm.
 #[derive(Clone, Copy, Debug)]
 pub struct ConfirmableClaim<'a> {
-    /// The id of the claim.
+    /// The id of the claim that an edition may confirm.
     pub id: RecordId,
     cell: ClaimCell<'a>,
     timestamp: Timestamp,

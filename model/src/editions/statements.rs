@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 pub struct CellStatement<'a> {
     /// The statement's sole author.
     pub author: AgentId,
-    /// The cell.
+    /// The subject, predicate and period name that the statement is about.
     pub cell: ClaimCell<'a>,
     /// Number of the author's claims in this cell that count, or are only replaced by later ones.
     pub claims: usize,

@@ -31,7 +31,7 @@ const PREDICATE_TRIALS_MIN: usize = 5;
 /// The result of a learning run.
 #[derive(Clone, Debug)]
 pub struct LearningOutcome {
-    /// The learned model.
+    /// The model of author reliability that the run learned.
     pub model: ReliabilityModel,
     /// Number of sampled questions. Each has a gold standard or several voices.
     pub questions: u64,

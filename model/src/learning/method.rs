@@ -37,7 +37,7 @@ impl LearningMethod {
         }
     }
 
-    /// The inverse of [`Self::as_str`].
+    /// Parses a learning method's name from [`Self::as_str`]; `None` if unknown.
     pub fn from_word(word: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|one| one.as_str() == word)
     }

@@ -18,7 +18,7 @@ pub(super) struct AuthorFooting {
     pub(super) bloc: u32,
 }
 
-/// A testimony with its weight.
+/// An author's statement of one value, with the weight that it counts for.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CountedTestimony {
     pub(super) value: usize,

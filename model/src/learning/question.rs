@@ -3,14 +3,14 @@
 use crate::AgentId;
 use crate::lens::{ClaimValue, Millionths};
 
-/// One voice's statement of one value.
+/// A value stated by one voice: an author, or all authors who repeat one source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VoiceTestimony {
     /// The number of the voice within its question.
     pub voice: usize,
     /// The author whose track record applies.
     pub author: AgentId,
-    /// An index into [`ObservedQuestion::values`].
+    /// The stated value, as an index into [`ObservedQuestion::values`].
     pub value: usize,
     /// How sure the author is, after decay.
     pub confidence: Millionths,

@@ -32,7 +32,7 @@ pub struct GoldRecord {
     pub of: u32,
 }
 
-/// The reliability of authors.
+/// The learned weight of each author, overall and for specific predicates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReliabilityModel {
     pub(super) method: LearningMethod,

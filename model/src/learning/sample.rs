@@ -48,7 +48,7 @@ pub(super) struct SampledQuestion {
     halvings: u32,
 }
 
-/// The questions of one predicate.
+/// The training questions sampled for one predicate.
 #[derive(Debug, Default)]
 pub(super) struct SampledPredicate {
     pub(super) questions: Vec<SampledQuestion>,

@@ -28,7 +28,7 @@ const PRIOR_ACCURACY: u64 = 4;
 /// probabilities is overconfident.
 const TEMPERATURE: u64 = 2;
 
-/// A number for each label.
+/// One number for each label (possible value) of a predicate.
 type LabelNumbers = [u64; LABELS_MAX];
 
 /// The confusion tables of one predicate's authors.

@@ -25,7 +25,7 @@ pub(super) struct StatementTally {
     pub(super) of: u64,
 }
 
-/// Tallies by author number.
+/// The tally of each author's statements, keyed by the author's index.
 pub(super) type AuthorTallies = BTreeMap<u32, StatementTally>;
 
 /// The error rates of all authors.

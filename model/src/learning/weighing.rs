@@ -8,7 +8,7 @@ use super::{LearningMethod, ObservedQuestion, ReliabilityModel, VoiceTestimony};
 use crate::comparison::comparison_key;
 use crate::lens::{Millionths, TRUST_AT_START, WHOLE};
 
-/// The evidence on one question.
+/// The weighted support for each value claimed on one question.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WeighedValues {
     /// The support for each value. The greatest wins, and equal ones tie. Under a weighted vote,

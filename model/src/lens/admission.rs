@@ -15,14 +15,14 @@ pub struct AgentAdmission {
     pub blocked: BTreeMap<AgentId, Stamp>,
     /// Whether only the admitted agents count.
     pub is_closed: bool,
-    /// The admitted agents.
+    /// The agents that operators have allowed to count when admission is closed.
     pub admitted: BTreeSet<AgentId>,
     /// Number of admission decisions so far. It serves as a version of this state within a cluster.
     pub decisions: u32,
 }
 
 impl AgentAdmission {
-    /// Whether every record counts.
+    /// Whether every agent's records count: admission is not closed and nobody is blocked.
     pub fn is_open(&self) -> bool {
         !self.is_closed && self.blocked.is_empty()
     }

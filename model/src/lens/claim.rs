@@ -36,7 +36,7 @@ pub enum ClaimValue<'a> {
     Number(f64),
     /// True or false.
     Boolean(bool),
-    /// Another subject.
+    /// A link to another subject, by its name.
     Reference(&'a str),
 }
 

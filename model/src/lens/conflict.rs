@@ -30,11 +30,11 @@ const SPREAD: u64 = 1 << 16;
 /// One value that a voice (an independent author or source) states, with its claim and weight.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StatedValue<'c, 'a> {
-    /// The number of the voice.
+    /// The index of the voice (independent author or source) that states the value.
     pub voice: usize,
     /// The claim's index among the candidates, which are sorted newest first.
     pub rank: usize,
-    /// The claim.
+    /// The claim that states the value.
     pub candidate: OrderedClaim<'c, 'a>,
     /// The authors who state the value through this voice.
     pub authors: &'a [ArchivedAgentId],

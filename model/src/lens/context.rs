@@ -115,7 +115,7 @@ impl Cardinality {
         }
     }
 
-    /// The inverse of [`Cardinality::as_str`].
+    /// Parses a cardinality's name from [`Cardinality::as_str`]; `None` if unknown.
     pub fn from_word(word: &str) -> Option<Self> {
         [Self::One, Self::Many]
             .into_iter()

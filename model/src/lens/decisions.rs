@@ -21,11 +21,11 @@ pub const DECISION_META_KEY: &str = "decision";
 /// A curator's unretracted gold standard on the question.
 #[derive(Clone, Debug, PartialEq)]
 pub struct KnownGold {
-    /// The id of the record.
+    /// The id of the gold standard's record.
     pub id: RecordId,
     /// When a node accepted the gold standard.
     pub received_at: Stamp,
-    /// The body of the gold standard.
+    /// The gold standard's content: a question and its known true value.
     pub standard: GoldStandard,
 }
 
@@ -56,7 +56,7 @@ struct CuratorStatement<'s> {
     stated_by: DecidedValue,
 }
 
-/// Whether a candidate is a decision.
+/// Whether a claim is marked as a decision and was signed by a curator.
 pub(super) fn is_decision(candidate: &OrderedClaim<'_, '_>, context: &LensContext) -> bool {
     context.decisions.contains(&candidate.claim.id)
         && context.standing.has_curator(candidate.claim.authors)

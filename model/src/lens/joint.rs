@@ -23,7 +23,7 @@ pub struct JointRule {
 /// The one source chosen to supply several related predicates of a subject in one period.
 #[derive(Clone, Debug, PartialEq)]
 pub struct JointChoice {
-    /// The period.
+    /// The validity period for which the source was chosen.
     pub validity: Validity,
     /// The author chosen as the source.
     pub author: AgentId,

@@ -9,12 +9,12 @@ use crate::prefix::SubjectPrefix;
 use crate::record::{Brief, PredicateRule, Subject};
 use std::collections::BTreeMap;
 
-/// A rule, with its synonyms indexed.
+/// A curator's rule for a predicate, with its synonyms indexed for lookup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KnownRule {
     /// The id of the rule's record.
     pub id: RecordId,
-    /// The body of the rule.
+    /// The rule as the curator signed it: its predicate, sources, fallback and synonyms.
     pub rule: PredicateRule,
     /// Maps a value's comparison key to the index of its synonym set.
     synonym_sets: BTreeMap<String, usize>,

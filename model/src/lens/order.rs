@@ -16,7 +16,7 @@ use std::cmp::Ordering;
 pub(super) struct OrderedClaim<'c, 'a> {
     /// The claim's index in the slice that the lens was given.
     pub at: usize,
-    /// The claim.
+    /// The stored claim that is being ranked.
     pub claim: &'c StoredClaim<'a>,
     /// The claim's effective tier, trust and votes.
     pub appraisal: &'c ClaimAppraisal,

@@ -73,7 +73,7 @@ pub enum LensOutcome {
 /// A claim that was excluded from resolution.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ExcludedClaim {
-    /// The claim's index.
+    /// The excluded claim's index in the slice given to the lens.
     pub claim: usize,
     /// Why the claim was excluded.
     pub reason: ExclusionReason,
@@ -92,7 +92,7 @@ pub enum ExclusionReason {
     Quarantined(RecordId),
     /// The claim's source was retracted.
     SourceWithdrawn {
-        /// The source.
+        /// The id of the retracted source.
         source: RecordId,
         /// The retraction that withdrew the source.
         by: RecordId,
@@ -102,7 +102,7 @@ pub enum ExclusionReason {
     Superseded(RecordId),
     /// The claim's epoch is superseded. Only an epoch-aware lens checks this.
     SupersededEpoch {
-        /// The claim's epoch.
+        /// The id of the superseded epoch that the claim belongs to.
         epoch: RecordId,
         /// An epoch that supersedes the claim's.
         by: RecordId,
@@ -127,7 +127,7 @@ impl ExclusionReason {
 /// The claim that won, and why.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WinningClaim {
-    /// The winner.
+    /// The winning claim's index and score.
     pub winner: RankedClaim,
     /// The lens's confidence in the winner, in millionths. For consensus lenses, its value's share
     /// of all support, rounded down. For `evidence`, see `ConfidenceKind`. For the others, the
@@ -163,7 +163,7 @@ impl WinningClaim {
 /// Claims in list order, including repeated values.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ListedClaims {
-    /// The indices of the claims.
+    /// The listed claims, as indices into the slice given to the lens.
     pub claims: Vec<usize>,
     /// True if the order is significant, false for a set.
     pub is_ordered: bool,
@@ -181,7 +181,7 @@ pub struct RivalStatement {
 /// A candidate with the score by which the lens ranked it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RankedClaim {
-    /// The claim's index.
+    /// The ranked claim's index in the slice given to the lens.
     pub claim: usize,
     /// The claim's score, whose meaning depends on the lens:
     ///
@@ -197,7 +197,7 @@ pub struct RankedClaim {
 /// Why the winning claim won.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DecidingReason {
-    /// There was one candidate.
+    /// The winner was the only claim eligible to win.
     OnlyCandidate,
     /// The winner has the newest timestamp.
     Newest,
@@ -327,10 +327,10 @@ impl DecidingReason {
     }
 }
 
-/// The answer tier by tier.
+/// A separate answer for each tier (strength of source) that has claims.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TierAnswers {
-    /// The populated tiers, strongest first.
+    /// The answer of each tier that has claims, strongest tier first.
     pub tiers: Vec<TierAnswer>,
     /// The conflict between the winners of the tiers: each winner is one voice, with the weight
     /// that it won by.

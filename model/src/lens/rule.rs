@@ -109,7 +109,7 @@ impl Rule {
         matches!(self, Self::Evidence | Self::Skeptic)
     }
 
-    /// The inverse of [`Rule::as_str`].
+    /// Parses a name from [`Rule::as_str`], such as `consensus`; `None` if unknown.
     pub fn from_word(word: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|rule| rule.as_str() == word)
     }
@@ -126,7 +126,7 @@ impl Lens {
         })
     }
 
-    /// The inverse of [`Lens::as_str`].
+    /// Parses a name from [`Lens::as_str`], with or without `epoch_aware:`; `None` if unknown.
     pub fn from_word(word: &str) -> Option<Self> {
         let behind = word.strip_prefix(EPOCH_AWARE);
         Rule::from_word(behind.unwrap_or(word)).map(|rule| Self {

@@ -21,7 +21,7 @@ pub enum LensVersion {
 }
 
 impl LensVersion {
-    /// The version of this release.
+    /// The newest lens version that this release implements.
     pub const NEWEST: Self = Self::V6;
 
     /// The number that answers show as `lens_version`.

@@ -113,7 +113,7 @@ pub enum ConfidenceKind {
     Probability,
     /// The confidence that the winner's authors state.
     Stated,
-    /// A curator decided.
+    /// The answer comes from a curator's decision.
     Decided,
 }
 

@@ -40,7 +40,7 @@ impl LensTerms {
     }
 }
 
-/// How fast weights decay.
+/// How fast a claim's weight decays with age.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HalfLife {
     /// Weights do not decay.

@@ -14,13 +14,13 @@ use std::ops::Range;
 /// An author, paired with one of its claims that currently count.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct HeldClaim<'s, 'c, 'a> {
-    /// The author.
+    /// The public key of one of the claim's authors.
     pub author: &'a ArchivedAgentId,
     /// The claim's index among the candidates.
     pub rank: usize,
-    /// The claim.
+    /// A claim by `author` that currently counts.
     pub candidate: &'s OrderedClaim<'c, 'a>,
-    /// The number of the author's voice.
+    /// The index of the author's voice, which authors who repeat one source share.
     pub voice: usize,
 }
 
@@ -180,7 +180,6 @@ fn share_voices(held: &mut [HeldClaim<'_, '_, '_>], mut repeated: Vec<RepeatedSo
     }
 }
 
-/// Sorts and deduplicates authors.
 pub(super) fn distinct<'a>(authors: impl IntoIterator<Item = &'a ArchivedAgentId>) -> Vec<AgentId> {
     let mut authors: Vec<_> = authors.into_iter().map(AgentId::from).collect();
     authors.sort_unstable();

@@ -12,13 +12,13 @@ word_enum! {
     SourceClass {
         /// An authority whose word settles the matter.
         Regulatory = 0, "regulatory";
-        /// Controlled study.
+        /// The claim comes from a controlled study.
         Clinical = 1, "clinical";
         /// Measured or recorded in the field.
         Observational = 2, "observational";
         /// The judgement of somebody who knows the field.
         Expert = 3, "expert";
-        /// Maintained by many contributors.
+        /// The claim's source is maintained by many contributors.
         Community = 4, "community";
         /// An individual's unverified report.
         Anecdotal = 5, "anecdotal";
@@ -51,7 +51,7 @@ pub enum Object {
     Number(FiniteNumber),
     /// True or false.
     Boolean(bool),
-    /// Another subject.
+    /// A link to another subject, by its name.
     Reference(Subject),
 }
 

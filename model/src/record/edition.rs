@@ -82,7 +82,7 @@ impl Edition {
             && self.predicates.contains(predicate)
     }
 
-    /// Whether the edition confirms this cell.
+    /// Whether the edition confirms claims with this subject, predicate and period name.
     pub fn has_cell(&self, cell: ClaimCell<'_>) -> bool {
         self.has_question(cell.subject, cell.predicate)
             && self.periods.contains(cell.period)

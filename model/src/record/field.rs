@@ -45,7 +45,7 @@ macro_rules! text_field {
                 Ok(Self(text))
             }
 
-            /// The text.
+            /// Returns the validated text as a string slice.
             pub fn as_str(&self) -> &str {
                 &self.0
             }
@@ -177,7 +177,7 @@ macro_rules! ranged_field {
                     .ok_or_else(|| InputRefusal::new(RefusalCode::OutOfRange, $field, $expected))
             }
 
-            /// The number.
+            /// Returns the validated number as an `f64`.
             pub fn get(self) -> f64 {
                 self.0.get()
             }
@@ -248,7 +248,7 @@ impl Authors {
         Ok(Self(agents))
     }
 
-    /// The agents, ascending.
+    /// The authors' public keys, in ascending order.
     pub fn as_slice(&self) -> &[AgentId] {
         &self.0
     }
@@ -315,7 +315,7 @@ impl ArchivedSubjectPair {
 pub struct Vector(Vec<f32>);
 
 impl Vector {
-    /// Maximum number of elements.
+    /// Maximum number of dimensions of an embedding.
     pub const COUNT_MAX: usize = 4096;
 
     /// Builds a vector from 1 to 4,096 numbers, each exactly a finite `f32`; -0 becomes 0.
@@ -350,7 +350,7 @@ impl Vector {
         &self.0
     }
 
-    /// Iterates over the elements.
+    /// Iterates over the components of the embedding.
     pub fn elements(&self) -> impl ExactSizeIterator<Item = f32> {
         self.0.iter().copied()
     }
@@ -379,7 +379,7 @@ fn exact_f32(number: f64) -> Option<f32> {
 pub struct Meta(Vec<(String, String)>);
 
 impl Meta {
-    /// Maximum number of entries.
+    /// Maximum number of key-value pairs in a claim's metadata.
     pub const COUNT_MAX: usize = 32;
     /// Maximum combined size of a key and its value, in bytes.
     pub const ENTRY_BYTES_MAX: usize = 1024;

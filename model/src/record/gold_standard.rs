@@ -19,7 +19,7 @@ pub struct GoldStandard {
     pub timestamp: Timestamp,
     /// The entity that the gold standard is about.
     pub subject: Subject,
-    /// The attribute of the subject.
+    /// The attribute whose true value the gold standard gives.
     pub predicate: Predicate,
     /// The true value.
     pub object: Object,

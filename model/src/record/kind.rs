@@ -8,7 +8,7 @@ use super::{
 /// The kinds of records that this release knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RecordKind {
-    /// A claim.
+    /// A claim, which gives a value to a subject and predicate.
     Assertion,
     /// An agent's rating of a claim.
     Vote,
@@ -20,7 +20,7 @@ pub enum RecordKind {
     Source,
     /// A named revision that claims can belong to, such as a version of a standard.
     Epoch,
-    /// A known true value.
+    /// A known true value, against which claims are judged.
     GoldStandard,
     /// A record of whether a claim agrees with a gold standard.
     Outcome,

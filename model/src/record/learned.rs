@@ -19,7 +19,7 @@ const ABOUT_ALL: OpaqueTopic = OpaqueTopic {
 /// A piece of an encoded [`crate::learning::ReliabilityModel`]. Not signed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LearnedPart {
-    /// The agents that sign the part.
+    /// The agents that sign this piece of the learned model.
     pub authors: Authors,
     /// A chunk of the encoded model: 1 to [`Self::BYTES_MAX`] bytes.
     pub data: Vec<u8>,
@@ -34,7 +34,7 @@ pub struct LearnedRun {
     pub authors: Authors,
     /// When the authors signed the run.
     pub timestamp: Timestamp,
-    /// The name of the method.
+    /// The name of the learning method that produced the model.
     pub method: Brief,
     /// The model was learned from the records accepted up to this stamp.
     pub as_of: Stamp,

@@ -81,7 +81,7 @@ const OPAQUE_KINDS: &[KnownKind] = &[
 /// A body that this release knows, or one that it only keeps and forwards.
 #[derive(Clone, Debug, PartialEq)]
 pub enum RecordBody {
-    /// A claim.
+    /// A claim, which gives a value to a subject and predicate.
     Assertion(Box<Assertion>),
     /// An agent's rating of a claim.
     Vote(Box<Vote>),
@@ -93,7 +93,7 @@ pub enum RecordBody {
     Source(Box<Source>),
     /// A named revision that claims can belong to, such as a version of a standard.
     Epoch(Box<Epoch>),
-    /// A known true value.
+    /// A known true value, against which claims are judged.
     GoldStandard(Box<GoldStandard>),
     /// A record of whether a claim agrees with a gold standard.
     Outcome(Box<Outcome>),
@@ -264,7 +264,7 @@ impl Envelope {
         }
     }
 
-    /// The body.
+    /// The record's signed content, without the signatures.
     pub fn body(&self) -> &RecordBody {
         &self.body
     }
@@ -312,12 +312,12 @@ impl Record {
         self.home
     }
 
-    /// The envelope.
+    /// The record's body with one signature per author.
     pub fn envelope(&self) -> &Envelope {
         &self.envelope
     }
 
-    /// The body.
+    /// The record's signed content, without the signatures.
     pub fn body(&self) -> &RecordBody {
         &self.envelope.body
     }
@@ -332,7 +332,7 @@ impl Record {
 /// knows.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 pub struct StoredBody<B> {
-    /// The body.
+    /// The record's signed content, without the signatures.
     pub body: B,
     /// One signature per author, in the order of the authors.
     pub signatures: Vec<Signature>,

@@ -32,7 +32,7 @@ pub struct OpaqueTopic {
     /// The subject that an access key must cover to read or write the record; `None` if the record
     /// is not tied to a subject.
     pub subject: Option<Subject>,
-    /// The predicate.
+    /// The predicate that the record is about, if any.
     pub predicate: Option<Predicate>,
 }
 

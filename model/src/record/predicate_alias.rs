@@ -19,7 +19,7 @@ pub struct PredicateAlias {
     pub timestamp: Timestamp,
     /// The alias: another name for the predicate `to`.
     pub from: Predicate,
-    /// The preferred name.
+    /// The preferred name for the predicate `from`.
     pub to: Predicate,
 }
 

@@ -22,7 +22,7 @@ pub enum ObjectType {
     Number,
     /// True or false.
     Boolean,
-    /// Another subject.
+    /// The value is a link to another subject.
     Reference,
 }
 
@@ -40,7 +40,7 @@ impl ObjectType {
         }
     }
 
-    /// The inverse of [`ObjectType::as_str`].
+    /// Parses a name from [`ObjectType::as_str`], such as `Text`; `None` if unknown.
     pub fn from_word(word: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|one| one.as_str() == word)
     }
@@ -55,7 +55,7 @@ pub struct PredicateDefinition {
     pub authors: Authors,
     /// When the authors made the definition.
     pub timestamp: Timestamp,
-    /// The predicate.
+    /// The predicate being defined.
     pub predicate: Predicate,
     /// How many values an author may hold.
     pub cardinality: Cardinality,

@@ -25,7 +25,7 @@ pub struct PredicateRule {
     pub authors: Authors,
     /// When the authors made the rule.
     pub timestamp: Timestamp,
-    /// The predicate.
+    /// The predicate that the rule applies to.
     pub predicate: Predicate,
     /// The rule applies to this subject and those below it; `None` for all subjects.
     pub prefix: Option<Subject>,
@@ -75,7 +75,7 @@ impl RuleFallback {
         }
     }
 
-    /// The inverse of [`RuleFallback::as_str`].
+    /// Parses a name from [`RuleFallback::as_str`], such as `newest`; `None` if unknown.
     pub fn from_word(word: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|one| one.as_str() == word)
     }

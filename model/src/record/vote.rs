@@ -15,7 +15,7 @@ pub struct Vote {
     pub authors: Authors,
     /// When the authors voted.
     pub timestamp: Timestamp,
-    /// The subject of the target.
+    /// The subject of the claim voted on.
     pub subject: Subject,
     /// The claim voted on.
     pub target: RecordId,

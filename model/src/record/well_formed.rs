@@ -16,7 +16,7 @@ use rkyv::{Archive, Archived};
 
 /// An archived body that can be validated in place.
 pub trait WellFormed {
-    /// The authors, ascending.
+    /// The public keys of the record's authors, in ascending order.
     fn agents(&self) -> &[Archived<AgentId>];
 
     /// Whether all fields except the authors are within their limits. About 1 ns per byte of text.

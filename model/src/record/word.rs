@@ -36,7 +36,7 @@ macro_rules! word_enum {
                 match self { $(Self::$variant => $word,)* }
             }
 
-            /// The inverse of `as_str`.
+            /// Parses a variant's JSON name; `None` if unknown.
             pub fn from_word(word: &str) -> Option<Self> {
                 Self::ALL.iter().copied().find(|value| value.as_str() == word)
             }

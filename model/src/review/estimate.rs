@@ -20,7 +20,7 @@ const NARROWING_MIN: f64 = 0.02;
 /// A class of questions whose answers have about the same accuracy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Stratum {
-    /// Sources disagree.
+    /// Questions on which sources disagree.
     Contested,
     /// Sources agree, or there is only one.
     Uncontested,
@@ -51,7 +51,7 @@ pub struct ReviewTally {
 /// An estimate of the share of right answers, from 0 to 1, with its confidence interval.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct AccuracyInterval {
-    /// The point estimate.
+    /// The estimated share of right answers, from 0 to 1.
     pub estimate: f64,
     /// The lower bound of the 95 % confidence interval.
     pub low: f64,
@@ -121,7 +121,7 @@ impl StratumTally {
 }
 
 impl ReviewTally {
-    /// The tally of a stratum.
+    /// Returns the counts for contested or uncontested questions, as `stratum` selects.
     pub fn of(&mut self, stratum: Stratum) -> &mut StratumTally {
         match stratum {
             Stratum::Contested => &mut self.contested,

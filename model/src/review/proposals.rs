@@ -47,7 +47,7 @@ struct RightCount {
 }
 
 impl SourceRecords {
-    /// Counts a judged dispute.
+    /// Adds a contested question that a curator judged to the track record of each of its sources.
     pub fn add(&mut self, predicate: &str, dispute: JudgedAnswer) {
         let on_predicate = self.on_predicate.entry(predicate.to_owned()).or_default();
         for verdict in &dispute.sources {

@@ -31,20 +31,20 @@ pub struct ReviewedQuestion<'q> {
 pub struct JudgedAnswer {
     /// The question's stratum before it was judged.
     pub stratum: Stratum,
-    /// The decision or the gold standard.
+    /// The id of the decision or gold standard that the answer is compared with.
     pub judgement: RecordId,
     /// When a node accepted the judgement.
     pub judged_at: Stamp,
     /// Whether the answer would be right without the judgement.
     pub is_right: bool,
-    /// The result for each author.
+    /// How each author's claims compare with the judgement.
     pub sources: Vec<SourceVerdict>,
 }
 
 /// How a source did on a judged question.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SourceVerdict {
-    /// The source.
+    /// The author whose claims were compared with the judgement.
     pub author: AgentId,
     /// Whether the source states the true value.
     pub is_right: bool,

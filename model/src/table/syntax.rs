@@ -140,7 +140,7 @@ fn tokens(source: &str) -> Result<Vec<Range<usize>>, &str> {
     Ok(tokens)
 }
 
-/// Consecutive tokens.
+/// A run of consecutive tokens in a list of columns, sort orders or conditions.
 #[derive(Clone, Copy)]
 struct TokenPhrase<'a> {
     source: &'a str,

@@ -50,7 +50,7 @@ pub struct AcceptanceStep {
     pub claims: Vec<usize>,
 }
 
-/// Why a history has a step.
+/// The kind of event that caused a step in an answer's history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum StepCause {
     /// The step has a cause other than a new claim or a retraction, such as a release from

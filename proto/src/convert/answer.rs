@@ -16,7 +16,7 @@ pub struct AnswerRequest(pub Vec<RelayedQuestion>);
 /// A question to resolve over all its claims, as of now.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RelayedQuestion {
-    /// The question.
+    /// The subject and predicate that the owner should resolve.
     pub question: Question,
     /// The lens to resolve with; `None` for the default lens, which earlier releases refuse.
     pub lens: Option<Lens>,

@@ -11,7 +11,7 @@ use model::RecordId;
 /// Asks for records by id; records held as hints do not count.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BodiesRequest {
-    /// The ids, 1 to [`BODIES_IDS_MAX`].
+    /// The ids of the records to fetch; 1 to [`BODIES_IDS_MAX`] of them.
     pub ids: Vec<RecordId>,
 }
 

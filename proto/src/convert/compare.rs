@@ -31,7 +31,7 @@ pub struct CompareReply;
 pub struct SyncRequest {
     /// Only records stamped at or before this time are compared.
     pub cutoff: Stamp,
-    /// The requested operation.
+    /// The anti-entropy operation that the peer should perform.
     pub question: SyncQuestion,
 }
 
@@ -99,9 +99,9 @@ pub struct RestingSums {
 /// A summary of one partition's records up to a cutoff.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HomeSum {
-    /// The partition.
+    /// The partition whose records are summarised.
     pub home: Home,
-    /// The partition's set sum.
+    /// The checksum and count of the partition's records up to the cutoff.
     pub sum: SetSum,
     /// For a partition in transit: no record that the responder accepted under an earlier table is
     /// stamped after this. `Stamp::MAX` while such records may be in flight; `Stamp::ZERO` if the
@@ -136,7 +136,7 @@ pub enum SyncReply {
     Records(Vec<bool>, Vec<UnnamedRecord>, Vec<ErasedRecord>),
     /// A page of records, sorted by partition, stamp and id.
     Run {
-        /// The records.
+        /// The records in this page of the response, without their ids.
         records: Vec<UnnamedRecord>,
         /// The position at which to resume; `None` on the last page.
         next: Option<WirePlace>,

@@ -11,7 +11,7 @@ use model::RecordId;
 /// Asks for records by id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FetchRequest {
-    /// The ids, 1 to [`FETCH_IDS_MAX`].
+    /// The ids of the records to fetch; 1 to [`FETCH_IDS_MAX`] of them.
     pub ids: Vec<RecordId>,
     /// Whether to include records that are held as hints.
     pub hints: bool,

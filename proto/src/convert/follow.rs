@@ -21,7 +21,7 @@ pub struct HomeMark {
 /// Asks an owner to stream its stored records, then new ones as it accepts them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FollowRequest {
-    /// The partitions to follow.
+    /// The partitions whose records the owner should stream.
     pub homes: HomeSet,
     /// The marks above which to start, at most [`MARKS_MAX`].
     pub from: Vec<HomeMark>,

@@ -70,9 +70,9 @@ pub struct GreetRequest {
 /// The result of calling back the sender of a greeting.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CallBack {
-    /// No call back was requested.
+    /// The sender of the greeting did not ask to be called back.
     NotAsked,
-    /// The call back succeeded.
+    /// The responder reached the sender of the greeting by calling it back.
     Yes,
     /// The call back failed, for this human-readable reason.
     No(String),

@@ -10,7 +10,7 @@ use crate::wire;
 pub struct MessageHeader {
     /// The cluster of the sender; all zero before it has one.
     pub cluster: [u8; 16],
-    /// The sender.
+    /// The id of the node that sent the message.
     pub from: u64,
     /// The receiver; 0 where the sender does not know which node listens at the address.
     pub to: u64,

@@ -10,7 +10,7 @@ use crate::{Message, MessageHeader, wire};
 /// Proposes a command to the control plane.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProposeRequest {
-    /// The command, at most [`COMMAND_BYTES_MAX`] bytes.
+    /// The encoded control-plane command, at most [`COMMAND_BYTES_MAX`] bytes.
     pub command: Vec<u8>,
 }
 

@@ -11,16 +11,16 @@ use crate::{Bytes, Message, MessageHeader, wire};
 pub enum RaftKind {
     /// Entries for the log, or a heartbeat.
     Append,
-    /// A request for a vote.
+    /// A candidate's request for a vote in a Raft leader election.
     Vote,
-    /// A piece of a snapshot.
+    /// A chunk of a Raft snapshot of the control state.
     Snapshot,
     /// Reports the position of the caller's control log. The response is the highest position that
     /// the caller ever reported. Releases that do not know this kind refuse it.
     HighWater,
 }
 
-/// A Raft request.
+/// A request between Raft peers, carried as opaque bytes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RaftRequest {
     /// The kind of request in `payload`.

@@ -71,7 +71,7 @@ impl WireRecord {
 /// A record, and whether the node holds it as an owner or as a hint.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HeldRecord {
-    /// The record.
+    /// The record that the node holds, as its log stores it.
     pub record: WireRecord,
     /// True if the record is a hint that awaits delivery to its owners.
     pub hint: bool,

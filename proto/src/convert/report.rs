@@ -76,7 +76,7 @@ pub struct RecordLoss {
     pub until: Stamp,
     /// A lower bound on the number of lost records.
     pub records: u64,
-    /// The affected partitions.
+    /// The partitions affected by the loss of records.
     pub homes: BTreeSet<Home>,
 }
 
@@ -85,7 +85,7 @@ pub struct RecordLoss {
 pub struct KeyUse {
     /// The id of the key, as a big-endian number.
     pub key: u64,
-    /// Number of requests.
+    /// Number of requests made with the access key in that second.
     pub requests: u64,
     /// Total bytes sent and received for this access key's requests.
     pub bytes: u64,
@@ -111,7 +111,7 @@ pub struct WireFinding {
 /// The number of hints that a node holds for a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HomeHints {
-    /// The partition.
+    /// The partition that the undelivered records belong to.
     pub home: Home,
     /// Number of undelivered hints.
     pub hints: u64,
@@ -120,7 +120,7 @@ pub struct HomeHints {
 /// The number of records in a partition that not every owner is known to have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HomeShortfall {
-    /// The partition.
+    /// The partition that has under-replicated records.
     pub home: Home,
     /// Number of under-replicated records.
     pub records: u64,

@@ -33,7 +33,7 @@ pub enum ScanSelector {
 /// The questions on a list of subjects, which need not be adjacent in sort order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NamedQuestions {
-    /// The subjects, at most [`SCAN_SUBJECTS_MAX`].
+    /// The subjects whose questions to scan, at most [`SCAN_SUBJECTS_MAX`].
     pub subjects: BTreeSet<Subject>,
     /// The predicates, at most [`SCAN_PREDICATES_MAX`]; empty for all.
     pub predicates: BTreeSet<Predicate>,
@@ -93,10 +93,10 @@ pub enum ValidMoments {
 /// How a scan returns votes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum VoteForm {
-    /// No votes.
+    /// The scan returns no votes.
     #[default]
     None,
-    /// A tally for each claim.
+    /// The scan returns a tally of the votes on each claim.
     Counted,
     /// Every vote as a full record.
     Whole,
@@ -107,7 +107,7 @@ pub enum VoteForm {
 /// A question with all or some of its records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScanPiece {
-    /// The question.
+    /// The subject and predicate that this piece's records are about.
     pub question: Question,
     /// The question's records, at most [`PAGE_RECORDS_MAX`].
     pub records: Vec<HeldRecord>,
@@ -137,7 +137,7 @@ pub struct ScanEnd {
     pub loose: Vec<HeldRecord>,
 }
 
-/// A page of questions.
+/// One page of a scan's response: questions with their records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScanPage {
     /// The pieces, sorted by question; at most [`PAGE_RECORDS_MAX`].
@@ -440,7 +440,7 @@ fn poll_from_wire(wire: wire::Poll) -> Result<(RecordId, VotePoll), MalformedMes
 }
 
 impl ScanPiece {
-    /// Creates an empty piece for `question`.
+    /// Creates a scan result for `question` that has no records yet.
     pub fn about(question: Question) -> Self {
         Self {
             question,

@@ -14,7 +14,7 @@ use model::{Stamp, StoreRole};
 pub struct StoreRequest {
     /// Whether to store the records as an owner or as hints.
     pub role: StoreRole,
-    /// The records, 1 to [`STORE_RECORDS_MAX`].
+    /// The records to store; 1 to [`STORE_RECORDS_MAX`] of them.
     pub records: Vec<WireRecord>,
 }
 
