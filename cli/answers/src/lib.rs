@@ -51,7 +51,7 @@ pub struct ComparisonTerms {
 }
 
 impl ComparisonTerms {
-    /// Converts these options to query parameters.
+    /// Converts the flags for comparing values to the `compare` and `tolerance` query parameters.
     pub fn parameters(&self) -> impl Iterator<Item = (&'static str, String)> + use<> {
         let exact = self.exact.then(|| ("compare", "exact".to_owned()));
         let tolerance = self.tolerance.clone().map(|near| ("tolerance", near));

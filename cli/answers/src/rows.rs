@@ -52,7 +52,7 @@ const COLUMNS: [(&str, bool); 32] = [
     ("stated_predicate", false),
 ];
 
-/// The columns of the rows.
+/// The names and types of the columns in an export with one row per claim.
 pub(crate) fn columns() -> Vec<RowColumn> {
     let column = |(name, is_number)| match is_number {
         true => RowColumn::new(name, ColumnType::Number),
@@ -96,7 +96,7 @@ impl<'a> ClaimRows<'a> {
         }
     }
 
-    /// Ends the output.
+    /// Completes the export after its last row has been written.
     pub(crate) fn finish(self) -> io::Result<()> {
         self.out.finish()
     }

@@ -10,7 +10,7 @@ use stemedb_client::NodeClient;
 use terminal::console::tell;
 use terminal::failure::CommandFailure;
 
-/// Maximum number of cached sources.
+/// Maximum number of sources whose titles are cached.
 const KEPT_MAX: usize = 10_000;
 
 /// A cache of the titles and URLs of the sources that one command has looked up.

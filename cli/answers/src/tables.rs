@@ -30,7 +30,7 @@ const TEXT_CHARS_MAX: usize = 160;
 /// The width of a 100 % bar, in terminal cells.
 const BAR_CELLS: u64 = 16;
 
-/// Prints answers.
+/// A printer of answers: the console, and the names to show for agents and sources.
 #[derive(Debug)]
 pub struct ShowOptions<'a, 'c> {
     /// The console that tables are printed to.

@@ -65,7 +65,7 @@ pub struct AssertCommand {
     /// --bundle` checks it anywhere
     #[arg(long, value_name = "FILE")]
     pub receipt: Option<PathBuf>,
-    /// The signing key and the time.
+    /// The flags that choose the signing key and the timestamp to sign.
     #[command(flatten)]
     pub signing: SigningOptions,
 }

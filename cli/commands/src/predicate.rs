@@ -66,7 +66,7 @@ pub struct SetPredicate {
     /// Whether the answer is the weighted median of the numbers, or the best supported value
     #[arg(long, value_parser = ["median", "none"])]
     pub aggregate: Option<String>,
-    /// The signing key and the time.
+    /// The flags that choose the signing key and the timestamp to sign.
     #[command(flatten)]
     pub signing: SigningOptions,
 }

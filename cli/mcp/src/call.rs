@@ -18,7 +18,7 @@ use terminal::failure::CommandFailure;
 /// The number of lock stripes, and so the maximum number of subjects changed concurrently.
 const LOCKS: usize = 32;
 
-/// The parameters of a request.
+/// The query parameters of a request to the node, as names and values.
 pub(super) type RequestTerms = Vec<(&'static str, String)>;
 
 /// The context of one tool call.

@@ -84,7 +84,7 @@ fn with_fates(answers: &[Answer]) -> Vec<(ClaimList<'_>, String)> {
     )
 }
 
-/// Why a claim does not count.
+/// Describes why a claim is excluded from answers, such as "retracted".
 pub(super) fn fate(excluded: &Excluded) -> String {
     let what = match &*excluded.reason {
         "outdated" | "superseded" => "replaced",

@@ -11,7 +11,7 @@ use tokio::net::TcpListener;
 /// The URL path of the MCP endpoint.
 const PATH: &str = "/mcp";
 
-/// Serves until the process is ended.
+/// Serves the MCP tools over HTTP at `address` until the process ends.
 pub(super) async fn serve(
     memory: AgentMemory,
     address: SocketAddr,

@@ -152,7 +152,7 @@ impl NamedKey {
 pub struct StoredKey {
     /// The path of the key file.
     pub path: PathBuf,
-    /// The key.
+    /// The signing key that the file holds, with its name.
     pub key: NamedKey,
 }
 
@@ -230,7 +230,7 @@ pub struct KeyFolder {
     ephemeral: bool,
     /// The `source_since` for new keys; `None` unless they are created for imported sources.
     sources_since: Option<Timestamp>,
-    /// The [`NamedKey::import_format`] for new keys.
+    /// The [`NamedKey::import_format`] for new keys: the newest format version their imports use.
     import_format: u16,
 }
 

@@ -11,9 +11,9 @@ use model::Timestamp;
 use std::io::{self, IsTerminal as _, Write};
 use std::time::Duration;
 
-/// The output of a command.
+/// The stream that a command prints to, with its output format and colour settings.
 pub struct CommandConsole<'a> {
-    /// Where results go.
+    /// The stream to which the command prints its results.
     pub out: &'a mut dyn Write,
     /// Whether results are printed as JSON: `--json`.
     pub is_json: bool,

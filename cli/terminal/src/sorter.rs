@@ -33,7 +33,7 @@ pub struct SortedEntries {
     heads: BinaryHeap<Reverse<(Vec<u8>, Option<usize>)>>,
 }
 
-/// The unread part of one run.
+/// The unread part of one sorted batch of entries in the temporary file.
 #[derive(Debug)]
 struct SortedRun {
     file: Arc<File>,
@@ -41,7 +41,7 @@ struct SortedRun {
 }
 
 impl EntrySorter {
-    /// Adds an entry.
+    /// Adds an entry to be sorted, spilling to the temporary file when the buffer is full.
     pub fn push(&mut self, entry: Vec<u8>) -> io::Result<()> {
         self.recent_bytes += entry.len();
         self.recent.push(entry);

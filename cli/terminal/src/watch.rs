@@ -57,7 +57,7 @@ impl WatchOptions {
     }
 }
 
-/// Draws one frame.
+/// Redraws the watched command's output once, by calling `draw`.
 fn show(
     console: &mut CommandConsole<'_>,
     draw: &mut impl FnMut(&mut CommandConsole<'_>) -> Result<(), CommandFailure>,

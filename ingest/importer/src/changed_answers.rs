@@ -96,7 +96,7 @@ impl ImportedSubjects {
 }
 
 impl ChangedAnswers {
-    /// Formats the counts for JSON output.
+    /// Formats the counts of new, changed, removed and tied answers as JSON.
     pub(super) fn json(&self) -> serde_json::Value {
         let ChangeCounts {
             new,

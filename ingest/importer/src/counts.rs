@@ -79,7 +79,7 @@ struct SourceClaims {
 }
 
 impl SourceCounts {
-    /// Counts a claim.
+    /// Adds one claim, and its tier, to the totals of the source `name`.
     pub(super) fn count(&mut self, agent: AgentId, name: &str, class: SourceClass) {
         let entry = self.0.entry((agent, name.to_owned()));
         let source = entry.or_insert_with(|| SourceClaims {

@@ -29,7 +29,7 @@ const PARTS_MAX: usize = 4;
 /// How often a reader that waits for input checks whether to stop.
 const LOOK: Duration = Duration::from_millis(100);
 
-/// An open input.
+/// An open file or stream from which an import reads its lines.
 pub struct ImportInput {
     lines: Box<dyn BufRead>,
     /// A seekable handle if the input is a Parquet file, whose metadata is at the end.
@@ -50,7 +50,7 @@ pub type MadeClaims = Box<dyn Iterator<Item = io::Result<(u64, InputLine)>>>;
 /// The bytes read from an input so far, and its total size if known.
 pub type InputProgress = (Arc<AtomicU64>, Option<u64>);
 
-/// One line of the input.
+/// The result of reading one line of an import's input.
 #[derive(Debug, PartialEq, Eq)]
 pub enum InputLine {
     /// The line's bytes, without the line ending.
@@ -72,7 +72,7 @@ impl ImportInput {
         input.map_err(|error| CommandFailure::of("cannot read the input", &error))
     }
 
-    /// Opens a file.
+    /// Opens a plain or gzipped file as the input of an import.
     ///
     /// # Errors
     ///

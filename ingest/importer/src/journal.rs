@@ -48,7 +48,7 @@ impl OwnRecord {
     }
 }
 
-/// The journal of a running import.
+/// A log of the records that a running import creates, so that it can be undone.
 #[derive(Debug)]
 pub(super) struct ImportJournal {
     folder: PathBuf,
@@ -175,7 +175,7 @@ pub(super) struct PastImport {
     pub edition_authors: BTreeSet<AgentId>,
     /// When an undo of this import first started, if one did.
     pub undo: Option<Timestamp>,
-    /// Whether the undo completed.
+    /// Whether this import has been completely undone.
     pub is_undone: bool,
     /// Number of claims that the undo kept because editions from other imports confirm them.
     pub kept: u64,

@@ -12,7 +12,7 @@ use stemedb_client::NodeClient;
 use stemedb_client::whole_answer::whole_query;
 use terminal::failure::CommandFailure;
 
-/// Maximum concurrent requests.
+/// Maximum concurrent requests when fetching an agent's stored claims.
 const ASKING: usize = 8;
 
 /// A claim that one agent signed alone.
@@ -50,7 +50,7 @@ pub(crate) enum ClaimState {
 /// Selects one agent's claims on one question.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AgentQuestion<'a> {
-    /// The author.
+    /// The agent whose claims are fetched.
     pub agent: AgentId,
     /// The subject of the question.
     pub subject: &'a str,

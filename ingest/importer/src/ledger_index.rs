@@ -26,7 +26,7 @@ const LINE_BYTES_MAX: usize = 86;
 /// The hash that identifies a ledger line.
 type LedgerKey = [u8; 32];
 
-/// A ledger and its index.
+/// The ledger of when undated claims were first imported, with an on-disk hash index.
 #[derive(Debug)]
 pub(super) struct LedgerIndex {
     ledger: File,

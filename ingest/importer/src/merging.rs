@@ -32,7 +32,7 @@ pub struct TableDraft {
     pub columns: Vec<ClaimedColumn>,
     /// The columns that are stored only in the `meta` of claims.
     pub note_columns: Vec<String>,
-    /// Whether the file names its columns.
+    /// Whether the file has a header with column names.
     pub has_header: bool,
 }
 

@@ -57,7 +57,7 @@ impl ImportProgress {
         self.0.suspend(print)
     }
 
-    /// Removes the bar.
+    /// Clears the progress bar from the terminal.
     pub(super) fn finish(&self) {
         self.0.finish_and_clear();
     }

@@ -13,12 +13,12 @@ pub const SHOWN_MAX: usize = 1000;
 /// Maximum characters shown of a refused value.
 const FOUND_CHARS_MAX: usize = 60;
 
-/// A line that was refused.
+/// An input line that could not be imported, with the reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RefusedLine {
     /// The 1-based line number.
     pub line: u64,
-    /// The refusal code.
+    /// The error code that says why the line was refused, such as `storage_exceeded`.
     pub code: String,
     /// The field that caused the refusal.
     pub field: String,
@@ -90,11 +90,11 @@ impl RefusedLine {
 pub struct ReplacedClaim {
     /// The replaced claim's id.
     pub id: RecordId,
-    /// The claim's subject.
+    /// The subject of the replaced claim.
     pub subject: String,
-    /// The claim's predicate.
+    /// The predicate of the replaced claim.
     pub predicate: String,
-    /// The old value.
+    /// The value of the replaced claim.
     pub value: String,
     /// The new values from the file, comma-separated.
     pub by: String,
@@ -134,7 +134,7 @@ impl ReplacedClaim {
     }
 }
 
-/// Counts of an import's outcomes.
+/// Counts of the records that an import created, found already stored, refused or replaced.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ImportSummary {
     /// Records that were new to the node.
@@ -181,7 +181,7 @@ impl ImportSummary {
 /// Counts an import's outcomes, and queues its refusals for printing.
 #[derive(Debug, Default)]
 pub struct ImportReport {
-    /// The counts so far.
+    /// The running totals of the import's outcomes, such as created and refused records.
     pub summary: ImportSummary,
     /// Whether a line was refused because the access key is at its storage limit.
     pub is_out_of_storage: bool,

@@ -60,7 +60,7 @@ pub(super) fn begin(
     Ok(began)
 }
 
-/// Deletes the resume marker.
+/// Deletes the file that marks an import as unfinished, if there is one.
 pub(super) fn forget(keys: &Path) -> Result<(), CommandFailure> {
     match fs::remove_file(keys.join(FILE)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(failed(keys, &error)),

@@ -70,7 +70,7 @@ pub(super) struct ReadClaim {
     pub line_key: Saying,
 }
 
-/// Why a line is not sent.
+/// The reason why a line of an import is not sent to the node.
 pub(super) enum UnsentReason {
     Refused(InputRefusal),
     Failed(CommandFailure),

@@ -67,7 +67,7 @@ struct SourceRow {
 }
 
 impl KnownSources {
-    /// Reads a sources table.
+    /// Reads the file that lists each source's location, rank and publication date.
     ///
     /// # Errors
     ///
@@ -101,7 +101,7 @@ impl KnownSources {
         Ok(Self(known))
     }
 
-    /// The names in the table.
+    /// The names of all sources that the sources table lists.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.0.keys().map(String::as_str)
     }

@@ -23,7 +23,7 @@ pub(super) struct SourceQuestion {
     pub predicate: Box<str>,
 }
 
-/// A claim of the file.
+/// A claim from the imported file, kept for comparison with its source's earlier claims.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct StatedClaim {
     pub id: RecordId,
@@ -54,7 +54,7 @@ pub(super) struct StatedAnswer {
 pub(super) struct Settlement {
     /// Claims to re-sign, each with its new timestamp. Afterwards the question is checked again.
     pub said_anew: Vec<(RecordId, Timestamp)>,
-    /// Claims to retract.
+    /// The ids of the claims to retract so that the imported file's claims count.
     pub taken_back: Vec<RecordId>,
 }
 

@@ -31,7 +31,7 @@ pub(super) struct StatedQuestions {
 pub(super) struct SortedQuestions(SortedEntries);
 
 impl StatedQuestions {
-    /// Notes a claim on a question.
+    /// Buffers a claim from the imported file, to be grouped with the others on `question`.
     pub(super) fn push(
         &mut self,
         question: &SourceQuestion,

@@ -246,7 +246,7 @@ fn as_json(import: &PastImport) -> serde_json::Value {
     })
 }
 
-/// The retraction of one import.
+/// The state of an undo, which retracts the records of one earlier import.
 struct Undoing<'a> {
     client: &'a NodeClient,
     stop: &'a StopRequest,

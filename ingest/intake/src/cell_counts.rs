@@ -20,21 +20,21 @@ pub struct CellCounts {
     pub used: u64,
     /// Cells that are kept in the `meta` of claims.
     pub notes: u64,
-    /// Empty cells.
+    /// Number of empty cells below the header.
     pub empty: u64,
     /// Cells with a missing-value marker, counted per marker.
     pub missing: BTreeMap<String, u64>,
     /// Cells that would count as `used` or `notes`, but whose row has no value.
     pub unused: u64,
-    /// Cells in skipped columns.
+    /// Number of cells in the columns that the import skips.
     pub skipped: u64,
     /// Cells in rows that were filtered out.
     pub filtered: u64,
-    /// Cells in refused rows.
+    /// Number of cells in the rows that the import refused.
     pub refused: u64,
     /// Number of rows that passed the filters but have no value.
     pub rows_without_value: u64,
-    /// How many values have each flag.
+    /// For each flag written beside a number, how many values carry that flag.
     pub flags: BTreeMap<String, u64>,
     /// The earliest and the latest period of the values, if they have any.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Maximum predicates surveyed per source.
 pub const PREDICATES_SURVEYED_MAX: usize = 10_000;
 
-/// One predicate of a source.
+/// A predicate that a source's tables yield, with the columns or rows that name it.
 #[derive(Clone, Debug)]
 pub struct ClaimedColumn {
     /// The predicate under which the values are claimed.
@@ -238,7 +238,7 @@ impl ColumnSurvey {
 }
 
 impl Mapping {
-    /// Gives a predicate another name.
+    /// Changes the mapping so that the values of `claimed` are imported under `predicate`.
     pub fn rename_claimed(&mut self, claimed: &ClaimedColumn, predicate: &str) {
         let rules = match claimed.origin {
             PredicateOrigin::Columns => &mut self.columns,

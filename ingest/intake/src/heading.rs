@@ -34,7 +34,7 @@ const STATUS_WORDS: [&str; 12] = [
     "actual",
 ];
 
-/// The parts of a column's name.
+/// A column name split into predicate, unit and period, as in `Area 2019 (km²)`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ColumnHeading {
     /// The predicate derived from the name; empty if the name is only a period.
@@ -44,7 +44,7 @@ pub(crate) struct ColumnHeading {
     pub(crate) period: Option<String>,
     /// A flag that applies to all values in the column, like the `p` of `2023 (p)`.
     pub(crate) flag: Option<String>,
-    /// The name without its period.
+    /// The column name with its time period, such as `2019`, removed.
     pub(crate) rest: String,
 }
 

@@ -56,7 +56,7 @@ impl HeldRows {
             && (self.tail.len() < HELD_MEMORY_BYTES_MAX || self.spill().is_ok())
     }
 
-    /// The rows, in order.
+    /// Reads the buffered rows back, in their original order.
     pub(crate) fn rows(self: &Rc<Self>) -> impl Iterator<Item = Result<Row, TableError>> + use<> {
         let held = Rc::clone(self);
         let mut packed = BufReader::new(PackedRows {

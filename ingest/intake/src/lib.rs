@@ -81,7 +81,7 @@ const DEPTH_MAX: usize = 127;
 /// Number of leading bytes used to detect a file's format.
 const HEAD_BYTES: u64 = 64 * 1024;
 
-/// Reads the table in a file.
+/// Detects a file's format from its content, and opens the file as a table.
 ///
 /// # Errors
 ///

@@ -26,7 +26,7 @@ pub struct Mapping {
     /// The value column, in a table with a row for each claim.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
-    /// The source of a row's claims.
+    /// The template for the name of the source of each row's claims.
     pub source: Template,
     /// The publication date of a row's claims.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -52,7 +52,7 @@ pub struct Mapping {
     /// The conditions on the rows that are read, like `Year>=2000`.
     #[serde(default, rename = "where", skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<String>,
-    /// Additional missing-value markers.
+    /// Additional cell texts that mean a value is missing.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<String>,
     /// Texts to keep as values although they look like missing-value markers.

@@ -44,7 +44,7 @@ pub struct ValueKinds {
     pub texts: u64,
     /// The first few distinct text values.
     pub examples: Vec<String>,
-    /// The line of the first text.
+    /// The input line on which the predicate's first text value appears.
     pub line: u64,
     /// Whether the column holds signs like `+`, so that `-` is a value and not a missing-value
     /// marker.

@@ -48,7 +48,7 @@ pub(crate) struct RowPredicate {
     is_name: bool,
 }
 
-/// The roles of a table's columns.
+/// How an import uses each column of a table, as derived from the mapping.
 #[derive(Clone, Debug)]
 pub(crate) struct TablePlan {
     pub(crate) mapping: Mapping,

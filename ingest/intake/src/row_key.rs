@@ -47,7 +47,7 @@ pub struct SubjectChoice {
 pub struct RepeatedSubjects {
     /// Number of rows that repeat an earlier subject.
     pub rows: u64,
-    /// The first repeated subject.
+    /// The first subject that was found in more than one row.
     pub subject: String,
     /// The first two lines on which `subject` occurs.
     pub lines: [u64; 2],

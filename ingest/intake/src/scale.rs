@@ -18,7 +18,7 @@ pub struct ScaleFactor {
     decimal: DecimalNumber,
 }
 
-/// `digits` × 10 ^ `power`.
+/// An exact decimal number, with the value `digits` × 10 ^ `power`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct DecimalNumber {
     digits: i128,
@@ -26,7 +26,7 @@ struct DecimalNumber {
 }
 
 impl ScaleFactor {
-    /// Reads a factor.
+    /// Parses the non-zero decimal by which imported numbers are multiplied.
     ///
     /// # Errors
     ///

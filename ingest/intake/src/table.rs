@@ -223,7 +223,7 @@ pub(crate) type Rows = Box<dyn Iterator<Item = Result<Row, TableError>>>;
 pub struct Table {
     /// The column names found in the first rows.
     pub columns: Vec<Arc<str>>,
-    /// The first rows.
+    /// The table's first rows, read ahead as a sample.
     pub first: Vec<Row>,
     /// Messages for the user about parts of the file that were skipped so far.
     pub left_out: Vec<String>,
@@ -231,7 +231,7 @@ pub struct Table {
     pub renamed: Vec<RenamedPredicate>,
     /// The cell separator, if the file is delimited text.
     pub(crate) separator: Option<u8>,
-    /// Whether the file names its columns.
+    /// Whether the file has a header with column names.
     pub has_header: bool,
     /// Whether reading ahead reached the end of the table.
     pub(crate) is_whole: bool,

@@ -125,7 +125,7 @@ impl<R: Read> TextReader<R> {
     }
 }
 
-/// A line of Windows-1252 as UTF-8.
+/// Decodes a line of Windows-1252 bytes to a string.
 pub fn from_windows_1252(line: &[u8]) -> String {
     WINDOWS_1252
         .decode_without_bom_handling(line)

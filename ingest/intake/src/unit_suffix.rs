@@ -49,9 +49,9 @@ const PARTIAL: [&str; 13] = [
 /// A column of numbers whose name ends in a unit.
 #[derive(Debug)]
 pub struct NamedUnit {
-    /// The column's name.
+    /// The column name that ends in a unit, such as `elevation_ft`.
     pub column: String,
-    /// The column's predicate.
+    /// The predicate under which the column's numbers are claimed.
     pub predicate: String,
     /// The unit, as a template for the column's rule.
     pub unit: Template,

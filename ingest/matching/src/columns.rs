@@ -49,9 +49,9 @@ pub(crate) struct ColumnAlignment {
 /// One source's column in a group of equivalent columns.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SourceColumn {
-    /// The name of the source.
+    /// The name of the source that has this column.
     pub source: String,
-    /// The name of the column.
+    /// The name that the source gives to this column.
     pub name: String,
     /// The sources whose columns in the group have nearly the same numbers before unit conversion,
     /// closest first. 5,000 and 5 thousand do not qualify.

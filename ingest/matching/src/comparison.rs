@@ -9,7 +9,7 @@ use crate::texts::{self, TripleSet, TripleWeights};
 /// Minimum number of periods for values to count as a time series.
 const SERIES_PERIODS_MIN: usize = 3;
 
-/// A table, ready for comparisons.
+/// Data precomputed from a table to measure how similar any two of its rows are.
 pub(crate) struct RowComparer {
     pub(crate) table: FinishedTable,
     triple_weights: TripleWeights,
@@ -17,7 +17,7 @@ pub(crate) struct RowComparer {
     /// The sorted numbers of each column.
     numbers: Vec<NumberColumn>,
     units: UnitConversions,
-    /// [`FinishedTable::column_rarities`], once the columns are joined.
+    /// How distinctive each joined column is, from 0 to 1: see [`FinishedTable::column_rarities`].
     pub(crate) rarities: Vec<f32>,
 }
 

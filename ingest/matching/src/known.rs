@@ -24,7 +24,7 @@ impl JoinedNames {
         self.roots.get(name).map_or(name, String::as_str)
     }
 
-    /// Whether two names are connected.
+    /// Whether two names are known to mean the same thing, directly or through other names.
     pub fn joins(&self, [one, other]: [&str; 2]) -> bool {
         self.root(one) == self.root(other)
     }

@@ -55,7 +55,7 @@ use weights::FeatureWeights;
 /// The options and prior knowledge for matching.
 #[derive(Clone, Debug, Default)]
 pub struct MatchTerms {
-    /// The lowest score of a proposal.
+    /// The lowest match probability at which an alias is proposed.
     pub score_min: f64,
     /// Whether two rows of one source may be the same.
     pub within_sources: bool,
@@ -74,7 +74,7 @@ pub struct MatchTerms {
 pub struct ProposedAlias {
     /// The name that would become an alias.
     pub from: String,
-    /// The preferred name.
+    /// The preferred one of the two names, to which the alias would point.
     pub to: String,
     /// The match probability, from 0 to 1, rounded to two decimals.
     pub score: f64,
@@ -85,7 +85,7 @@ pub struct ProposedAlias {
 /// A subject that seems to name different things in different sources.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct SuspectSubject {
-    /// The subject.
+    /// The subject that the sources seem to use for different things.
     pub subject: String,
     /// A human-readable summary of how the sources differ.
     pub reason: String,
@@ -96,7 +96,7 @@ pub struct SuspectSubject {
 pub struct TableMatches {
     /// The likely aliases of subjects, the best first.
     pub rows: Vec<ProposedAlias>,
-    /// The likely aliases of columns.
+    /// The proposed aliases between columns that seem to mean the same thing.
     pub columns: Vec<ProposedAlias>,
     /// Subjects that seem to name different things in different sources, sorted by subject.
     pub suspects: Vec<SuspectSubject>,

@@ -22,7 +22,7 @@ pub(crate) struct RowSubject<'t> {
     pub(crate) id_column: Option<u32>,
 }
 
-/// Classifies the subject of each row.
+/// Classifies each row's subject as a name, an id, or a repeat of the row's cells.
 pub(crate) fn subjects_of(table: &FinishedTable) -> Vec<RowSubject<'_>> {
     let mut counts = BTreeMap::<&SourceSet, [f32; 2]>::new();
     let mut siblings = BTreeMap::<&str, f32>::new();

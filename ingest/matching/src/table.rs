@@ -23,7 +23,7 @@ pub struct StatedCell<'a> {
     pub column: &'a str,
     /// When the value holds. Only values of the same period are compared.
     pub period: PeriodEnds,
-    /// The value.
+    /// The value that the source states for this subject and column.
     pub value: StatedValue<'a>,
     /// The unit of a numeric value; empty if it has none.
     pub unit: &'a str,

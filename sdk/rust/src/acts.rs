@@ -9,10 +9,10 @@ use model::acts::DraftedClaim;
 use serde::Serialize;
 use serde_json::json;
 
-/// The result of a completed act.
+/// The claims that an act, such as a decision or a correction, created and retracted.
 #[derive(Debug, Default, Serialize)]
 pub struct ActReceipt {
-    /// The new claims.
+    /// The claims that the act created.
     pub stated: Vec<AffectedClaim>,
     /// The claims that were retracted, whether they counted or not.
     pub retracted: Vec<AffectedClaim>,

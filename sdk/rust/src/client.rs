@@ -249,7 +249,7 @@ impl NodeClient {
         Ok(self.transport.stream(response, silence))
     }
 
-    /// Posts `body` to `path`.
+    /// Sends `body` to `path` on the node as a POST request, with the content type `kind`.
     ///
     /// # Errors
     ///

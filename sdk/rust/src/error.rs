@@ -13,13 +13,13 @@ pub enum ClientError {
     /// The URL's scheme is neither HTTP nor HTTPS.
     #[error("a node's URL must begin with http:// or https://, not {url:?}")]
     UnknownScheme {
-        /// The URL of the node.
+        /// The given URL, which begins with neither `http://` nor `https://`.
         url: String,
     },
     /// The URL cannot be parsed.
     #[error("{url} is not a node's URL")]
     MalformedUrl {
-        /// The URL of the node.
+        /// The text that could not be parsed as a node's URL.
         url: String,
     },
     /// The path is invalid, or the parameters are too long for a URL. Nothing was sent.
@@ -31,9 +31,9 @@ pub enum ClientError {
     /// The file of certificate authorities cannot be read, or holds none.
     #[error("cannot use the certificate authorities in {file}")]
     AuthorityFile {
-        /// The file.
+        /// The path of the CA certificate file that could not be used.
         file: PathBuf,
-        /// The cause.
+        /// The error from loading the CA certificate file.
         source: Cause,
     },
     /// The system has no trusted CA certificates. Pass a CA file instead.
@@ -45,43 +45,43 @@ pub enum ClientError {
     /// The host name does not resolve. Nothing was sent.
     #[error("cannot resolve the host name in {url}")]
     UnknownHost {
-        /// The URL of the node.
+        /// The node URL whose host name did not resolve.
         url: String,
-        /// The cause.
+        /// The error from resolving the host name.
         source: Cause,
     },
     /// The connection was refused. Nothing was sent.
     #[error("no server listens at {url}")]
     NoListener {
-        /// The URL of the node.
+        /// The node URL at which the connection was refused.
         url: String,
     },
     /// The server's certificate was refused. Nothing was sent.
     #[error("{url} is not trusted")]
     Untrusted {
-        /// The URL of the node.
+        /// The URL of the node whose certificate was rejected.
         url: String,
         /// The reason why the certificate was rejected.
         fault: CertificateFault,
-        /// The cause.
+        /// The underlying TLS error that rejected the certificate.
         source: Cause,
     },
     /// No complete response arrived. A write may have been stored; resending a record is safe.
     #[error("no answer from {url}")]
     NoAnswer {
-        /// The URL of the node.
+        /// The URL of the node that sent no complete response.
         url: String,
-        /// The cause.
+        /// The error that prevented a complete response.
         source: Cause,
     },
     /// The node responded with an error: see [`ClientError::is_refusal`].
     #[error("{description}")]
     Problem {
-        /// The HTTP status.
+        /// The HTTP status code of the error response.
         status: u16,
         /// The stable code of the problem, such as `not_found`. A proxy sends none.
         code: Option<String>,
-        /// The problem in one line.
+        /// A one-line message that describes the error response.
         description: String,
     },
     /// An act could apply to several periods. Retry with one of them, or with `all`.
@@ -89,7 +89,7 @@ pub enum ClientError {
     AmbiguousPeriod {
         /// The periods that the act could apply to.
         periods: Vec<ShownPeriod>,
-        /// The problem in one line.
+        /// A one-line message which says that the period is ambiguous.
         description: String,
     },
     /// An act, or one of its records, is invalid.
@@ -110,9 +110,9 @@ pub enum ClientError {
     /// A feed's connection was interrupted. Resume from its cursor.
     #[error("the feed from {url} was interrupted")]
     FeedBroken {
-        /// The URL of the node.
+        /// The URL of the node that was serving the feed.
         url: String,
-        /// The cause.
+        /// The error that interrupted the feed's connection.
         source: Cause,
     },
     /// The node closed a feed that should have continued. Resume from its cursor.

@@ -21,7 +21,7 @@ const RETRIES: RetryPolicy = RetryPolicy {
     wait_max: Duration::from_secs(5),
 };
 
-/// An event from a feed.
+/// A line or a keep-alive received from a node's feed of records.
 #[derive(Debug)]
 pub enum FeedEvent<'a> {
     /// A line of the feed, both raw and parsed.
@@ -50,7 +50,7 @@ pub struct FeedStream<'a> {
     order: VecDeque<String>,
 }
 
-/// How one connection ended.
+/// How one connection to a node's feed ended.
 enum FeedEnding {
     /// The node ended the response normally.
     Whole,

@@ -22,11 +22,11 @@ pub enum AnswerMark {
 /// An HTTP response with any status.
 #[derive(Debug)]
 pub struct NodeReply {
-    /// The HTTP status.
+    /// The HTTP status code of the node's response.
     pub status: u16,
     /// The `Retry-After` header: how long to wait before retrying.
     pub retry_after: Option<Duration>,
-    /// The body.
+    /// The raw bytes of the HTTP response body.
     pub body: Vec<u8>,
 }
 

@@ -15,7 +15,7 @@ pub struct RetryPolicy {
     pub wait_max: Duration,
 }
 
-/// How one attempt ended.
+/// The outcome of one attempt, which tells the retry loop whether to try again.
 #[derive(Debug)]
 pub enum Attempt<T> {
     /// The result is final: a retry would not change it.

@@ -66,7 +66,7 @@ impl HttpTransport {
             .block_on(async { within(wait_max, request.send()).await })
     }
 
-    /// Reads a whole body.
+    /// Reads a whole HTTP response body, failing if it exceeds `ANSWER_BYTES_MAX`.
     pub(crate) fn read(&self, mut response: Response) -> Result<Vec<u8>, Cause> {
         // Read on the connection's thread, to avoid a thread switch for each chunk.
         let body = self.runtime.spawn(async move {

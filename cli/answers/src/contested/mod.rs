@@ -308,7 +308,7 @@ impl ContestedCommand {
         Ok(show.console.line(hint)?)
     }
 
-    /// Says how many questions were found.
+    /// Formats the sentence that says how many contested questions were found.
     fn total(&self, count: u64) -> String {
         let questions = counted(count, "question");
         match (self.kind.map(ConflictKind::as_str), count) {

@@ -29,7 +29,7 @@ pub struct ActOptions {
     #[arg(long = "type", value_name = "TYPE")]
     #[arg(value_parser = ["Text", "Number", "Boolean", "Reference"], ignore_case = true)]
     pub object_type: Option<String>,
-    /// The signing key, and the time.
+    /// The flags that choose the signing key and the timestamp to sign.
     #[command(flatten)]
     pub signing: SigningOptions,
 }

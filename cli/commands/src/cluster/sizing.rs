@@ -109,7 +109,7 @@ struct SizingFigure {
 }
 
 impl SizingCommand {
-    /// Prints what each node needs.
+    /// Prints the estimated hardware that each node needs for the workload.
     ///
     /// # Errors
     ///

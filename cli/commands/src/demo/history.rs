@@ -19,12 +19,12 @@ pub struct DemoHistory {
     pub failed_writes: u64,
 }
 
-/// A claim that was acknowledged.
+/// A claim that a demo writer sent and a node acknowledged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AcknowledgedClaim {
-    /// The claim's id.
+    /// The record id of the acknowledged claim.
     pub id: RecordId,
-    /// The claim's subject.
+    /// The subject of the acknowledged claim.
     pub subject: String,
     /// When the claim was acknowledged, on the writers' clock.
     pub at: Duration,

@@ -26,7 +26,7 @@ const TAIL_LINES: usize = 5;
 pub struct NodeLaunch {
     /// The path of a `stemedb` binary of any release.
     pub program: PathBuf,
-    /// The node's number and log.
+    /// The demo node's number, paths and addresses.
     pub place: DemoNodePlace,
     /// The settings, as environment variables.
     pub variables: Vec<(&'static str, String)>,
@@ -76,7 +76,7 @@ impl NodeProcess {
         Ok(Self { child, number })
     }
 
-    /// The process id.
+    /// The operating system's id for the node's process.
     pub fn pid(&self) -> u32 {
         self.child.id()
     }

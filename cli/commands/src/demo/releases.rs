@@ -14,7 +14,7 @@ const CLAIMS: &[u8] = include_bytes!("../../../../examples/countries/history.ndj
 /// A release of one of the demo's data packages, after its import.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct ImportedRelease {
-    /// The package and its version.
+    /// The name and version of the imported data package.
     pub(super) source: String,
     /// Number of claims in the release.
     pub(super) claims: usize,

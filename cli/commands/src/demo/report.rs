@@ -49,12 +49,12 @@ pub struct DemoReport {
     pub caught_up_in: Duration,
 }
 
-/// The node that was killed.
+/// The node that the demo killed while claims were being written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KilledNode {
-    /// The node's number, starting at 1.
+    /// The killed node's number in the demo, starting at 1.
     pub number: usize,
-    /// The node's id.
+    /// The id of the killed node.
     pub node_id: String,
     /// Whether the node was the leader of the control plane.
     pub led: bool,

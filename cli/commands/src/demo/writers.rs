@@ -156,7 +156,7 @@ impl<'a> DemoWriter<'a> {
         Ok(())
     }
 
-    /// A new, unique claim, signed.
+    /// Signs a new, unique claim on `subject`, and returns its id and bytes.
     fn claim(&self, subject: &str, n: u64) -> Result<(RecordId, Vec<u8>), InputRefusal> {
         let number = Text::new(n.to_string())?;
         let now = Timestamp::from_ms(self.clock.wall_ms());

@@ -10,7 +10,7 @@ use stemedb_client::NodeClient;
 use stemedb_client::typed::understood;
 use terminal::failure::CommandFailure;
 
-/// A subject and a predicate.
+/// The subject and predicate that identify a question.
 pub(super) type QuestionName = (String, String);
 
 /// A gold standard or a claim: who states which value.

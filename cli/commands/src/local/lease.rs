@@ -30,7 +30,7 @@ const LEASE_WAIT_MAX: Duration = STOP_WAIT_MAX.saturating_mul(2);
 pub(super) struct NodeLease {
     pub(super) node: PublishedNode,
     pub(super) key: AccessKey,
-    /// The canonical path of the folder.
+    /// The canonical path of the node's data folder.
     name: String,
     _lock: File,
 }

@@ -50,7 +50,7 @@ const NO_ANSWERS: [&str; 5] = [
     "i can't assist with",
 ];
 
-/// Why a claim is set aside.
+/// The reason why a claim looks suspicious enough to quarantine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum OddClaim {
     /// Another author stated nearly the same long text earlier, and neither claim cites a source.

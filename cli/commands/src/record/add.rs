@@ -38,7 +38,7 @@ pub struct SourceCommand {
         value_parser = source_class
     )]
     pub source_class: SourceClass,
-    /// The signing key and the time.
+    /// The flags that choose the signing key and the timestamp to sign.
     #[command(flatten)]
     pub signing: SigningOptions,
 }
@@ -54,7 +54,7 @@ pub struct EpochCommand {
     /// How it supersedes them: replaces, refines or corrects
     #[arg(long, value_name = "HOW", default_value = "replaces", value_parser = supersession)]
     pub how: Supersession,
-    /// The signing key and the time.
+    /// The flags that choose the signing key and the timestamp to sign.
     #[command(flatten)]
     pub signing: SigningOptions,
 }

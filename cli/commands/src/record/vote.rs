@@ -23,7 +23,7 @@ pub struct VoteCommand {
     /// The subject of the claim [default: looked up on the node]
     #[arg(long)]
     pub subject: Option<String>,
-    /// The signing key and the time.
+    /// The flags that choose the signing key and the timestamp to sign.
     #[command(flatten)]
     pub signing: SigningOptions,
 }

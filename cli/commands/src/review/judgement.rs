@@ -20,7 +20,7 @@ const REASON: &str = "judged in a review";
 /// Separates the values of a list in printed text.
 const LIST_SEPARATOR: &str = "; ";
 
-/// A curator's judgements in one review.
+/// Signs a curator's decisions during a review, and remembers the judged questions.
 pub(super) struct ReviewJudge<'a> {
     client: &'a NodeClient,
     signing: &'a SigningOptions,

@@ -67,7 +67,7 @@ pub struct RuleChangeOptions {
     /// Lists the answers that would change, and signs nothing
     #[arg(long)]
     pub dry_run: bool,
-    /// The signing key and the time.
+    /// The flags that choose the signing key and the timestamp to sign.
     #[command(flatten)]
     pub signing: SigningOptions,
 }

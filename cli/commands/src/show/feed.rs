@@ -117,7 +117,7 @@ struct ShownRecords {
 }
 
 impl ShownRecords {
-    /// Shows a line of the feed.
+    /// Prints one line of the record feed, as raw JSON or as readable text.
     fn line(
         &self,
         (line, value): (&str, &Value),

@@ -180,7 +180,7 @@ pub(crate) fn verify(path: &Path) -> Result<(VerifyReport, Vec<String>), Command
     Ok((report, Vec::new()))
 }
 
-/// The result of verifying a trace.
+/// The counts of records and signatures checked in a claim's trace, and the problems found.
 #[derive(Debug, Default)]
 struct TraceCheck {
     records: u64,

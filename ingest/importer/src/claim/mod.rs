@@ -392,7 +392,7 @@ fn word<T>(
         .ok_or_else(|| InputRefusal::new(RefusalCode::UnknownValue, field, expected()))
 }
 
-/// The optional fields of a line.
+/// The names of the optional fields in a JSON line of an import.
 const FIELDS: [&str; 12] = [
     "confidence",
     "lifecycle",

@@ -14,7 +14,7 @@ use terminal::text::{counted, grouped, harmless};
 /// Maximum subjects, cells or predicates listed in a message.
 const EXAMPLES_MAX: usize = 5;
 
-/// The cells to prune.
+/// The cells on which a source has earlier claims but its new file has none, kept for pruning.
 #[derive(Debug, Default)]
 pub(crate) struct DroppedCells(EntrySorter);
 
@@ -102,7 +102,7 @@ impl DroppedSummary {
         }
     }
 
-    /// Formats the summary for JSON output.
+    /// Formats the counts of subjects, cells and claims missing from the new file as JSON.
     pub(crate) fn json(&self, is_retracted: bool) -> serde_json::Value {
         serde_json::json!({
             "subjects": self.subjects.count,

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use terminal::text::{counted, grouped, harmless};
 
-/// Maximum lines printed of each kind.
+/// Maximum lines printed for each kind of note about unit conversions.
 const LINES_SHOWN: usize = 10;
 
 /// The report entry for one predicate and one written unit.

@@ -30,7 +30,7 @@ const SPOOL_BYTES_MAX: u64 = 4 << 30;
 /// Limit on the warnings about values that had to be converted.
 const REMARKS_MAX: usize = 10;
 
-/// Whether a file begins like Parquet.
+/// Whether a file's first bytes are a Parquet magic number.
 pub fn is_parquet(head: &[u8]) -> bool {
     // `PARE` marks encrypted Parquet, but a text file may begin with `PARENT`.
     head.starts_with(b"PAR1") || head.starts_with(b"PARE") && head.contains(&0)

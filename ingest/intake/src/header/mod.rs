@@ -31,7 +31,7 @@ pub(crate) struct SheetFacts {
 
 pub(crate) struct MergedArea {
     pub(crate) lines: RangeInclusive<u64>,
-    /// Whether the area spans several columns.
+    /// Whether the range of merged cells spans several columns.
     pub(crate) is_wide: bool,
 }
 

@@ -39,7 +39,7 @@ pub enum TextReason {
     Codes(String),
     /// The column mostly has words. Holds one of its numbers as an example.
     Words(String),
-    /// Only the column's name suggests codes.
+    /// Only the column's name suggests that its numbers are identifiers, not quantities.
     Name,
     /// Only the equal length of all the numbers suggests codes.
     Width,

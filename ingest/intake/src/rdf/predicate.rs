@@ -24,7 +24,7 @@ const KNOWN: [(&str, &str); 12] = [
 pub struct RenamedPredicate {
     /// The predicate's name in earlier imports of the file, such as `ex:size`.
     pub former: String,
-    /// The predicate's current name.
+    /// The name that this release gives to the RDF predicate.
     pub current: String,
 }
 

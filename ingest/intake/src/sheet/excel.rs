@@ -29,7 +29,7 @@ pub(super) struct ExcelBook {
 }
 
 impl ExcelBook {
-    /// Opens xlsx, whose `workbook.xml` is `settings`.
+    /// Opens an xlsx workbook. `settings` is the text of its `workbook.xml`.
     pub(super) fn xml(file: Bytes, settings: &str) -> Result<Self, TableError> {
         let book = Xlsx::new(Cursor::new(file)).map_err(TableError::damaged)?;
         let requests = ["fullCalcOnLoad=\"1\"", "fullCalcOnLoad=\"true\""];
@@ -39,7 +39,7 @@ impl ExcelBook {
         })
     }
 
-    /// Opens xlsb.
+    /// Opens a workbook in Excel's binary xlsb format.
     pub(super) fn binary(file: Bytes) -> Result<Self, TableError> {
         let book = Xlsb::new(Cursor::new(file)).map_err(TableError::damaged)?;
         Ok(Self {

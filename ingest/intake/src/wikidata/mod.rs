@@ -176,7 +176,7 @@ fn claim(
     claim
 }
 
-/// The claims of an entity.
+/// The claims read from one Wikidata entity.
 #[derive(Debug)]
 pub(crate) struct EntityClaims {
     pub(crate) claims: Vec<Value>,

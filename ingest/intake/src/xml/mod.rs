@@ -292,7 +292,7 @@ fn field_name(element: &XmlElement) -> Option<&str> {
     element.attribute("", "name").filter(|_| is_field)
 }
 
-/// The attributes that are data.
+/// The XML attributes that become cells: all but schema-instance attributes and a field's `name`.
 fn attributes(element: &XmlElement) -> impl Iterator<Item = (&str, &str)> {
     let is_field = field_name(element).is_some();
     let data = element.attributes.iter().filter(move |(name, _)| {

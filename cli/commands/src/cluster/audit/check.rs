@@ -16,7 +16,7 @@ const BEFORE_AN_ID: &str = r#"{"id":""#;
 /// How the answer to a repeated query compares with the audited answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AuditVerdict {
-    /// Both answers have the same digest.
+    /// The repeated query's answer has the digest that the audit log recorded.
     Same,
     /// Both answers have the same claims. The audited one may come from another lens version, with
     /// other rules or wording, so the digests cannot be compared.

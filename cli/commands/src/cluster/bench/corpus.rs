@@ -16,7 +16,7 @@ use terminal::failure::CommandFailure;
 const AGENTS: u64 = 64;
 /// The prefix of every generated subject.
 pub(crate) const SCHEME: &str = "bench://";
-/// The predicate of every claim.
+/// The predicate of every claim that the benchmark generates.
 pub(crate) const PREDICATE: &str = "states";
 
 /// The timestamp of every generated claim, in Unix milliseconds: the start of 2026. It is fixed so
@@ -34,7 +34,7 @@ pub(crate) struct ClaimShape {
     pub(crate) value_bytes: u32,
 }
 
-/// A claim, ready to be sent.
+/// A generated benchmark claim, signed and ready to be sent.
 #[derive(Clone, Debug)]
 pub(crate) struct SignedClaim {
     pub(crate) id: RecordId,

@@ -12,7 +12,7 @@ const REASONS_MAX: usize = 16;
 /// The highest recordable latency in microseconds. Slower requests are recorded as 15 minutes.
 const LATENCY_US_MAX: u64 = 900_000_000;
 
-/// An empty histogram of microseconds.
+/// Creates an empty histogram for request latencies in microseconds.
 pub(crate) fn histogram() -> Histogram<u64> {
     Histogram::new_with_max(LATENCY_US_MAX, DIGITS)
         .unwrap_or_else(|_| unreachable!("three digits can be kept"))

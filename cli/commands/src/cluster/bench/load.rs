@@ -31,7 +31,7 @@ const LOOK: Duration = Duration::from_millis(250);
 /// Maximum number of characters of an error response that are reported.
 const REASON_MAX: usize = 120;
 
-/// A request, ready to be sent.
+/// An HTTP request that the benchmark has built and can send.
 #[derive(Clone, Debug)]
 pub struct PreparedRequest {
     /// Index of the request's kind in the mix.
@@ -56,9 +56,9 @@ pub enum RequestBodyKind {
 /// The load generator's configuration: target nodes, credentials and concurrency.
 #[derive(Clone, Copy, Debug)]
 pub struct BenchClient<'a> {
-    /// Times the requests.
+    /// The clock that measures the latency of requests.
     pub clock: &'a dyn NodeClock,
-    /// Ends a run early.
+    /// The signal that ends a benchmark run early.
     pub stop: &'a StopRequest,
     /// `host:port` of each node. Connections are assigned to the nodes round-robin.
     pub nodes: &'a [String],
@@ -77,7 +77,7 @@ pub struct BenchClient<'a> {
 struct LoadRun<'a, N> {
     client: BenchClient<'a>,
     requests: &'a [PreparedRequest],
-    /// Requests per second.
+    /// The target load, in requests per second.
     rate: u32,
     /// For each request queue: a semaphore that gains a permit whenever a request is due, and the
     /// number of the next request to send.

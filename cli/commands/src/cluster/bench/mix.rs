@@ -5,10 +5,10 @@ use model::lens::Lens;
 use std::fmt;
 use std::str::FromStr;
 
-/// Maximum sum of all weights.
+/// Maximum sum of the weights in a benchmark's mix of request kinds.
 const WEIGHT_MAX: u32 = 1_000;
 
-/// One kind of request.
+/// A kind of request that the benchmark can send, such as a write or a query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RequestKind {
     /// `POST /v1/assert` of one new claim.

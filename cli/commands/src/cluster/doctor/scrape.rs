@@ -8,7 +8,7 @@ pub(super) struct ScrapedMetrics {
     pub(super) needs_key: bool,
 }
 
-/// One series and its value.
+/// One time series from a node's `/metrics`, with its value.
 #[derive(Clone, Debug)]
 struct MetricSeries {
     name: String,

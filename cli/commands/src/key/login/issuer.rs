@@ -20,7 +20,7 @@ const SCOPES: [&str; 2] = ["profile", "email"];
 /// without it.
 const GROUPS: &str = "groups";
 
-/// The issuer's discovery document.
+/// The discovery document in which an `OpenID` Connect issuer lists its endpoints.
 #[derive(Debug, Deserialize)]
 struct IssuerDescription {
     authorization_endpoint: String,
@@ -30,7 +30,7 @@ struct IssuerDescription {
     scopes_supported: Vec<String>,
 }
 
-/// One login at an issuer.
+/// The state of one login at an `OpenID` Connect issuer.
 pub(crate) struct IssuerSession {
     client: TokenIssuer,
     about: IssuerDescription,
@@ -105,7 +105,7 @@ impl IssuerSession {
         self.post(endpoint, &request)
     }
 
-    /// Exchanges a grant for tokens.
+    /// Posts an OAuth grant to the issuer's token endpoint, to obtain tokens.
     pub(crate) fn exchange(&self, grant: &[(&str, &str)]) -> Result<IssuerAnswer, CommandFailure> {
         let proof = [("code_verifier", self.verifier.as_str())];
         self.post(&self.about.token_endpoint, &[grant, &proof].concat())

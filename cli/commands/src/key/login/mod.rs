@@ -57,7 +57,7 @@ pub struct LoginPlace<'a> {
     pub client: &'a NodeClient,
     /// A client of the node's admin listener.
     pub admin: &'a NodeClient,
-    /// The key folder.
+    /// The key folder, in which the login is stored.
     pub keys: &'a Path,
 }
 

@@ -56,7 +56,7 @@ pub struct TableCommand {
 }
 
 impl TableCommand {
-    /// Fetches the table, and writes it.
+    /// Fetches the table of winning values, and writes it to a file or the console.
     ///
     /// # Errors
     ///
