@@ -9,7 +9,7 @@ const FORWARDED: &str = "x-forwarded-for";
 /// The headers that show that a request passed through a proxy.
 const FORWARDING: [&str; 3] = ["forwarded", FORWARDED, "x-forwarded-proto"];
 
-/// The networks of known proxies.
+/// The IP networks of the proxies that are trusted to report a client's address.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProxyNetworks(Vec<IpNet>);
 

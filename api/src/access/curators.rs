@@ -28,7 +28,7 @@ impl CuratorReaches {
 }
 
 impl GuardedDatabase<'_> {
-    /// The curators, with their subjects.
+    /// Returns each curator with the subjects that it may curate.
     pub(crate) fn curators(self) -> CuratorReaches {
         let reach = |curator: &DatedRuling| {
             let prefixes = curator.prefixes.iter();

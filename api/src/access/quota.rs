@@ -28,7 +28,7 @@ const CLOSED_FOR: Duration = Duration::from_secs(10);
 /// A client's usage, either in one second or in total.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct QuotaUse {
-    /// The number of requests.
+    /// The number of requests that the client sent.
     pub requests: u64,
     /// Bytes, sent and received.
     pub bytes: u64,

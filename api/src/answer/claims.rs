@@ -100,7 +100,7 @@ impl<'a> NumberedClaims<'a> {
             .collect()
     }
 
-    /// The claim that won.
+    /// Renders the claim that the lens chose as the winner.
     pub(super) fn winner(&self, decision: &lens::WinningClaim) -> Option<Claim> {
         self.ranked(&decision.winner)
     }

@@ -9,7 +9,7 @@ use model::{Question, RecordId};
 /// A request to draft one round of an act's records.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ActPlan {
-    /// The act that the client requested.
+    /// The change that the agent wants to make to its own claims.
     pub order: ActOrder,
     /// The subjects whose aliases are followed.
     pub within: SubjectScope,
@@ -20,7 +20,7 @@ pub struct ActPlan {
 /// A request for the effect of a stored claim.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EffectPlan {
-    /// The id of the claim.
+    /// The id of the stored claim whose effect is requested.
     pub claim: RecordId,
     /// The subject and predicate of the claim.
     pub question: Question,
@@ -31,7 +31,7 @@ pub struct EffectPlan {
 /// The records drafted in one round of an act.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ActRound {
-    /// The records, and their effect.
+    /// The unsigned records to sign, and their effect on the agent's earlier claims.
     pub draft: ActDraft,
     /// The cursor for the next round, if there is one.
     pub cursor: Option<String>,

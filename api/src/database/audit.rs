@@ -80,7 +80,7 @@ pub struct ServedRequest {
     pub agent: Option<String>,
     /// The name of the client's access key.
     pub key: Option<String>,
-    /// Method, path and parameters.
+    /// The request's HTTP method, path and query parameters.
     pub request: String,
     /// The request body, kept only for an operator's requests.
     pub body: Option<String>,

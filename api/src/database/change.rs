@@ -22,7 +22,7 @@ pub enum ChangeError {
 pub enum LoginError {
     /// The token has expired, or does not come from the issuer for this cluster.
     Refused(&'static str),
-    /// No grant matches the named person.
+    /// The person who tried to log in, named here, has been granted no rights.
     NothingGranted(String),
     /// The issuer's signing keys could not be fetched.
     Unreachable(String),

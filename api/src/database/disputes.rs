@@ -70,7 +70,7 @@ pub struct AnsweredDispute {
 pub struct WorstConflict {
     /// How the values differ.
     pub kind: ConflictKind,
-    /// The skeptic's verdict.
+    /// How contested the question is, according to the lens `skeptic`.
     pub verdict: ConflictVerdict,
     /// Whether a curator has decided, and no later claim disagrees.
     pub is_settled: bool,

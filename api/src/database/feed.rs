@@ -19,7 +19,7 @@ pub struct FeedPlan {
     pub filter: ClaimFilter,
     /// Only records whose `kind` field has this value.
     pub kind: Option<&'static str>,
-    /// Where the feed begins.
+    /// The point in the feed from which the subscriber receives records.
     pub from: FeedStart,
     /// Whether to keep streaming after all existing records are sent.
     pub follow: bool,
@@ -27,7 +27,7 @@ pub struct FeedPlan {
     pub client: Option<ClientNetwork>,
 }
 
-/// Where a subscriber begins.
+/// The point in the feed of accepted records at which a subscription starts.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub enum FeedStart {
     /// Starts with the records accepted from now on.
@@ -84,11 +84,11 @@ pub enum FeedNotice {
 /// An accepted record, shared by all subscribers.
 #[derive(Debug)]
 pub struct FeedRecord {
-    /// The id of the record.
+    /// The id of the accepted record.
     pub id: RecordId,
     /// When the record was accepted; provisional until a cursor follows.
     pub received_at: Stamp,
-    /// Body and signatures.
+    /// The record's body, with one signature per author.
     pub envelope: Envelope,
     /// The approximate size of the record.
     pub bytes: usize,

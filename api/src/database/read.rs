@@ -26,7 +26,7 @@ pub struct QuestionSelection {
     pub subject: Option<Subject>,
     /// A byte prefix of the subject.
     pub prefix: Option<Subject>,
-    /// The predicate.
+    /// Selects only questions with this predicate.
     pub predicate: Option<Predicate>,
     /// Only claims similar to this vector or image. The search may miss some matches.
     pub near: Option<SimilarityQuery>,
@@ -115,7 +115,7 @@ pub enum ValidAt {
     /// Like [`ValidAt::AsOf`], but if no claim counts then, uses the latest period in which one
     /// does.
     Latest,
-    /// Valid at the given moment.
+    /// Only claims that are valid at the given moment are candidates.
     Moment(ValidTime),
 }
 
@@ -155,9 +155,9 @@ pub struct QueryPlan {
     pub as_of: Option<Stamp>,
     /// The time at which a claim must be valid to be a candidate for the answer.
     pub valid_at: ValidAt,
-    /// How fast weights decay.
+    /// How fast the weight of a claim decays with age.
     pub half_life: HalfLife,
-    /// How many owners must respond.
+    /// How many of a partition's owners must respond to the read.
     pub consistency: Consistency,
     /// The greatest [`AnswerPage::freshness_ms`] that the client accepts.
     pub max_staleness_ms: Option<u64>,
@@ -309,7 +309,7 @@ pub struct AnswerPage {
     pub lenses: LensSettings,
     /// The epoch of the placement table; 0 in a cluster of one.
     pub placement_epoch: u64,
-    /// How many copies were consulted.
+    /// How many copies of the data were read to answer the query.
     pub copies_consulted: u16,
     /// How stale the data read may be, in milliseconds; `None` if that is unknown.
     pub freshness_ms: Option<u64>,
@@ -387,7 +387,7 @@ impl AnswerPage {
 /// A question with too many claims for one answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AbridgedQuestion {
-    /// The question.
+    /// The subject and predicate that have too many claims.
     pub question: Question,
     /// The number of claims that were ignored, all accepted before those that count.
     pub claims_left_out: u64,
@@ -396,7 +396,7 @@ pub struct AbridgedQuestion {
 /// A question that this node cannot answer because a claim is damaged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DamagedQuestion {
-    /// The question.
+    /// The subject and predicate of the damaged claim.
     pub question: Question,
     /// The human-readable position of the first damaged claim.
     pub position: String,
@@ -405,7 +405,7 @@ pub struct DamagedQuestion {
 /// A question as a lens resolved it. The numbers in `resolution` are indexes into `claims`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ResolvedQuestion {
-    /// The subject and predicate.
+    /// The subject and predicate that the lens resolved.
     pub question: Question,
     /// The period that this answer covers, if it was chosen from the question's timeline.
     pub period: Option<Validity>,
@@ -518,7 +518,7 @@ pub struct ClaimView {
 pub struct DefinedPredicate {
     /// The id of the defining record.
     pub id: RecordId,
-    /// The definition.
+    /// The predicate's meaning, cardinality, type and unit, as the curator signed them.
     pub definition: PredicateDefinition,
 }
 
@@ -534,7 +534,7 @@ pub struct RulePlan {
 /// A predicate rule that is in force.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListedRule {
-    /// The rule.
+    /// The curator's order of sources, fallback and synonyms for the predicate.
     pub known: Arc<KnownRule>,
     /// The rule that overrides this one: it has the same prefix, under a more preferred name of the
     /// predicate.
@@ -544,7 +544,7 @@ pub struct ListedRule {
 /// A record as it was signed, and when it was accepted.
 #[derive(Clone, Debug, PartialEq)]
 pub struct StoredEnvelope {
-    /// Body and signatures.
+    /// The record's body, with one signature per author.
     pub envelope: Envelope,
     /// When a node accepted the record.
     pub received_at: Stamp,

@@ -13,13 +13,13 @@ pub struct ReviewPlan {
     pub table: TablePlan,
     /// Fixes the order in which questions are drawn.
     pub seed: u64,
-    /// The number of questions to draw.
+    /// The number of questions to draw at random for a curator to judge.
     pub questions: usize,
     /// Whether rules and tolerances are proposed.
     pub proposes: bool,
 }
 
-/// The state of a review.
+/// The progress of a curator's review of sampled questions, with the questions to judge next.
 #[derive(Debug)]
 pub struct ReviewState {
     /// The next questions to judge.
@@ -59,14 +59,14 @@ pub struct ProposedDefinition {
     /// The current definition with the proposed tolerance applied. Its authors and timestamp are
     /// placeholders.
     pub definition: PredicateDefinition,
-    /// The tolerance.
+    /// How far the predicate's numbers may differ and still agree.
     pub tolerance: Tolerance,
 }
 
 /// A page of the cells that curators have decided, newest first.
 #[derive(Debug)]
 pub struct DecisionPage {
-    /// The cells.
+    /// The decided cells on this page, each a question in one period.
     pub cells: Vec<DecidedCell>,
     /// The number of decided cells across all pages.
     pub total: u64,
@@ -81,7 +81,7 @@ pub struct DecisionPage {
 pub struct DecidedCell {
     /// The period of the decision; `None` means all time.
     pub period: Option<ShownPeriod>,
-    /// The answer in that period.
+    /// The question's answer in the period that the curator decided.
     pub answer: ResolvedQuestion,
     /// The decisions and gold standards in force on this cell, by any curator.
     pub statements: Vec<ClaimView>,

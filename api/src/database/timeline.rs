@@ -45,9 +45,9 @@ pub struct ChangesPlan {
     /// The questions, how they are resolved, and the maximum number of changes. Its `as_of` is
     /// ignored.
     pub terms: QueryPlan,
-    /// The earlier time.
+    /// The earlier of the two times whose answers are compared.
     pub from: Stamp,
-    /// The later time.
+    /// The later of the two times whose answers are compared.
     pub to: Stamp,
     /// Whether to compare only subjects that got a claim between the two times.
     pub only_claimed: bool,
@@ -76,7 +76,7 @@ pub struct ChangesPage {
 /// The answers to one question at two times.
 #[derive(Debug)]
 pub struct AnswerChange {
-    /// The subject and predicate.
+    /// The subject and predicate whose answers are compared.
     pub question: Question,
     /// The period that changed; `None` for the answers at the plan's `valid_at`.
     pub period: Option<Validity>,

@@ -7,7 +7,7 @@ use model::{RecordId, Stamp};
 /// that they can be verified elsewhere.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RecordTrace {
-    /// The record.
+    /// The record being traced, with its signatures.
     pub record: StoredEnvelope,
     /// The record's ancestors by `parent_hash`, nearest first.
     pub ancestry: Vec<StoredEnvelope>,
@@ -40,9 +40,9 @@ pub enum HiddenAncestors {
 /// A source or an epoch that a claim names.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NamedEvidence {
-    /// The id of the record.
+    /// The id of the source or epoch that the claim names.
     pub id: RecordId,
-    /// The record, if it is known.
+    /// The signed source or epoch; `None` if its record is unknown.
     pub record: Option<StoredEnvelope>,
     /// The retractions of a source, or the epochs that supersede an epoch.
     pub judgements: Vec<JudgingRecord>,
@@ -51,7 +51,7 @@ pub struct NamedEvidence {
 /// A record that retracts or supersedes another, and whether it takes effect.
 #[derive(Clone, Debug, PartialEq)]
 pub struct JudgingRecord {
-    /// The record.
+    /// The signed record that retracts or supersedes the other.
     pub record: StoredEnvelope,
     /// Whether a curator or an author of the target signed this record.
     pub counts: bool,

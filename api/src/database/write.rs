@@ -18,7 +18,7 @@ pub struct SubmitTerms {
 /// The receipt for an accepted envelope.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WriteReceipt {
-    /// The id of the record.
+    /// The id of the record that was accepted.
     pub id: RecordId,
     /// Whether the record is new, and how durable it is.
     pub outcome: SubmitOutcome,
@@ -96,7 +96,7 @@ pub enum SubmitError {
     Unavailable {
         /// The record is durable on at least this many nodes.
         durable: u16,
-        /// The number of copies required.
+        /// The number of copies required to acknowledge the write.
         wanted: u16,
         /// A human-readable description of the nodes that did not respond.
         who: String,

@@ -23,9 +23,9 @@ pub(crate) const CONSTRAINTS_LENS: Lens = Lens {
 /// The kind of a constraint, given by its predicate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Binding {
-    /// The value must be used.
+    /// The agent must use the constraint's value.
     MustUse,
-    /// The value must not be used.
+    /// The agent must not use the constraint's value.
     Forbidden,
 }
 

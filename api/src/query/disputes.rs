@@ -21,7 +21,7 @@ pub(crate) struct ContestedRequest {
     pub(crate) parameters: QueryParameters,
 }
 
-/// A request for authors.
+/// A parsed request for statistics on the authors of claims.
 #[derive(Debug)]
 pub(crate) struct AuthorsRequest {
     pub(crate) limit: usize,

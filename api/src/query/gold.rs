@@ -39,7 +39,7 @@ pub(crate) fn gold(
     Ok(((after.unwrap_or(Stamp::ZERO), limit), curator(&parameters)?))
 }
 
-/// Reads the parameter `curator`.
+/// Parses the query parameter `curator` as a public key; `None` if it is absent.
 pub(crate) fn curator(parameters: &QueryParameters) -> Result<Option<AgentId>, RequestFault> {
     let expected = "64 lower-case hex digits";
     parameters.get("curator", RefusalCode::BadHex, expected, AgentId::from_hex)

@@ -49,7 +49,7 @@ impl QueryParameters {
         Ok(Self(parameters))
     }
 
-    /// A parameter as text.
+    /// Returns the decoded value of the query parameter `name`; `None` if it is absent.
     pub(crate) fn text(&self, name: &str) -> Option<&str> {
         self.0
             .iter()

@@ -22,7 +22,7 @@ pub(crate) struct PastRequest {
     pub(crate) parameters: QueryParameters,
 }
 
-/// A request for changed answers.
+/// A parsed request for the answers that differ between two times.
 #[derive(Debug)]
 pub(crate) struct ChangesRequest {
     pub(crate) common: PastRequest,

@@ -20,7 +20,7 @@ use axum::http::HeaderMap;
 use model::{InputRefusal, RefusalCode};
 use utoipa_axum::routes;
 
-/// The routes of this file.
+/// Returns the routes for operators, such as erasure, backup and cluster changes.
 pub(super) fn routes() -> DescribedRoutes {
     DescribedRoutes::default()
         .routes(routes!(erase))

@@ -150,7 +150,7 @@ pub(super) fn note(
     });
 }
 
-/// The routes of this file.
+/// Returns the routes that search the audit log.
 pub(super) fn routes() -> DescribedRoutes {
     DescribedRoutes::default()
         .routes(routes!(audit))

@@ -52,7 +52,7 @@ pub(crate) struct HandlerState {
     agents: KnownAgents,
 }
 
-/// The state of the routers.
+/// A shared handle to the state that the HTTP routers pass to every handler.
 pub(crate) type SharedState = Arc<HandlerState>;
 
 /// A handler's context: the shared state, and the rights of one request.
@@ -154,12 +154,11 @@ impl HandlerState {
         AdmittedAccess(ring.admit(token, now))
     }
 
-    /// Forwards to [`crate::database::DatabaseKeys::issuer`].
+    /// Returns the identity provider that issues login tokens, if there is one.
     pub(crate) fn issuer(&self) -> Option<TokenIssuer> {
         self.database.issuer()
     }
 
-    /// Forwards to [`crate::database::DatabaseKeys::takes_logins`].
     pub(crate) fn takes_logins(&self) -> bool {
         self.database.takes_logins()
     }
@@ -175,7 +174,6 @@ impl HandlerState {
         Ok(self.database.log_in(tokens).await?)
     }
 
-    /// Forwards to [`crate::database::DatabaseHealth::is_zone_cut_off`].
     pub(crate) fn is_zone_cut_off(&self) -> bool {
         self.database.is_zone_cut_off()
     }
@@ -187,37 +185,37 @@ impl HandlerState {
         AppendHeaders(self.database.has_lost_records().then_some(header))
     }
 
-    /// Forwards to [`crate::database::DatabaseKeys::meter`].
+    /// Returns the meter that counts each client's usage against its quota.
     pub(crate) fn meter(&self) -> Arc<QuotaMeter> {
         self.database.meter()
     }
 
-    /// Forwards to [`crate::database::DatabaseHealth::monotonic`].
+    /// Reads the node's monotonic clock.
     pub(crate) fn monotonic(&self) -> Duration {
         self.database.monotonic()
     }
 
-    /// Forwards to [`crate::database::DatabaseHealth::wall_ms`].
+    /// Reads the node's wall clock, in milliseconds.
     pub(crate) fn wall_ms(&self) -> u64 {
         self.database.wall_ms()
     }
 
-    /// Forwards to [`crate::database::DatabaseHealth::observe`].
+    /// Records an HTTP event in the node's metrics.
     pub(crate) fn observe(&self, observation: HttpObservation<'_>) {
         self.database.observe(observation);
     }
 
-    /// Forwards to [`crate::database::DatabaseAudit::note_request`].
+    /// Records a request other than a query in the audit log.
     pub(crate) fn note_request(&self, served: ServedRequest) {
         self.database.note_request(served);
     }
 
-    /// Forwards to [`crate::database::DatabaseHealth::identity`].
+    /// Returns this node's id and program version.
     pub(crate) fn identity(&self) -> NodeIdentity {
         self.database.identity()
     }
 
-    /// Forwards to [`crate::database::DatabaseHealth::versions`].
+    /// Returns the format and protocol versions that this node supports and uses.
     pub(crate) fn versions(&self) -> Versions {
         self.database.versions()
     }

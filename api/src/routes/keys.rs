@@ -12,7 +12,7 @@ use axum::body::Body;
 use axum::http::HeaderMap;
 use utoipa_axum::routes;
 
-/// The routes of this file.
+/// Returns the routes that list, create, update, rotate and revoke access keys.
 pub(super) fn routes() -> DescribedRoutes {
     DescribedRoutes::default()
         .routes(routes!(keys, create_key))

@@ -83,7 +83,7 @@ impl RequestMeter {
         Ok(turn)
     }
 
-    /// Counts the body of a request.
+    /// Counts the bytes of a request's body towards the client's quota.
     pub(super) fn count(&mut self, body: Body) -> Body {
         match body.size_hint().exact() {
             Some(bytes) if bytes <= BYTES_AT_ONCE => {

@@ -31,7 +31,7 @@ pub(crate) struct ClusterOverview {
     keys: Option<Vec<ListedKey>>,
 }
 
-/// The routes of this file.
+/// Returns the routes that show a client's own rights and an overview of the cluster.
 pub(super) fn routes() -> DescribedRoutes {
     DescribedRoutes::default()
         .routes(routes!(own_rights))

@@ -75,7 +75,7 @@ pub(crate) async fn metrics(
     ))
 }
 
-/// This document.
+/// Get the OpenAPI description of this API.
 #[utoipa::path(
     get, path = "/v1/openapi.json", tag = "probe",
     responses(

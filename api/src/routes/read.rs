@@ -40,7 +40,7 @@ const RECEIVED_AT: HeaderName = HeaderName::from_static("stemedb-received-at");
 /// The header that gives the state of a vote's target on this node.
 const TARGET: HeaderName = HeaderName::from_static("stemedb-target");
 
-/// The routes of this file.
+/// Returns the routes that answer queries and fetch a record by id.
 pub(super) fn routes() -> DescribedRoutes {
     DescribedRoutes::default()
         .routes(routes!(query, long_query))

@@ -18,7 +18,7 @@ use model::record::{Predicate, PredicateRule, Subject};
 use model::{InputRefusal, Question, RefusalCode};
 use utoipa_axum::routes;
 
-/// The routes of this file.
+/// Returns the routes that list, set and preview the curators' rules for predicates.
 pub(super) fn routes() -> DescribedRoutes {
     DescribedRoutes::default()
         .routes(routes!(list_rules, write::set_rule))

@@ -30,7 +30,7 @@ use utoipa_axum::routes;
 const IN_FLIGHT_MAX: usize = 8;
 const SEARCH: &str = "/v1/search";
 
-/// The routes of this file.
+/// Returns the routes that search claims and list the names in use.
 pub(super) fn routes() -> DescribedRoutes {
     DescribedRoutes::default()
         .routes(routes!(search, long_search))

@@ -353,7 +353,7 @@ async fn take(
     ))
 }
 
-/// Parses the parameter `ack`.
+/// Parses the query parameter `ack`: how many nodes must store a write before it is acknowledged.
 pub(crate) fn ack(parameters: &QueryParameters) -> Result<AckLevel, RequestFault> {
     let read = |word: &str| AckLevel::ALL.into_iter().find(|ack| ack.as_str() == word);
     Ok(parameters

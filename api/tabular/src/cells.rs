@@ -12,13 +12,13 @@ const ITEM_SEPARATOR: &str = "; ";
 pub enum ColumnType {
     /// A text column that has a value in every row.
     Label,
-    /// Text.
+    /// The column holds text.
     Text,
-    /// Numbers.
+    /// The column holds numbers, which may have fractions.
     Number,
     /// A whole number within 2^53.
     Integer,
-    /// Booleans.
+    /// The column holds `true` or `false`.
     Boolean,
     /// A date, held as text like 2026-07-14.
     Day,

@@ -8,7 +8,7 @@ use std::io;
 /// at once.
 const GROUP_BYTES_MAX: usize = 2 << 20;
 
-/// The format of a file.
+/// The file format in which the resolved table is downloaded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileFormat {
     /// Comma-separated values.
@@ -34,7 +34,7 @@ enum ChunkEncoder {
 }
 
 impl FileChunks {
-    /// Begins a file.
+    /// Creates an encoder that writes the columns of `layout` as CSV or Parquet.
     ///
     /// # Errors
     ///

@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 #[derive(Debug, ToSchema)]
 #[expect(dead_code, reason = "describes what is printed from canonical bytes")]
 pub struct AnyEnvelope {
-    /// The version of the format.
+    /// The version of the record's format.
     v: u64,
     /// The record's kind, which determines its other fields.
     #[schema(examples("assertion"))]

@@ -33,7 +33,7 @@ pub trait DatabaseKeys: Send + Sync {
         false
     }
 
-    /// All keys, ascending by id.
+    /// Returns all access keys of the cluster, sorted by id.
     fn keys(&self) -> Vec<ClientKey>;
 
     /// Creates an access key. It is valid on this node when this returns, and on others soon after.

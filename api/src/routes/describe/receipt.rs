@@ -6,7 +6,7 @@ use api_types::answer::Receipt;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-/// Envelopes, one per line.
+/// Signed records as JSON, one per line.
 #[derive(Serialize, ToSchema)]
 #[schema(format = Binary)]
 pub(crate) struct EnvelopeLines(String);
@@ -40,7 +40,7 @@ pub(crate) struct TakenLine {
     receipt: Receipt,
 }
 
-/// The result of one line.
+/// Whether the record on one line of a bulk write was accepted.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(untagged)]
 pub(crate) enum LineResult {
@@ -95,10 +95,10 @@ impl LineResult {
     }
 }
 
-/// The node is alive.
+/// The response to a liveness probe: the node is running.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Health {
-    /// `healthy`.
+    /// Always `healthy`.
     #[schema(value_type = String, examples("healthy"))]
     pub(crate) status: &'static str,
     /// The version of the program.
@@ -113,10 +113,10 @@ pub(crate) struct Health {
     pub(crate) active_version: Option<u16>,
 }
 
-/// The node can serve.
+/// The response to a readiness probe: the node can serve requests.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Readiness {
-    /// `ready`.
+    /// Always `ready`.
     #[schema(value_type = String, examples("ready"))]
     pub(crate) status: &'static str,
     /// Every readiness check.

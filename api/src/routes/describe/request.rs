@@ -88,7 +88,7 @@ pub(crate) struct AssertionEnvelope {
     predicate: String,
     /// The claimed value.
     object: api_types::answer::ClaimObject,
-    /// The confidence of the authors.
+    /// How confident the authors are that the claim is true.
     #[schema(minimum = 0, maximum = 1)]
     confidence: f64,
     /// The tier of the claim's source.
@@ -302,7 +302,7 @@ pub(crate) struct GoldStandardEnvelope {
     /// The predicate, 1 to 256 bytes of UTF-8 without control characters.
     #[schema(min_length = 1, max_length = 256)]
     predicate: String,
-    /// The true value.
+    /// The value that the curator declares true for the subject and predicate.
     object: api_types::answer::ClaimObject,
     /// One signature for each author, ascending by `agent_id`.
     #[schema(min_items = 1, max_items = 16)]
@@ -326,7 +326,7 @@ pub(crate) struct OutcomeEnvelope {
     /// When the authors state the outcome, in milliseconds since the Unix epoch.
     #[schema(maximum = 9007199254740991u64)]
     timestamp: u64,
-    /// The author of the claim.
+    /// The public key of the author whose claim is judged.
     agent: Hex64,
     /// Whether the claim agrees with the gold standard.
     correct: bool,

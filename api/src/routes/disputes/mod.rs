@@ -6,7 +6,7 @@ mod contested;
 use super::DescribedRoutes;
 use utoipa_axum::routes;
 
-/// The routes of this folder.
+/// Returns the routes that list contested questions and authors.
 pub(super) fn routes() -> DescribedRoutes {
     DescribedRoutes::default()
         .routes(routes!(contested::contested))

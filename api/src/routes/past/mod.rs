@@ -8,7 +8,7 @@ pub(super) use changes::compare;
 use super::DescribedRoutes;
 use utoipa_axum::routes;
 
-/// The routes of this folder.
+/// Returns the routes for the history of an answer and for the changes between two times.
 pub(super) fn routes() -> DescribedRoutes {
     DescribedRoutes::default()
         .routes(routes!(history::history))

@@ -159,7 +159,7 @@ pub struct ListedKey {
 /// The bearer token that authenticates a request.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum AccessToken {
-    /// A key, and its secret.
+    /// The id and the secret of a client's access key.
     Key(KeyId, [u8; SECRET_BYTES]),
     /// An operator on the machine of the node.
     Machine([u8; SECRET_BYTES]),

@@ -9,11 +9,11 @@ const BYTES_MIN: u64 = 64 * 1024;
 /// A client's usage limits. An omitted limit does not apply.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct KeyLimits {
-    /// Requests per second.
+    /// The maximum number of requests per second.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(minimum = 1, nullable = false)]
     pub requests: Option<u64>,
-    /// Bytes per second, sent and received.
+    /// The maximum number of bytes per second, sent and received.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(minimum = 65536, nullable = false)]
     pub bytes: Option<u64>,
@@ -47,7 +47,7 @@ pub struct LimitKind {
     pub field: &'static str,
     /// The limit's name in grants and command-line flags.
     pub word: &'static str,
-    /// The lowest allowed value.
+    /// The lowest value to which this limit can be set.
     pub min: u64,
     /// Whether the limit is measured in bytes.
     pub is_size: bool,

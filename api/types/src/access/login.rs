@@ -26,7 +26,7 @@ pub struct TokenIssuer {
     pub scopes: Vec<String>,
 }
 
-/// A login request.
+/// The tokens that a user presents at login in exchange for an access key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Login)]
 pub struct LoginTokens {

@@ -104,7 +104,7 @@ enum AboutSubjects<'a> {
 }
 
 impl SubjectScope {
-    /// The union of prefixes.
+    /// Returns the scope of all subjects that any of `prefixes` covers.
     pub fn of<'a>(prefixes: impl IntoIterator<Item = &'a SubjectPrefix>) -> Self {
         let mut sorted: Vec<_> = prefixes.into_iter().cloned().collect();
         sorted.sort();

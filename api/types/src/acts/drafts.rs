@@ -15,12 +15,12 @@ use utoipa::ToSchema;
 /// The unsigned records of an act. Check and sign them; send the claims, then the retractions.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct ActDrafts {
-    /// The new claims.
+    /// The unsigned claims for the agent to sign and send first.
     pub claims: Vec<ClaimDraft>,
     /// With `adopt`, the currently winning values, which are stated before the act's own values.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub adopted: Vec<RequestedValue>,
-    /// The retractions.
+    /// The unsigned retractions for the agent to sign and send after the claims.
     pub retractions: Vec<RetractionDraft>,
     /// The agent's signed claim from which the new claims inherit: the last item of the list that
     /// they extend, or the decision that they correct.
@@ -50,7 +50,7 @@ pub struct ActDrafts {
     pub cursor: Option<String>,
 }
 
-/// A new claim.
+/// A claim that the node drafted for the agent to sign.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct ClaimDraft {
     /// The zero-based index of the claim's value, counting adopted values first and then the act's.
@@ -60,7 +60,7 @@ pub struct ClaimDraft {
     pub record: Box<RawValue>,
 }
 
-/// A new retraction.
+/// A retraction that the node drafted for the agent to sign.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct RetractionDraft {
     /// The retraction, without `signatures`.

@@ -10,7 +10,7 @@ use utoipa::ToSchema;
 /// The effect of an act on the agent's earlier claims, within the act's period.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct ShownActEffect {
-    /// A human-readable summary.
+    /// A human-readable summary of the effect on the agent's earlier claims.
     pub explanation: String,
     /// Whether the new claims are a curator's decision.
     pub decides: bool,
@@ -24,11 +24,11 @@ pub struct ShownActEffect {
     pub abridged: bool,
     /// Whether a decision is the first claim on its question, which suggests a typing error.
     pub new_question: bool,
-    /// The claims that stop counting.
+    /// The agent's earlier claims that stop counting in answers.
     pub ended: AffectedClaims,
-    /// The claims that continue to count.
+    /// The agent's earlier claims that continue to count in answers.
     pub kept: AffectedClaims,
-    /// The claims that count again.
+    /// The agent's earlier claims that count in answers again.
     pub restored: AffectedClaims,
 }
 

@@ -24,18 +24,18 @@ const CURSOR_PREFIX: &str = "after:";
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ActRequest {
-    /// The kind of act.
+    /// The kind of change to the agent's claims, such as `correct` or `retract`.
     #[schema(
         pattern = "^(say|correct|decide|add|remove|forget|retract)$",
         examples("correct")
     )]
     pub act: String,
-    /// The public key that will sign.
+    /// The public key of the agent that will sign the drafted records.
     #[schema(value_type = Hex64)]
     pub agent: String,
     /// The client's clock, in milliseconds since the Unix epoch.
     pub now: u64,
-    /// The subject.
+    /// The subject on which the agent wants to change its claims.
     pub subject: String,
     /// The predicate. Without one, `forget` means the whole subject.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -95,11 +95,11 @@ pub struct ActRequest {
     pub cursor: Option<String>,
 }
 
-/// A value that an act names.
+/// A value, with its unit, in an agent's request to change its claims.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RequestedValue {
-    /// The value.
+    /// The typed value, in the form of a claim's `object`.
     pub object: ClaimObject,
     /// The unit of a number.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -110,7 +110,7 @@ pub struct RequestedValue {
 /// A validated request for one round of an act. Large acts take several rounds.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ActOrder {
-    /// The act.
+    /// The change that the agent wants to make to its own claims.
     pub act: Act,
     /// When forgetting a whole subject, the last predicate that earlier rounds completed.
     pub after: Option<Predicate>,

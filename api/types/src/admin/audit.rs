@@ -82,7 +82,7 @@ pub struct AuditedAnswer {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub subject: Option<String>,
-    /// The lens.
+    /// The name of the lens that resolved the query.
     #[schema(examples("authority"))]
     pub lens: String,
     /// The query saw the records accepted up to this time.
@@ -136,7 +136,7 @@ pub struct AuditedRequest {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub key: Option<String>,
-    /// Method, path and parameters.
+    /// The request's HTTP method, path and query parameters.
     #[schema(examples("POST /v1/admin/keys/revoke"))]
     pub request: String,
     /// The first 1 KiB of the request body, for operators' requests.

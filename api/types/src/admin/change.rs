@@ -42,7 +42,7 @@ pub enum MembershipChange {
     Activate(u16),
 }
 
-/// The effect of a change.
+/// The effect of an operator's change to the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Changed)]
 pub struct ChangeReceipt {

@@ -51,7 +51,7 @@ pub struct SurvivedFailures {
 /// A new node that has the cluster key and has been discovered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Candidate {
-    /// The id of the node.
+    /// The id of the newly discovered node.
     #[schema(examples("3b6a27bcceb6a42d"))]
     pub node_id: String,
     /// The node's addresses.
@@ -93,10 +93,10 @@ pub struct Member {
 /// The range of versions of formats and protocol that a node supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Speaks {
-    /// The oldest supported version.
+    /// The oldest format and protocol version that the node supports.
     #[schema(minimum = 1)]
     pub min: u16,
-    /// The newest supported version.
+    /// The newest format and protocol version that the node supports.
     #[schema(minimum = 1)]
     pub max: u16,
 }

@@ -19,7 +19,7 @@ pub struct FileCopies {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Erased)]
 pub struct RecordErasure {
-    /// The record's id.
+    /// The id of the record being erased.
     pub id: String,
     /// `erased`, `already_erased`, or `under_way` while some nodes may still have the record.
     #[schema(examples("erased"))]
@@ -124,7 +124,7 @@ pub struct SubjectErasure {
 /// A request to erase one record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ErasureOrder {
-    /// The id of the record.
+    /// The id of the record to erase.
     pub id: RecordId,
     /// Whether backups are rewritten without the record.
     pub backups: bool,

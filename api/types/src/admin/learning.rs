@@ -5,7 +5,7 @@ use model::record::Subject;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// A request for a learning run.
+/// A validated request to learn the reliability of authors.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LearningOrder {
     /// Learn only from subjects with this prefix; `None` for all subjects.
@@ -25,7 +25,7 @@ pub enum LearningMode {
     Check,
 }
 
-/// The outcome of a learning run.
+/// The outcome of a run that learns the reliability of authors.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum LearningStatus {
@@ -46,7 +46,7 @@ pub enum LearningStatus {
     Unknown,
 }
 
-/// The report of a learning run.
+/// The report of a run that learns the reliability of authors.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct LearningReport {
     /// The outcome of the run.
@@ -113,7 +113,7 @@ pub struct ReportedAuthor {
 /// A tolerance within which the numbers of a predicate could be taken to agree.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ProposedTolerance {
-    /// The predicate.
+    /// The predicate for which the tolerance is proposed.
     pub predicate: String,
     /// The tolerance, in the format of a predicate definition.
     #[schema(examples("0.5%"))]

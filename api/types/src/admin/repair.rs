@@ -82,7 +82,7 @@ pub struct RepairTotals {
 /// A node's loss of records, which an operator has accepted as permanent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct AcceptedLoss {
-    /// The id of the node.
+    /// The id of the node that lost records.
     #[schema(examples("3b6a27bcceb6a42d"))]
     pub node_id: String,
     /// A lower bound on the number of lost records. Other nodes may have lost the same ones.

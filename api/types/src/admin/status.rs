@@ -45,12 +45,12 @@ pub struct NodeStatus {
     pub index_engine: String,
     /// Records stored, excluding erased ones.
     pub records: u64,
-    /// Records erased.
+    /// The number of erased records on this node.
     pub erased: u64,
     /// Damaged records of which no other node has sent an intact copy yet. This node does not serve
     /// them.
     pub damaged: u64,
-    /// Segments of the log.
+    /// The number of segments in this node's log.
     pub segments: u64,
     /// Bytes of the log on disk.
     pub log_bytes: u64,
@@ -80,7 +80,7 @@ pub struct NodeGauges {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Compaction)]
 pub struct CompactionReport {
-    /// Segments rewritten.
+    /// The number of log segments that the compaction rewrote.
     pub segments: u64,
     /// The size of the rewritten segments before compaction, in bytes.
     pub bytes_before: u64,

@@ -19,7 +19,7 @@ pub enum ClaimObject {
     Number(Decimal),
     /// True or false.
     Boolean(bool),
-    /// Another subject.
+    /// A reference to another subject, by name.
     Reference(String),
     /// A value type from a later release. It is never serialised, and the OpenAPI document omits
     /// it.

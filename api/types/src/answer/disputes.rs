@@ -45,13 +45,13 @@ pub struct ConflictCounts {
 pub struct ListedConflict<A = Answer> {
     /// The subject of the question.
     pub subject: String,
-    /// The predicate.
+    /// The predicate on which the claims differ.
     pub predicate: String,
     /// The most contested period; omitted if the claims in it have no validity period.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub period: Option<ShownPeriod>,
-    /// `spelling`, `near_numbers` or `substance`.
+    /// How the claimed values differ: `spelling`, `near_numbers` or `substance`.
     #[schema(value_type = String, examples("substance"))]
     pub kind: Word,
     /// How much the authors disagree, 0 to 1.
@@ -193,7 +193,7 @@ pub struct AuthorProfile {
 /// An author who has claims on the same disputed questions as the profiled author.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct SimilarAuthor {
-    /// The author.
+    /// The other author's public key, reliability and results in disputes.
     pub author: AuthorSummary,
     /// The number of disputed questions on which both authors have a claim.
     pub shared: u64,

@@ -45,7 +45,7 @@ pub struct ShownStatement {
 /// One value of a statement.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct ListedValue {
-    /// The value.
+    /// One of the typed values that the statement lists.
     pub object: ClaimObject,
     /// The unit of a number, from its claim or else from the predicate's definition.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -7,13 +7,13 @@ use utoipa::ToSchema;
 /// One page of the history of an answer.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct AnswerHistory {
-    /// The steps.
+    /// The steps of the answer's history on this page.
     pub result: HistoryResult,
     /// The names of sources and authors, and the cursor for the next page.
     pub meta: PageMeta,
 }
 
-/// Steps of a history.
+/// The moments at which a question got a statement or a retraction, or its answer changed.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct HistoryResult {
     /// The steps, latest first.
@@ -45,14 +45,14 @@ pub struct HistoryStep {
     pub claims_left_out: Option<usize>,
 }
 
-/// A claim in a history.
+/// A claim as one step in the history of an answer shows it.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct StepClaim {
     /// The id of the claim.
     pub id: String,
     /// The claim's value.
     pub object: ClaimObject,
-    /// The unit of a number.
+    /// The unit of the claim's value, if that is a number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples("kg"))]
     pub unit: Option<String>,
@@ -72,7 +72,7 @@ pub struct StepClaim {
 /// One page of the answers that changed.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct AnswerChanges {
-    /// The changes.
+    /// The answers on this page that differ between the two times.
     pub result: ChangesResult,
     /// The two times compared, and the cursor for the next page.
     pub meta: ChangesMeta,
@@ -137,13 +137,13 @@ pub struct CountedChanges {
 pub struct ChangedAnswer {
     /// The subject of the question.
     pub subject: String,
-    /// The predicate.
+    /// The predicate whose answer changed.
     pub predicate: String,
     /// For an entry of `periods`, the period in which the answer changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub period: Option<ShownPeriod>,
-    /// `new`, `changed` or `gone`.
+    /// How the answer changed: `new`, `changed` or `gone`.
     #[schema(value_type = String, examples("changed"))]
     pub kind: Word,
     /// The answer as of `from`.
@@ -155,9 +155,9 @@ pub struct ChangedAnswer {
 /// Metadata for a page of changes.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct ChangesMeta {
-    /// The earlier time, `<ms>.<counter>`.
+    /// The earlier of the two compared times, as `<ms>.<counter>`.
     pub from: String,
-    /// The later time.
+    /// The later of the two compared times.
     pub to: String,
     /// Where the next page begins; null on the last page. A page before that may be empty.
     pub cursor: Option<String>,
@@ -183,11 +183,11 @@ pub struct HeldAnswer {
     /// The unit of each value, empty for none; omitted if all have `unit`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub units: Vec<String>,
-    /// The id of the winner.
+    /// The id of the winning claim.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub claim: Option<String>,
-    /// A human-readable explanation.
+    /// A human-readable explanation of how the question was resolved.
     pub explanation: String,
     /// How the claims differ: `spelling`, `near_numbers` or `substance`; omitted if they do not.
     #[serde(default, skip_serializing_if = "Option::is_none")]

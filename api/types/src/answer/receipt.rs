@@ -10,7 +10,7 @@ use utoipa::ToSchema;
 /// The result of writing a record.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Receipt {
-    /// The id of the record.
+    /// The id of the record that was written.
     pub id: String,
     /// `created`, `exists`, or `would_create` in a dry run.
     #[schema(value_type = String, examples("created"))]
@@ -53,7 +53,7 @@ pub struct Receipt {
 pub struct WriteEffect {
     /// Whether the record counts in answers. For a claim, this refers to its own validity period.
     pub counts: bool,
-    /// A human-readable explanation.
+    /// A human-readable explanation of the written record's effect.
     pub explanation: String,
     /// The author's earlier claims that the record replaces, up to about 20.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -67,7 +67,7 @@ pub struct WriteEffect {
 /// A claim that no longer counts.
 #[derive(Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ReplacedClaim {
-    /// The id of the claim.
+    /// The id of the claim that was replaced.
     pub id: String,
     /// The claim's value, as human-readable text.
     pub value: String,

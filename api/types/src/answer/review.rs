@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use utoipa::ToSchema;
 
-/// The state of a review.
+/// The progress of a curator's review of sampled questions, with the questions to judge next.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct ReviewAnswer {
     /// The questions, the estimate and the proposals.
@@ -44,7 +44,7 @@ pub struct ReviewResult {
 pub struct ReviewQuestion {
     /// The subject, under its preferred name.
     pub subject: String,
-    /// The predicate.
+    /// The predicate of the question to judge.
     pub predicate: String,
     /// The validity period; omitted if it is unbounded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -103,7 +103,7 @@ pub struct ShownStratum {
 /// The estimated share of correct answers, from 0 to 1, with its confidence interval.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ShownAccuracy {
-    /// The point estimate.
+    /// The estimated share of correct answers, from 0 to 1.
     #[schema(value_type = f64)]
     pub estimate: Decimal,
     /// The lower end of the 95 % confidence interval.
@@ -158,16 +158,16 @@ impl From<AccuracyInterval> for ShownAccuracy {
     }
 }
 
-/// One page of decisions.
+/// One page of the table cells that curators have decided.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct DecisionList {
-    /// The decisions.
+    /// The curators' decisions on this page.
     pub result: DecisionsResult,
     /// How the table was read, and where the next page begins.
     pub meta: TableMeta,
 }
 
-/// The decisions of a page.
+/// The curators' decisions on one page, each for a cell of the table.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct DecisionsResult {
     /// The decisions, newest first.
@@ -181,7 +181,7 @@ pub struct DecisionsResult {
 pub struct ListedDecision {
     /// The subject, under its preferred name.
     pub subject: String,
-    /// The predicate.
+    /// The predicate whose value the curator decided.
     pub predicate: String,
     /// The validity period; omitted if it is unbounded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -200,7 +200,7 @@ pub struct ListedDecision {
 /// A claim or a gold standard that is part of a decision.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct DecidingRecord {
-    /// The record's id.
+    /// The id of the deciding claim or gold standard.
     pub id: String,
     /// The subject to name when retracting the record; omitted for a gold standard.
     #[serde(default, skip_serializing_if = "Option::is_none")]

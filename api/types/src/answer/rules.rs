@@ -5,7 +5,7 @@ use model::lens::KnownRule;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The rules in force.
+/// The curators' rules for predicates that are in force.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct RuleList {
     /// The rules, sorted by predicate and then by prefix.
@@ -17,7 +17,7 @@ pub struct RuleList {
 pub struct ShownRule {
     /// The id of the record; retract it to go back to the rule before.
     pub id: String,
-    /// The predicate.
+    /// The predicate to which the rule applies.
     pub predicate: String,
     /// The rule applies to this subject and those below it; omitted for all subjects.
     #[serde(default, skip_serializing_if = "Option::is_none")]

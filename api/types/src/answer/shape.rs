@@ -23,7 +23,7 @@ pub type Word = Cow<'static, str>;
 pub struct Decimal(pub f64);
 
 impl Decimal {
-    /// The number.
+    /// Returns the number as an `f64`.
     pub fn get(self) -> f64 {
         self.0
     }
@@ -105,7 +105,7 @@ pub struct Meta {
     pub as_of: String,
     /// The epoch of the placement table.
     pub placement_epoch: u64,
-    /// How many copies were consulted.
+    /// How many copies of the data were read to answer the query.
     pub copies_consulted: u16,
     /// How stale the answer may be: it includes every write acknowledged longer ago than this, even
     /// if nodes were down in between. Null if unknown: the answering node has not been in sync with
@@ -180,7 +180,7 @@ pub struct NamedSource {
 pub struct MoreClaims {
     /// The subject of the question.
     pub subject: String,
-    /// The predicate.
+    /// The predicate of the question that has more claims than are shown.
     pub predicate: String,
     /// The period of the answer, if it has one: pass its `valid_at`, too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -197,7 +197,7 @@ pub struct MoreClaims {
 pub struct Abridged {
     /// The subject of the question.
     pub subject: String,
-    /// The predicate.
+    /// The predicate of the question that has too many claims.
     pub predicate: String,
     /// How many of the question's claims were ignored. They are the oldest claims of the most
     /// prolific authors; an earlier `as_of` finds them.
@@ -210,7 +210,7 @@ pub struct Abridged {
 pub struct Unanswered {
     /// The subject of the question.
     pub subject: String,
-    /// The predicate.
+    /// The predicate of the question that has a damaged claim.
     pub predicate: String,
     /// Where in the log the damage is.
     #[schema(examples("3:120"))]
@@ -235,7 +235,7 @@ pub enum Answer {
 }
 
 impl Answer {
-    /// The subject and the predicate.
+    /// Returns the subject and the predicate that this answer is about.
     pub fn question(&self) -> (&str, &str) {
         match self {
             Self::Candidates(answer) => (&answer.subject, &answer.predicate),
@@ -257,7 +257,7 @@ impl Answer {
         }
     }
 
-    /// The claims that were not candidates.
+    /// Returns the claims that were excluded before the lens resolved the question.
     pub fn excluded(&self) -> &[Excluded] {
         match self {
             Self::Candidates(answer) => &answer.excluded,
@@ -294,12 +294,12 @@ impl Answer {
     }
 }
 
-/// All candidates, with no winner chosen.
+/// An answer that lists a question's candidate claims without choosing a winner.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Candidates {
     /// The subject of the question.
     pub subject: String,
-    /// The predicate.
+    /// The predicate of the question, such as `capital`.
     pub predicate: String,
     /// The period that `valid_at=each` or `latest` chose.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -316,7 +316,7 @@ pub struct Candidates {
 pub struct Decided {
     /// The subject of the question.
     pub subject: String,
-    /// The predicate.
+    /// The predicate of the question, such as `capital`.
     pub predicate: String,
     /// The period that `valid_at=each` or `latest` chose.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -334,7 +334,7 @@ pub struct Decided {
     /// The criterion by which the winning claim was chosen; null without a winner.
     #[schema(value_type = Option<String>, examples("higher_tier"))]
     pub reason: Option<Word>,
-    /// A human-readable explanation.
+    /// A human-readable explanation of why the winner won, or why no claim did.
     pub explanation: String,
     /// The support for and opposition to the winner.
     #[serde(flatten)]
@@ -359,7 +359,7 @@ pub struct Decided {
 pub struct Contested {
     /// The subject of the question.
     pub subject: String,
-    /// The predicate.
+    /// The predicate of the question, such as `capital`.
     pub predicate: String,
     /// The period that `valid_at=each` or `latest` chose.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -369,9 +369,9 @@ pub struct Contested {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub other_periods: Option<usize>,
-    /// The conflict.
+    /// The competing values, their authors, and the degree of disagreement.
     pub conflict: Conflict,
-    /// The curators' decision.
+    /// The curators' decision on this question, if there is one.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub decision: Option<ShownDecision>,
@@ -379,12 +379,12 @@ pub struct Contested {
     pub excluded: Vec<Excluded>,
 }
 
-/// The answer tier by tier.
+/// A question resolved separately for each tier of sources.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Layered {
     /// The subject of the question.
     pub subject: String,
-    /// The predicate.
+    /// The predicate of the question, such as `capital`.
     pub predicate: String,
     /// The period that `valid_at=each` or `latest` chose.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -403,7 +403,7 @@ pub struct Layered {
 /// The answer according to the claims of one tier.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Tier {
-    /// The tier.
+    /// The name of the source tier, such as `regulatory`.
     #[schema(value_type = String, examples("regulatory"))]
     pub tier: Word,
     /// The tier's winning claim.
@@ -414,7 +414,7 @@ pub struct Tier {
     /// The criterion by which the tier's winning claim was chosen.
     #[schema(value_type = String, examples("only_candidate"))]
     pub reason: Word,
-    /// A human-readable explanation.
+    /// A human-readable explanation of why the tier's winner won.
     pub explanation: String,
     /// Other values of the tier that hold alongside the winner's without contradicting it.
     #[serde(default)]
@@ -425,7 +425,7 @@ pub struct Tier {
     pub list: HeldList,
     /// The other candidates of the tier, best first.
     pub runners_up: Vec<Claim>,
-    /// The conflict inside the tier.
+    /// How much the claims of this tier disagree with each other.
     pub conflict: Conflict,
 }
 
@@ -434,7 +434,7 @@ pub struct Tier {
 pub struct Ruled {
     /// The subject of the question.
     pub subject: String,
-    /// The predicate.
+    /// The predicate of the question, such as `must_use`.
     pub predicate: String,
     /// The period that `valid_at=each` or `latest` chose.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -487,17 +487,17 @@ pub struct Binding {
 pub struct Unbinding {
     /// The subject of the claim.
     pub subject: String,
-    /// `must_use` or `forbidden`.
+    /// The excluded claim's predicate: `must_use` or `forbidden`.
     pub predicate: String,
     /// The excluded claim, and why it does not apply as a constraint.
     #[serde(flatten)]
     pub excluded: Excluded,
 }
 
-/// One value and who states it.
+/// A value that a constraint requires or forbids, and who states it.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Constraint {
-    /// The value.
+    /// The value that the constraint requires or forbids.
     pub object: ClaimObject,
     /// The unit of a number, from its claim or else from the predicate's definition.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -517,7 +517,7 @@ pub struct Constraint {
 /// The competing values of a question, their authors, and the degree of disagreement.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Conflict {
-    /// `silent`, `unanimous`, `agreed` or `contested`.
+    /// How contested the question is: `silent`, `unanimous`, `agreed` or `contested`.
     #[schema(value_type = String, examples("contested"))]
     pub verdict: Word,
     /// How the claims differ: `spelling`, `near_numbers` or `substance`; omitted if they do not.
@@ -533,7 +533,7 @@ pub struct Conflict {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub severity: Option<u64>,
-    /// A human-readable explanation.
+    /// A human-readable explanation of how contested the question is.
     pub explanation: String,
     /// One row per value, largest share first.
     pub values: Vec<Position>,
@@ -546,7 +546,7 @@ pub struct Conflict {
 /// One of the competing values, and the authors who state it.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Position {
-    /// The value.
+    /// The competing value that these authors state.
     pub object: ClaimObject,
     /// The unit of a number, from its claim or else from the predicate's definition.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -578,7 +578,7 @@ pub struct Excluded {
     /// `superseded_epoch`, `inactive`, `not_valid` or `outdated`: the first that applies.
     #[schema(value_type = String, examples("superseded"))]
     pub reason: Word,
-    /// A human-readable explanation.
+    /// A human-readable explanation of why the claim was excluded.
     pub explanation: String,
     /// The retraction of the claim, or of its source.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -602,7 +602,7 @@ pub struct Excluded {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub older_left_out: Option<usize>,
-    /// The claim.
+    /// The claim that was excluded from the candidates.
     pub claim: Claim,
 }
 

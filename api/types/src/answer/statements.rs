@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 /// One page of the authors' latest statements.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct StatementList {
-    /// The statements.
+    /// The authors' latest statements on this page.
     pub result: StatementsResult,
     /// The time of the read, and the cursor for the next page.
     pub meta: TableMeta,
@@ -26,7 +26,7 @@ pub struct StatementsResult {
 /// The cells of a subject in which one author's latest claims have the same dates and sources.
 #[derive(Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ListedStatement {
-    /// The subject.
+    /// The subject that the author's claims are about.
     pub subject: String,
     /// The sole author of the claims.
     pub author: String,
@@ -38,14 +38,14 @@ pub struct ListedStatement {
     pub source_hash: Option<String>,
     /// Whether the claims, as signed, cite a source other than `source_hash`.
     pub names_other_source: bool,
-    /// The cells.
+    /// Summaries of the author's claims, one per predicate and period.
     pub cells: Vec<ListedCell>,
 }
 
 /// A summary of an author's claims on one predicate, for one named period or for none.
 #[derive(Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ListedCell {
-    /// The predicate.
+    /// The predicate of the summarised claims.
     pub predicate: String,
     /// The name of the period.
     #[serde(default, skip_serializing_if = "String::is_empty")]

@@ -11,16 +11,16 @@ use std::fmt;
 use std::ops::Not;
 use utoipa::ToSchema;
 
-/// One page of the table.
+/// One page of the resolved table, which has a row for each subject and period.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct TableAnswer {
-    /// The rows.
+    /// The rows of the resolved table on this page.
     pub result: TableResult,
     /// Metadata of the page, including any gaps.
     pub meta: TableMeta,
 }
 
-/// The rows of a page.
+/// The rows on one page of the resolved table.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct TableResult {
     /// The rows in the requested order, then by subject and period.
@@ -82,7 +82,7 @@ pub struct ResolvedCell {
     pub sources_left_out: Option<usize>,
 }
 
-/// A value as plain JSON.
+/// The value of a cell of the resolved table, as plain JSON.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(untagged)]
 pub enum CellValue {
@@ -131,7 +131,8 @@ pub struct TableMeta {
 /// A count of the rows or questions that a table omits for one reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct CountedGap {
-    /// `incomparable`, `undecided`, `damaged`, `abridged` or `too_many_names`.
+    /// The reason for the omission: `incomparable`, `undecided`, `damaged`, `abridged` or
+    /// `too_many_names`.
     pub reason: String,
     /// The number of rows or questions affected.
     pub count: u64,
@@ -142,7 +143,7 @@ pub struct CountedGap {
 /// The response to a request to count rows.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct RowCountAnswer {
-    /// The counts.
+    /// The number of matching rows, in total and per group.
     pub result: RowCounts,
     /// Metadata of the table scan, including any gaps.
     pub meta: TableMeta,
@@ -160,13 +161,13 @@ pub struct RowCounts {
     pub groups_left_out: usize,
 }
 
-/// The rows that share a value.
+/// The table rows that have the same value in the grouping column.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct RowGroup {
     /// The value as the group's first row spells it; null for the rows without a value.
     #[schema(value_type = Value)]
     pub value: Option<CellValue>,
-    /// The unit of a number.
+    /// The unit of the group's value, if that is a number.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub unit: String,
     /// The number of rows in the group.

@@ -32,7 +32,7 @@ pub struct SignedRecord {
 pub struct Judgement {
     /// Whether the judgement counts, because a curator or an author of its target signed it.
     pub counts: bool,
-    /// The record.
+    /// The signed record that retracts or supersedes the other.
     #[serde(flatten)]
     pub record: SignedRecord,
 }
@@ -40,7 +40,7 @@ pub struct Judgement {
 /// A source or an epoch that the record names.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Named {
-    /// The record's id.
+    /// The id of the source or epoch.
     pub id: String,
     /// The record; null if it is not known here.
     pub record: Option<SignedRecord>,
@@ -52,7 +52,7 @@ pub struct Named {
 /// `stemedb record verify --bundle` checks such an answer without a node.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct TraceShape {
-    /// The record.
+    /// The record being traced, with its signatures.
     pub record: SignedRecord,
     /// The claims that the record follows, nearest first.
     pub ancestry: Vec<SignedRecord>,

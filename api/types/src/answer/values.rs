@@ -36,7 +36,7 @@ pub struct AnswerSupport {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub values: Option<Vec<SupportedValue>>,
-    /// The curators' decision.
+    /// The curators' decision on this question, if there is one.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub decision: Option<ShownDecision>,
@@ -59,7 +59,7 @@ pub struct SupportedValue {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples("kg"))]
     pub unit: Option<String>,
-    /// `winner`, `beside` or `opposed`.
+    /// How the value relates to the answer: `winner`, `beside` or `opposed`.
     #[schema(value_type = String, examples("winner"))]
     pub stance: Word,
     /// Other spellings of the value, or numbers within the tolerance.
@@ -85,7 +85,7 @@ pub struct SupportedValue {
 pub struct ShownDecision {
     /// The id of the record; retract it to undo the decision.
     pub id: String,
-    /// `decision` or `gold_standard`.
+    /// How the curators decided the question: `decision` or `gold_standard`.
     #[schema(value_type = String, examples("decision"))]
     pub kind: Word,
     /// The reason that the curators gave.
@@ -99,7 +99,7 @@ pub struct ShownDecision {
 /// The spread of the numbers claimed for a question.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct ShownSpread {
-    /// The smallest number.
+    /// The smallest number claimed for the question.
     #[schema(value_type = f64)]
     pub min: Decimal,
     /// The weighted lower quartile.
@@ -108,7 +108,7 @@ pub struct ShownSpread {
     /// The weighted upper quartile.
     #[schema(value_type = f64)]
     pub upper_quartile: Decimal,
-    /// The largest number.
+    /// The largest number claimed for the question.
     #[schema(value_type = f64)]
     pub max: Decimal,
 }

@@ -21,7 +21,7 @@ pub(crate) struct JsonReader<'a> {
 }
 
 impl<'a> JsonReader<'a> {
-    /// Begins to read `bytes`.
+    /// Creates a JSON parser over `bytes`; fails unless they are UTF-8.
     pub(crate) fn new(bytes: &'a [u8]) -> Result<Self, InputRefusal> {
         let text = str::from_utf8(bytes).map_err(|_invalid| {
             JsonPath::Body.refuse(RefusalCode::MalformedJson, "JSON in UTF-8")

@@ -34,7 +34,7 @@ pub struct ChangeRequest {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, pattern = "^[0-9a-f]{16}$")]
     pub by: Option<String>,
-    /// The version; only for `activate`.
+    /// The format version that the cluster is to use; only for `activate`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, minimum = 1)]
     pub version: Option<u16>,
@@ -43,7 +43,7 @@ pub struct ChangeRequest {
     pub plan: bool,
 }
 
-/// The values of [`ChangeRequest::change`].
+/// The kinds of cluster change that an operator can request in [`ChangeRequest::change`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[expect(missing_docs, reason = "the field describes them")]

@@ -14,7 +14,7 @@ use utoipa::ToSchema;
 #[serde(deny_unknown_fields)]
 #[schema(as = Naming)]
 pub struct ErasureRequest {
-    /// The record's id.
+    /// The id of the record to erase.
     #[schema(value_type = Hex64)]
     pub id: String,
     /// Whether every node rewrites its backups at once, so that none holds the record. Otherwise

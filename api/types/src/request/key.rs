@@ -29,7 +29,7 @@ const KEY_FIELDS: &[(&str, &str)] = &[
     ("grace_ms", "milliseconds, a whole number"),
 ];
 
-/// A key to create.
+/// A request to create an access key.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = NewKey)]
 pub struct NewKeyRequest {
@@ -75,7 +75,7 @@ impl RequestBody for NewKeyRequest {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = UpdatedKey)]
 pub struct KeyChange {
-    /// The id of the key.
+    /// The id of the access key to change.
     #[schema(pattern = "^[0-9a-f]{16}$")]
     pub id: String,
     /// Replaces all of the key's scopes.
@@ -106,7 +106,7 @@ impl RequestBody for KeyChange {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = RotatedKey)]
 pub struct KeyRotation {
-    /// The id of the key.
+    /// The id of the access key to rotate.
     #[schema(pattern = "^[0-9a-f]{16}$")]
     pub id: String,
     /// How long the previous secrets remain valid, in milliseconds.
@@ -129,11 +129,11 @@ impl RequestBody for KeyRotation {
     }
 }
 
-/// A key to revoke.
+/// A request to revoke an access key.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = EndingKey)]
 pub struct KeyRevocation {
-    /// The id of the key.
+    /// The id of the access key to revoke.
     #[schema(pattern = "^[0-9a-f]{16}$")]
     pub id: String,
     /// How long the key remains valid, in milliseconds.

@@ -36,7 +36,7 @@ pub trait RequestBody: DeserializeOwned {
     /// Returns an [`InputRefusal`] naming the field if a value is invalid.
     fn check(self) -> Result<Self::Checked, InputRefusal>;
 
-    /// Reads and checks a body.
+    /// Parses a JSON request body and validates its fields.
     ///
     /// # Errors
     ///

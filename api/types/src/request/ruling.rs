@@ -28,7 +28,7 @@ pub struct RulingRequest {
     #[schema(value_type = String)]
     #[schema(pattern = "^(appoint|dismiss|grant|revoke|admit|expel|block|unblock)$")]
     pub ruling: RulingKind,
-    /// The agent concerned.
+    /// The public key of the agent to which the ruling applies.
     #[schema(value_type = Hex64)]
     pub agent_id: String,
     /// The curator's subjects, written like the prefixes of a key; only for `appoint`. They replace
@@ -36,7 +36,7 @@ pub struct RulingRequest {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, min_items = 1, max_items = 16)]
     pub prefixes: Option<Vec<String>>,
-    /// The tier; only for `grant`.
+    /// The tier to grant to the agent; only for `grant`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     #[schema(pattern = "^(regulatory|clinical|observational|expert|community|anecdotal)$")]
@@ -48,7 +48,7 @@ pub struct RulingRequest {
     pub since: Option<String>,
 }
 
-/// The values of [`RulingRequest::ruling`].
+/// The kinds of ruling on an agent that an operator can request in [`RulingRequest::ruling`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[expect(missing_docs, reason = "the field describes them")]
