@@ -17,7 +17,7 @@ pub struct BequeathRequest {
     pub what: SalvagedRecords,
 }
 
-/// The records that a removed node hands over to the cluster when it returns.
+/// The records that a removed node hands over when it returns, or ids that it asks about.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SalvagedRecords {
     /// Asks which of these ids every owner has synced. 1 to [`CONFIRM_IDS_MAX`] ids.
