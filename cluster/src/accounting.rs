@@ -23,7 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The number of under-replicated records in a partition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CopyShortfall {
-    /// The number of records.
+    /// The number of the partition's records that lack a copy.
     pub records: u64,
     /// Whether the number is exact as of the oldest cutoff. Otherwise it is a lower bound.
     pub exact: bool,
@@ -34,7 +34,7 @@ pub struct CopyShortfall {
 pub struct ClusterView<'a> {
     /// The current placement table.
     pub table: &'a PlacementTable,
-    /// Every member.
+    /// The ids of all members of the cluster.
     pub members: &'a BTreeSet<NodeId>,
     /// Members that are believed to be alive, this node included.
     pub live: &'a BTreeSet<NodeId>,

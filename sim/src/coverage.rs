@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-/// A kind of fault.
+/// A kind of fault that the simulation can inject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum InjectedFault {
     /// A process is killed.
@@ -34,7 +34,7 @@ pub enum InjectedFault {
     LostReports,
     /// A disk is slow.
     SlowDisk,
-    /// A sync fails.
+    /// An fsync fails on a node's disk.
     FailedSync,
     /// A wall clock is wrong.
     WrongClock,

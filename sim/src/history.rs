@@ -7,7 +7,7 @@ use model::Record;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// How one attempt ended.
+/// The result of a client's attempt to write a record: acknowledged, refused or unanswered.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AttemptEnding {
     /// The node accepted the record, with status 201 or 200.
@@ -40,14 +40,14 @@ pub struct WriteAttempt {
     pub began: Duration,
     /// End of the attempt, in time since the simulation began.
     pub ended: Duration,
-    /// The result of the attempt.
+    /// Whether the attempt was acknowledged, refused or unanswered.
     pub ending: AttemptEnding,
 }
 
 /// A record that a client tried to write, with its attempts.
 #[derive(Clone, Debug)]
 pub struct WrittenRecord {
-    /// The record.
+    /// The signed record that the client tried to write.
     pub record: Record,
     /// The attempts, in order. The last one is the only one that can have been acknowledged.
     pub attempts: Vec<WriteAttempt>,
@@ -78,7 +78,7 @@ struct HistoryBook {
 }
 
 impl RunHistory {
-    /// Begins a write; returns its number.
+    /// Notes that a client starts to write `record`, and returns the write's index in the history.
     pub fn begin(&self, record: Record) -> usize {
         let mut book = self.book();
         book.pending += 1;
@@ -90,7 +90,7 @@ impl RunHistory {
         book.writes.len() - 1
     }
 
-    /// Notes an attempt of a write.
+    /// Adds `attempt` to the history of the write with the index `write`.
     pub fn attempted(&self, write: usize, attempt: WriteAttempt) {
         let mut book = self.book();
         if matches!(attempt.ending, AttemptEnding::Acknowledged(_)) {
@@ -101,7 +101,7 @@ impl RunHistory {
         }
     }
 
-    /// Notes that a write is over.
+    /// Notes that the client makes no more attempts at the write with the index `write`.
     pub fn finished(&self, write: usize) {
         let mut book = self.book();
         book.pending = book.pending.saturating_sub(1);

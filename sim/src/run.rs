@@ -26,7 +26,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// How long clients must write without a failure after all faults are healed.
 const MENDED_WRITING: Duration = Duration::from_secs(2);
 
-/// Why a seed failed.
+/// Why the simulation run of one seed failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RunFailure {
     /// An invariant does not hold.
@@ -40,7 +40,7 @@ pub enum RunFailure {
     /// An expected event did not happen within its limit of simulated time.
     #[error("timed out after {limit:?} waiting until {what}")]
     Stuck {
-        /// The expected event.
+        /// A description of the event that did not happen in time.
         what: String,
         /// The time limit that was exceeded.
         limit: Duration,
@@ -50,7 +50,7 @@ pub enum RunFailure {
     Broken(String),
 }
 
-/// The measurements of a run.
+/// The measurements of a simulation run, such as recovery times and counts of writes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RunFigures {
     /// For each fault: how long clients saw errors.
@@ -77,7 +77,7 @@ pub struct RunFigures {
 pub struct RunOutcome {
     /// The reason why the run failed; `None` if it passed.
     pub failure: Option<RunFailure>,
-    /// The run's measurements.
+    /// The recovery times, write counts and other measurements of the run.
     pub figures: RunFigures,
     /// How much time was simulated.
     pub simulated: Duration,
@@ -94,7 +94,7 @@ pub struct SimRun {
     pub chance: SimRng,
     /// The run's seed, for scenarios that enumerate their cases instead of drawing them at random.
     pub seed: u64,
-    /// The measurements so far.
+    /// The recovery times, write counts and other measurements collected so far.
     pub figures: RunFigures,
     invariants: Vec<Box<dyn Invariant>>,
     /// Whether the cluster is founded and serving before faults are injected.
@@ -209,7 +209,7 @@ impl SimRun {
         }
     }
 
-    /// Takes one step of simulated time.
+    /// Advances the simulation by one step, and checks the invariants.
     ///
     /// # Errors
     ///

@@ -48,7 +48,7 @@ pub struct LogDigest {
     pub hash: u64,
 }
 
-/// A log that is being written.
+/// Collects the trace of a simulation run: every packet and every event of the nodes.
 pub struct TraceLog(Arc<Mutex<TraceBook>>);
 
 impl fmt::Debug for TraceLog {

@@ -34,7 +34,7 @@ pub struct DrainCheck {
 }
 
 impl DrainState {
-    /// The state after a check.
+    /// Returns the next state of the drain, given the result of the latest check.
     #[must_use]
     pub fn after(self, found: DrainCheck) -> Self {
         match self {

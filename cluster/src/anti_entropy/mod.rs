@@ -77,7 +77,7 @@ impl MissingRecords {
         self.others.saturating_add(self.ids.len() as u64)
     }
 
-    /// Adds a record with its stamp.
+    /// Counts a record as missing, and keeps its id if there is room.
     pub fn add(&mut self, id: RecordId, stamp: Stamp) {
         self.oldest = Some(self.oldest.map_or(stamp, |oldest| oldest.min(stamp)));
         if self.ids.len() < Self::IDS_MAX {

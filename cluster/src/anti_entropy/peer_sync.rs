@@ -29,7 +29,7 @@ pub enum SyncState {
 /// An amount of transferred records, in total or per second.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TransferLoad {
-    /// The number of records.
+    /// The number of records transferred.
     pub records: u64,
     /// The total size of the records.
     pub bytes: u64,
@@ -100,7 +100,7 @@ impl PeerSync {
         self.busy_at = Some(now);
     }
 
-    /// Adds transferred records.
+    /// Adds `load` to the total transferred between this node and the peer.
     pub fn moved(&mut self, load: TransferLoad, now: Millis) {
         self.moved = TransferLoad {
             records: self.moved.records + load.records,
@@ -123,7 +123,7 @@ impl PeerSync {
         self.differs
     }
 
-    /// The progress at `now`.
+    /// Reports how far this node and the peer are in syncing their records, as of `now`.
     pub fn progress(&self, now: Millis) -> SyncProgress {
         let is_recent = |at: Option<Millis>| at.is_some_and(|at| now - at <= LATELY);
         let state = match self.differs {

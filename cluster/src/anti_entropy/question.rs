@@ -57,7 +57,7 @@ impl WantedRecords {
         }
     }
 
-    /// The number of records.
+    /// The number of records that this entry asks for.
     pub fn count(&self) -> u64 {
         match self {
             Self::One(_) => 1,

@@ -38,7 +38,7 @@ pub enum Input {
     },
     /// The records could not be read, or the member did not answer.
     Failed,
-    /// Time has passed.
+    /// A timer tick, which lets the salvage make an attempt that is due.
     Tick,
 }
 

@@ -23,9 +23,9 @@ pub struct Settings {
 pub enum Input {
     /// The nodes that share partitions with this one. Sessions with other nodes should be dropped.
     Peers(BTreeSet<NodeId>),
-    /// A session is over.
+    /// An anti-entropy session with a peer has ended.
     Finished {
-        /// The peer.
+        /// The peer whose session ended.
         peer: NodeId,
         /// Whether the session ran to the end.
         complete: bool,
@@ -40,7 +40,7 @@ pub enum Input {
     /// The given peer has started an anti-entropy session with this node, which also counts as this
     /// node's session with it.
     ComparedBy(NodeId),
-    /// Time has passed.
+    /// A timer tick, which lets the schedule start sessions that are due.
     Tick,
 }
 

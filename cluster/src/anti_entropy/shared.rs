@@ -53,7 +53,7 @@ impl SharedHomes {
         self.rest.is_empty() && self.apart.is_empty()
     }
 
-    /// All partitions in `rest` and `apart`.
+    /// All partitions that the two nodes compare, whether as one set or separately.
     pub fn all(&self) -> BTreeSet<Home> {
         self.rest.union(&self.apart).copied().collect()
     }

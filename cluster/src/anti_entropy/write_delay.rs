@@ -8,7 +8,7 @@
 use crate::id::Millis;
 use std::time::Duration;
 
-/// The time between two measurements.
+/// The interval between measurements of the delay of client writes.
 const LOOK_EVERY: Millis = Millis(500);
 /// Minimum number of writes in one measurement. If there are fewer, they are measured together with
 /// later ones.
@@ -56,7 +56,7 @@ impl Default for WriteDelay {
 }
 
 impl WriteDelay {
-    /// Whether a measurement is due.
+    /// Whether it is time to measure the delay of client writes again.
     pub fn is_due(&self, now: Millis) -> bool {
         now - self.looked_at >= LOOK_EVERY
     }

@@ -60,7 +60,7 @@ pub enum AuthorityRuling {
     /// Whether everybody's records count, or only those of admitted agents.
     OpenAgents(bool),
     // Version 3 added the variant below.
-    /// Changes a setting.
+    /// Changes a lens setting, the write policy or the curators of a prefix.
     Set(RuledSetting),
 }
 
@@ -70,7 +70,7 @@ pub struct TimedRuling {
     /// The first time as of which the ruling counts.
     #[serde(with = "forms::stamp")]
     pub at: Stamp,
-    /// The decision.
+    /// The operator's decision about an agent or a setting.
     pub ruling: AuthorityRuling,
 }
 
@@ -80,7 +80,7 @@ impl TimedRuling {
         wire::encode(VERSION, &rulings)
     }
 
-    /// The inverse of [`TimedRuling::encode_all`].
+    /// Decodes a list of rulings from the bytes that [`TimedRuling::encode_all`] wrote.
     ///
     /// # Errors
     ///
@@ -166,7 +166,7 @@ impl AuthorityLog {
         self.rulings.get(..count).unwrap_or_default()
     }
 
-    /// Whether the rulings are in order.
+    /// Whether the times of the rulings are strictly ascending.
     pub(super) fn is_sound(&self) -> bool {
         self.rulings.is_sorted_by(|one, next| one.at < next.at)
     }

@@ -21,9 +21,9 @@ pub enum ControlCommand {
     Found {
         /// The founding members.
         members: BTreeMap<NodeId, ClusterMember>,
-        /// The settings at the start.
+        /// The initial settings of the new cluster.
         settings: ClusterSettings,
-        /// The first table, of epoch 1.
+        /// The cluster's first placement table, which has epoch 1.
         table: PlacementTable,
         /// The rulings of the cluster that this one was restored from, or else
         /// [`TimedRuling::founded`].
@@ -31,7 +31,7 @@ pub enum ControlCommand {
     },
     /// A member reports its addresses, zone and versions when it starts. This never adds a member.
     UpdateMember {
-        /// The member.
+        /// The member whose addresses, zone and versions are updated.
         node: NodeId,
         /// The member's new addresses, zone and versions.
         member: ClusterMember,
@@ -52,14 +52,14 @@ pub enum ControlCommand {
     },
     /// Starts or stops draining a member: the other nodes take over all its partitions.
     Drain {
-        /// The member.
+        /// The member whose drain starts or is cancelled.
         node: NodeId,
         /// `true` starts the drain, `false` cancels it.
         leaves: bool,
     },
     /// Removes a member at once and for ever: a dead one, or one that has been drained.
     Remove {
-        /// The member.
+        /// The member to remove from the cluster.
         node: NodeId,
     },
     /// Removes a member and admits another one in a single step, so that the new member gets the
@@ -78,7 +78,7 @@ pub enum ControlCommand {
     Activate(FormatVersion),
     /// Adds a ruling on agents, or on a setting.
     Rule {
-        /// The decision.
+        /// The operator's decision about an agent or a setting.
         ruling: AuthorityRuling,
         /// When the operator asked for it. The ruling counts from then or later, never from a time
         /// at or before the last time mark.
@@ -103,7 +103,7 @@ pub enum ControlCommand {
 /// A setting and its new value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ClusterSetting {
-    /// See [`ClusterSettings::replication_factor`].
+    /// The number of copies of each partition; see [`ClusterSettings::replication_factor`].
     ReplicationFactor(NonZeroU8),
 }
 
@@ -137,7 +137,7 @@ impl ControlCommand {
         wire::encode(VERSION, self)
     }
 
-    /// The inverse of [`ControlCommand::encode`].
+    /// Decodes a command from the bytes that [`ControlCommand::encode`] wrote.
     ///
     /// # Errors
     ///

@@ -12,7 +12,7 @@ pub const ENTRIES_SINCE: FormatVersion = FormatVersion(2);
 /// control state then fits in one message between nodes.
 pub const ENTRIES_BYTES_MAX: usize = 192 << 10;
 
-/// Values by name.
+/// Key-value pairs that the control plane replicates without interpreting them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Entries(BTreeMap<String, Vec<u8>>);
 

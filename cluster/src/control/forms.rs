@@ -1,7 +1,7 @@
 //! Serde forms of `model`'s values: plain numbers, bytes and words. That crate does not depend on
 //! serde.
 
-/// An agent, as 32 bytes.
+/// Serialises an agent id as 32 bytes.
 pub(super) mod agent {
     use model::AgentId;
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -20,7 +20,7 @@ pub(super) mod agent {
     }
 }
 
-/// A stamp, as one number.
+/// Serialises a stamp as one number.
 pub(super) mod stamp {
     use model::Stamp;
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -39,7 +39,7 @@ pub(super) mod stamp {
     }
 }
 
-/// A tier, as its number.
+/// Serialises a tier as its number.
 pub(super) mod tier {
     use model::record::SourceClass;
     use serde::de::Error;
@@ -84,7 +84,7 @@ pub(super) mod lens {
     }
 }
 
-/// A prefix, as its text.
+/// Serialises a subject prefix as a string.
 pub(super) mod prefix {
     use model::SubjectPrefix;
     use serde::de::Error;

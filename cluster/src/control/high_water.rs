@@ -65,7 +65,7 @@ impl SealedHighWater {
         wire::encode(VERSION, self)
     }
 
-    /// The inverse of [`SealedHighWater::encode`].
+    /// Decodes a high-water mark from the bytes that [`SealedHighWater::encode`] wrote.
     ///
     /// # Errors
     ///

@@ -29,7 +29,7 @@ pub enum RuledSetting {
 /// An agent as the curator of the subjects under one prefix.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct PrefixAppointment {
-    /// The agent.
+    /// The agent that curates the subjects under the prefix.
     #[serde(with = "forms::agent")]
     pub agent: AgentId,
     /// The subject prefix. It never covers all subjects.

@@ -82,7 +82,7 @@ impl CommandHistory {
 /// The outcome of a command. It is the same on every node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CommandOutcome {
-    /// The state has changed.
+    /// The command was applied, and changed the control state.
     Changed,
     /// The state was like this already: repeating a command is harmless.
     Unchanged,
@@ -99,7 +99,7 @@ pub enum CommandRefusal {
     /// Other nodes founded a cluster here. Join it.
     #[error("cluster {0} exists already, with other founders")]
     OtherCluster(ClusterId),
-    /// No members, or more than [`NODES_MAX`].
+    /// The cluster would have no members, or more than [`NODES_MAX`].
     #[error("a cluster has 1 to {NODES_MAX} members, not {0}")]
     Members(usize),
     /// The node's key does not match its id, its zone name is too long, or its version range is
@@ -170,7 +170,7 @@ impl CommandOutcome {
         wire::encode(VERSION, self)
     }
 
-    /// The inverse of [`CommandOutcome::encode`].
+    /// Decodes an outcome from the bytes that [`CommandOutcome::encode`] wrote.
     ///
     /// # Errors
     ///
@@ -239,7 +239,7 @@ impl ControlState {
         self.founded.as_ref()?.authorities.marked()
     }
 
-    /// The value of a named entry.
+    /// Looks up `name` in the control plane's key-value pairs; `None` if it is not set.
     pub fn entry(&self, name: &str) -> Option<&[u8]> {
         self.founded.as_ref()?.entries.get(name)
     }
@@ -517,7 +517,7 @@ impl ControlState {
         }
     }
 
-    /// The inverse of [`ControlState::encode`].
+    /// Decodes the control state from the bytes that [`ControlState::encode`] wrote.
     ///
     /// # Errors
     ///

@@ -73,7 +73,7 @@ pub enum StopObstacle {
     /// This node has hints to deliver.
     #[error("this node has yet to deliver records to their owners: {0}")]
     Hints(u64),
-    /// The voters are about to change.
+    /// The set of Raft voters is about to change.
     #[error("the control plane does not have all its voters yet")]
     Voters,
 }

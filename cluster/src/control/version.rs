@@ -31,7 +31,7 @@ pub struct VersionRange {
 }
 
 impl VersionRange {
-    /// The versions that this release speaks.
+    /// The format versions that this release supports.
     pub const SHIPPED: Self = Self {
         min: FormatVersion(1),
         max: TYPED_SINCE,

@@ -31,7 +31,7 @@ const CHECK_BYTES: usize = 4;
 pub const TEXT_BYTES_MAX: usize =
     2 * (1 + 8 + 8 + (STAMPS_MAX - 1) * (8 + HOMES_BYTES) + CHECK_BYTES);
 
-/// The content of a cursor.
+/// A decoded cursor: the position from which a subscriber resumes the feed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FeedCursor {
     /// The first bytes of the id of the cluster that issued the cursor.

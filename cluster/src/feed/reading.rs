@@ -17,7 +17,7 @@ pub struct WindowReader {
     known: Option<(Arc<BTreeSet<RecordId>>, u64)>,
 }
 
-/// The next step of a reader.
+/// The result of a feed reader's attempt to get its next entry from the shared buffer.
 #[derive(Debug)]
 pub enum WindowStep<'a, T> {
     /// An entry that the reader does not have yet.

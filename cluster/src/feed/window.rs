@@ -18,7 +18,7 @@ pub const MARKS_BYTES: usize = Home::COUNT as usize * size_of::<Stamp>();
 /// An entry of the feed.
 #[derive(Clone, Debug)]
 pub enum FeedEntry<T> {
-    /// A record.
+    /// A record to deliver to the feed's readers.
     Record {
         /// The record's id.
         id: RecordId,
@@ -41,7 +41,7 @@ pub enum FeedEntry<T> {
 #[derive(Clone, Debug)]
 pub struct FeedWindow<T> {
     said: VecDeque<(FeedEntry<T>, usize)>,
-    /// The number of the first entry.
+    /// The sequence number of the oldest buffered entry.
     first: u64,
     bytes: usize,
     bytes_max: usize,
@@ -75,7 +75,7 @@ impl<T> FeedWindow<T> {
         &self.floor
     }
 
-    /// The number of the first entry.
+    /// The sequence number of the oldest buffered entry.
     pub fn first(&self) -> u64 {
         self.first
     }
@@ -160,7 +160,7 @@ impl<T> FeedWindow<T> {
         !self.readers.is_empty()
     }
 
-    /// The number of readers.
+    /// The number of feed readers that share this buffer.
     pub fn readers(&self) -> usize {
         self.readers.len()
     }

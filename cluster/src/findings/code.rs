@@ -32,7 +32,7 @@ impl FindingSeverity {
 pub enum NodePart {
     /// The claim log and its data on disk.
     Log,
-    /// The index.
+    /// The node's index of its records.
     Index,
     /// The wall clock.
     Clock,
@@ -58,7 +58,7 @@ impl NodePart {
     }
 }
 
-/// The fixed properties of a code.
+/// The node part, severity and texts that belong to a finding's code.
 struct CodeRow {
     code: &'static str,
     part: NodePart,
@@ -142,7 +142,7 @@ codes! {
     IndexOutgrown: "index_outgrown", Index, Note,
         "everything, but writes slow down and the index takes more memory and disk",
         "set `index.engine = \"fjall\"` and restart, one node at a time: docs/sizing.md";
-    /// The clock is wrong.
+    /// The node's wall clock is wrong, so the node refuses traffic.
     ClockWrong: "clock_wrong", Clock, RefusesTraffic,
         "the other nodes take reads and writes",
         "check `chronyc tracking` on the node's machine, and correct the clock: \
@@ -367,7 +367,7 @@ impl Code {
         self.row().meanwhile
     }
 
-    /// The command or runbook that helps.
+    /// The command or runbook with which an operator fixes a finding with this code.
     pub const fn remedy(self) -> &'static str {
         self.row().remedy
     }

@@ -39,7 +39,7 @@ pub struct Finding {
     pub what: String,
     /// Describes what still works while the problem lasts.
     pub meanwhile: Cow<'static, str>,
-    /// The command or runbook that helps.
+    /// The command or runbook with which an operator fixes the problem.
     pub remedy: Cow<'static, str>,
 }
 
@@ -83,7 +83,7 @@ pub struct NodeFacts {
     pub files: Option<OpenFiles>,
 }
 
-/// The open files of a process.
+/// The number of files that a process has open, and its limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OpenFiles {
     /// How many files are open.
@@ -151,7 +151,7 @@ pub struct ClusterFacts<'a> {
 /// A member, as another node sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberFacts {
-    /// Whether gossip hears from the member.
+    /// Whether the member is alive, according to gossip.
     pub contact: GossipContact,
     /// The member's last report; `None` if it has not responded recently.
     pub said: Option<MemberReport>,
@@ -162,10 +162,10 @@ pub struct MemberFacts {
     pub is_slow: bool,
 }
 
-/// Whether gossip hears a member.
+/// Whether a member is alive, according to gossip.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GossipContact {
-    /// Gossip hears the member.
+    /// Gossip reports the member as alive.
     Alive,
     /// Gossip hears the member, but the latest call to it has just failed.
     Silent,

@@ -22,7 +22,7 @@ pub enum FoundingPromise {
     Nothing,
     /// A promise to found with exactly these nodes, and never with others.
     Promise(FoundingList),
-    /// A cluster founded with this list.
+    /// The node belongs to the cluster that the listed nodes founded.
     Founded(FoundingList),
     /// A cluster that others founded, and that admitted this node.
     Joined(ClusterId),
@@ -46,7 +46,7 @@ impl ClusterId {
 }
 
 impl FoundingList {
-    /// A list of these nodes.
+    /// Creates the list of the nodes that are to found a cluster together.
     pub fn new(nodes: BTreeSet<NodeId>) -> Self {
         Self(nodes)
     }
@@ -56,7 +56,7 @@ impl FoundingList {
         ClusterId::of(self.nodes())
     }
 
-    /// The nodes, ascending.
+    /// The ids of the founding nodes, in ascending order.
     pub fn nodes(&self) -> impl Iterator<Item = NodeId> {
         self.0.iter().copied()
     }
@@ -99,7 +99,7 @@ impl FoundingPromise {
         wire::encode(VERSION, self)
     }
 
-    /// The inverse of [`FoundingPromise::encode`].
+    /// Decodes the founding state from the bytes that [`FoundingPromise::encode`] wrote.
     ///
     /// # Errors
     ///

@@ -30,7 +30,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Maximum number of peers that a founding tracks. Messages from further nodes are ignored.
 pub const RECEIVED_MAX: usize = 256;
 
-/// The settings of a founding.
+/// Settings for how fresh nodes form a new cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Settings {
     /// How many nodes found a cluster together. With 1 a node founds alone: only without seeds, key
@@ -62,12 +62,12 @@ pub enum FoundingState {
     Founded(ClusterId),
 }
 
-/// An event for a founding.
+/// An event for the state machine by which a fresh node forms or joins a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
     /// A node reported its state, in a request or in a response.
     Received {
-        /// The sender.
+        /// The node that reported its founding state.
         from: NodeId,
         /// The sender's founding state.
         standing: FoundingState,
@@ -78,7 +78,7 @@ pub enum Input {
     Named(NodeId),
     /// The last [`Output::Persist`] is on disk.
     Persisted,
-    /// Time has passed.
+    /// A timer tick, which lets the node poll the others again when that is due.
     Tick,
 }
 

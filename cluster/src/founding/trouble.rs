@@ -11,14 +11,14 @@ use std::fmt;
 pub enum FoundingTrouble {
     /// Fewer fresh nodes than expected, for too long. Start the others, or check seeds and ports.
     TooFew {
-        /// `bootstrap_expect` of this node.
+        /// The number of founders that this node expects (`bootstrap_expect`).
         expect: usize,
         /// The visible fresh nodes, this one included.
         fresh: BTreeSet<NodeId>,
     },
     /// More fresh nodes than expected. Stop some, or raise `bootstrap_expect` on all.
     TooMany {
-        /// `bootstrap_expect` of this node.
+        /// The number of founders that this node expects (`bootstrap_expect`).
         expect: usize,
         /// The visible fresh nodes, this one included.
         fresh: BTreeSet<NodeId>,
@@ -28,7 +28,7 @@ pub enum FoundingTrouble {
     Expectations {
         /// The number of founders that this node expects or has promised.
         expect: usize,
-        /// The other node.
+        /// The node that expects a different number of founders.
         node: NodeId,
         /// The number that the other node expects.
         theirs: usize,
@@ -36,7 +36,7 @@ pub enum FoundingTrouble {
     /// Others have promised a list that this node cannot promise. This node can join their cluster,
     /// or must be kept apart.
     LeftOut {
-        /// `bootstrap_expect` of this node.
+        /// The number of founders that this node expects (`bootstrap_expect`).
         expect: usize,
         /// The list that the other nodes promised.
         list: FoundingList,
@@ -46,9 +46,9 @@ pub enum FoundingTrouble {
     TwoLists(FoundingList),
     /// There is a cluster already. This node can only join it, once an operator admits it there.
     Exists {
-        /// The cluster.
+        /// The id of the cluster that already exists.
         cluster: ClusterId,
-        /// This node.
+        /// The id of this node, which an operator must admit.
         me: NodeId,
     },
     /// This node only joins, and sees no cluster. Check `seeds`, the key and the ports.
@@ -56,14 +56,14 @@ pub enum FoundingTrouble {
     /// A node on the promised list is silent. Bring it back; if its disk is lost, wipe all nodes on
     /// the list.
     Missing {
-        /// The promised list.
+        /// The nodes with which this node promised to found a cluster.
         list: FoundingList,
-        /// The silent nodes.
+        /// The listed founders that do not respond.
         missing: BTreeSet<NodeId>,
     },
     /// A node on the promised list answers, but does not promise. Its own message says why.
     Unpromised {
-        /// The promised list.
+        /// The nodes with which this node promised to found a cluster.
         list: FoundingList,
         /// The nodes that have not promised it.
         fresh: BTreeSet<NodeId>,

@@ -43,7 +43,7 @@ const CUTOFFS_MAX: usize = 8;
 /// A partition in which this node and a peer had the same set at or below a cutoff.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EqualHome {
-    /// The set sum on both nodes.
+    /// The checksum of the partition's record set, which is equal on both nodes.
     pub sum: SetSum,
     /// The partition's stable time on the peer; `None` if the peer does not know it.
     pub stable: Option<Stamp>,

@@ -19,7 +19,7 @@ impl SeededRng {
         )
     }
 
-    /// The next `N` bytes.
+    /// Draws `N` random bytes.
     pub(super) fn bytes<const N: usize>(&mut self) -> [u8; N] {
         let mut bytes = [0; N];
         self.0.fill(&mut bytes);

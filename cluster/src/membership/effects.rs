@@ -20,7 +20,7 @@ pub(super) struct GossipEffects {
 }
 
 impl GossipEffects {
-    /// Whether a suspicion was raised.
+    /// Whether gossip has begun to suspect that a member is down.
     pub(super) fn suspects(&self) -> bool {
         self.timers
             .iter()

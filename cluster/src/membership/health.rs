@@ -22,7 +22,7 @@ pub(super) struct LocalHealth {
 }
 
 impl LocalHealth {
-    /// A healthy node.
+    /// Starts with a score of 0 (healthy), which can rise to `score_max`.
     pub(super) fn new(score_max: u8) -> Self {
         Self {
             score: 0,

@@ -78,7 +78,7 @@ pub enum Input<'a> {
 pub enum Output {
     /// Send a datagram.
     Send {
-        /// The receiver.
+        /// The address to send the gossip datagram to.
         to: SocketAddr,
         /// The datagram's payload, at most [`PACKET_BYTES_MAX`] bytes.
         bytes: Vec<u8>,

@@ -41,7 +41,7 @@ impl GossipPacket {
         })
     }
 
-    /// The packet for foca.
+    /// The decrypted bytes, to pass to the foca gossip library.
     pub(super) fn plain(&self) -> &[u8] {
         &self.plain
     }

@@ -31,7 +31,7 @@ pub enum BlockedPath {
 }
 
 impl BlockedPath {
-    /// Whether the member can be called.
+    /// Whether RPCs from this node reach the member.
     pub fn answers(self) -> bool {
         matches!(self, Self::Nothing | Self::Gossip | Self::CallsHere)
     }

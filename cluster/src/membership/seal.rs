@@ -51,7 +51,7 @@ const OPEN_BYTES: usize = 1 + CLUSTER;
 /// The number of bytes that the seal adds to a packet.
 pub(super) const SEAL_BYTES: usize = OPEN_BYTES + NONCE + TAG;
 
-/// Seals and opens packets.
+/// Encrypts and decrypts gossip packets with the cluster key.
 pub(super) struct PacketSeal {
     cipher: XChaCha20Poly1305,
     also: Option<XChaCha20Poly1305>,

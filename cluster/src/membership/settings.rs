@@ -74,7 +74,7 @@ pub enum SettingsError {
     /// There is no time for an indirect probe.
     #[error("the probe's round trip must be longer than 0 and less than half of the probe period")]
     ProbeTooLong,
-    /// A period is 0.
+    /// The named gossip interval or timeout is zero.
     #[error("{0} must not be 0")]
     Zero(&'static str),
 }

@@ -25,7 +25,7 @@ pub struct StallWatch {
 }
 
 impl StallWatch {
-    /// Notes that the process runs.
+    /// Notes that the process is running at `now`, and records any stall since the last tick.
     pub fn tick(&mut self, now: Millis) {
         self.stalls.extend(self.unnoted(now));
         self.stalls.retain(|(end, _)| now - *end <= COUNTS_FOR);

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 /// A timer that is due at some time.
 #[derive(Clone, Debug)]
 pub(super) enum DueTimer {
-    /// A timer of foca.
+    /// A timer that the foca gossip library scheduled.
     Foca(Timer<MemberIdentity>),
     /// The suspicion timeout of a node has expired.
     Verdict(SuspicionEnd),

@@ -13,7 +13,7 @@
 
 use std::collections::VecDeque;
 
-/// A vertex, by number.
+/// The index of a vertex in the flow network.
 #[derive(Clone, Copy)]
 pub(super) struct Vertex(usize);
 

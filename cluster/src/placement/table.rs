@@ -130,7 +130,7 @@ impl PlacementTable {
         self.moves.get(&home)
     }
 
-    /// The partitions in transit.
+    /// The partitions whose owners are changing, each with its joining and leaving nodes.
     pub fn moves(&self) -> &BTreeMap<Home, HomeMove> {
         &self.moves
     }
@@ -229,7 +229,7 @@ impl PlacementTable {
         crate::wire::encode(VERSION, self)
     }
 
-    /// The inverse of [`PlacementTable::encode`].
+    /// Decodes a table from the bytes that [`PlacementTable::encode`] wrote.
     ///
     /// # Errors
     ///

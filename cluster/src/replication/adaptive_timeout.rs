@@ -31,7 +31,7 @@ const LAST: u32 = 64;
 pub struct AdaptiveTimeout {
     answers: u32,
     mean: Duration,
-    /// The mean deviation from the mean.
+    /// How far response times deviate from their mean, on average.
     deviation: Duration,
     /// Each owner's late responses, in thousandths of all recent responses. An owner with none has
     /// no entry.

@@ -95,7 +95,7 @@ pub fn election_backoff(leaderless_terms: u32) -> Millis {
 /// The conditions that lengthen the gossip timers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct GossipPace {
-    /// The distance of the farthest member.
+    /// The round-trip time to the farthest member; zero on a LAN.
     pub farthest: Millis,
     /// Whether this node has had no recent request, and the cluster has nothing to repair or move.
     pub is_quiet: bool,

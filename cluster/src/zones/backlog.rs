@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 /// Maximum bytes of locally acknowledged writes that a coordinator keeps for resending.
 const BYTES_MAX: usize = 64 << 20;
 
-/// A write in a [`ZoneBacklog`].
+/// A handle to a write in a [`ZoneBacklog`], which may still exist in only one zone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct BacklogEntry(u64);
 
@@ -33,7 +33,7 @@ impl ZoneBacklog {
         self.bytes -= self.writes.remove(&entry).map_or(0, |(_, bytes)| bytes);
     }
 
-    /// The age of the oldest write.
+    /// The age of the oldest write that may exist in only one zone; zero if there is none.
     pub fn age(&self, now: Millis) -> Millis {
         (self.writes.values().next()).map_or(Millis(0), |(began, _)| now - *began)
     }

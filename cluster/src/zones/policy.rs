@@ -29,7 +29,7 @@ impl Durability {
 /// When to acknowledge a write that does not specify its own requirement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AckPolicy {
-    /// Where the copies must be.
+    /// Where a write's copies must be before the write is acknowledged.
     pub durability: Durability,
     /// How many nodes must have synced, if the cluster keeps as many copies.
     pub copies: u8,

@@ -21,7 +21,7 @@ pub struct Topology {
 }
 
 impl Topology {
-    /// The members as `me` sees them.
+    /// Creates the topology from each member's zone and its distance from the node `me`.
     pub fn new(me: NodeId, sites: BTreeMap<NodeId, NodeSite>) -> Self {
         Self { me, sites }
     }
@@ -58,18 +58,19 @@ impl Topology {
         (self.sites.keys().copied()).filter(move |other| self.zone(*other) == self.zone(node))
     }
 
-    /// The distance of a member.
+    /// The round-trip time to `node`; zero on a LAN, or if the node is unknown.
     pub fn distance(&self, node: NodeId) -> Millis {
         (self.sites.get(&node)).map_or(Millis(0), |site| site.distance)
     }
 
-    /// The distance of the farthest member.
+    /// The round-trip time to the farthest member; zero on a LAN.
     pub fn farthest(&self) -> Millis {
         let distances = self.sites.values().map(|site| site.distance);
         distances.max().unwrap_or_default()
     }
 
-    /// Whether a member is [remote](crate::timing).
+    /// Whether `node` is [remote](crate::timing): in another zone, with a round-trip time of at
+    /// least `REMOTE_FROM`.
     pub fn is_remote(&self, node: NodeId) -> bool {
         self.distance(node) >= REMOTE_FROM && self.is_in_other_zone(node)
     }

@@ -19,7 +19,7 @@ const PAUSE: Duration = Duration::from_millis(200);
 #[derive(Clone, Debug, Default)]
 pub struct Subscription(Arc<Mutex<ReceivedRecords>>);
 
-/// The state behind a [`Subscription`].
+/// The data that a [`Subscription`] has received from the feed so far.
 #[derive(Debug, Default)]
 pub struct ReceivedRecords {
     /// Number of times that each record was received.

@@ -27,7 +27,7 @@ const SIGNED_TWICE: u64 = 16;
 pub struct Workload {
     /// Mean interval between writes. Each interval is 0.5 to 1.5 times this.
     pub every: Duration,
-    /// Number of distinct subjects.
+    /// Number of distinct subjects that the client writes claims about.
     pub subjects: u64,
     /// Maximum random padding of a claim's value, in bytes. The minimum is 1.
     pub value_bytes_max: u64,

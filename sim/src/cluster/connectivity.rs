@@ -8,13 +8,13 @@ use crate::world::{FaultRates, FirewallPort, PassedTraffic};
 /// The direction of traffic, as seen from a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PortDirection {
-    /// To this node.
+    /// Traffic that the node receives.
     In,
-    /// From this node.
+    /// Traffic that the node sends.
     Out,
 }
 
-/// A host of the cluster.
+/// Identifies a simulated host: a node or a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ClusterSite {
     /// The node with that number, from 0.

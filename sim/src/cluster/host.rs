@@ -152,7 +152,7 @@ impl SimHost {
         self.asked.notify_one();
     }
 
-    /// Makes the process stall.
+    /// Asks the node's process to execute nothing for `time`.
     pub(super) fn ask_to_stall(&self, time: Duration) {
         self.state().stall = time;
         self.asked.notify_one();

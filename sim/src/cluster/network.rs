@@ -13,7 +13,7 @@ use turmoil::Sim;
 /// Maximum unread packets buffered per socket.
 const SOCKET_PACKETS_MAX: usize = 4096;
 
-/// A simulation without hosts.
+/// Builds a turmoil simulation with the step length and latencies of `shape`, and no hosts yet.
 pub(super) fn simulation(shape: &ClusterShape, seed: u64) -> Sim<'static> {
     turmoil::Builder::new()
         .rng_seed(seed)

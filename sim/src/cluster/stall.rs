@@ -14,7 +14,7 @@ use std::pin::pin;
 use std::task::{Context, Waker};
 use std::time::Duration;
 
-/// The step length that stalls require.
+/// The length that a simulation step must have for process stalls to work.
 pub(super) const STEP: Duration = Duration::from_millis(1);
 /// Number of tasks that tokio's current-thread executor runs between timer checks: the default
 /// `event_interval`.

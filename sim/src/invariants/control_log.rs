@@ -16,7 +16,7 @@ use storage::disk::DiskCrash;
 /// The folder of a node's control log.
 const FOLDER: &str = "/data/control";
 
-/// The content of a control log.
+/// The durable content of a node's Raft log, as read from its disk.
 #[derive(Debug, Default)]
 pub(crate) struct ControlView {
     /// The log's entries.

@@ -137,7 +137,7 @@ fn returns(
 
 /// The nodes that have a record on their disks.
 struct RecordHolders {
-    /// The numbers of the nodes.
+    /// The indices of the simulated nodes that have the record.
     nodes: BTreeSet<usize>,
     /// The state of the record on each disk, for error messages.
     found: Vec<&'static str>,

@@ -14,7 +14,7 @@ const DEADLINE: Duration = Duration::from_secs(2);
 /// dominate the cost of long runs.
 const PAUSE_PART: u32 = 6_000;
 
-/// A read that was answered.
+/// A node's response to a read that an invariant made.
 #[derive(Debug)]
 pub(super) struct AnsweredRead {
     /// The node that was asked.

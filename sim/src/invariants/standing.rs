@@ -49,7 +49,7 @@ pub(crate) fn kept_on(disk: &HostDisk) -> Result<FoundingPromise, UnreadableLog>
 /// The newest placement table in the control logs, with a map from node ids to node numbers.
 #[derive(Debug)]
 pub(crate) struct PlacedNodes {
-    /// The newest table of the cluster.
+    /// The newest placement table in any node's control log.
     pub(crate) table: PlacementTable,
     /// The numbers of the nodes whose disks are present, by their ids.
     pub(crate) nodes: BTreeMap<NodeId, usize>,

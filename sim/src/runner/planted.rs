@@ -180,7 +180,7 @@ impl FoundBug {
         )
     }
 
-    /// How many seeds were tried.
+    /// How many seeds it took to catch the planted bug, or the total if none caught it.
     fn tried(&self, arguments: &SimArguments) -> usize {
         let seeds = arguments.seeds.iter();
         match &self.caught {

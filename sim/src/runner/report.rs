@@ -71,7 +71,6 @@ impl ScenarioReport {
         }
     }
 
-    /// The name of the scenario.
     pub(super) fn scenario(&self) -> &'static str {
         self.scenario.name
     }

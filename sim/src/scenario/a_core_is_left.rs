@@ -11,7 +11,7 @@ use crate::run::{RunFailure, SimRun};
 use crate::world::{DiskTiming, FaultRates};
 use std::time::Duration;
 
-/// How many faults happen.
+/// Number of faults injected in one run.
 const FAULTS: u32 = 10;
 
 pub(super) const SCENARIO: Scenario = Scenario {

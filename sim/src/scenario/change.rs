@@ -216,7 +216,7 @@ pub(super) fn until_homes_set_out(run: &mut SimRun, nodes: &[usize]) -> Result<(
     })
 }
 
-/// The progress of a change.
+/// A stage that an operator's change to the cluster has reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ChangeStep {
     /// The change is committed, but may not be applied on any node yet.

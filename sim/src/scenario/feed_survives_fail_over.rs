@@ -14,9 +14,9 @@ use crate::invariants::{
 use crate::run::{RunFailure, SimRun};
 use std::time::Duration;
 
-/// How many faults happen.
+/// Number of faults injected in one run.
 const FAULTS: u32 = 4;
-/// How long a fault lasts.
+/// The minimum and maximum duration of a fault.
 const AWAY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(5));
 
 pub(super) const SCENARIO: Scenario = Scenario {

@@ -71,7 +71,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     Ok(())
 }
 
-/// Three random nodes, and the others.
+/// Splits the nodes into a random group of three and the rest.
 fn three_of_five(run: &mut SimRun) -> (Vec<usize>, Vec<usize>) {
     let mut outside: Vec<_> = (0..NODES).collect();
     let mut inside = Vec::new();

@@ -8,7 +8,7 @@ use crate::invariants::of_a_cluster;
 use crate::run::{RunFailure, SimRun};
 use std::time::Duration;
 
-/// Number of kills.
+/// How many times a node is killed in one run.
 const KILLS: u32 = 4;
 /// How long a killed node stays away.
 const AWAY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(6));

@@ -19,15 +19,14 @@ use crate::run::{RunFailure, SimRun};
 use serde_json::json;
 use std::time::Duration;
 
-/// How long versions are mixed.
+/// How long nodes of two versions run together.
 const DAY: Duration = Duration::from_secs(24 * 3600);
-/// The time between two faults.
+/// The minimum and maximum time between two faults.
 const PEACE: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(3600));
-/// How long a fault lasts.
+/// The minimum and maximum duration of a fault.
 const TROUBLE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(300));
 /// The mean time between two writes of a client.
 const EVERY: Duration = Duration::from_secs(30);
-/// How many clients there are.
 const CLIENTS: usize = 2;
 /// The step of the simulation. With smaller steps a day would take an hour of CPU time. Raft's
 /// shortest timeout is 50 ms.

@@ -97,7 +97,7 @@ pub struct Scenario {
     pub name: &'static str,
     /// A one-line description of the scenario, shown by `--help`.
     pub about: &'static str,
-    /// The shape of the cluster.
+    /// Returns the configuration of the simulated cluster: nodes, clients, latencies and settings.
     pub shape: fn() -> ClusterShape,
     /// The phase with faults. It begins with all nodes ready and clients writing, and ends when the
     /// function returns.

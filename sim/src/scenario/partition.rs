@@ -10,7 +10,7 @@ use crate::invariants::of_a_cluster;
 use crate::run::{RunFailure, SimRun};
 use std::time::Duration;
 
-/// How many cuts there are.
+/// How many times the network between nodes is cut in one run.
 const CUTS: u32 = 3;
 /// Number of times that a flapping link goes down.
 const FLAPS: u32 = 8;

@@ -24,7 +24,6 @@ const AWAY: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs
 /// The mean time between two writes of a client. At the rate of other scenarios an hour would take
 /// minutes of CPU time.
 const EVERY: Duration = Duration::from_secs(5);
-/// How many clients there are.
 const CLIENTS: usize = 2;
 /// A long simulation step, to save CPU time. Raft's shortest timeout is 50 ms.
 const STEP: Duration = Duration::from_millis(10);

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 /// How many rulings an operator makes.
 const RULINGS: u32 = 4;
-/// The path for rulings.
+/// The admin API endpoint for rulings on curators and tiers.
 const PATH: &str = "/v1/admin/authorities";
 /// The longest time between the request and the death of the leader. By then a ruling is committed.
 const DIES_WITHIN: Duration = Duration::from_millis(30);

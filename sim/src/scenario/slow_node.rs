@@ -8,7 +8,7 @@ use crate::invariants::{Invariant, ReadsAreAsFreshAsTheySay, of_a_cluster};
 use crate::run::{RunFailure, SimRun};
 use std::time::Duration;
 
-/// Number of stalls.
+/// How many times a node stalls in one run.
 const STALLS: u32 = 4;
 /// Maximum staleness of answers. After a stall, a coordinator may mistake an owner that stalled
 /// earlier for one that has just returned. A stand-in then stores the claim, and the owner gets it

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 /// Number of times that the machine sleeps.
 const NAPS: u32 = 3;
-/// The longest sleep, in hours.
+/// The longest time for which the machine is suspended, in hours.
 const HOURS_MAX: u64 = 60;
 /// Timeout for writes to resume. The nodes must first greet each other, and confirm that none
 /// missed writes.

@@ -33,7 +33,7 @@ pub struct DiskTiming {
 }
 
 impl DiskTiming {
-    /// An ordinary SSD.
+    /// The latencies of an ordinary SSD.
     pub const ORDINARY: Self = Self {
         call: Duration::from_micros(10),
         sync_min: Duration::from_micros(400),

@@ -70,7 +70,7 @@ impl DiskJournal {
         }
     }
 
-    /// Notes a write that succeeded.
+    /// Remembers a successful write to a log file until that file is synced. Ignores other files.
     pub(super) fn wrote(&mut self, path: &Path, offset: u64, bytes: &[u8]) {
         let is_log = path.extension().is_some_and(|extension| extension == "log");
         if let Some(offset) = u32::try_from(offset).ok().filter(|_| is_log) {

@@ -26,7 +26,7 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use storage::index::IndexEngine;
 
-/// The environment of one host.
+/// The simulated machine that a node runs on, including its disk and clocks.
 #[derive(Clone, Debug)]
 pub struct HostEnvironment {
     /// The host's disk.

@@ -54,7 +54,7 @@ struct NetworkFaultState {
 }
 
 impl NetworkFaults {
-    /// Starts without faults.
+    /// Creates a host's network fault injector, with no faults enabled.
     pub fn new(chance: SimRng) -> Self {
         Self(Arc::new(Mutex::new(NetworkFaultState {
             rates: FaultRates::default(),

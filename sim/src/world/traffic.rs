@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// An amount of network traffic.
+/// Counts of the packets and bytes that passed over the simulated network.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PassedTraffic {
     /// Number of datagrams, plus individual reads and writes on streams.
@@ -39,7 +39,7 @@ impl HostTraffic {
         }
     }
 
-    /// Counts a packet.
+    /// Adds one packet of size `bytes` to the host's traffic counters.
     pub(super) fn count(&self, bytes: usize) {
         self.0.packets.fetch_add(1, Ordering::Relaxed);
         self.0.bytes.fetch_add(bytes as u64, Ordering::Relaxed);

@@ -43,23 +43,23 @@ pub enum Input {
     Held(BTreeMap<Home, SetSum>),
     /// The store cannot list its partitions at the moment.
     Unknown,
-    /// A comparison is over.
+    /// The comparison of a partition with one of its owners has ended.
     Compared {
-        /// The number of the call.
+        /// The id of the output that requested this comparison.
         call: u64,
         /// Whether the owner has synced all of this node's records in the partition.
         has_all: bool,
     },
     /// A drop is over, successful or not.
     Dropped {
-        /// The number of the call.
+        /// The id of the `Output::Drop` that requested this drop.
         call: u64,
         /// Whether the partition was dropped.
         done: bool,
     },
     /// The given peer appears to be back, so failed comparisons with it are retried at once.
     Up(NodeId),
-    /// Time has passed.
+    /// A timer tick, which lets the handover do any work that is due.
     Tick,
 }
 
@@ -70,24 +70,24 @@ pub enum Output {
     Look,
     /// Compare all records of a partition with an owner, and send the owner those that it lacks.
     Compare {
-        /// The number of the call.
+        /// An id for this comparison, to be passed back in `Input::Compared`.
         call: u64,
         /// The partition to compare.
         home: Home,
-        /// The owner.
+        /// The current owner to compare the partition with.
         with: NodeId,
         /// The epoch of the placement table that this decision is based on.
         epoch: TableEpoch,
     },
     /// Drop a partition, provided that the table epoch and the partition's set sum are unchanged.
     Drop {
-        /// The number of the call.
+        /// An id for this drop, to be passed back in `Input::Dropped`.
         call: u64,
         /// The partition to drop.
         home: Home,
         /// The epoch of the placement table that this decision is based on.
         epoch: TableEpoch,
-        /// The partition's expected set sum.
+        /// The checksum that the partition's record set must still have for the drop to proceed.
         held: SetSum,
     },
 }
@@ -186,7 +186,7 @@ impl Handover {
         self.go_on(now, out);
     }
 
-    /// The epoch of the current table.
+    /// The epoch of the placement table that the handover uses.
     pub fn epoch(&self) -> TableEpoch {
         self.table.epoch()
     }

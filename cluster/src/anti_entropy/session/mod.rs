@@ -48,7 +48,7 @@ const QUESTIONS_MAX: u32 = 1_500;
 /// How often one session compares the sums: the second time is to verify a repair.
 const PASSES_MAX: u32 = 2;
 
-/// The purpose of a session.
+/// Why an anti-entropy session compares this node's records with a peer's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SessionPurpose {
     /// Check whether both nodes have the same records, and transfer none. For a partition that is
@@ -80,7 +80,7 @@ pub struct SessionTerms {
 /// The set sums of a node's partitions at a cutoff.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HomeRoots {
-    /// The set sum of each partition.
+    /// The checksum of each partition's record set.
     pub sums: BTreeMap<Home, SetSum>,
     /// The node's closed time, read before it computed the sums.
     pub closed: Stamp,
@@ -94,7 +94,7 @@ pub struct HomeRoots {
 /// A node's combined summary, at a cutoff, of the shared partitions that are not in transit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CombinedRoot {
-    /// The sum of the partitions' sets.
+    /// One checksum over the record sets of all these partitions.
     pub sum: SetSum,
     /// The node's closed time, read before it computed the sums.
     pub closed: Stamp,
@@ -217,12 +217,12 @@ pub enum Output {
     Finished(SessionSummary),
 }
 
-/// The result of a session.
+/// The result of comparing records with one peer in an anti-entropy session.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionSummary {
-    /// The peer.
+    /// The node whose records were compared with this node's.
     pub peer: NodeId,
-    /// The cutoff of the comparison.
+    /// The stamp up to which records were compared.
     pub cutoff: Stamp,
     /// Whether the session ran to the end. If not, `homes` still has the partitions that it
     /// finished.

@@ -16,9 +16,9 @@ const FIRST_MIN: usize = 4;
 /// The state of decoding after a batch of symbols.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum SketchOutcome {
-    /// More symbols are needed.
+    /// More symbols of the peer's sketch are needed to decode the differences.
     Open,
-    /// These records differ.
+    /// The sketch is decoded: only one of the two nodes has each of these records.
     Found(OneSidedRecords),
     /// There are too many differences to decode from the available symbols.
     TooMuch,
@@ -52,7 +52,7 @@ impl SketchDecoding {
         }
     }
 
-    /// Asks for the next symbols.
+    /// Builds the request for the next batch of symbols of the peer's sketch.
     pub(crate) fn ask(&self, range: HomeRange) -> Output {
         Output::AskSymbols(range, self.received, self.asked)
     }

@@ -79,13 +79,13 @@ pub enum MembershipStep {
     Name(NodeId, String),
     /// Delete the name of a node that is gone, or the mark of a drain that is over.
     Forget(String),
-    /// Admit a candidate.
+    /// Make this candidate node a member of the cluster.
     Admit(NodeId),
     /// Replace an absent member with the candidate that has the same name.
     Replace {
         /// The absent member.
         old: NodeId,
-        /// The candidate that replaces it.
+        /// The candidate node that replaces the absent member.
         new: NodeId,
     },
     /// Record that the coming drain of a member is automatic.
@@ -113,9 +113,9 @@ pub enum MembershipWait {
          records: {because}"
     )]
     LastCopy {
-        /// The name of the member.
+        /// The name of the absent member.
         name: String,
-        /// The id of the member.
+        /// The node id of the absent member.
         node: NodeId,
         /// Why the absent member's records may have no other copy.
         because: String,
@@ -143,7 +143,7 @@ pub enum MembershipWait {
          of its nodes left; `stemedb node drain` overrides this"
     )]
     TooFewNodes {
-        /// The name of the member.
+        /// The name of the member that would leave the cluster.
         name: String,
         /// Number of members that would remain.
         staying: usize,

@@ -43,10 +43,10 @@ pub enum PlanError {
     /// A node id was given twice.
     #[error("node {0} is listed twice")]
     Twice(NodeId),
-    /// More than [`NODES_MAX`] nodes.
+    /// The plan was requested for more than [`NODES_MAX`] nodes.
     #[error("{0} nodes, but one table holds at most {NODES_MAX}")]
     Nodes(usize),
-    /// More than [`COPIES_MAX`] copies.
+    /// The replication factor exceeds [`COPIES_MAX`].
     #[error("{0} copies, but a partition has at most {COPIES_MAX}")]
     Copies(u8),
 }

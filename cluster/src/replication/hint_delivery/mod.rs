@@ -39,7 +39,7 @@ pub struct Settings {
     /// Maximum number of records in one [`Output::Store`], even if the receiver accepts more; at
     /// least 1.
     pub store_records: usize,
-    /// The timeout of a call.
+    /// How long hint delivery waits for an owner to respond to an RPC.
     pub timeout: Millis,
     /// How long an owner may take to respond before it counts as unable to supply other owners.
     pub silent_after: Millis,
@@ -74,7 +74,7 @@ pub enum Input {
     /// A node reports which of the ids that it was asked about it has synced as an owner, or knows
     /// to be erased.
     Confirmed {
-        /// The number of the call.
+        /// The id of the request that the owner responded to.
         call: u64,
         /// The responding node.
         by: NodeId,
@@ -83,7 +83,7 @@ pub enum Input {
     },
     /// A node reports which of the records that it was sent it has synced, or knows to be erased.
     Stored {
-        /// The number of the call.
+        /// The id of the request that the owner responded to.
         call: u64,
         /// The responding node.
         by: NodeId,
@@ -95,7 +95,7 @@ pub enum Input {
     },
     /// A call failed, or was refused as a whole.
     Failed {
-        /// The number of the call.
+        /// The id that the request had in `Output::Confirm` or `Output::Store`.
         call: u64,
         /// The node that was called.
         by: NodeId,
@@ -106,7 +106,7 @@ pub enum Input {
     Same(NodeId),
     /// The last request to release delivered hints has finished, or cannot be carried out now.
     Discharged,
-    /// Time has passed.
+    /// A timer tick, which lets hint delivery do any work that is due.
     Tick,
 }
 
@@ -124,20 +124,20 @@ pub enum Output {
     },
     /// Ask an owner which of these records it has synced.
     Confirm {
-        /// The number of the call.
+        /// An id for this request, to be passed back with its result.
         call: u64,
         /// The owner; it may be this node.
         to: NodeId,
-        /// The hints.
+        /// The partition and id of each record to ask the owner about.
         places: BTreeSet<HintPlace>,
     },
     /// Send these records to an owner, which stores them.
     Store {
-        /// The number of the call.
+        /// An id for this request, to be passed back with its result.
         call: u64,
         /// The owner; it may be this node.
         to: NodeId,
-        /// The hints.
+        /// The partition and id of each record to send to the owner.
         places: BTreeSet<HintPlace>,
     },
     /// Discharge these hints: every owner has their records.
@@ -235,7 +235,7 @@ impl HintDelivery {
         self.go_on(now, out);
     }
 
-    /// The epoch of the current table.
+    /// The epoch of the placement table that hint delivery uses.
     pub fn epoch(&self) -> TableEpoch {
         self.table.epoch()
     }

@@ -5,14 +5,14 @@ use crate::id::Millis;
 use crate::replication::hint_delivery::{HintPlace, Settings};
 use std::collections::BTreeSet;
 
-/// The purpose of a call.
+/// Whether an RPC asks an owner to confirm that it has records, or to store them.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum CallKind {
     Confirm,
     Store,
 }
 
-/// A call in progress.
+/// A hint delivery RPC that awaits the owner's response.
 #[derive(Clone, Debug)]
 pub(crate) struct DeliveryCall {
     pub(crate) number: u64,

@@ -88,9 +88,9 @@ impl ReadAll {
 /// A record that an owner lacks, or holds with a different stamp or signatures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ReadRepair {
-    /// The owner.
+    /// The owner whose copy needs repair.
     pub to: NodeId,
-    /// The record.
+    /// The id of the record to send to the owner.
     pub id: RecordId,
     /// A node that has the variant of the record (stamp and signatures) that the owner lacks.
     pub from: NodeId,

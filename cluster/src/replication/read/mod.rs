@@ -39,6 +39,6 @@ pub enum Input {
     Failed(NodeId),
     /// A node refused because there is a newer table.
     StaleEpoch(TableEpoch),
-    /// Time has passed.
+    /// A timer tick, which lets the read check its timeouts.
     Tick,
 }

@@ -19,7 +19,7 @@ pub struct Settings {
 /// An action or the result of a read from one owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// Ask this owner.
+    /// Send the read request to this owner.
     Ask(NodeId),
     /// Get the table of this epoch or a later one, then call [`ReadOne::reroute`].
     Refetch(TableEpoch),
@@ -27,7 +27,7 @@ pub enum Output {
     Reply(ReadOutcome),
 }
 
-/// The outcome of a read.
+/// Which owner's response a read uses, if any.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ReadOutcome {
     /// Use this node's response.

@@ -44,7 +44,7 @@ pub struct Settings {
 /// The targets of a write, as the coordinator sees them now.
 #[derive(Clone, Copy, Debug)]
 pub struct WriteTargets<'a> {
-    /// The epoch of the table.
+    /// The epoch of the placement table from which the targets were chosen.
     pub epoch: TableEpoch,
     /// Owners and stand-ins under that table. The coordinator has its usual place among them.
     pub route: &'a HomeRoute,
@@ -66,7 +66,7 @@ pub enum Input {
     Slow(NodeId),
     /// A node refused because there is a newer table.
     StaleEpoch(TableEpoch),
-    /// Time has passed.
+    /// A timer tick, which lets the write check its timeouts.
     Tick,
 }
 
@@ -88,7 +88,7 @@ pub enum Output {
     Done,
 }
 
-/// The result that the client gets.
+/// The result of replicating a write, as reported to the client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum WriteOutcome {
     /// This many different nodes have synced the record, at least [`Settings::ack`].
