@@ -574,9 +574,8 @@ impl SimRun {
             .iter()
             .zip(ends)
             .filter(|((_, counted), _)| *counted);
-        self.figures.recovery = counted
-            .map(|((fault, _), until)| history.recovery_time(*fault, until))
-            .collect();
+        let times = counted.map(|((fault, _), until)| history.recovery_time(*fault, until));
+        self.figures.recovery.extend(times);
     }
 }
 

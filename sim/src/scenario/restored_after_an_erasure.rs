@@ -49,6 +49,8 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
 
     let newer = others.iter().map(|node| run.cluster.disk(*node).fork());
     let copies: Vec<_> = std::iter::once(old).chain(newer).collect();
+    let acknowledged = run.cluster.history().acknowledged(0);
+    let restore_began = run.cluster.elapsed();
     let restored = run.cluster.restore(RESTORED, &copies);
     held(&SCENARIO, restored.is_ok(), || format!("{restored:?}"))?;
     // A restored node cannot contact the cluster that it replaces.
@@ -67,7 +69,12 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
             Err(lost) => Err(lost.to_string()),
         })
     })?;
-    for (id, expected) in [(&erased, 410), (&left, 200)] {
+    let restore_took = run.cluster.elapsed() - restore_began;
+    run.figures.recovery.push(restore_took);
+    let written = acknowledged
+        .iter()
+        .map(|it| (it.record.id().to_string(), 200));
+    for (id, expected) in written.chain([(erased, 410), (left, 200)]) {
         let answer = run.ask(RESTORED, HttpRequest::get(format!("/v1/records/{id}")))?;
         let status = answer.map(|answer| answer.status).ok();
         held(&SCENARIO, status == Some(expected), || {
