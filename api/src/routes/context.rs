@@ -154,7 +154,7 @@ impl HandlerState {
         AdmittedAccess(ring.admit(token, now))
     }
 
-    /// Returns the identity provider that issues login tokens, if there is one.
+    /// Returns the identity provider that issues login tokens for people, if there is one.
     pub(crate) fn issuer(&self) -> Option<TokenIssuer> {
         self.database.issuer()
     }

@@ -197,7 +197,7 @@ pub struct RankedClaim {
 /// Why the winning claim won.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DecidingReason {
-    /// The winner was the only claim eligible to win.
+    /// No other candidate competed with the winner.
     OnlyCandidate,
     /// The winner has the newest timestamp.
     Newest,

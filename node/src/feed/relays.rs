@@ -62,7 +62,7 @@ struct SharedRelays {
 struct OpenRelay {
     relays: Vec<Arc<OwnerRelay>>,
     runs: JoinSet<()>,
-    /// A counter from which each new reader of the relay gets its number.
+    /// A counter from which each new reader of any relay gets its number.
     readers: u64,
 }
 

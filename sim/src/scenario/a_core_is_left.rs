@@ -11,7 +11,7 @@ use crate::run::{RunFailure, SimRun};
 use crate::world::{DiskTiming, FaultRates};
 use std::time::Duration;
 
-/// Number of faults injected in one run.
+/// Number of random faults injected before a node is lost for good.
 const FAULTS: u32 = 10;
 
 pub(super) const SCENARIO: Scenario = Scenario {

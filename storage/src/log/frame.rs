@@ -45,11 +45,11 @@ fn version_of(number: u8) -> Option<u8> {
 pub enum ArchiveKind {
     /// A claim, which gives a value to a subject and a predicate.
     Assertion,
-    /// An agent's rating of another agent's claim.
+    /// An agent's rating of a claim.
     Vote,
     /// A record which says that two subjects name one thing.
     Alias,
-    /// A record that withdraws a claim or a source from answers.
+    /// A record that withdraws another, such as a claim or a source.
     Retraction,
     /// A record for the document or data set that claims rest on.
     Source,
@@ -161,7 +161,7 @@ pub enum Frame<'a> {
     Close {
         /// The partition to which the closed time applies.
         home: Home,
-        /// The time at or below which the store accepts no new records, except from another owner.
+        /// The time at or below which only another owner can add an owned record.
         closed: Stamp,
     },
     /// Raises the clock's ceiling. The node issues no higher stamp until the next such frame.
@@ -208,7 +208,7 @@ pub enum Frame<'a> {
     Seal {
         /// The time at which the seal was written.
         now: Stamp,
-        /// Why the segment was closed to further writes.
+        /// Why the seal was written: the segment is full, or the node stopped cleanly.
         reason: SealReason,
     },
     /// The offset table of a compacted segment, which maps original offsets to new ones.

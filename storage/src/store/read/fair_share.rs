@@ -9,7 +9,7 @@ use model::Stamp;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-/// An index key, and the posting under it that locates a claim in the log.
+/// An index key, and the posting under it that locates a record in the log.
 pub(super) type KeyedPosting = (Vec<u8>, Posting);
 
 /// Selects a fair share of each author's postings. They must be offered grouped by author, as in

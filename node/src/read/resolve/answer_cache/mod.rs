@@ -48,7 +48,7 @@ const SMALL_BYTES_MAX: u64 = 32 << 10;
 pub(crate) enum QuestionSize {
     /// Only questions with few claims and no votes to count.
     Small,
-    /// The read accepts a question regardless of the size of its claims.
+    /// Large questions too, of which up to `SCAN_BYTES_MAX` of claims are read.
     Any,
 }
 
