@@ -210,8 +210,10 @@ struct TreeBuilder<'k> {
 }
 
 impl TreeBuilder<'_> {
-    /// Builds the list for the control state. Each kind of entry has its own sublists, since some
-    /// kinds change every few seconds and others hardly ever.
+    /// Builds the control state's part of a snapshot's Merkle tree.
+    ///
+    /// Each kind of entry has its own sublists, since some kinds change every few seconds and
+    /// others hardly ever.
     fn control(&mut self, control: &ControlCopy) -> ListItem {
         let cluster = control.cluster.clone().map(ListItem::Cluster);
         let ancestors = control.ancestors.iter().cloned().map(ListItem::Ancestor);
