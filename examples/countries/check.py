@@ -14,6 +14,7 @@ import json
 import math
 import sys
 import tempfile
+import time
 import tomllib
 from pathlib import Path
 
@@ -25,7 +26,7 @@ from nodes import Processes, find_stemedb, get, run, say, start_alone, url
 CLAIMS, SOURCES = HERE / "countries.ndjson.gz", HERE / "sources.toml"
 ROUNDED = 1.000001e-6  # the database counts in whole millionths
 CONTESTED_FROM = 0.5
-SEARCHES_MAX = 60
+INDEX_WAIT_S_MAX = 120
 # By the default comparison: the kind of conflict, and the groups of values that agree.
 NAMED = {
     ("geo://country/CM", "capital"): ("spelling", [{"Yaounde", "Yaoundé"}]),
@@ -146,7 +147,8 @@ def comparison(client, subject, predicate):
 
 def best_hit(client: int, words: str) -> tuple[str, str]:
     """The question that a search finds first."""
-    for _ in range(SEARCHES_MAX):
+    deadline = time.monotonic() + INDEX_WAIT_S_MAX
+    while time.monotonic() < deadline:
         status, said = get(client, f"/v1/search?q={words}", 60)
         assert status == 200, said
         reply = json.loads(said)
