@@ -228,6 +228,14 @@ codes! {
     DiskFull: "disk_full", Disk, NeedsAttention,
         "reads, and writes to the other nodes",
         "free some space, or give the node a larger disk: docs/runbooks/disk-full.md";
+    /// The node has waited seconds for its disk.
+    DiskSlow: "disk_slow", Disk, Note,
+        "everything; reads prefer the other nodes",
+        "nothing, unless it recurs: docs/runbooks/high-replication-lag.md";
+    /// The node's disk hangs, or keeps taking seconds for a sync.
+    DiskStalled: "disk_stalled", Disk, RefusesTraffic,
+        "reads and writes, on the other nodes; this node returns when its disk does",
+        "check the disk (`iostat -x 1`, `dmesg`): docs/runbooks/high-replication-lag.md";
     /// The data folder still contains the files of a previous node.
     DataSetAside: "data_set_aside", Disk, Note,
         "everything",

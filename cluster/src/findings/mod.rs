@@ -24,7 +24,7 @@ const CRASHES_MIN: usize = 3;
 /// The window in which crashes are counted.
 pub const CRASHES_WITHIN: Millis = Millis(3_600_000);
 /// A member that lacks records older than this is late, not just busy.
-const LATE: Millis = Millis(10_000);
+pub(crate) const LATE: Millis = Millis(10_000);
 
 /// A problem of a node or of the cluster, with its impact and remedy.
 #[derive(Clone, Debug, PartialEq, Eq)]

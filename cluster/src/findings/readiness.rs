@@ -9,7 +9,8 @@ use crate::control::ControlState;
 use crate::id::NodeId;
 use std::collections::BTreeMap;
 
-const SOFT: [Code; 6] = [
+const SOFT: [Code; 7] = [
+    Code::DiskStalled,
     Code::Draining,
     Code::FetchingCopies,
     Code::FilesExhausted,
@@ -23,8 +24,8 @@ const SOFT: [Code; 6] = [
 pub enum MemberService {
     /// The member has no known problem.
     Serves,
-    /// The member is waiting to stop, or reports a problem of severity `RefusesTraffic`, even one
-    /// with which it still answers correctly.
+    /// The member is waiting to stop, has a slow disk, or reports a problem of severity
+    /// `RefusesTraffic`, even one with which it still answers correctly.
     Hindered,
     /// The member is down or unreachable from this node.
     Silent,
@@ -39,7 +40,15 @@ pub fn refusals(
 ) -> Vec<Finding> {
     findings.retain(|finding| finding.severity == FindingSeverity::RefusesTraffic);
     let is_soft = |finding: &Finding| SOFT.iter().any(|code| finding.is(*code));
-    if !findings.is_empty() && findings.iter().all(is_soft) && !can_serve(state, others()) {
+    if findings.is_empty() || !findings.iter().all(is_soft) {
+        return findings;
+    }
+    let mut others = others();
+    if findings.iter().all(|finding| finding.is(Code::DiskStalled)) {
+        // The disks of silent members may have failed for the same reason.
+        others.retain(|_, service| *service != MemberService::Silent);
+    }
+    if !can_serve(state, others) {
         findings.clear();
     }
     findings
@@ -77,6 +86,7 @@ fn a_soft_finding_makes_a_node_unready_only_if_others_can_serve() {
         "aabc",
         &[Hindered, Silent, Silent]
     ));
+    assert!(is_ready(Code::DiskStalled, "aaa", &[Silent, Silent]));
     assert!(!is_ready(Code::KeysUnknown, "aaa", &[Hindered, Hindered]));
     assert!(is_ready(Code::JobEnded, "aaa", &[Serves, Serves]));
 }

@@ -17,7 +17,8 @@ const UNREADABLE: [Code; 5] = [
     Code::Removed,
 ];
 /// A node with one of these findings answers reads, but takes no records.
-const UNWRITABLE: [Code; 4] = [
+const UNWRITABLE: [Code; 5] = [
+    Code::DiskStalled,
     Code::ZoneCutOff,
     Code::ClockWrong,
     Code::ClockUnconfirmed,

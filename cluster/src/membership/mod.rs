@@ -21,6 +21,9 @@
 //! Sources: Das, Gupta and Motivala, *SWIM*, DSN 2002; Dadgar, Phillips and Currey, *Lifeguard*,
 //! 2018.
 
+pub mod disk_watch;
+pub mod laggard;
+
 mod chance;
 mod effects;
 mod health;

@@ -5,6 +5,7 @@
 //! record's content, sends anything, or reads a clock.
 
 pub mod adaptive_timeout;
+pub mod arrivals;
 pub mod hint_delivery;
 pub mod read;
 pub mod token;

@@ -138,6 +138,17 @@ impl WriteToken {
 }
 
 impl WriteGap {
+    /// The writes of all clients that were acknowledged with this durability. Any node may lack
+    /// some of them.
+    pub fn of_all_writes(copies: u8, is_in_two_zones: bool) -> Self {
+        Self {
+            node: None,
+            is_global: false,
+            copies,
+            is_in_two_zones,
+        }
+    }
+
     /// Whether every write in this gap is certain to be on some node outside `silent`.
     pub fn survives(&self, silent: &BTreeSet<NodeId>, topology: &Topology) -> bool {
         let zones: BTreeSet<_> = silent.iter().map(|node| topology.zone(*node)).collect();
