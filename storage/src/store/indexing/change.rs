@@ -26,6 +26,7 @@ use model::set::SetKey;
 use model::{Home, RecordId, Stamp};
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
+use std::sync::MutexGuard;
 
 /// Changes of the index that are not applied yet.
 #[derive(Debug)]
@@ -76,8 +77,10 @@ impl<'a> IndexChanges<'a> {
     /// Returns the index batch, and the set changes to publish to `sums` once the batch is applied.
     pub(crate) fn into_batch(
         mut self,
-        sums: &mut SetSums,
+        mut sums: MutexGuard<'_, SetSums>,
     ) -> Result<(IndexBatch, SetChange), ReadError> {
+        sums.prepare(&mut self.set);
+        drop(sums); // the index reads below may wait for the disk
         for (segment, more) in std::mem::take(&mut self.garbage) {
             let before = self
                 .get(&SegmentGarbage::key(segment))?
@@ -94,7 +97,7 @@ impl<'a> IndexChanges<'a> {
                 .encode(),
             );
         }
-        sums.prepare(self.index, &mut self.set, &mut self.batch)?;
+        self.set.add_sum_entries(self.index, &mut self.batch)?;
         Ok((self.batch, self.set))
     }
 

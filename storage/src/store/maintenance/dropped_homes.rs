@@ -54,7 +54,7 @@ impl SharedStore {
                 ..writer.summary
             };
             let rewrote = changes.rewrote;
-            let (mut batch, set): (IndexBatch, _) = changes.into_batch(&mut self.sums())?;
+            let (mut batch, set): (IndexBatch, _) = changes.into_batch(self.sums())?;
             batch.put(IndexSummary::key(), summary.encode());
             let concerned = self.watches.concerned(&batch, writer.summary.postings);
             index.apply(batch)?;

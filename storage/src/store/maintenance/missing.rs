@@ -44,7 +44,7 @@ impl SharedStore {
                     IndexChanges::new(index, &self.log, self.counts(), self.place.set_key);
                 page.iter()
                     .try_for_each(|(id, entry)| changes.take_element(id, entry))?;
-                let (batch, set) = changes.into_batch(&mut self.sums())?;
+                let (batch, set) = changes.into_batch(self.sums())?;
                 index.apply(batch)?;
                 self.sums().publish(set);
                 if page.len() < TAKEN_AT_ONCE {

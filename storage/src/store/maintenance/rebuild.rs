@@ -202,7 +202,7 @@ impl SharedStore {
         summary.counts = changes.counts;
         let rewrote = changes.rewrote;
         let discharged = changes.discharged;
-        let (mut batch, set) = changes.into_batch(&mut self.sums())?;
+        let (mut batch, set) = changes.into_batch(self.sums())?;
         batch.put(IndexSummary::key(), summary.encode());
         let concerned = self.watches.concerned(&batch, from);
         index.apply(batch)?;

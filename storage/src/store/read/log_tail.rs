@@ -57,7 +57,7 @@ impl StoreReader {
     /// if the store is closed.
     pub fn log_tail(&self) -> Result<StoreTail, ReadError> {
         let shared = Arc::clone(&self.shared);
-        let generation = shared.index_with(IndexNeeds::Postings, |_, generation| Ok(generation))?;
+        let generation = shared.generation();
         let began = match shared.standing() {
             (StoreState::Ready, applied) => applied,
             (StoreState::Rebuilding { progress, .. }, _) => {

@@ -73,14 +73,19 @@ impl StoreReader {
     ///
     /// Fails in the same cases as [`StoreReader::root`].
     pub fn homes(&self) -> Result<Vec<(Home, SetSum)>, ReadError> {
-        let totals = self
-            .shared
-            .index_with(IndexNeeds::Postings, |_, _| Ok(self.shared.sums().totals()))?;
-        let going = self.going();
-        Ok(totals
-            .into_iter()
-            .filter(|(home, _)| !going.contains(home))
-            .collect())
+        // The state is checked under this lock, so that no rebuild can have cleared the sums.
+        let sums = self.shared.sums();
+        self.shared.must_have_postings()?;
+        let mut totals = sums.totals();
+        totals.retain(|(home, _)| !sums.dropped(*home).is_going());
+        Ok(totals)
+    }
+
+    /// Whether the partition may have an element that is stamped after `cutoff`. Served from
+    /// memory, so it can err towards `true`: for example if `cutoff` is within the second of the
+    /// partition's newest element, or precedes the last start.
+    pub fn may_hold_after(&self, home: Home, cutoff: Stamp) -> bool {
+        self.shared.sums().may_hold_after(home, cutoff)
     }
 
     /// The dropped partitions that are still being removed from the index. Served from memory.

@@ -4,6 +4,9 @@
 //! The lock order is: writer, index, sums, published state, clock, read timestamp. No lock is held
 //! while a caller's code runs. An index that fails is abandoned immediately, and is never called
 //! again.
+//!
+//! Only the writer and index locks are held while the disk works. A read that is "served from
+//! memory" takes neither, so it returns at once even if the disk hangs.
 
 use super::check_progress::CheckProgress;
 use super::index_state_file::{IndexCondition, IndexNote};

@@ -19,6 +19,7 @@ use model::set::{SetKey, SetLeaf, SetSum};
 use model::sketch::{SetSketch, SketchItem, SketchKey};
 use model::tree::TimeSpan;
 use model::{Home, Stamp};
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Number of seconds before the newest stamp for which per-second sums are kept.
@@ -101,6 +102,20 @@ impl SetChange {
         self.dropped.insert(home, dropped);
     }
 
+    /// Adds the resulting sum entries to `batch`, which is about to be applied to `index`. Call
+    /// [`SetSums::prepare`] first. Costs one index read per changed hour that is not in memory.
+    pub(crate) fn add_sum_entries(
+        &mut self,
+        index: &dyn Index,
+        batch: &mut IndexBatch,
+    ) -> Result<(), IndexError> {
+        for (home, differences) in self.by_hour() {
+            let hours = self.hours.entry(home).or_default();
+            hours.change(index, home, &differences, batch)?;
+        }
+        Ok(())
+    }
+
     /// The sum deltas, grouped by partition and hour.
     fn by_hour(&self) -> BTreeMap<Home, BTreeMap<TimeSpan, SetSum>> {
         let mut homes: BTreeMap<Home, BTreeMap<TimeSpan, SetSum>> = BTreeMap::new();
@@ -180,6 +195,8 @@ struct HomeSums {
     /// The per-second sums of the recent window. Empty seconds may be absent.
     recent: BTreeMap<SecondOfHour, SetSum>,
     sketch: HomeSketch,
+    /// An upper bound on the partition's stamps, in whole seconds.
+    newest_second: u64,
 }
 
 impl HomeSums {
@@ -241,6 +258,7 @@ impl SetSums {
                 HomeSums {
                     hours,
                     sketch: HomeSketch::unmade(),
+                    newest_second,
                     ..HomeSums::default()
                 },
             )
@@ -261,37 +279,25 @@ impl SetSums {
         *self = Self::new(self.set_key);
     }
 
-    /// Adds the sum entries that result from `change` to `batch`, which is about to be applied to
-    /// `index`. Costs one index read per changed hour that is not in memory.
-    pub(crate) fn prepare(
-        &mut self,
-        index: &dyn Index,
-        change: &mut SetChange,
-        batch: &mut IndexBatch,
-    ) -> Result<(), IndexError> {
-        for (home, differences) in change.by_hour() {
-            let mut hours = self.hours(home);
-            hours.change(index, home, &differences, batch)?;
-            change.hours.insert(home, hours);
-            self.changing.insert(home);
-            *self.changes.entry(home).or_default() += 1;
+    /// Marks the partitions of `change` as changing, and copies their hourly sums into it.
+    pub(crate) fn prepare(&mut self, change: &mut SetChange) {
+        for (home, second) in change.seconds.keys() {
+            self.newest_second = self.newest_second.max(second.number);
+            if let Entry::Vacant(hours) = change.hours.entry(*home) {
+                hours.insert(self.hours(*home));
+                self.changing.insert(*home);
+                *self.changes.entry(*home).or_default() += 1;
+            }
         }
-        let newest = change.seconds.keys().map(|(_, second)| second.number).max();
-        self.newest_second = self.newest_second.max(newest.unwrap_or(0));
-        Ok(())
     }
 
     /// Applies a change in memory, after its batch was applied to the index.
     pub(crate) fn publish(&mut self, change: SetChange) {
         for ((home, second), difference) in change.seconds {
+            let sums = self.homes.entry(home).or_default();
+            sums.newest_second = sums.newest_second.max(second.number);
             if second.number >= self.from_second {
-                let sum = self
-                    .homes
-                    .entry(home)
-                    .or_default()
-                    .recent
-                    .entry(second)
-                    .or_default();
+                let sum = sums.recent.entry(second).or_default();
                 *sum = sum.plus(difference);
             }
         }
@@ -457,6 +463,15 @@ impl SetSums {
         }
     }
 
+    /// Whether `home` may have an element that is stamped after `cutoff`.
+    pub(crate) fn may_hold_after(&self, home: Home, cutoff: Stamp) -> bool {
+        match self.homes.get(&home) {
+            None => false,
+            Some(sums) if self.is_known(sums, cutoff) => sums.later(cutoff) != SetSum::ZERO,
+            Some(sums) => end_of(sums.newest_second) > cutoff,
+        }
+    }
+
     /// The in-memory hourly sums of `home` up to `cutoff`; `None` if the partition is empty.
     pub(crate) fn hours_at_cutoff(&self, home: Home, cutoff: Stamp) -> Option<CutoffHours> {
         let sums = self.homes.get(&home)?;
@@ -579,8 +594,9 @@ mod tests {
 
         fn apply(&mut self, mut change: SetChange) {
             let mut batch = IndexBatch::default();
-            self.sums
-                .prepare(self.index.as_ref(), &mut change, &mut batch)
+            self.sums.prepare(&mut change);
+            change
+                .add_sum_entries(self.index.as_ref(), &mut batch)
                 .unwrap();
             self.index.apply(batch).unwrap();
             self.sums.publish(change);

@@ -4,7 +4,9 @@
 use super::super::entries::summary::about;
 use super::super::{IdLookup, IncomingRecord, ReadError, RebuildReason, RecordSource, StoreReader};
 use super::erasure::log_holds;
-use super::world::{ExpectedStore, RECORDS, TestStore, agent, check_sets, record, records};
+use super::world::{
+    ExpectedStore, RECORDS, TestStore, agent, check_sets, copy_of_index, record, records,
+};
 use crate::disk::DiskCrash;
 use crate::index::entry::{FORMAT, IndexTable};
 use crate::index::{IndexBatch, IndexEngine, IndexError};
@@ -13,9 +15,52 @@ use model::sketch::SketchItem;
 use model::tree::TimeSpan;
 use model::{ErasedRecord, Home, Stamp, StoreRole, Timestamp};
 use std::ops::ControlFlow;
+use std::time::Duration;
 
 fn homes(reader: &StoreReader) -> Vec<(Home, SetSum)> {
     reader.homes().unwrap()
+}
+
+#[test]
+fn reads_from_memory_do_not_wait_for_the_locks_that_a_hung_disk_holds() {
+    let (_appender, reader, _) = TestStore::new().filled(0..RECORDS).open();
+    let expected = homes(&reader);
+    let copy = copy_of_index(&reader);
+    let (reply, replied) = std::sync::mpsc::sync_channel(1);
+    let read = || {
+        reader.log_tail().unwrap();
+        assert!(reader.going().is_empty() && reader.hints_by_home().is_empty());
+        assert!(reader.may_hold_after(record(0).home(), Stamp::ZERO));
+        reply.send(homes(&reader)).unwrap();
+    };
+    std::thread::scope(|threads| {
+        let _writer = reader.shared.writer();
+        let exchanged = reader.shared.exchange(|| {
+            threads.spawn(read);
+            assert_eq!(replied.recv_timeout(Duration::from_secs(30)), Ok(expected));
+            Ok(copy)
+        });
+        exchanged.unwrap();
+    });
+}
+
+#[test]
+fn an_idle_partition_holds_nothing_after_a_cutoff_that_is_an_hour_old() {
+    let (mut appender, reader, _) = TestStore::new().open();
+    let idle = record(0).home();
+    let later = (1..RECORDS)
+        .map(record)
+        .find(|it| it.home() != idle)
+        .unwrap();
+    let busy = later.home();
+    appender.append(vec![record(0)], 10_000).unwrap();
+    appender.append(vec![later], 3_620_000).unwrap();
+    let holds_after =
+        |ms| [idle, busy].map(|home| reader.may_hold_after(home, Stamp::end_of_ms(ms)));
+    assert_eq!(holds_after(9_999), [true, true]);
+    assert_eq!(holds_after(19_999), [false, true]);
+    assert_eq!(holds_after(3_619_999), [false, true]);
+    assert_eq!(holds_after(3_620_999), [false, false]);
 }
 
 #[test]

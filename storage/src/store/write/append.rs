@@ -276,7 +276,7 @@ impl StoreWriter {
                 postings: end,
                 counts: changes.counts,
             };
-            let (mut batch, set) = changes.into_batch(&mut shared.sums())?;
+            let (mut batch, set) = changes.into_batch(shared.sums())?;
             batch.put(IndexSummary::key(), summary.encode());
             concerned = shared.watches.concerned(&batch, applied_before);
             index.apply(batch)?;
