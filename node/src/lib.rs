@@ -28,6 +28,7 @@ mod feed;
 mod founding_file;
 pub mod key_metrics;
 mod learning;
+mod limit_metrics;
 mod login;
 mod membership;
 mod private_files;

@@ -2,6 +2,7 @@
 //! process-wide registry, so several nodes can run in one process.
 
 use crate::key_metrics::KeyMetrics;
+use crate::limit_metrics::LimitMetrics;
 use crate::zone_metrics::ZoneMetrics;
 use ::cluster::anti_entropy::write_delay::ClientWrites;
 use api::database::HttpObservation;
@@ -73,7 +74,7 @@ pub struct NodeMetrics {
     scrub_damaged_this_pass: IntGauge,
     /// 1 while writes are refused because the disk is full.
     pub disk_full: IntGauge,
-    /// Metrics of the feed and the audit log.
+    /// Metrics of the answer cache, the feed and the audit log.
     pub readers: ReaderMetrics,
     /// 1 if the node is ready for traffic.
     pub ready: IntGauge,
@@ -90,6 +91,7 @@ pub struct NodeMetrics {
     /// Seconds that each other owner lags behind this node, by peer.
     replication_lag: GaugeVec,
     pub(crate) zones: ZoneMetrics,
+    limits: LimitMetrics,
     /// Records on too few live nodes, in the partitions that this node counts.
     under_replicated: IntGauge,
     /// Age of the stable time of this node's partitions; no series while it is unknown.
@@ -234,9 +236,13 @@ impl RepairMetrics {
     }
 }
 
-/// Metrics of the feed and the audit log.
+/// Metrics of the answer cache, the feed and the audit log.
 #[derive(Debug)]
 pub struct ReaderMetrics {
+    /// Queries that were answered from the answer cache.
+    pub(crate) cache_hits: IntCounter,
+    /// Cacheable queries that were answered from the store.
+    pub(crate) cache_misses: IntCounter,
     /// Number of subscribers to this node's feed.
     pub feed: IntGauge,
     /// Times that a subscriber read too slowly and resumed from its cursor.
@@ -248,6 +254,8 @@ pub struct ReaderMetrics {
 impl ReaderMetrics {
     fn new() -> Result<Self, prometheus::Error> {
         Ok(Self {
+            cache_hits: IntCounter::new("stemedb_cache_hits_total", "Answer cache hits.")?,
+            cache_misses: IntCounter::new("stemedb_cache_misses_total", "Answer cache misses.")?,
             feed: IntGauge::new("stemedb_feed_readers", "Subscribers of the feed.")?,
             feed_behind: IntCounter::new(
                 "stemedb_feed_behind_total",
@@ -263,8 +271,10 @@ impl ReaderMetrics {
         })
     }
 
-    fn own(&self) -> [Box<dyn Collector>; 3] {
+    fn own(&self) -> [Box<dyn Collector>; 5] {
         [
+            Box::new(self.cache_hits.clone()),
+            Box::new(self.cache_misses.clone()),
             Box::new(self.feed.clone()),
             Box::new(self.feed_behind.clone()),
             Box::new(self.audit.clone()),
@@ -438,6 +448,7 @@ impl NodeMetrics {
                 &["peer"],
             )?,
             zones: ZoneMetrics::new()?,
+            limits: LimitMetrics::new()?,
             under_replicated: IntGauge::new(
                 "stemedb_under_replicated_records",
                 "Under-replicated records in the partitions that this node counts; a lower bound.",
@@ -462,10 +473,9 @@ impl NodeMetrics {
             repairs: RepairMetrics::new()?,
             registry: Registry::new(),
         };
-        metrics
-            .own()
-            .into_iter()
-            .try_for_each(|collector| metrics.registry.register(collector))?;
+        for collector in metrics.own() {
+            metrics.registry.register(collector)?;
+        }
         Ok(metrics)
     }
 
@@ -505,6 +515,7 @@ impl NodeMetrics {
             Box::new(self.raft_is_leader.clone()),
         ];
         own.push(Box::new(self.keys.clone()));
+        own.push(Box::new(self.limits.clone()));
         own.extend(self.repairs.own());
         own.extend(self.readers.own());
         own.extend(self.zones.own());
@@ -537,6 +548,7 @@ impl NodeMetrics {
             let collector = prometheus::process_collector::ProcessCollector::for_self();
             self.registry.register(Box::new(collector))?;
         }
+        self.limits.enable();
         Ok(())
     }
 

@@ -4,6 +4,7 @@ use crate::kubernetes::KubernetesApi;
 use crate::settings::Settings;
 use cluster::control::automatic::Roster;
 use host::chain;
+use node_world::{BlockingWorkers, World};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -23,29 +24,30 @@ pub struct UnreadableRoster {
 /// Where a node reads the names of the desired members (the roster): a file, or Kubernetes.
 #[derive(Debug)]
 pub(crate) enum RosterSource {
-    File(Arc<dyn Disk>, PathBuf),
+    File(Arc<dyn Disk>, BlockingWorkers, PathBuf),
     StatefulSet(KubernetesApi, String),
 }
 
 impl RosterSource {
     /// The source that the settings name, if any.
-    pub(crate) fn of(
-        settings: &Settings,
-        disk: &Arc<dyn Disk>,
-    ) -> Result<Option<Self>, UnreadableRoster> {
+    pub(crate) fn of(settings: &Settings, world: &World) -> Result<Option<Self>, UnreadableRoster> {
         if let Some(set) = &settings.kubernetes_stateful_set {
             let api = KubernetesApi::of_pod().map_err(|error| of_stateful_set(&error))?;
             return Ok(Some(Self::StatefulSet(api, set.to_string())));
         }
         let file = settings.cluster_roster_file.clone();
-        Ok(file.map(|file| Self::File(Arc::clone(disk), file)))
+        Ok(file.map(|file| Self::File(Arc::clone(&world.disk), world.workers.clone(), file)))
     }
 
     /// Reads the names of the nodes that the cluster should now have.
     pub(crate) async fn read(&self) -> Result<Roster, UnreadableRoster> {
         match self {
-            Self::File(disk, path) => {
-                read_file(disk.as_ref(), path).map_err(|error| UnreadableRoster {
+            Self::File(disk, workers, path) => {
+                let disk = Arc::clone(disk);
+                let file = path.clone();
+                let read = workers.run(move || read_file(disk.as_ref(), &file)).await;
+                let read = read.unwrap_or_else(|broken| Err(io::Error::other(broken)));
+                read.map_err(|error| UnreadableRoster {
                     setting: "cluster.roster_file",
                     why: format!("{}: {error}", path.display()),
                 })

@@ -6,7 +6,6 @@
 
 use crate::anti_entropy::AntiEntropy;
 use crate::anti_entropy::sessions::compare_by;
-use crate::replica::drain::orphaned_homes;
 use ::cluster::anti_entropy::SharedHomes;
 use ::cluster::anti_entropy::handover::{Handover, Input, Output, Settings};
 use ::cluster::anti_entropy::session::{SessionPurpose, SessionTerms};
@@ -70,7 +69,10 @@ pub(crate) async fn run(this: Arc<AntiEntropy>) {
 fn carry_out(this: &Arc<AntiEntropy>, output: Output) -> BoxFuture<'static, Input> {
     let this = Arc::clone(this);
     match output {
-        Output::Look => Box::pin(async move { this.held_former_homes().await }),
+        Output::Look => Box::pin(async move {
+            let held = this.replica.orphaned_homes().await;
+            held.map_or(Input::Unknown, Input::Held)
+        }),
         Output::Compare {
             call,
             home,
@@ -97,22 +99,6 @@ fn carry_out(this: &Arc<AntiEntropy>, output: Output) -> BoxFuture<'static, Inpu
 }
 
 impl AntiEntropy {
-    /// Lists the partitions that this node holds records of but does not own, with their checksums.
-    async fn held_former_homes(&self) -> Input {
-        let (Some(table), me) = (self.node.table(), self.node.id) else {
-            return Input::Unknown;
-        };
-        match self
-            .node
-            .store
-            .read(move |reader| orphaned_homes(reader, &table, me))
-            .await
-        {
-            Ok(Ok(held)) => Input::Held(held),
-            Ok(Err(_)) | Err(_) => Input::Unknown,
-        }
-    }
-
     /// Sends an owner the records that it lacks in a partition. Returns whether the owner now holds
     /// all of them durably.
     async fn give(self: &Arc<Self>, home: Home, with: NodeId, epoch: TableEpoch) -> bool {

@@ -174,7 +174,7 @@ impl BackupTask {
             return Ok(None);
         }
         let tidies = now >= self.tidy_at;
-        let contents = backups.contents();
+        let contents = backups.contents().await?;
         let taken_at_ms = contents.taken_at_ms;
         let records = contents.records;
         let (bytes, bytes_copied) = writer.back_up(contents, tidies).await?;
@@ -199,7 +199,12 @@ impl BackupTask {
 
 impl NodeBackups {
     async fn open(&self) -> Result<BackupWriter, RepositoryError> {
-        let repository = BackupRepository::open(&self.terms.address, self.terms.keys.clone())?;
+        let address = self.terms.address.clone();
+        let keys = self.terms.keys.clone();
+        let open = self
+            .local
+            .read(move |_| BackupRepository::open(&address, keys));
+        let repository = open.await??;
         let setup = WriterSetup {
             node: self.node.clone(),
             keep_days: self.terms.keep_days,
@@ -213,26 +218,27 @@ impl NodeBackups {
                 .run(move |_| private_files::restrict_backups(&folder));
             restricted.await.ok(); // it reports its failures itself
         }
-        BackupWriter::open(repository, setup, &self.local.reader().extents()).await
+        let extents = self.local.read(|reader| reader.extents()).await?;
+        BackupWriter::open(repository, setup, &extents).await
     }
 
     /// Captures the node's current contents, including every record that it has acknowledged.
-    fn contents(&self) -> NodeContents {
+    async fn contents(&self) -> Result<NodeContents, RepositoryError> {
         let taken_at_ms = self.clock.wall_ms();
         let records = self.local.reader().counts().records();
-        let extents = self.local.reader().extents();
+        let extents = self.local.read(|reader| reader.extents()).await?;
         // Read this after the log, so that no record is copied without the keys that protected it.
         let state = Arc::clone(&self.newest.borrow());
         let control = state.cluster().map(|cluster| {
             let control = ControlCopy::of(&state, &self.terms.ancestors);
             (cluster.to_string(), state.history().applied(), control)
         });
-        NodeContents {
+        Ok(NodeContents {
             taken_at_ms,
             records,
             extents,
             control,
-        }
+        })
     }
 
     fn report_loss(&self, writer: &BackupWriter) {

@@ -9,6 +9,7 @@ use super::snapshot::SnapshotHead;
 use super::{BackupSnapshot, SnapshotPiece};
 use futures_util::TryStreamExt;
 use host::outside::OutsideVariables;
+use node_world::{BlockingWorkers, BrokenWork};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt, PutPayload};
@@ -69,6 +70,9 @@ const PROFILES: [&str; 4] = [
 /// Why a backup could not be written or read.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RepositoryError {
+    /// The node is stopping, or a worker panicked.
+    #[error(transparent)]
+    Interrupted(#[from] BrokenWork),
     /// The address is neither a folder nor a supported URL. Set another one.
     #[error("{0:?} is neither a folder nor an address like s3://bucket/folder")]
     Address(String, #[source] Box<dyn Error + Send + Sync>),
@@ -259,15 +263,18 @@ impl BackupRepository {
 
     /// Removes the files of writes that a crash interrupted. No listing shows them, and they may
     /// hold erased records. A bucket has none.
-    pub(super) fn remove_unfinished(&self, node: &str) -> Result<(), RepositoryError> {
+    pub(super) async fn remove_unfinished(&self, node: &str) -> Result<(), RepositoryError> {
         let Some(folder) = self.folder.as_ref().map(|it| it.join(pieces(node))) else {
             return Ok(());
         };
-        let files = std::fs::read_dir(&folder).into_iter().flatten().flatten();
-        files
-            .filter(|file| file.file_name().as_encoded_bytes().contains(&b'#'))
-            .try_for_each(|file| std::fs::remove_file(file.path()))
-            .map_err(|error| RepositoryError::Folder(folder.display().to_string(), error))
+        let remove = move || {
+            let files = std::fs::read_dir(&folder).into_iter().flatten().flatten();
+            files
+                .filter(|file| file.file_name().as_encoded_bytes().contains(&b'#'))
+                .try_for_each(|file| std::fs::remove_file(file.path()))
+                .map_err(|error| RepositoryError::Folder(folder.display().to_string(), error))
+        };
+        BlockingWorkers::Threads.run(remove).await?
     }
 
     /// Lists the object names in a folder, in ascending order and without the folder prefix.

@@ -38,7 +38,7 @@ pub(super) async fn sweep(
     let all = repository.list(&pieces(node)).await?;
     let orphaned = all.into_iter().filter(|name| !needed.contains(name));
     repository.remove(&pieces(node), orphaned.collect()).await?;
-    repository.remove_unfinished(node)
+    repository.remove_unfinished(node).await
 }
 
 /// Removes a snapshot that has lost an object, and so cannot be restored.

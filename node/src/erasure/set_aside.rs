@@ -22,11 +22,12 @@ impl Erasures {
         self.node.store.notice(Code::DataSetAside, Some(what));
         while lock(&self.set_aside).is_some() {
             let erased_ms = last_gone(&self.node.control_state());
+            let files = data.clone();
             if self.standing_orders() > 0
                 || erased_ms.is_some_and(|ms| ms + NOTED_EVERY_MS >= data.since_ms)
                 || self.node.clock.wall_ms().saturating_sub(data.since_ms) >= KEPT_MS_MAX
                 || self.node.store.state.disk_full()
-                || data.is_in_the_way()
+                || self.node.store.read(move |_| files.is_in_the_way()).await == Ok(true)
             {
                 self.delete_set_aside().await;
             }

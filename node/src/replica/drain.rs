@@ -5,11 +5,15 @@ use ::cluster::NodeId;
 use ::cluster::anti_entropy::drain_state::DrainState;
 use ::cluster::anti_entropy::former_homes;
 use ::cluster::placement::PlacementTable;
+use host::lock;
 use model::Home;
 use model::set::SetSum;
 use proto::HomeHints;
 use std::collections::{BTreeMap, BTreeSet};
 use storage::store::{ReadError, StoreReader};
+
+/// The checksums of some partitions' sets.
+pub(crate) type HomeChecksums = BTreeMap<Home, SetSum>;
 
 impl LocalReplica {
     /// Counts the partitions that this node holds without owning them, or is still removing from
@@ -27,11 +31,34 @@ impl LocalReplica {
     }
 
     /// The partitions that this node holds but does not own under `table`; `None` if the store
-    /// cannot be read.
+    /// cannot be read. It never waits for the disk, so a partition with only tombstones counts
+    /// until [`Self::orphaned_homes`] has read it.
     fn held_of_others(&self, table: &PlacementTable) -> Option<BTreeSet<Home>> {
-        orphaned_homes(self.node.store.reader(), table, self.node.id)
-            .ok()
-            .map(|held| held.into_keys().collect())
+        let mut held = former_sums(self.node.store.reader(), table, self.node.id).ok()?;
+        let emptied = lock(&self.emptied_homes);
+        held.retain(|home, sum| emptied.get(home) != Some(sum));
+        Some(held.into_keys().collect())
+    }
+
+    /// Reads the partitions that this node holds records of but does not own, with their checksums.
+    /// Returns `None` if there is no placement table yet, or the store cannot be read.
+    pub(crate) async fn orphaned_homes(&self) -> Option<HomeChecksums> {
+        let table = self.node.table()?;
+        let me = self.node.id;
+        let read = self.node.store.read(move |reader| {
+            let mut held = HomeChecksums::new();
+            let mut emptied = HomeChecksums::new();
+            for (home, sum) in former_sums(reader, &table, me)? {
+                match reader.holds_records(home)? {
+                    true => held.insert(home, sum),
+                    false => emptied.insert(home, sum),
+                };
+            }
+            Ok::<_, ReadError>((held, emptied))
+        });
+        let (held, emptied) = read.await.ok()?.ok()?;
+        *lock(&self.emptied_homes) = emptied;
+        Some(held)
     }
 
     /// Advances this node's drain, given the hints that it holds. [`crate::status`] calls it before
@@ -51,22 +78,16 @@ impl LocalReplica {
     }
 }
 
-/// Returns the partitions that this node holds but does not own under `table`, with their
-/// checksums.
-pub(crate) fn orphaned_homes(
+/// The checksums of the partitions that have records or tombstones here, but other owners.
+fn former_sums(
     reader: &StoreReader,
     table: &PlacementTable,
     me: NodeId,
-) -> Result<BTreeMap<Home, SetSum>, ReadError> {
-    let homes: BTreeMap<_, _> = reader.homes()?.into_iter().collect();
-    let former = former_homes(table, me, homes.keys().copied()).into_iter();
-    let with_records = former.map(|home| Ok(reader.holds_records(home)?.then_some(home)));
-    let with_records = with_records.collect::<Result<Vec<_>, ReadError>>()?;
-    Ok(with_records
-        .into_iter()
-        .flatten()
-        .filter_map(|home| Some((home, *homes.get(&home)?)))
-        .collect())
+) -> Result<HomeChecksums, ReadError> {
+    let mut sums: HomeChecksums = reader.homes()?.into_iter().collect();
+    let former = former_homes(table, me, sums.keys().copied());
+    sums.retain(|home, _| former.contains(home));
+    Ok(sums)
 }
 
 fn has_none(hints: &[HomeHints]) -> bool {

@@ -15,7 +15,8 @@ pub(crate) mod sync_progress;
 use crate::membership::LocalNode;
 use crate::replica::health::ReplicaHealth;
 use crate::replica::sync_progress::SyncProgress;
-use std::sync::Arc;
+use ::cluster::replication::arrivals::RecentArrivals;
+use std::sync::{Arc, Mutex};
 
 /// This node's replica of the partitions that it holds.
 #[derive(Debug)]
@@ -25,6 +26,9 @@ pub(crate) struct LocalReplica {
     pub(crate) health: Arc<ReplicaHealth>,
     /// How far this node is in sync with each peer.
     pub(crate) sync_progress: SyncProgress,
+    arrivals: Mutex<RecentArrivals>,
+    /// The former partitions in which the last read found only tombstones.
+    emptied_homes: Mutex<drain::HomeChecksums>,
 }
 
 impl LocalReplica {
@@ -34,6 +38,8 @@ impl LocalReplica {
             node,
             health,
             sync_progress: SyncProgress::default(),
+            arrivals: Mutex::default(),
+            emptied_homes: Mutex::default(),
         }
     }
 }

@@ -51,7 +51,7 @@ impl LocalReplica {
     }
 
     /// Returns the missing copies in the partitions that this node counts, and each other owner's
-    /// lag. Costs one checksum, or two look-ups, per partition.
+    /// lag. It never waits for the disk.
     pub(crate) fn shortfalls_and_lags(&self) -> (Vec<HomeShortfall>, Vec<PeerLag>) {
         let stamp = self.node.stamp_now();
         let counted = self.account(|accounting, view| {
@@ -134,10 +134,9 @@ impl LocalReplica {
             .node
             .stamp_now()
             .max(cutoffs.values().max().copied().unwrap_or(Stamp::ZERO));
-        let newest = |(home, sum)| {
+        let newest = |(home, _)| {
             let cutoff = cutoffs.get(&home).copied();
-            let older =
-                cutoff.filter(|cutoff| reader.root(home, *cutoff).is_ok_and(|older| older == sum));
+            let older = cutoff.filter(|cutoff| !reader.may_hold_after(home, *cutoff));
             (home, older.unwrap_or(now))
         };
         let held = reader.homes().unwrap_or_default().into_iter().map(newest);

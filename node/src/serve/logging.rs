@@ -1,6 +1,7 @@
 //! The log of a daemon, on standard error, and the export of its traces.
 
 use crate::failure::NodeFailure;
+use crate::serve::log_output::LogOutput;
 use crate::serve::trace_export::TraceExport;
 use crate::settings::{LogFormat, Settings, TracePlan, unknown_variables};
 use host::outside::OutsideVariables;
@@ -22,9 +23,11 @@ const TARGET_ALIASES: [(&str, &str); 6] = [
 pub(super) fn start_logging(settings: &Settings) -> Result<Option<TraceExport>, NodeFailure> {
     let filter = EnvFilter::try_new(with_crate_names(&settings.logging_filter))
         .map_err(|error| NodeFailure::Usage(format!("logging.filter: {error}")))?;
+    let output = LogOutput::start(io::stderr())
+        .map_err(|error| NodeFailure::of("cannot start logging", &error))?;
     let lines = tracing_subscriber::fmt()
         .with_env_filter(filter)
-        .with_writer(io::stderr)
+        .with_writer(move || output.clone())
         .log_internal_errors(false);
     let started = match settings.logging_format {
         LogFormat::Text => lines

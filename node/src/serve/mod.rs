@@ -20,6 +20,7 @@ mod joining;
 mod key_reload;
 mod lifecycle;
 mod listen;
+mod log_output;
 mod logging;
 mod open_files;
 mod opening;
@@ -254,7 +255,7 @@ impl RunningNode {
         let cluster_identity = ClusterIdentity::read(settings, &world)?;
         let backup_terms = backup_terms(settings, &world)?;
         let keys_of_files = key_files::read(settings, world.disk.as_ref(), world.clock.wall_ms())?;
-        let roster = RosterSource::of(settings, &world.disk)?;
+        let roster = RosterSource::of(settings, &world)?;
         let certificate = HttpsCertificate::of(settings, &world.disk)?;
         let listeners = HttpListeners::bind(settings, world.network.as_ref()).await?;
         let (client_addr, admin_addr) = listeners.addresses().map_err(system("address"))?;

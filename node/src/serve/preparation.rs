@@ -48,7 +48,7 @@ pub(super) fn prepare(mut settings: Settings, world: &World) -> Result<Settings,
 /// Returns the number of founders, if this node is new and on a roster.
 async fn founders(settings: &Settings, world: &World) -> Result<Option<u64>, NodeFailure> {
     let kept = founding_file::load(world.disk.as_ref(), &settings.data_dir).map_err(not_started)?;
-    let source = RosterSource::of(settings, &world.disk).map_err(not_started)?;
+    let source = RosterSource::of(settings, world).map_err(not_started)?;
     let Some(source) = source.filter(|_| kept == FoundingPromise::Nothing) else {
         return Ok(None);
     };

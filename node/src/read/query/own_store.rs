@@ -81,7 +81,12 @@ impl QueryCoordinator {
             stable_at,
             ..empty_page(&self.gatherer, now)
         });
-        let answer = match self.answers.get(&key, &standing, now) {
+        let cached = self.answers.get(&key, &standing, now);
+        let lookups = match cached {
+            Some(_) => &self.node.store.metrics().readers.cache_hits,
+            None => &self.node.store.metrics().readers.cache_misses,
+        };
+        let answer = match cached {
             Some(cached) => CacheableAnswer::Whole(cached),
             None => {
                 let question = Arc::new(UncachedQuestion {
@@ -101,6 +106,7 @@ impl QueryCoordinator {
                 let seen = answer.claims.iter().map(|claim| claim.received_at);
                 page.as_of = seen.fold(self.gatherer.not_before_own_writes(now), Stamp::max);
                 page.answers.push(answer);
+                lookups.inc();
             }
             CacheableAnswer::Abridged(abridged) => page.abridged.push(abridged),
             CacheableAnswer::TooLarge => return Ok(OwnAnswer::TooLarge),
