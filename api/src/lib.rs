@@ -15,6 +15,7 @@ mod routes;
 mod settings;
 
 pub use database::{Database, HttpObservation};
+pub use places::SlotClient;
 pub use proxies::ProxyNetworks;
 pub use query::{named_subjects, relayed_table, without_words};
 pub use routes::{openapi, routers};

@@ -2,9 +2,10 @@
 //!
 //! A lone client may hold all slots. While other clients are active and at most a quarter of the
 //! slots is free, a client that holds a quarter gets no more. So a slow or runaway client leaves
-//! room for the others.
+//! room for the others. A client is a key at one address. All addresses of a key together leave the
+//! last eighth to other keys.
 
-use api_types::access::ClientNetwork;
+use api_types::access::{ClientNetwork, KeyId};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -15,40 +16,67 @@ const STUCK_AFTER: Duration = Duration::from_secs(5);
 const PRESENT_FOR: Duration = Duration::from_secs(60);
 
 /// Whether a competing client that holds `held` of `max` slots may take one more, while all clients
-/// together hold `taken`.
-fn may_take(max: usize, taken: usize, held: usize) -> bool {
-    let quarter = max / 4;
-    taken < max && (max - taken > quarter || held < quarter.max(1))
+/// together hold `taken`. The last `reserve` slots are for clients with less than a quarter.
+fn may_take(max: usize, taken: usize, reserve: usize, held: usize) -> bool {
+    taken < max && (max - taken > reserve || held < (max / 4).max(1))
+}
+
+/// The sender of a request, for sharing slots fairly.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct SlotClient {
+    /// The id that the sender's key shares with its rotated successors; `None` without a key.
+    pub key: Option<KeyId>,
+    /// The sender's network, if known.
+    pub network: Option<ClientNetwork>,
 }
 
 /// A pool of slots, shared fairly among clients.
 #[derive(Debug)]
 pub(crate) struct SharedPlaces {
     max: usize,
+    is_long_held: bool,
     taken: Mutex<TakenPlaces>,
 }
 
 #[derive(Debug, Default)]
 struct TakenPlaces {
     count: usize,
-    by_client: BTreeMap<ClientNetwork, usize>,
-    /// The two most recent distinct clients, with the times of their last requests.
-    last: [Option<(ClientNetwork, Duration)>; 2],
+    by_key: HolderCounts<Option<KeyId>>,
+    by_client: HolderCounts<SlotClient>,
     /// When a request first found the pool full since a slot was last granted.
     refused_since: Option<Duration>,
+}
+
+/// The number of slots that each holder has.
+#[derive(Debug, Default)]
+struct HolderCounts<H> {
+    held: BTreeMap<H, usize>,
+    /// The two most recent distinct holders, with the times of their last requests.
+    last: [Option<(H, Duration)>; 2],
 }
 
 /// A slot, which is released when dropped.
 #[derive(Debug)]
 pub(crate) struct HeldPlace {
     places: Arc<SharedPlaces>,
-    client: Option<ClientNetwork>,
+    client: SlotClient,
 }
 
 impl SharedPlaces {
     pub(crate) fn new(max: usize) -> Arc<Self> {
         Arc::new(Self {
             max,
+            is_long_held: false,
+            taken: Mutex::default(),
+        })
+    }
+
+    /// Creates a pool whose slots may be held for hours. Even a lone key leaves room, since
+    /// it would not release any slot when another key arrives.
+    pub(crate) fn long_held(max: usize) -> Arc<Self> {
+        Arc::new(Self {
+            max,
+            is_long_held: true,
             taken: Mutex::default(),
         })
     }
@@ -58,17 +86,17 @@ impl SharedPlaces {
     }
 
     /// Takes a slot. Returns `None` if none is free, or the client already has its share.
-    pub(crate) fn take(
-        self: &Arc<Self>,
-        client: Option<ClientNetwork>,
-        now: Duration,
-    ) -> Option<HeldPlace> {
+    pub(crate) fn take(self: &Arc<Self>, client: SlotClient, now: Duration) -> Option<HeldPlace> {
         let mut taken = self.taken();
-        let has_company = client.is_some_and(|client| taken.has_company(client, now));
-        let held = client
-            .filter(|_| has_company)
-            .and_then(|client| taken.by_client.get(&client).copied());
-        if !may_take(self.max, taken.count, held.unwrap_or(0)) {
+        let keys_compete = taken.by_key.has_company(client.key, now) || self.is_long_held;
+        let clients_compete = taken.by_client.has_company(client, now);
+        let is_key_limited = keys_compete && client.key.is_some();
+        let quarter = self.max / 4;
+        let fits = |reserve, held| may_take(self.max, taken.count, reserve, held);
+        let has_share =
+            (clients_compete || is_key_limited) && !fits(quarter, taken.by_client.of(client));
+        let key_has_share = is_key_limited && !fits(quarter / 2, taken.by_key.of(client.key));
+        if taken.count == self.max || has_share || key_has_share {
             if taken.count == self.max {
                 taken.refused_since.get_or_insert(now);
             }
@@ -76,9 +104,8 @@ impl SharedPlaces {
         }
         taken.count += 1;
         taken.refused_since = None;
-        if let Some(client) = client {
-            *taken.by_client.entry(client).or_default() += 1;
-        }
+        taken.by_key.add(client.key);
+        taken.by_client.add(client);
         Some(HeldPlace {
             places: Arc::clone(self),
             client,
@@ -87,7 +114,7 @@ impl SharedPlaces {
 
     /// Whether so few slots are free that clients get no more than their share.
     pub(crate) fn are_scarce(&self) -> bool {
-        !may_take(self.max, self.taken().count, usize::MAX)
+        !may_take(self.max, self.taken().count, self.max / 4, usize::MAX)
     }
 
     /// How long the pool has been full and refusing requests; `None` if for less than
@@ -102,18 +129,34 @@ impl SharedPlaces {
     }
 }
 
-impl TakenPlaces {
-    /// Records a client's request. Returns whether another client was active recently.
-    fn has_company(&mut self, client: ClientNetwork, now: Duration) -> bool {
+impl<H: Copy + Ord> HolderCounts<H> {
+    /// Records a holder's request. Returns whether another holder was active recently.
+    fn has_company(&mut self, holder: H, now: Duration) -> bool {
         let [last, before] = self.last;
         self.last = match last {
-            Some((same, _)) if same == client => [Some((client, now)), before],
-            other => [Some((client, now)), other],
+            Some((same, _)) if same == holder => [Some((holder, now)), before],
+            other => [Some((holder, now)), other],
         };
-        let is_present = |(other, at): (ClientNetwork, Duration)| {
-            other != client && now.saturating_sub(at) < PRESENT_FOR
-        };
+        let is_present =
+            |(other, at): (H, Duration)| other != holder && now.saturating_sub(at) < PRESENT_FOR;
         self.last.into_iter().flatten().any(is_present)
+    }
+
+    fn of(&self, holder: H) -> usize {
+        self.held.get(&holder).copied().unwrap_or(0)
+    }
+
+    fn add(&mut self, holder: H) {
+        *self.held.entry(holder).or_default() += 1;
+    }
+
+    fn remove(&mut self, holder: H) {
+        match self.held.get_mut(&holder) {
+            Some(1) | None => {
+                self.held.remove(&holder);
+            }
+            Some(held) => *held -= 1,
+        }
     }
 }
 
@@ -121,13 +164,8 @@ impl Drop for HeldPlace {
     fn drop(&mut self) {
         let mut taken = self.places.taken();
         taken.count -= 1;
-        let Some(client) = self.client else { return };
-        if let Some(held) = taken.by_client.get_mut(&client) {
-            *held -= 1;
-            if *held == 0 {
-                taken.by_client.remove(&client);
-            }
-        }
+        taken.by_key.remove(self.client.key);
+        taken.by_client.remove(self.client);
     }
 }
 
@@ -138,8 +176,36 @@ mod tests {
 
     const NOW: Duration = Duration::ZERO;
 
-    fn client(address: &str) -> Option<ClientNetwork> {
-        Some(address.parse::<IpAddr>().unwrap().into())
+    fn client(address: &str) -> SlotClient {
+        SlotClient {
+            key: None,
+            network: Some(address.parse::<IpAddr>().unwrap().into()),
+        }
+    }
+
+    #[test]
+    fn a_key_leaves_room_for_its_other_addresses_and_for_other_keys() {
+        for places in [SharedPlaces::long_held(16), SharedPlaces::new(16)] {
+            let take_all = |key: u8, address| {
+                let key = Some(KeyId([key; 8]));
+                let client = SlotClient {
+                    key,
+                    ..client(address)
+                };
+                Vec::from_iter(std::iter::from_fn(|| places.take(client, NOW)))
+            };
+            if !places.is_long_held {
+                assert_eq!(take_all(2, "10.0.0.1").len(), 16, "no other key wants one");
+            }
+            let held = [
+                (1, "10.0.0.1"),
+                (1, "10.0.0.2"),
+                (1, "10.0.0.3"),
+                (2, "10.0.0.1"),
+            ]
+            .map(|(key, address)| take_all(key, address));
+            assert_eq!(held.each_ref().map(Vec::len), [12, 2, 0, 2]);
+        }
     }
 
     #[test]
@@ -159,20 +225,23 @@ mod tests {
         greedy.truncate(1);
         assert!(!places.are_scarce() && take("2001:db8::1").is_some());
         drop(greedy);
-        assert_eq!(places.taken().by_client, BTreeMap::new());
+        assert_eq!(places.taken().by_client.held, BTreeMap::new());
     }
 
     #[test]
     fn places_that_turn_over_are_not_stuck() {
         let places = SharedPlaces::new(1);
         let at = Duration::from_secs;
-        let held = places.take(None, at(0));
-        assert!(places.take(None, at(1)).is_none() && places.stuck_for(at(5)).is_none());
+        let held = places.take(SlotClient::default(), at(0));
+        assert!(
+            places.take(SlotClient::default(), at(1)).is_none()
+                && places.stuck_for(at(5)).is_none()
+        );
         assert_eq!(places.stuck_for(at(6)), Some(at(5)));
         drop(held);
         assert_eq!(places.stuck_for(at(7)), None);
-        let held = places.take(None, at(8));
-        assert!(held.is_some() && places.take(None, at(9)).is_none());
+        let held = places.take(SlotClient::default(), at(8));
+        assert!(held.is_some() && places.take(SlotClient::default(), at(9)).is_none());
         assert_eq!(places.stuck_for(at(10)), None);
     }
 }

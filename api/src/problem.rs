@@ -11,7 +11,7 @@ use api_types::admin::{ReadinessPart, ReportedFinding};
 use api_types::answer::ShownPeriod;
 use axum::Json;
 use axum::http::{HeaderValue, StatusCode, header};
-use axum::response::{IntoResponse, Response};
+use axum::response::{AppendHeaders, IntoResponse, Response};
 use model::acts::{ActRefusal, PeriodChoices};
 use model::{InputRefusal, RefusalCode};
 use serde::Serialize;
@@ -66,6 +66,10 @@ pub(crate) enum RequestFault {
     BrokenBody,
     /// Handling the request timed out.
     Late,
+    /// A table file does not have the expected `ETag`.
+    FileChanged,
+    /// The requested range lies outside a file of this length.
+    Range { length: usize },
     /// The database did not accept a record.
     Submit(SubmitError),
     /// A database read failed.
@@ -88,7 +92,7 @@ impl From<QuotaExceeded> for RequestFault {
 
 impl From<AccessDenied> for RequestFault {
     fn from(denied: AccessDenied) -> Self {
-        if denied == AccessDenied::Unconfirmed {
+        if matches!(denied, AccessDenied::Unconfirmed | AccessDenied::Narrowed) {
             let what = denied.to_string();
             return Self::Read(ReadError::NotReady { what });
         }
@@ -231,6 +235,9 @@ pub(crate) struct Problem {
     /// The client's quota, for the rate limit headers.
     #[serde(skip)]
     quota: Option<QuotaStanding>,
+    /// The length of the file, for the `Content-Range` header of a refused range.
+    #[serde(skip)]
+    file_length: Option<usize>,
 }
 
 impl Problem {
@@ -255,6 +262,7 @@ impl Problem {
             accept_encoding: false,
             wants_key: false,
             quota: None,
+            file_length: None,
         }
     }
 
@@ -481,6 +489,21 @@ impl From<RequestFault> for Problem {
                 "a write may still become durable; sending it again is safe",
                 RETRY_AFTER_S,
             ),
+            RequestFault::FileChanged => Self::new(
+                StatusCode::PRECONDITION_FAILED,
+                "file_changed",
+                "The file has changed",
+                "download it again; the parameter `as_of` keeps a table the same between requests",
+            ),
+            RequestFault::Range { length } => Self {
+                file_length: Some(length),
+                ..Self::new(
+                    StatusCode::RANGE_NOT_SATISFIABLE,
+                    "bad_range",
+                    "The range is outside the file",
+                    format!("the file has {length} bytes"),
+                )
+            },
             RequestFault::Act(refusal) => refusal.into(),
             RequestFault::Submit(error) => error.into(),
             RequestFault::Read(error) => error.into(),
@@ -627,7 +650,10 @@ impl IntoResponse for Problem {
         let accept_encoding = self.accept_encoding;
         let wants_key = self.wants_key;
         let quota = self.quota;
-        let mut response = (status, Json(self)).into_response();
+        let range = self
+            .file_length
+            .map(|length| (header::CONTENT_RANGE, format!("bytes */{length}")));
+        let mut response = (status, AppendHeaders(range), Json(self)).into_response();
         response
             .headers_mut()
             .insert(header::CONTENT_TYPE, HeaderValue::from_static(PROBLEM_JSON));

@@ -288,6 +288,35 @@ fn a_team_audits_commands_on_its_subjects_without_the_claims_of_another() {
 }
 
 #[test]
+fn a_team_sees_who_follows_its_table_but_not_the_condition() {
+    let node = SharedNode::start();
+    node.done("root", "key set a --audit");
+    let path = "/v1/table/changes?prefix=hr://a/&where=grade%3D3";
+    node.client("root").stream(path, &[]).unwrap();
+    let entry = "/v1/table/changes?prefix=hr://a/&where=*";
+    for (who, path) in [("a", "/v1/audit"), ("root", "/v1/audit/requests")] {
+        until("the stream is in the audit log", || {
+            let audit = node.get(who, path);
+            audit.contains(entry).then_some(()).ok_or(audit)
+        });
+    }
+    assert!(!node.get("root", "/v1/audit").contains(entry));
+    assert!(node.done("a", "audit --check").contains("withheld"));
+}
+
+#[test]
+#[ignore = "a slow variant"]
+fn a_team_with_all_change_streams_makes_room_for_another() {
+    let node = SharedNode::start();
+    let follow = |who| node.client(who).stream("/v1/table/changes", &[]).ok();
+    let first: Vec<_> = (0..129).map_while(|_| follow("a")).collect();
+    let second: Vec<_> = (0..129).map_while(|_| follow("ab")).collect();
+    assert_eq!((first.len(), second.len()), (128, 32));
+    let mut evicted = first.into_iter().next_back().unwrap();
+    std::io::copy(&mut evicted, &mut std::io::sink()).unwrap();
+}
+
+#[test]
 fn a_team_lists_only_aliases_of_the_predicates_that_it_uses() {
     let node = SharedNode::start();
     let curator = node.id("root", "keygen");

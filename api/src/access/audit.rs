@@ -41,7 +41,11 @@ pub(super) fn cut(entry: &mut AuditedAnswer, scope: &SubjectScope) -> bool {
 
 fn visible(entry: &AuditedAnswer, scope: &SubjectScope) -> VisiblePart {
     let Some(prefixes) = scope.prefixes() else {
-        return VisiblePart::All;
+        // An entry without an answer is only for teams. Other readers find it among the requests.
+        return match entry.is_withheld() {
+            true => VisiblePart::Nothing,
+            false => VisiblePart::All,
+        };
     };
     let covers = |name: &str| prefixes.iter().any(|own| own.covers(name));
     let question = &entry.question;
@@ -54,7 +58,7 @@ fn visible(entry: &AuditedAnswer, scope: &SubjectScope) -> VisiblePart {
     };
     let may_be_aliased =
         || question.contains("aliases=follow") || question.starts_with("/v1/contested");
-    match reaches_out || entry.aliased.unwrap_or_else(may_be_aliased) {
+    match reaches_out || entry.is_withheld() || entry.aliased.unwrap_or_else(may_be_aliased) {
         true => VisiblePart::Question,
         false => VisiblePart::All,
     }

@@ -9,9 +9,9 @@ use super::audit;
 use super::ring::{Access, AccessDenied, KeyGrant, KeySigners};
 use super::write_limits::{in_order, unrefused};
 use crate::database::{
-    AnswerPage, AuditPage, AuditPlan, CountPage, CountPlan, Database, DatabaseFuture, DatabaseKeys,
-    ExportPage, ExportPosition, Feed, FeedItem, FeedPlan, HiddenAncestors, HitPage, QueryPlan,
-    ReadError, RecordTrace, SearchPlan, StoredEnvelope, SubmitError, SubmitTerms, WriteReceipt,
+    AnswerPage, AuditPage, AuditPlan, CountPage, CountPlan, Database, DatabaseKeys, ExportPage,
+    ExportPosition, Feed, FeedPlan, HiddenAncestors, HitPage, QueryPlan, ReadError, RecordTrace,
+    SearchPlan, StoredEnvelope, SubmitError, SubmitTerms, WriteReceipt,
 };
 use crate::problem::RequestFault;
 use api_types::access::{ClientKey, KeyScope, SubjectScope};
@@ -20,13 +20,9 @@ use model::record::Subject;
 use model::search::{ClaimSearch, SubjectPart};
 use model::{AgentId, Envelope, Home, RecordBody, RecordId, StorageProof};
 use std::collections::BTreeSet;
-
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often a stream checks that its access key is still valid.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// "No such record" responses are delayed to a multiple of this duration, so that timing does not
 /// reveal whether a hidden record exists.
 const ABSENCE_EVERY: Duration = Duration::from_millis(50);
@@ -41,13 +37,6 @@ pub(super) const NOBODY: &str = "\u{10ffff}";
 pub(crate) struct GuardedDatabase<'a> {
     pub(super) database: &'a Arc<dyn Database>,
     pub(super) access: &'a Access,
-}
-
-/// A feed that ends when its subscriber loses access.
-struct GuardedFeed {
-    feed: Box<dyn Feed>,
-    database: Arc<dyn Database>,
-    access: Access,
 }
 
 impl<'a> GuardedDatabase<'a> {
@@ -143,7 +132,8 @@ impl<'a> GuardedDatabase<'a> {
         terms: SubmitTerms,
     ) -> Vec<Result<WriteReceipt, SubmitError>> {
         // The key may expire or be revoked during a long upload.
-        if !self.still_holds() {
+        let now = self.database.wall_ms();
+        if self.database.key_ring().readmit(self.access, now).is_err() {
             let ended = SubmitError::Forbidden(
                 "the key has expired, was revoked, or lost rights".to_owned(),
             );
@@ -437,22 +427,12 @@ impl<'a> GuardedDatabase<'a> {
         (!may_speak).then_some("no operator has admitted you")
     }
 
-    /// Calls [`crate::database::DatabaseReads::feed`] with the key's rights; the feed ends when the
-    /// key does. Ids of erased records are sent whatever their subject, since an id reveals nothing
-    /// else.
+    /// Calls [`crate::database::DatabaseReads::feed`] with the key's rights. Ids of erased records
+    /// are sent whatever their subject, since an id reveals nothing else.
     pub(crate) async fn feed(self, mut plan: FeedPlan) -> Result<Box<dyn Feed>, RequestFault> {
         self.must_have(&KeyScope::Feed)?;
         plan.selection.within = self.reads()?.clone();
-        Ok(self.while_admitted(self.database.feed(plan).await?))
-    }
-
-    /// Wraps a feed so that it ends when its key expires, is revoked or loses rights.
-    pub(super) fn while_admitted(self, feed: Box<dyn Feed>) -> Box<dyn Feed> {
-        Box::new(GuardedFeed {
-            feed,
-            database: Arc::clone(self.database),
-            access: self.access.clone(),
-        })
+        Ok(self.database.feed(plan).await?)
     }
 
     /// Calls [`crate::database::DatabaseReads::export`], omitting records that the key may not
@@ -464,11 +444,6 @@ impl<'a> GuardedDatabase<'a> {
     ) -> Result<ExportPage, RequestFault> {
         self.must_have(&KeyScope::Export)?;
         self.must_be_current()?;
-        if !self.still_holds() {
-            return Err(RequestFault::Forbidden(
-                "the key has expired, was revoked, or lost rights".to_owned(),
-            ));
-        }
         let scope = self.reads()?;
         let mut page = self.database.export(after, limit).await?;
         page.envelopes
@@ -541,40 +516,5 @@ impl<'a> GuardedDatabase<'a> {
                 revoked; ask another node, or send the request from the node's machine"
                 .to_owned(),
         }))
-    }
-
-    fn still_holds(self) -> bool {
-        let now = self.database.wall_ms();
-        self.database.key_ring().still_admits(self.access, now)
-    }
-}
-
-impl Feed for GuardedFeed {
-    fn next(&mut self) -> DatabaseFuture<'_, Option<Vec<FeedItem>>> {
-        let Self {
-            feed,
-            database,
-            access,
-        } = self;
-        Box::pin(async move {
-            let mut next = pin!(feed.next());
-            loop {
-                let now = database.wall_ms();
-                if !database.key_ring().still_admits(access, now) {
-                    return None;
-                }
-                tokio::select! {
-                    biased;
-                    items = &mut next => return items,
-                    () = tokio::time::sleep(LOOK_EVERY) => {}
-                }
-            }
-        })
-    }
-}
-
-impl std::fmt::Debug for GuardedFeed {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        self.feed.fmt(f)
     }
 }

@@ -77,6 +77,9 @@ pub enum AccessDenied {
     /// The key has expired or was revoked. Ask an operator for another one.
     #[error("the key has expired, or was revoked")]
     Ended,
+    /// The key lost a right or got a lower limit during the request. Retry.
+    #[error("keys: the key's rights or limits were reduced during the request; send it again")]
+    Narrowed,
     /// The node has not received the cluster's keys yet. Retry, or ask another node.
     #[error(
         "keys: this node has not received the cluster's keys yet; ask another node, or send the \
@@ -180,16 +183,17 @@ impl KeyRing {
         Ok(Access(holder))
     }
 
-    /// Whether access that was granted earlier is still valid, with no fewer rights and no lower
-    /// limits.
-    pub fn still_admits(&self, access: &Access, now_ms: u64) -> bool {
+    /// Checks that access that was granted earlier is still valid, with no fewer rights and no
+    /// lower limits.
+    pub(crate) fn readmit(&self, access: &Access, now_ms: u64) -> Result<(), AccessDenied> {
         match &access.0 {
-            Holder::Anybody => self.is_open(),
-            Holder::Machine => true,
-            Holder::Key(grant) => {
-                let key = self.keys.get(&grant.id);
-                key.is_some_and(|key| key.lasts(now_ms) && key.grant.covers(grant))
-            }
+            Holder::Anybody if !self.is_open() => Err(AccessDenied::Missing),
+            Holder::Anybody | Holder::Machine => Ok(()),
+            Holder::Key(grant) => match self.keys.get(&grant.id).filter(|key| key.lasts(now_ms)) {
+                Some(key) if key.grant.covers(grant) => Ok(()),
+                Some(_) => Err(AccessDenied::Narrowed),
+                None => Err(AccessDenied::Ended),
+            },
         }
     }
 }
@@ -356,7 +360,7 @@ mod tests {
         let (mut root, token) = key(1, &["root"], None);
         let closed = KeyRing::new([&root], None);
         assert_eq!(closed.admit(None, 0).err(), Some(AccessDenied::Missing));
-        assert!(!closed.still_admits(&anybody, 0));
+        assert_eq!(closed.readmit(&anybody, 0), Err(AccessDenied::Missing));
         assert!(closed.admit(Some(&token), 0).unwrap().has(&KeyScope::Root));
         root.revoked_at = Some(5);
         let revoked = KeyRing::new([&root], None);
@@ -377,7 +381,8 @@ mod tests {
         assert!(access.has(&KeyScope::Operate) && access.has(&KeyScope::Metrics));
         assert!(!access.has(&KeyScope::Feed) && !access.has(&KeyScope::Root));
         assert!(access.grant().unwrap().write.is_empty());
-        assert!(ring.still_admits(&access, 9) && !ring.still_admits(&access, 10));
+        assert_eq!(ring.readmit(&access, 9), Ok(()));
+        assert_eq!(ring.readmit(&access, 10), Err(AccessDenied::Ended));
         let wrong = AccessToken::Key(KeyId([1; 8]), [6; 32]).print();
         assert_eq!(
             ring.admit(Some(&wrong), 0).err(),
@@ -403,7 +408,9 @@ mod tests {
             let access = KeyRing::new([&before], None).admit(Some(&token), 0);
             let (mut after, _) = key(1, scopes, None);
             after.limits.requests = requests;
-            KeyRing::new([&after], None).still_admits(&access.unwrap(), 0)
+            KeyRing::new([&after], None)
+                .readmit(&access.unwrap(), 0)
+                .is_ok()
         };
         let same = ["read a/b", "write a", "feed", "enrol 2"];
         assert!(outlasts(&same, Some(10)) && outlasts(&same, Some(11)) && outlasts(&same, None));

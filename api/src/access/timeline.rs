@@ -59,7 +59,7 @@ impl GuardedDatabase<'_> {
         mut plan: TableFeedPlan,
     ) -> Result<Box<dyn Feed>, RequestFault> {
         plan.table.terms.selection.within = self.reads()?.clone();
-        Ok(self.while_admitted(self.database.follow_table(plan).await?))
+        Ok(self.database.follow_table(plan).await?)
     }
 
     /// Calls [`crate::database::DatabaseReads::changes`] within the key's read scope.

@@ -2,7 +2,7 @@
 //! with their clients.
 
 use api_types::access::SubjectScope;
-use api_types::admin::{AuditedAnswer, PrintedIds};
+use api_types::admin::{AuditedAnswer, HIDDEN, PrintedIds};
 use axum::body::Bytes;
 use model::{RecordId, Stamp, Timestamp};
 use std::net::IpAddr;
@@ -55,6 +55,14 @@ pub struct DigestedResult {
 }
 
 impl ResultDigest {
+    /// The digest of a request whose answer is not logged.
+    pub(crate) fn withheld() -> Self {
+        Self(Arc::new(OnceLock::from(DigestedResult {
+            hash: HIDDEN.to_owned(),
+            ids: PrintedIds::of(&[]),
+        })))
+    }
+
     /// The digest, computed now if no caller has done so yet.
     pub fn get_or_reckon(&self, reckon: impl FnOnce() -> DigestedResult) -> &DigestedResult {
         self.0.get_or_init(reckon)

@@ -1,7 +1,7 @@
 //! Types of the feed of accepted records: the request, the events and the errors.
 
 use super::{ClaimFilter, DatabaseFuture, QuestionSelection, ReadError};
-use api_types::access::ClientNetwork;
+use crate::places::SlotClient;
 use api_types::answer::TableChanges;
 use api_types::json::write_envelope;
 use model::record::Subject;
@@ -23,8 +23,8 @@ pub struct FeedPlan {
     pub from: FeedStart,
     /// Whether to keep streaming after all existing records are sent.
     pub follow: bool,
-    /// The client's network, if known, for sharing subscription slots fairly.
-    pub client: Option<ClientNetwork>,
+    /// The subscriber, for sharing slots fairly; `None` for the node itself.
+    pub client: Option<SlotClient>,
 }
 
 /// The point in the feed of accepted records at which a subscription starts.

@@ -1,7 +1,7 @@
 //! Types of the resolved table.
 
 use super::{AnswerPage, FeedStart, QueryPlan};
-use api_types::access::ClientNetwork;
+use crate::places::SlotClient;
 use api_types::answer::{ChangeCounts, CountedGap, ListedStatement, ResolvedRow, TableMeta};
 use model::record::Predicate;
 use model::table::{ColumnCondition, ColumnOrder, TableColumn};
@@ -67,8 +67,8 @@ pub struct TableFeedPlan {
     pub from: FeedStart,
     /// Whether to keep streaming once the subscriber has caught up.
     pub follow: bool,
-    /// The client's network, if known.
-    pub client: Option<ClientNetwork>,
+    /// The subscriber, for sharing slots fairly; `None` for the node itself.
+    pub client: Option<SlotClient>,
 }
 
 /// A page of the [`TableProduct`], covering consecutive subjects.

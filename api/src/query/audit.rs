@@ -128,10 +128,15 @@ pub(crate) fn asked_again(
         all.push((name, value));
     }
     all.sort_unstable();
+    logged_query(route, &all)
+}
+
+/// Formats a route with its decoded parameters as a redacted URL.
+pub(crate) fn logged_query(route: &str, all: &[(&str, &str)]) -> String {
     let bytes = all.iter().map(|(name, value)| name.len() + value.len() + 2);
     let mut text = String::with_capacity(route.len() + bytes.sum::<usize>());
     text.push_str(route);
-    for (place, (name, value)) in all.into_iter().enumerate() {
+    for (place, &(name, value)) in all.iter().enumerate() {
         text.extend([if place == 0 { "?" } else { "&" }, name, "="]);
         push_encoded(value, &mut text);
     }

@@ -18,7 +18,9 @@ mod search;
 mod table;
 
 pub(crate) use aliases::{AliasesQuery, aliases};
-pub(crate) use audit::{AuditQuery, AuditedRequestsQuery, asked_again, audit, audited_requests};
+pub(crate) use audit::{
+    AuditQuery, AuditedRequestsQuery, asked_again, audit, audited_requests, logged_query,
+};
 pub(crate) use constraints::{Binding, CONSTRAINTS_LENS, ConstraintsRequest, constraints};
 pub(crate) use cursor::{QueryCursor, QueryDigest, RankedCursor, SearchCursor};
 pub(crate) use describe::{

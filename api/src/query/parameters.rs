@@ -49,12 +49,24 @@ impl QueryParameters {
         Ok(Self(parameters))
     }
 
+    /// Decodes a query string for the audit log. Accepts any name, and skips malformed parameters.
+    pub(crate) fn parse_any(query: &str) -> Self {
+        let pairs = query.split('&').filter_map(|pair| pair.split_once('='));
+        let pairs = pairs.filter_map(|(name, value)| decoded(name).zip(decoded(value)));
+        Self(pairs.collect())
+    }
+
     /// Returns the decoded value of the query parameter `name`; `None` if it is absent.
     pub(crate) fn text(&self, name: &str) -> Option<&str> {
         self.0
             .iter()
             .find(|(known, _)| known == name)
             .map(|(_, value)| value.as_str())
+    }
+
+    /// Returns the subject that the request is about, if it names one.
+    pub(crate) fn subject(&self) -> Option<&str> {
+        self.text("subject").or_else(|| self.text("context"))
     }
 
     /// Parses a parameter with `read`; `None` if it is absent. An invalid value is refused with

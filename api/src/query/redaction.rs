@@ -1,67 +1,82 @@
 //! Redacts requests, written as `PATH?PARAMETERS`, for the audit log.
 //!
-//! Search words are never logged. They may be values of claims, and if such a claim is erased, no
-//! node could tell which logged words to remove.
+//! A parameter's value is logged only if this file allows it. Any other text may be the value of a
+//! claim, and if that claim is erased, no node could tell which logged text to remove.
 
 use super::cursor::QueryCursor;
 use super::parameters::decoded;
 use api_types::admin::HIDDEN;
+use api_types::time;
 use std::borrow::Cow;
 
-/// The routes that accept search words, or conditions on values.
-const SEARCHES: [&str; 6] = [
-    "/v1/search",
-    "/v1/terms",
-    "/v1/table",
-    "/v1/table.csv",
-    "/v1/table.parquet",
-    "/v1/table/count",
-];
-/// The search parameters that are logged, since they cannot hold a claim's value. All others are
-/// redacted.
-const KEPT: [&str; 17] = [
-    "agent",
-    "as_of",
-    "by",
-    "columns",
-    "consistency",
-    "detail",
-    "group",
-    "id",
-    "lens",
-    "limit",
-    "names",
-    "order",
-    "predicate",
-    "prefix",
-    "since",
-    "source",
-    "subject",
+/// The queries that are logged with their cursors and vectors, so that programs can replay them.
+const REPLAYED: [&str; 9] = [
+    "/v1/query",
+    "/v1/skeptic",
+    "/v1/layered",
+    "/v1/changes",
+    "/v1/changes/count",
+    "/v1/contested",
+    "/v1/decisions",
+    "/v1/history",
+    "/v1/statements",
 ];
 
-/// Redacts the search words and values in a request.
+/// Redacts every parameter of a request whose value is not known to be safe to keep.
 pub fn without_words(request: &str) -> Cow<'_, str> {
-    let is_search = |path: &str| SEARCHES.iter().any(|search| path.ends_with(search));
-    let Some((path, query)) = request.split_once('?').filter(|(path, _)| is_search(path)) else {
+    let (path, query) = request.split_once('?').unwrap_or_default();
+    let hidden = |pair: &str| match pair.split_once('=') {
+        Some((name, value)) => (!is_kept(path, name, value)).then(|| format!("{name}={HIDDEN}")),
+        None => (!pair.is_empty()).then(|| HIDDEN.to_owned()),
+    };
+    if query.split('&').all(|pair| hidden(pair).is_none()) {
         return Cow::Borrowed(request);
-    };
-    let kept = |pair: &str| match pair.split_once('=') {
-        Some((name, _)) if KEPT.contains(&name) => pair.to_owned(),
-        Some((name, _)) => format!("{name}={HIDDEN}"),
-        None => HIDDEN.to_owned(),
-    };
-    let pairs: Vec<_> = query.split('&').map(kept).collect();
-    Cow::Owned(format!("{path}?{}", pairs.join("&")))
+    }
+    let pairs = query
+        .split('&')
+        .map(|pair| hidden(pair).unwrap_or_else(|| pair.to_owned()));
+    Cow::Owned(format!("{path}?{}", Vec::from_iter(pairs).join("&")))
 }
 
-/// Returns every text in a request that may be a subject: the parameter values, and the subject in
-/// its cursor.
-pub fn named_subjects(request: &str) -> Vec<String> {
+/// Whether the audit log may keep the value of a parameter.
+fn is_kept(path: &str, name: &str, value: &str) -> bool {
+    match name {
+        // Subjects, which an erasure finds and removes, and predicates.
+        "subject" | "prefix" | "context" | "predicate" | "columns" | "group" | "order" => true,
+        // The ids of agents and records, and the names of keys.
+        "agent" | "author" | "curator" | "epoch" | "id" | "key" | "source" => true,
+        // Times and durations.
+        "as_of" | "half_life" | "max_staleness" | "since" | "to" | "until" | "valid_at"
+        | "wait_ms" => true,
+        // Numbers that tune a request.
+        "bits" | "claims" | "claims_from" | "limit" | "questions" | "seed" | "similarity"
+        | "tolerance" => true,
+        // Words from a fixed list.
+        "ack" | "aliases" | "answer" | "by" | "compare" | "consistency" | "damaged" | "detail"
+        | "format" | "kind" | "lens" | "lifecycle" | "only" | "open" | "role" | "source_class"
+        | "verdict" => true,
+        // Booleans.
+        "dated" | "dry_run" | "effect" | "follow" | "marks" | "names" | "proposals"
+        | "quarantined" | "raw" | "refused" | "signed" | "sources" | "statements" | "values"
+        | "wait" => true,
+        // A stream may also begin at a cursor, which contains subjects.
+        "from" => {
+            matches!(value, "now" | "start")
+                || decoded(value).is_some_and(|text| time::as_of(&text).is_some())
+        }
+        "cursor" | "vector" | "visual_hash" => REPLAYED.contains(&path),
+        _ => false,
+    }
+}
+
+/// Returns every text in a redacted request that may be a subject: the parameter values, and the
+/// subject in its cursor. Returns `None` if the cursor is opaque, and so may contain any subject.
+pub fn named_subjects(request: &str) -> Option<Vec<String>> {
     let (_, query) = request.split_once('?').unwrap_or_default();
     let pairs = query.split('&').filter_map(|pair| pair.split_once('='));
     let named = pairs.filter_map(|(name, value)| match name {
-        "cursor" => QueryCursor::subject_in(value),
-        _ => decoded(value),
+        "cursor" if value != HIDDEN => Some(QueryCursor::subject_in(value)),
+        _ => decoded(value).map(Some),
     });
     named.collect()
 }
@@ -86,12 +101,12 @@ pub(crate) fn without_cursor(request: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::query::QueryDigest;
+    use crate::query::{self, QueryDigest};
     use model::record::{Predicate, Subject};
     use model::{Question, Stamp};
 
     #[test]
-    fn only_searches_lose_parameters_and_only_those_that_may_hold_values() {
+    fn only_allowed_parameters_keep_their_values() {
         for (request, kept) in [
             (
                 "GET /v1/search?q=ada&min=7&subject=s&%71=ada&ada&cursor=61",
@@ -106,9 +121,30 @@ mod tests {
                 "/v1/table.csv?columns=a&where=*",
             ),
             ("/v1/query?cursor=61", "/v1/query?cursor=61"),
+            ("GET /v1/query?cursor=61", "GET /v1/query?cursor=*"),
+            ("/v1/new?limit=1&new=ada", "/v1/new?limit=1&new=*"),
+            ("/v1/feed?from=7.1", "/v1/feed?from=7.1"),
+            ("/v1/table/changes?from=t1ey", "/v1/table/changes?from=*"),
         ] {
             assert_eq!(without_words(request), kept);
             assert_eq!(without_words(kept), kept);
+        }
+    }
+
+    #[test]
+    fn a_query_keeps_all_that_a_replay_needs_and_is_not_copied() {
+        for (route, names) in [
+            ("query", query::Query::NAMES),
+            ("skeptic", query::SkepticQuery::NAMES),
+            ("layered", query::LensedQuery::NAMES),
+            ("constraints", query::ConstraintsQuery::NAMES),
+            ("decisions", query::DecisionsQuery::NAMES),
+            ("review", query::ReviewQuery::NAMES),
+            ("statements", query::StatementsQuery::NAMES),
+        ] {
+            let request = format!("/v1/{route}?{}=1", names.join("=1&"));
+            let logged = without_words(&request);
+            assert!(matches!(logged, Cow::Borrowed(_)), "{logged}");
         }
     }
 
@@ -122,6 +158,9 @@ mod tests {
         let rest = None;
         let cursor = QueryCursor { as_of, after, rest }.print(&QueryDigest::of("query", &[]));
         let request = format!("GET /v1/feed?subject=hr%3A%2F%2Fa+b&prefix=hr://b&cursor={cursor}");
-        assert_eq!(named_subjects(&request), ["hr://a b", "hr://b", "hr://c"]);
+        assert_eq!(
+            named_subjects(&request).unwrap(),
+            ["hr://a b", "hr://b", "hr://c"]
+        );
     }
 }

@@ -35,5 +35,6 @@ pub(crate) async fn draft_act(
     let order = ActRequest::parse(&bytes).map_err(RequestFault::Body)?;
     let act = order.act.clone();
     let ActRound { draft, cursor } = database.draft(order).await?;
+    app.note_subject(&act.subject);
     Ok((app.loss_header(), Json(ActDrafts::of(&act, draft, cursor))))
 }

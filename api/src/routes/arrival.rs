@@ -5,8 +5,8 @@
 
 use super::body::BodyPace;
 use super::context::SharedState;
+use super::served::NotedRequest;
 use crate::problem::RequestFault;
-use api_types::access::ClientNetwork;
 use axum::body::{Body, Bytes, HttpBody as _};
 use axum::extract::Request;
 use futures_util::{StreamExt as _, stream};
@@ -21,13 +21,13 @@ const BYTES_MAX: usize = 64 * 1024;
 /// are already waiting.
 pub(super) async fn arrived(
     app: &SharedState,
-    (client, now): (Option<ClientNetwork>, Duration),
+    noted: &NotedRequest,
     request: Request,
 ) -> Result<Request, RequestFault> {
     if request.body().is_end_stream() {
         return Ok(request);
     }
-    let Some(_waiting) = app.arriving.take(client, now) else {
+    let Some(_waiting) = app.arriving.take(noted.client(), noted.began) else {
         return Ok(request);
     };
     let (parts, body) = request.into_parts();

@@ -19,7 +19,6 @@ use axum::extract::RawQuery;
 use axum::response::Response;
 use model::RecordId;
 use model::lens::Lens;
-use model::record::Subject;
 use serde::Serialize;
 use utoipa_axum::routes;
 
@@ -95,7 +94,6 @@ pub(crate) struct AuditedQuestion<'a> {
     /// The values that the node used for omitted parameters.
     pub(crate) filled_in: &'a [(&'a str, String)],
     pub(crate) lens: Lens,
-    pub(crate) subject: Option<&'a Subject>,
 }
 
 /// Builds the response from `result` and `meta`, and logs the query in the audit log without
@@ -138,7 +136,7 @@ pub(super) fn note(
             question.filled_in,
             as_of,
         ),
-        subject: question.subject.map(|subject| subject.as_str().to_owned()),
+        subject: question.parameters.subject().map(str::to_owned),
         lens: question.lens.as_str(),
         lens_version,
         as_of,

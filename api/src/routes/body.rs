@@ -77,6 +77,8 @@ pub(crate) async fn read(
         }
         bytes.extend_from_slice(&piece);
     }
+    // The key may have been revoked while the body arrived.
+    app.must_still_be_admitted()?;
     Ok(bytes)
 }
 

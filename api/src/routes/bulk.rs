@@ -7,7 +7,6 @@
 use super::App;
 use super::body::{self, BodyPieces, NDJSON};
 use super::describe::{EnvelopeLines, LineResult, StreamParameters, StreamProblems};
-use super::layers::RequestPermit;
 use super::results::{self, LineResults, ResultStart};
 use crate::database::{SubmitError, SubmitTerms, WriteReceipt};
 use crate::problem::{Problem, RequestFault};
@@ -15,7 +14,6 @@ use crate::query::QueryParameters;
 use crate::settings::ApiSettings;
 use api_types::json::parse_envelope;
 use api_types::write_tokens::JoinedTokens;
-use axum::Extension;
 use axum::body::{Body, Bytes};
 use axum::extract::RawQuery;
 use axum::http::{HeaderMap, HeaderValue, header};
@@ -70,7 +68,6 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 )]
 pub(crate) async fn records(
     app: App,
-    Extension(underway): Extension<RequestPermit>,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
     body: Body,
@@ -109,7 +106,6 @@ pub(crate) async fn records(
         .map(move |batch| submit(submitting.clone(), batch, terms))
         .buffered(batches_max)
         .map(move |mut answered| {
-            let _held_to_the_end = &underway;
             answered.keep_last_token(&mut tokens);
             print(answered)
         });

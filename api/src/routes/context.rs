@@ -2,14 +2,17 @@
 //! request's rights.
 
 use super::agent_names::KnownAgents;
+use super::policy::RevocationEffect;
 use super::served::NotedRequest;
 use super::source_names::KnownSources;
+use super::table::DownloadBudget;
 use super::write_token::TokenReading;
 use crate::access::{Access, AccessDenied, GuardedDatabase, QuotaMeter};
 use crate::database::{
-    Database, HttpObservation, NodeIdentity, ServedRequest, SubmitError, SubmitTerms, WriteReceipt,
+    AskedQuestion, Database, HttpObservation, NodeIdentity, ServedRequest, SubmitError,
+    SubmitTerms, WriteReceipt,
 };
-use crate::places::SharedPlaces;
+use crate::places::{SharedPlaces, SlotClient};
 use crate::problem::RequestFault;
 use crate::query::QueryParameters;
 use crate::settings::ApiSettings;
@@ -21,6 +24,7 @@ use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
 use axum::response::AppendHeaders;
+use model::record::Subject;
 use model::{AgentId, Envelope, RecordId};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
@@ -46,6 +50,7 @@ pub(crate) struct HandlerState {
     pub(crate) arriving: Arc<SharedPlaces>,
     /// The memory budget for upload results that are buffered until their request ends.
     pub(crate) results_room: Arc<Semaphore>,
+    pub(crate) downloads: DownloadBudget,
     /// The OpenAPI document as JSON, built on first use.
     pub(crate) openapi: LazyLock<String>,
     sources: KnownSources,
@@ -59,16 +64,10 @@ pub(crate) type SharedState = Arc<HandlerState>;
 #[derive(Clone)]
 pub(crate) struct App {
     shared: SharedState,
-    /// Replaces the shared database if the request has write tokens.
+    /// Replaces the shared database if the request has write tokens, or must be current.
     with_writes: Option<Arc<dyn Database>>,
-    access: Result<Access, AccessDenied>,
-    /// The request's audit entry; `None` for a GET request.
-    noted: Option<Arc<NotedRequest>>,
+    request: Arc<NotedRequest>,
 }
-
-/// The result of [`HandlerState::admit`], passed on to the handler.
-#[derive(Clone, Debug)]
-pub(crate) struct AdmittedAccess(pub(crate) Result<Access, AccessDenied>);
 
 impl HandlerState {
     pub(crate) fn new(
@@ -86,6 +85,7 @@ impl HandlerState {
             arriving,
             results_room,
             openapi: LazyLock::new(openapi),
+            downloads: DownloadBudget::default(),
             sources: KnownSources::default(),
             agents: KnownAgents::default(),
         }
@@ -131,8 +131,13 @@ impl HandlerState {
         (!tokens.is_empty()).then(|| self.database.after_writes(tokens))?
     }
 
+    /// Calls [`crate::database::DatabaseReads::current`].
+    pub(super) fn current(&self, tokens: &JoinedTokens) -> Option<Arc<dyn Database>> {
+        self.database.current(tokens)
+    }
+
     /// Authenticates a request by its `Authorization` header.
-    pub(crate) fn admit(&self, headers: &HeaderMap) -> AdmittedAccess {
+    pub(crate) fn admit(&self, headers: &HeaderMap) -> Result<Access, AccessDenied> {
         let token = headers.get(header::AUTHORIZATION).map(|value| {
             let text = value.to_str().unwrap_or_default();
             match text.split_at_checked("Bearer ".len()) {
@@ -149,9 +154,14 @@ impl HandlerState {
         });
         let ring = self.database.key_ring();
         if is_unconfirmed && !ring.is_open() {
-            return AdmittedAccess(Err(AccessDenied::Unconfirmed));
+            return Err(AccessDenied::Unconfirmed);
         }
-        AdmittedAccess(ring.admit(token, now))
+        ring.admit(token, now)
+    }
+
+    /// Calls [`crate::access::KeyRing::readmit`] with the current keys and time.
+    pub(super) fn readmit(&self, access: &Access) -> Result<(), AccessDenied> {
+        self.database.key_ring().readmit(access, self.wall_ms())
     }
 
     /// Returns the identity provider that issues login tokens for people, if there is one.
@@ -174,8 +184,8 @@ impl HandlerState {
         Ok(self.database.log_in(tokens).await?)
     }
 
-    pub(crate) fn is_zone_cut_off(&self) -> bool {
-        self.database.is_zone_cut_off()
+    pub(crate) fn may_be_stale(&self) -> bool {
+        self.database.may_be_stale()
     }
 
     /// The `stemedb-may-be-incomplete` header if records are lost, for responses without a `meta`
@@ -203,6 +213,11 @@ impl HandlerState {
     /// Records an HTTP event in the node's metrics.
     pub(crate) fn observe(&self, observation: HttpObservation<'_>) {
         self.database.observe(observation);
+    }
+
+    /// Records a query in the audit log.
+    pub(super) fn note_query(&self, asked: AskedQuestion) {
+        self.database.note_asked(asked);
     }
 
     /// Records a request other than a query in the audit log.
@@ -233,8 +248,25 @@ impl HandlerState {
 impl App {
     /// Returns the database, restricted to this request's rights.
     pub(crate) fn database(&self) -> Result<GuardedDatabase<'_>, RequestFault> {
-        let access = self.access.as_ref().map_err(|denied| *denied)?;
-        GuardedDatabase::new(self.unguarded(), access)
+        GuardedDatabase::new(self.unguarded(), self.access()?)
+    }
+
+    /// Checks the key again, unless the middleware watches it for the whole request.
+    pub(super) fn must_still_be_admitted(&self) -> Result<(), AccessDenied> {
+        let policy = self.request.policy;
+        match policy.needs_key && policy.revocation == RevocationEffect::None {
+            true => self.readmit(self.access()?),
+            false => Ok(()),
+        }
+    }
+
+    /// Identifies the request's sender, for sharing slots fairly.
+    pub(super) fn client(&self) -> SlotClient {
+        self.request.client()
+    }
+
+    fn access(&self) -> Result<&Access, AccessDenied> {
+        self.request.access.as_ref().map_err(|denied| *denied)
     }
 
     fn unguarded(&self) -> &Arc<dyn Database> {
@@ -286,16 +318,17 @@ impl App {
 
     /// Keeps the request body for the audit log, if an operator sent it.
     pub(crate) fn note_body(&self, body: &[u8]) {
-        if let Some(noted) = &self.noted {
-            noted.set_body(body);
-        }
+        self.request.set_body(body);
+    }
+
+    /// Shows the request in the audit log of the team of a subject that only its body names.
+    pub(super) fn note_subject(&self, subject: &Subject) {
+        self.request.note_subject(subject);
     }
 
     /// Adds these records to the request's audit entry.
     pub(crate) fn note_records(&self, ids: Vec<RecordId>) {
-        if let Some(noted) = &self.noted {
-            noted.add_records(ids);
-        }
+        self.request.add_records(ids);
     }
 
     /// Calls [`GuardedDatabase::submit`], and adds the records to the request's audit entry.
@@ -305,8 +338,7 @@ impl App {
         terms: SubmitTerms,
     ) -> Result<Vec<Result<WriteReceipt, SubmitError>>, RequestFault> {
         let database = self.database()?;
-        let noted = self.noted.as_ref().filter(|_| !terms.dry_run);
-        let sent = noted.map(|noted| noted.sends(&batch));
+        let sent = (!terms.dry_run).then(|| self.request.sends(&batch));
         let outcomes = database.submit(batch, terms).await;
         if let Some(sent) = sent {
             sent.end(&outcomes);
@@ -315,11 +347,8 @@ impl App {
     }
 
     /// Logs an answered query in the audit log, with the name of the request's key.
-    pub(crate) fn note_asked(&self, asked: crate::database::AskedQuestion) {
-        let key = self.database().ok().and_then(GuardedDatabase::key_name);
-        self.shared
-            .database
-            .note_asked(crate::database::AskedQuestion { key, ..asked });
+    pub(crate) fn note_asked(&self, asked: AskedQuestion) {
+        self.request.note_query(asked);
     }
 }
 
@@ -339,14 +368,12 @@ impl FromRequestParts<SharedState> for App {
         shared: &SharedState,
     ) -> Result<Self, RequestFault> {
         // The middleware inserts this extension on every route.
-        let admitted = parts.extensions.get::<AdmittedAccess>();
-        let AdmittedAccess(access) = admitted.cloned().ok_or(RequestFault::Internal)?;
+        let request = parts.extensions.get::<Arc<NotedRequest>>().cloned();
         let reading = parts.extensions.get().cloned();
         Ok(Self {
             shared: Arc::clone(shared),
             with_writes: reading.map(|TokenReading(it)| it).transpose()?,
-            access,
-            noted: parts.extensions.get().cloned(),
+            request: request.ok_or(RequestFault::Internal)?,
         })
     }
 }

@@ -9,10 +9,6 @@ use axum::response::{IntoResponse, Response};
 
 /// How many seconds a browser may cache a preflight response.
 const MAX_AGE_S: &str = "3600";
-/// The response headers that pages may read, besides the CORS-safelisted ones.
-const EXPOSED: &str = "location, retry-after, stemedb-may-be-incomplete, stemedb-received-at, \
-                       stemedb-stale, stemedb-target, x-quota-limit, x-quota-remaining, \
-                       x-quota-reset";
 
 /// Returns the request's `Origin` if it is listed in `named`, where `*` matches any.
 pub(super) fn origin(named: &[String], headers: &HeaderMap) -> Option<HeaderValue> {
@@ -43,12 +39,13 @@ pub(super) fn preflight(request: &Request) -> Option<Response> {
     Some(response)
 }
 
-/// Adds the headers that let a page of `origin` read the response.
+/// Lets a page of `origin` read the response, with all the headers that it has so far. They are
+/// named, because the wildcard `*` has no effect behind a proxy that requires cookies.
 pub(super) fn allow(origin: HeaderValue, headers: &mut HeaderMap) {
+    let names: Vec<_> = headers.keys().map(HeaderName::as_str).collect();
+    if let Ok(names) = HeaderValue::try_from(names.join(", ")) {
+        headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, names);
+    }
     headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
-    headers.insert(
-        header::ACCESS_CONTROL_EXPOSE_HEADERS,
-        HeaderValue::from_static(EXPOSED),
-    );
     headers.append(header::VARY, HeaderValue::from_static("origin"));
 }

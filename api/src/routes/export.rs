@@ -2,12 +2,10 @@
 
 use super::App;
 use super::describe::ExportProblems;
-use super::layers::RequestPermit;
 use crate::database::ExportPage;
 use crate::problem::RequestFault;
 use crate::query::QueryParameters;
 use api_types::json::write_envelope;
-use axum::Extension;
 use axum::body::{Body, Bytes};
 use axum::extract::RawQuery;
 use axum::http::{HeaderValue, header};
@@ -46,47 +44,40 @@ const STRETCH: usize = 256;
         ExportProblems,
     ),
 )]
-pub(crate) async fn export(
-    app: App,
-    Extension(underway): Extension<RequestPermit>,
-    RawQuery(query): RawQuery,
-) -> Result<Response, RequestFault> {
+pub(crate) async fn export(app: App, RawQuery(query): RawQuery) -> Result<Response, RequestFault> {
     let parameters = QueryParameters::parse(query.as_deref(), &["damaged"])?;
     let damage = parameters
         .field("damaged", WhatOfDamage::parse)?
         .unwrap_or_default();
     let first = app.database()?.export(None, STRETCH).await?;
     let loss = app.loss_header();
-    let stretches = stream::try_unfold(
-        (ExportStep::Print(first, 0), underway),
-        move |(next, underway)| {
-            let app = app.clone();
-            async move {
-                let (stretch, damaged) = match next {
-                    ExportStep::Print(stretch, damaged) => (stretch, damaged),
-                    ExportStep::End(0) => return Ok::<_, io::Error>(None),
-                    ExportStep::End(damaged) => {
-                        return Err(io::Error::other(format!(
-                            "{damaged} damaged log regions were not exported"
-                        )));
-                    }
-                };
-                let damaged = match damage {
-                    WhatOfDamage::Refuse => damaged + stretch.damaged,
-                    WhatOfDamage::Skip => 0,
-                };
-                let following = match stretch.next {
-                    Some(next) => {
-                        let next = async { app.database()?.export(Some(next), STRETCH).await };
-                        let broken = |fault| io::Error::other(format!("{fault:?}"));
-                        ExportStep::Print(next.await.map_err(broken)?, damaged)
-                    }
-                    None => ExportStep::End(damaged),
-                };
-                Ok(Some((printed(&stretch), (following, underway))))
-            }
-        },
-    );
+    let stretches = stream::try_unfold(ExportStep::Print(first, 0), move |next| {
+        let app = app.clone();
+        async move {
+            let (stretch, damaged) = match next {
+                ExportStep::Print(stretch, damaged) => (stretch, damaged),
+                ExportStep::End(0) => return Ok::<_, io::Error>(None),
+                ExportStep::End(damaged) => {
+                    return Err(io::Error::other(format!(
+                        "{damaged} damaged log regions were not exported"
+                    )));
+                }
+            };
+            let damaged = match damage {
+                WhatOfDamage::Refuse => damaged + stretch.damaged,
+                WhatOfDamage::Skip => 0,
+            };
+            let following = match stretch.next {
+                Some(next) => {
+                    let next = async { app.database()?.export(Some(next), STRETCH).await };
+                    let broken = |fault| io::Error::other(format!("{fault:?}"));
+                    ExportStep::Print(next.await.map_err(broken)?, damaged)
+                }
+                None => ExportStep::End(damaged),
+            };
+            Ok(Some((printed(&stretch), following)))
+        }
+    });
     let media_type = HeaderValue::from_static("application/x-ndjson");
     Ok((
         [(header::CONTENT_TYPE, media_type)],

@@ -9,14 +9,12 @@ use crate::database::{Feed, FeedItem, FeedNotice};
 use crate::problem::RequestFault;
 use crate::query::{FeedQuery, TableFeedQuery, feed as request, table_feed};
 use api_types::answer::TableChanges;
-use axum::Extension;
 use axum::body::{Body, Bytes};
-use axum::extract::{ConnectInfo, RawQuery};
+use axum::extract::RawQuery;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream;
 use std::convert::Infallible;
-use std::net::SocketAddr;
 
 const SSE: &str = "text/event-stream";
 const NDJSON: &str = "application/x-ndjson";
@@ -56,11 +54,10 @@ const RETRY: &[u8] = b"retry: 500\n\n";
 pub(crate) async fn feed(
     app: App,
     RawQuery(query): RawQuery,
-    from: Option<Extension<ConnectInfo<SocketAddr>>>,
     headers: HeaderMap,
 ) -> Result<Response, RequestFault> {
     let (mut plan, in_lines) = request(query.as_deref(), text(&headers, &LAST_EVENT_ID))?;
-    plan.client = from.map(|Extension(ConnectInfo(from))| from.ip().into());
+    plan.client = Some(app.client());
     let feed = app.database()?.feed(plan).await?;
     Ok(streamed(&app, feed, in_lines, &headers))
 }
@@ -84,11 +81,10 @@ pub(crate) async fn feed(
 pub(crate) async fn table_changes(
     app: App,
     RawQuery(query): RawQuery,
-    from: Option<Extension<ConnectInfo<SocketAddr>>>,
     headers: HeaderMap,
 ) -> Result<Response, RequestFault> {
     let (mut plan, in_lines) = table_feed(query.as_deref(), text(&headers, &LAST_EVENT_ID))?;
-    plan.client = from.map(|Extension(ConnectInfo(from))| from.ip().into());
+    plan.client = Some(app.client());
     let feed = app.database()?.follow_table(plan).await?;
     Ok(streamed(&app, feed, in_lines, &headers))
 }

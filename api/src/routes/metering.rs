@@ -1,12 +1,14 @@
 //! Meters the usage of each request, so that each client stays within its limits.
 
 use super::context::SharedState;
-use crate::access::{Access, QuotaExceeded, QuotaHolder, QuotaPass, QuotaStanding, QuotaUse};
-use api_types::access::ClientNetwork;
+use super::policy::RouteLimits;
+use super::reply::is_streamed;
+use super::served::NotedRequest;
+use crate::access::{QuotaExceeded, QuotaHolder, QuotaPass, QuotaStanding, QuotaUse};
 use axum::body::{Body, HttpBody as _};
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::Response;
-use futures_util::StreamExt as _;
+use futures_util::{StreamExt as _, stream};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::OwnedSemaphorePermit;
@@ -27,9 +29,7 @@ pub(super) struct RequestMeter {
     began: Duration,
     /// The body bytes that are not yet charged.
     bytes: u64,
-    /// Whether the time until the response begins is charged. It is not for a stream, whose pace
-    /// the client sets.
-    is_timed: bool,
+    limits: RouteLimits,
     is_ended: bool,
 }
 
@@ -45,26 +45,28 @@ impl RequestMeter {
     /// is over a limit.
     pub(super) fn begin(
         app: &SharedState,
-        access: &Access,
-        client: Option<ClientNetwork>,
-        (now, is_timed): (Duration, bool),
+        request: &NotedRequest,
     ) -> Result<Option<Self>, QuotaExceeded> {
+        let access = match &request.access {
+            Ok(access) if request.policy.limits != RouteLimits::None => access,
+            Ok(_) | Err(_) => return Ok(None),
+        };
         let (holder, name, limits) = match (access.quota(), &app.settings.meter) {
             (Some((id, name, limits)), _) => (QuotaHolder::Key(id), name, limits),
             (None, Some(limits)) if access.is_anybody() => {
-                (QuotaHolder::Network(client), "", limits)
+                (QuotaHolder::Network(request.client().network), "", limits)
             }
             (None, _) => return Ok(None),
         };
-        let pass = app.meter().admit(holder, name, limits, now)?;
+        let pass = app.meter().admit(holder, name, limits, request.began)?;
         Ok(Some(Self {
             counter: BodyCounter {
                 app: Arc::clone(app),
                 pass: Arc::new(pass),
             },
-            began: now,
+            began: request.began,
             bytes: 0,
-            is_timed,
+            limits: request.policy.limits,
             is_ended: false,
         }))
     }
@@ -75,6 +77,9 @@ impl RequestMeter {
         &mut self,
         app: &SharedState,
     ) -> Result<Option<OwnedSemaphorePermit>, QuotaExceeded> {
+        if self.limits != RouteLimits::All {
+            return Ok(None);
+        }
         let turn = self.counter.pass.turn().await;
         if turn.is_some() {
             self.began = app.monotonic();
@@ -90,39 +95,35 @@ impl RequestMeter {
                 self.bytes = bytes;
                 body
             }
-            Some(_) | None => self.counter.count(body),
+            Some(_) | None => self.counter.count(body, false),
         }
     }
 
     /// Charges for the response, and adds the quota headers.
     pub(super) fn end(mut self, response: Response) -> Response {
-        let (mut head, body) = response.into_parts();
-        let announced = head.headers.get(header::CONTENT_LENGTH);
-        let announced = announced.and_then(|length| length.to_str().ok()?.parse().ok());
-        let length: Option<u64> = announced.or(body.size_hint().exact());
-        self.bytes += length.unwrap_or(0);
+        let is_streamed = is_streamed(&response, self.limits);
+        let (mut head, mut body) = response.into_parts();
+        if is_streamed {
+            body = self.counter.count(body, self.limits.is_timed());
+        } else {
+            let announced = head.headers.get(header::CONTENT_LENGTH);
+            let announced = announced.and_then(|length| length.to_str().ok()?.parse().ok());
+            self.bytes += body.size_hint().exact().or(announced).unwrap_or(0);
+        }
         if let Some(standing) = self.charge(Some(is_refused(head.status))) {
             head.headers.extend(standing.headers());
         }
-        let body = match length {
-            Some(_) => body,
-            None => self.counter.count(body),
-        };
         Response::from_parts(head, body)
     }
 
     fn charge(&mut self, is_refused: Option<bool>) -> Option<QuotaStanding> {
         self.is_ended = true;
         let now = self.counter.app.monotonic();
-        let took = match self.is_timed {
-            true => now.saturating_sub(self.began),
-            false => Duration::ZERO,
-        };
-        let used = QuotaUse {
-            requests: 0,
-            bytes: self.bytes,
-            time_us: u64::try_from(took.as_micros()).unwrap_or(u64::MAX),
-        };
+        let took = self
+            .limits
+            .is_timed()
+            .then(|| now.saturating_sub(self.began));
+        let used = usage(self.bytes, took);
         self.counter.pass.end(used, is_refused, now)
     }
 }
@@ -137,22 +138,30 @@ impl Drop for RequestMeter {
 
 impl BodyCounter {
     /// Charges for a body as it streams, and throttles it once the client has reached a limit.
-    fn count(&self, body: Body) -> Body {
-        let Self { app, pass } = self.clone();
-        let pieces = body.into_data_stream().then(move |piece| {
-            let used = QuotaUse {
-                bytes: piece.as_ref().map_or(0, |piece| piece.len() as u64),
-                ..QuotaUse::default()
-            };
-            let pause = pass.charge(used, app.monotonic()).min(PAUSE_MAX);
-            async move {
-                if !pause.is_zero() {
-                    tokio::time::sleep(pause).await;
-                }
-                piece
+    /// With `is_timed`, the time that producing each chunk takes is charged too.
+    fn count(&self, body: Body, is_timed: bool) -> Body {
+        let start = (self.clone(), body.into_data_stream());
+        let chunks = stream::unfold(start, move |(counter, mut chunks)| async move {
+            let before = counter.app.monotonic();
+            let chunk = chunks.next().await?;
+            let now = counter.app.monotonic();
+            let bytes = chunk.as_ref().map_or(0, |chunk| chunk.len() as u64);
+            let used = usage(bytes, is_timed.then(|| now.saturating_sub(before)));
+            let pause = counter.pass.charge(used, now).min(PAUSE_MAX);
+            if !pause.is_zero() {
+                tokio::time::sleep(pause).await;
             }
+            Some((chunk, (counter, chunks)))
         });
-        Body::from_stream(pieces)
+        Body::from_stream(chunks.fuse())
+    }
+}
+
+fn usage(bytes: u64, took: Option<Duration>) -> QuotaUse {
+    QuotaUse {
+        requests: 0,
+        bytes,
+        time_us: u64::try_from(took.unwrap_or_default().as_micros()).unwrap_or(u64::MAX),
     }
 }
 

@@ -1,7 +1,7 @@
 //! The routers: the handler of each path, and the middleware in front of all handlers.
 //!
 //! Every route is registered together with its description, so none is missing from the OpenAPI
-//! document.
+//! document. The middleware guards every route, unless [`policy`] exempts it.
 
 mod acts;
 mod admin;
@@ -30,11 +30,13 @@ mod looked_up;
 mod metering;
 mod overview;
 mod past;
+mod policy;
 mod predicates;
 mod probe;
 mod read;
 mod reply;
 mod results;
+mod revocation;
 mod rules;
 mod search;
 mod served;
@@ -53,7 +55,7 @@ use crate::settings::ApiSettings;
 use axum::Router;
 use axum::middleware::from_fn_with_state;
 use context::{HandlerState, SharedState};
-use layers::RequestAdmission;
+use policy::RouteGroup;
 use std::sync::Arc;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -72,8 +74,11 @@ const ARRIVING: usize = 4;
 /// requests are stuck.
 pub fn routers(database: Arc<dyn Database>, settings: ApiSettings) -> (Router, Router) {
     let max = settings.inflight_requests_max;
-    let counts = [max, max.div_ceil(2), max.saturating_mul(ARRIVING)];
-    let places = counts.map(SharedPlaces::new);
+    let places = [
+        SharedPlaces::new(max),
+        SharedPlaces::long_held(max.div_ceil(2)),
+        SharedPlaces::new(max.saturating_mul(ARRIVING)),
+    ];
     (
         client_router(Arc::clone(&database), settings.clone(), places.clone()),
         admin_router(database, settings, places),
@@ -90,12 +95,7 @@ fn client_router(database: Arc<dyn Database>, settings: ApiSettings, places: Pla
     let docs: Router<SharedState> = SwaggerUi::new("/docs")
         .config(Config::from("/v1/openapi.json"))
         .into();
-    let router = Router::new()
-        .merge(behind(&app, RequestAdmission::Bounded, answers()))
-        .merge(behind(&app, RequestAdmission::Strangers, logins()))
-        .merge(behind(&app, RequestAdmission::Streams, streams()))
-        .merge(behind(&app, RequestAdmission::Endless, endless()))
-        .merge(behind(&app, RequestAdmission::Free, probe::routes()))
+    let router = behind(&app, RouteGroup::Client, client_routes())
         .merge(elsewhere(&app, docs.merge(dashboard)));
     router.with_state(app)
 }
@@ -113,33 +113,19 @@ fn admin_router(database: Arc<dyn Database>, settings: ApiSettings, places: Plac
     let app = share(database, settings, places, || {
         admin_openapi().to_json().unwrap_or_default()
     });
-    let operators = administration().merge(probe::routes());
-    let router = Router::new()
-        .merge(behind(&app, RequestAdmission::Operators, operators))
-        .merge(behind(&app, RequestAdmission::Strangers, logins()))
-        .merge(behind(&app, RequestAdmission::Bounded, logouts()))
-        .merge(elsewhere(&app, console));
+    let router = behind(&app, RouteGroup::Admin, admin_routes()).merge(elsewhere(&app, console));
     router.with_state(app)
 }
 
 fn client_openapi() -> utoipa::openapi::OpenApi {
-    describe::document(
-        answers()
-            .merge(logins())
-            .merge(streams())
-            .merge(endless())
-            .merge(probe::routes())
-            .into_openapi(),
-    )
+    describe::document(client_routes().into_openapi())
 }
 
 fn admin_openapi() -> utoipa::openapi::OpenApi {
-    let routes = administration().merge(probe::routes());
-    describe::document(routes.merge(logins()).merge(logouts()).into_openapi())
+    describe::document(admin_routes().into_openapi())
 }
 
-/// Routes whose response must begin within `request_ms_max`.
-fn answers() -> DescribedRoutes {
+fn client_routes() -> DescribedRoutes {
     DescribedRoutes::default()
         .merge(write::routes())
         .routes(routes!(acts::draft_act))
@@ -152,37 +138,26 @@ fn answers() -> DescribedRoutes {
         .merge(overview::routes())
         .merge(audit::routes())
         .merge(trace::routes())
-        .merge(logouts())
-}
-
-fn logouts() -> DescribedRoutes {
-    DescribedRoutes::default().routes(routes!(login::logout))
-}
-
-/// Routes for clients that have no key yet.
-fn logins() -> DescribedRoutes {
-    DescribedRoutes::default().routes(routes!(login::issuer, login::login))
-}
-
-/// Routes that stream data of any size: uploads, exports and table files.
-fn streams() -> DescribedRoutes {
-    DescribedRoutes::default()
         .routes(routes!(bulk::records, export::export))
         .merge(table::file_routes())
-}
-
-/// Routes whose response never ends by itself. The database limits how many are open.
-fn endless() -> DescribedRoutes {
-    DescribedRoutes::default()
         .routes(routes!(feed::feed))
         .routes(routes!(feed::table_changes))
+        .merge(common_routes())
 }
 
-fn administration() -> DescribedRoutes {
+fn admin_routes() -> DescribedRoutes {
     admin::routes()
         .routes(routes!(erasure::erase_subject))
         .merge(keys::routes())
         .routes(routes!(learning::learn))
+        .merge(common_routes())
+}
+
+/// The routes that both listeners have.
+fn common_routes() -> DescribedRoutes {
+    probe::routes()
+        .routes(routes!(login::issuer, login::login))
+        .routes(routes!(login::logout))
 }
 
 fn share(
@@ -203,13 +178,9 @@ fn share(
 
 /// Wraps routes in the middleware. It is a single layer, because each further one would add
 /// allocations to every request.
-fn behind(
-    app: &SharedState,
-    admission: RequestAdmission,
-    routes: DescribedRoutes,
-) -> Router<SharedState> {
+fn behind(app: &SharedState, group: RouteGroup, routes: DescribedRoutes) -> Router<SharedState> {
     let (router, _described) = routes.split_for_parts();
-    router.layer(from_fn_with_state((app.clone(), admission), layers::front))
+    router.layer(from_fn_with_state((app.clone(), group), layers::front))
 }
 
 /// Wraps routes that are not in the OpenAPI document in the middleware, with a fallback for
@@ -217,7 +188,7 @@ fn behind(
 fn elsewhere(app: &SharedState, routes: Router<SharedState>) -> Router<SharedState> {
     let router = routes.fallback(layers::no_such_path);
     router.layer(from_fn_with_state(
-        (app.clone(), RequestAdmission::Free),
+        (app.clone(), RouteGroup::Files),
         layers::front,
     ))
 }

@@ -200,7 +200,6 @@ pub(crate) async fn constraints(
         parameters: &parameters,
         filled_in: &[],
         lens: CONSTRAINTS_LENS,
-        subject: Some(&context),
     };
     let facts = AnswerFacts::of(&page);
     let answer = answer::render_constraints(&context, page);
@@ -257,13 +256,11 @@ pub(crate) async fn resolve(
     } = &request;
     // The logged query needs no lens filled in, because `as_of` determines the default lens.
     let filled_in = [("limit", plan.limit.to_string())];
-    let subject = plan.selection.subject.as_ref();
     let question = AuditedQuestion {
         route,
         parameters,
         filled_in: &filled_in,
         lens,
-        subject,
     };
     noted(
         app,

@@ -1,7 +1,8 @@
 //! Builds the response to a read from its already serialised `result`, and its `meta`.
 
+use super::policy::RouteLimits;
 use crate::problem::RequestFault;
-use axum::body::{Body, Bytes};
+use axum::body::{Body, Bytes, HttpBody as _};
 use axum::http::{HeaderValue, header};
 use axum::response::Response;
 use futures_util::stream;
@@ -30,6 +31,13 @@ pub(super) fn json(result: &[Bytes], meta: &impl Serialize) -> Result<Response, 
     let json = HeaderValue::from_static("application/json");
     response.headers_mut().insert(header::CONTENT_TYPE, json);
     Ok(response)
+}
+
+/// Whether a response's body is produced while it is sent. A long [`json`] response has several
+/// frames too, but is complete, and states its length.
+pub(super) fn is_streamed(response: &Response, limits: RouteLimits) -> bool {
+    response.body().size_hint().exact().is_none()
+        && (limits.is_transfer() || !response.headers().contains_key(header::CONTENT_LENGTH))
 }
 
 /// Returns the frames of the body up to its last long chunk, and the bytes after that.

@@ -22,7 +22,7 @@ use axum::response::Response;
 use futures_util::{StreamExt as _, stream};
 use model::RecordId;
 use model::lens::LensSettings;
-use model::search::{CountedField, SubjectPart};
+use model::search::CountedField;
 use std::sync::Arc;
 use utoipa_axum::routes;
 
@@ -92,10 +92,6 @@ async fn found(app: &App, who: Requester, query: Option<&str>) -> Result<Respons
         parameters,
     } = query::search(query, &app.settings)?;
     let limit = plan.limit;
-    let subject = match plan.search.subjects.as_slice() {
-        [SubjectPart::One(subject)] => Some(subject.clone()),
-        _ => None,
-    };
     let HitPage { hits, next, first } = app.database()?.search(plan, terms.clone()).await?;
     let facts = hits
         .iter()
@@ -117,7 +113,6 @@ async fn found(app: &App, who: Requester, query: Option<&str>) -> Result<Respons
         parameters: &parameters,
         filled_in: &[("limit", limit.to_string())],
         lens,
-        subject: subject.as_ref(),
     };
     let result = SearchResult { hits };
     let answers: Vec<_> = result

@@ -1,16 +1,22 @@
-//! Chooses which requests other than queries go in the audit log, and with which details.
+//! A request under way: who sent it, and the entries that it leaves in the audit log.
 
-use super::context::{AdmittedAccess, SharedState};
-use crate::access::Access;
-use crate::database::{ServedRequest, SubmitError, WriteReceipt};
-use crate::query::without_words;
+use super::context::SharedState;
+use super::policy::{RouteAudit, RoutePolicy};
+use crate::access::{Access, AccessDenied};
+use crate::database::{AskedQuestion, ResultDigest, ServedRequest, SubmitError, WriteReceipt};
+use crate::places::SlotClient;
+use crate::query::{QueryParameters, logged_query, without_words};
+use api_types::request::push_encoded;
 use axum::extract::{ConnectInfo, FromRequestParts, MatchedPath, Request};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderValue, Method, Uri, header};
-use model::{Envelope, RecordId, canonical};
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
+use model::record::Subject;
+use model::{Envelope, RecordId, Stamp, canonical};
 use std::convert::Infallible;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
 
 /// The maximum logged length of a client's name, in bytes.
 const AGENT_BYTES_MAX: usize = 256;
@@ -20,18 +26,6 @@ const TEXT_BYTES_MAX: usize = 1024;
 const RECORDS_WAITING_MAX: usize = 1024;
 /// The status logged when a client disconnects before the response, as in nginx.
 const ABANDONED: u16 = 499;
-/// Routes that are audited as queries, or not at all.
-const ELSEWHERE: &[&str] = &[
-    "/v1/query",
-    "/v1/skeptic",
-    "/v1/layered",
-    "/v1/constraints",
-    "/v1/sources/{id}/impact",
-    "/v1/health",
-    "/v1/ready",
-    "/v1/openapi.json",
-    "/metrics",
-];
 
 /// The address and self-declared name of a client, if known.
 #[derive(Clone, Debug)]
@@ -40,17 +34,21 @@ pub(crate) struct Requester {
     pub(crate) agent: Option<String>,
 }
 
-/// A request's pending audit entry. A change is logged even if its client disconnects, since it may
-/// still take effect.
+/// A request with its sender, its guards and its pending audit entry. A change is logged even if
+/// its client disconnects, since it may still take effect.
 pub(crate) struct NotedRequest {
     app: SharedState,
     method: Method,
     uri: Uri,
+    route: Option<MatchedPath>,
     address: Option<IpAddr>,
     agent: Option<HeaderValue>,
-    access: Option<Access>,
-    /// Whether the request is for an admin route, whose bodies are logged.
-    is_operators: bool,
+    pub(super) access: Result<Access, AccessDenied>,
+    pub(super) policy: RoutePolicy,
+    /// When the request arrived, by the monotonic clock.
+    pub(super) began: Duration,
+    /// Whether the request is already logged among the queries.
+    is_logged_as_query: AtomicBool,
     body: OnceLock<String>,
     /// The HTTP status, set when the response begins.
     status: OnceLock<u16>,
@@ -78,31 +76,57 @@ impl<S: Sync> FromRequestParts<S> for Requester {
 }
 
 impl NotedRequest {
-    /// Starts the audit entry for an incoming request.
+    /// Authenticates an incoming request, and starts its audit entry.
     pub(super) fn of(
         app: &SharedState,
         request: &Request,
-        AdmittedAccess(access): &AdmittedAccess,
-        is_operators: bool,
+        policy: RoutePolicy,
+        began: Duration,
     ) -> Arc<Self> {
         let address = request.extensions().get::<ConnectInfo<SocketAddr>>();
         Arc::new(Self {
             app: Arc::clone(app),
             method: request.method().clone(),
             uri: request.uri().clone(),
+            route: request.extensions().get().cloned(),
             address: address.map(|ConnectInfo(from)| from.ip()),
             agent: agent(request.headers()).cloned(),
-            access: access.as_ref().ok().cloned(),
-            is_operators,
+            access: app.admit(request.headers()),
+            policy,
+            began,
+            is_logged_as_query: AtomicBool::new(false),
             body: OnceLock::new(),
             status: OnceLock::new(),
             records: Mutex::default(),
         })
     }
 
+    /// Identifies the sender, for sharing slots fairly.
+    pub(super) fn client(&self) -> SlotClient {
+        let quota = self.access.as_ref().ok().and_then(Access::quota);
+        SlotClient {
+            key: quota.map(|(family, ..)| family),
+            network: self.address.map(Into::into),
+        }
+    }
+
+    /// Logs the request as a query, with the name of its key.
+    pub(super) fn note_query(&self, asked: AskedQuestion) {
+        self.is_logged_as_query.store(true, Ordering::Relaxed);
+        let key = self.key_name();
+        self.app.note_query(AskedQuestion { key, ..asked });
+    }
+
+    /// Shows the request to the team of a subject that only its body names.
+    pub(super) fn note_subject(&self, subject: &Subject) {
+        let mut query = "subject=".to_owned();
+        push_encoded(subject.as_str(), &mut query);
+        self.note_for_team(&query);
+    }
+
     /// Keeps the request body, if an operator sent it.
     pub(super) fn set_body(&self, body: &[u8]) {
-        if self.is_operators {
+        if self.policy.is_for_operators {
             let text = String::from_utf8_lossy(body).into_owned();
             drop(self.body.set(cut(text, TEXT_BYTES_MAX)));
         }
@@ -129,31 +153,65 @@ impl NotedRequest {
         }
     }
 
-    /// Logs the request with its status. Queries, probes and admin reads are logged here only on a
-    /// 401, 403 or 429.
-    pub(super) fn end(&self, matched: Option<&MatchedPath>, status: u16) {
-        self.status.get_or_init(|| status);
-        let route = matched.map_or("", MatchedPath::as_str);
-        let is_refused = [401, 403, 429].contains(&status);
-        let only_looks = route.starts_with("/v1/admin") && self.method == Method::GET;
-        let is_elsewhere = !route.starts_with("/v1/") || ELSEWHERE.contains(&route);
-        if is_refused || !(is_elsewhere || only_looks) {
-            self.note(status, 1, std::mem::take(&mut self.records()));
+    /// Logs the request with its status, as its [`RouteAudit`] says.
+    pub(super) fn end(&self, status: StatusCode) {
+        self.status.get_or_init(|| status.as_u16());
+        let is_refused = [401, 403, 429].contains(&status.as_u16());
+        if is_refused || self.policy.audit != RouteAudit::Refusals {
+            self.note(status.as_u16(), 1, std::mem::take(&mut self.records()));
+        }
+        if self.policy.audit == RouteAudit::All
+            && status.is_success()
+            && !self.is_logged_as_query.load(Ordering::Relaxed)
+            && let Some(query) = self.uri.query().filter(|query| may_name_subjects(query))
+        {
+            self.note_for_team(query);
         }
     }
 
+    /// Logs a request that names a subject or a prefix as a query without an answer, because a team
+    /// sees only queries.
+    fn note_for_team(&self, query: &str) {
+        let parameters = QueryParameters::parse_any(query);
+        let subject = parameters.subject();
+        if subject.or(parameters.text("prefix")).is_none() {
+            return;
+        }
+        // An id in the path may belong to another team's record, so only the pattern is logged.
+        let route = self.route.as_ref().map_or("", MatchedPath::as_str);
+        self.note_query(AskedQuestion {
+            address: self.address,
+            agent: self.agent.as_ref().map(name),
+            key: None,
+            question: logged_query(route, &parameters.sorted_without(&[])),
+            subject: subject.map(str::to_owned),
+            lens: "",
+            lens_version: None,
+            as_of: Stamp::end_of_ms(self.app.wall_ms()),
+            ids: Vec::new(),
+            claims: 0,
+            is_aliased: false,
+            result: Vec::new(),
+            digest: ResultDigest::withheld(),
+        });
+    }
+
     fn note(&self, status: u16, count: u64, records: Vec<RecordId>) {
-        let request = format!("{} {}", self.method, self.uri);
+        let route = self.route.as_ref().map(MatchedPath::as_str);
         self.app.note_request(ServedRequest {
             address: self.address,
             agent: self.agent.as_ref().map(name),
-            key: self.access.as_ref().and_then(Access::key_name),
-            request: cut(without_words(&request).into_owned(), TEXT_BYTES_MAX),
+            key: self.key_name(),
+            request: request_line(&self.method, &self.uri, route),
             body: self.body.get().cloned(),
             status,
             count,
             records,
         });
+    }
+
+    fn key_name(&self) -> Option<String> {
+        self.access.as_ref().ok().and_then(Access::key_name)
     }
 
     fn records(&self) -> MutexGuard<'_, Vec<RecordId>> {
@@ -167,7 +225,8 @@ impl Drop for NotedRequest {
             return;
         }
         let records = std::mem::take(&mut *self.records());
-        let is_change = self.is_operators && self.method != Method::GET && self.access.is_some();
+        let is_change =
+            self.policy.is_for_operators && self.method != Method::GET && self.access.is_ok();
         if is_change || !records.is_empty() {
             self.note(ABANDONED, 1, records);
         }
@@ -193,6 +252,34 @@ impl Drop for SentRecords<'_> {
     }
 }
 
+/// Whether a query string is worth decoding to look for a subject. This spares writes the work.
+fn may_name_subjects(query: &str) -> bool {
+    ["subject", "prefix", "context", "%"]
+        .iter()
+        .any(|part| query.contains(part))
+}
+
+/// Formats a request for the audit log, without any text that an erasure could not find.
+fn request_line(method: &Method, uri: &Uri, route: Option<&str>) -> String {
+    let is_id = |segment: &str| RecordId::from_hex(segment).is_some();
+    let has_other_text = |route: &&str| {
+        let mut segments = uri.path().split('/').zip(route.split('/'));
+        segments.any(|(sent, pattern)| sent != pattern && !is_id(sent))
+    };
+    let path = route.filter(has_other_text).unwrap_or(uri.path());
+    let line = match uri.query() {
+        Some(query) => without_words(&format!("{method} {path}?{query}")).into_owned(),
+        None => format!("{method} {path}"),
+    };
+    if line.len() <= TEXT_BYTES_MAX {
+        return line;
+    }
+    // Drop the parameter that is cut: an erasure would not recognise a part of a subject.
+    let mut line = cut(line, TEXT_BYTES_MAX);
+    line.truncate(line.rfind('&').or(line.find('?')).unwrap_or(line.len()));
+    line
+}
+
 fn agent(headers: &HeaderMap) -> Option<&HeaderValue> {
     headers.get("x-agent").or(headers.get(header::USER_AGENT))
 }
@@ -205,4 +292,15 @@ fn name(agent: &HeaderValue) -> String {
 fn cut(mut text: String, max: usize) -> String {
     text.truncate(text.floor_char_boundary(max));
     text
+}
+
+#[test]
+fn a_request_line_has_no_name_in_its_path_and_no_part_of_a_subject() {
+    let line = |uri: &str| request_line(&Method::GET, &uri.parse().unwrap(), Some("/trace/{id}"));
+    let path = format!("/trace/{}", "ab".repeat(32));
+    assert_eq!(line("/trace/ada"), "GET /trace/{id}");
+    assert_eq!(
+        line(&format!("{path}?limit=1&subject={}", "ada".repeat(340))),
+        format!("GET {path}?limit=1")
+    );
 }

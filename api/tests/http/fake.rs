@@ -14,6 +14,7 @@ use api_types::access::{
     SubjectScope, TokenIssuer,
 };
 use api_types::admin::*;
+use api_types::answer::{ChangeCounts, ConflictCounts, RowCounts, SurveyProgress};
 use model::acceptance::accept;
 use model::canonical::canonical_bytes;
 use model::lens::Lens;
@@ -22,7 +23,7 @@ use model::search::{ClaimSearch, FoundClaim};
 use model::{
     AgentId, Envelope, Home, RecordBody, RecordId, Signature, Stamp, StorageProof, SubjectPrefix,
 };
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::num::NonZeroU8;
 use std::ops::RangeInclusive;
 use std::sync::{Arc, LazyLock, Mutex};
@@ -69,6 +70,8 @@ pub(crate) struct FakeDatabase {
     pub(crate) served: Mutex<Vec<ServedRequest>>,
     /// The last reported duration for which no request got a slot.
     pub(crate) stuck: Mutex<Option<Duration>>,
+    /// How long each page of an export takes.
+    pub(crate) export_time: Mutex<Duration>,
     /// Lets a test hold up writes: each one waits for a permit.
     pub(crate) gate: Semaphore,
 }
@@ -107,6 +110,7 @@ impl Default for FakeDatabase {
             audits: Mutex::default(),
             served: Mutex::default(),
             stuck: Mutex::default(),
+            export_time: Mutex::default(),
             gate: Semaphore::new(Semaphore::MAX_PERMITS),
         }
     }
@@ -115,6 +119,25 @@ impl Default for FakeDatabase {
 /// The secret of an operator on the machine itself.
 pub(crate) const MACHINE: [u8; 32] = [7; 32];
 const RECEIVED_AT: u64 = 1_785_000_000_000;
+const SURVEY: SurveyProgress = SurveyProgress {
+    complete: false,
+    passes: 0,
+    questions_checked: 0,
+    truncated: false,
+};
+
+/// Describes the read of a table whose only question is left out.
+fn reading() -> TableReading {
+    let page = AnswerPage {
+        answers: Vec::new(),
+        ..crate::page()
+    };
+    TableReading {
+        page,
+        gaps: [(TableGap::Undecided, 1)].into(),
+        absent: BTreeSet::new(),
+    }
+}
 
 impl FakeDatabase {
     fn take(&self, envelope: Envelope, dry_run: bool) -> Result<WriteReceipt, SubmitError> {
@@ -214,6 +237,67 @@ impl DatabaseReads for FakeDatabase {
         Box::pin(async move { page.expect("no page was handed to the fake") })
     }
 
+    fn table(&self, _: TablePlan) -> DatabaseFuture<'_, Result<TablePage, ReadError>> {
+        Box::pin(async {
+            Ok(TablePage {
+                rows: Vec::new(),
+                statements: Vec::new(),
+                changes: ChangeCounts::default(),
+                next: None,
+                reading: reading(),
+            })
+        })
+    }
+
+    fn count_rows(
+        &self,
+        _: TablePlan,
+    ) -> DatabaseFuture<'_, Result<(RowCounts, TableReading), ReadError>> {
+        Box::pin(async { Ok((RowCounts::default(), reading())) })
+    }
+
+    fn review(&self, _: ReviewPlan) -> DatabaseFuture<'_, Result<ReviewState, ReadError>> {
+        Box::pin(async {
+            Ok(ReviewState {
+                questions: Vec::new(),
+                questions_left_out: 0,
+                tally: model::review::ReviewTally::default(),
+                decided_left_out: 0,
+                earlier_judgements: 0,
+                rules: Vec::new(),
+                tolerances: Vec::new(),
+                reading: reading(),
+            })
+        })
+    }
+
+    fn decisions(&self, _: TablePlan) -> DatabaseFuture<'_, Result<DecisionPage, ReadError>> {
+        Box::pin(async {
+            Ok(DecisionPage {
+                cells: Vec::new(),
+                total: 0,
+                next: None,
+                reading: reading(),
+            })
+        })
+    }
+
+    fn follow_table(
+        &self,
+        _: TableFeedPlan,
+    ) -> DatabaseFuture<'_, Result<Box<dyn Feed>, FeedError>> {
+        self.feed(FeedPlan::default())
+    }
+
+    fn draft(&self, _: ActPlan) -> DatabaseFuture<'_, Result<ActRound, ActError>> {
+        Box::pin(async {
+            Ok(ActRound {
+                draft: model::acts::ActDraft::default(),
+                cursor: None,
+            })
+        })
+    }
+
     fn history(
         &self,
         _: model::Question,
@@ -265,7 +349,20 @@ impl DatabaseReads for FakeDatabase {
         _: SubjectScope,
         _: ContestedPlan,
     ) -> DatabaseFuture<'_, Result<ContestedPage, ReadError>> {
-        Box::pin(async { Err(ReadError::Overloaded) })
+        let counts = ConflictCounts {
+            substance: 0,
+            near_numbers: 0,
+            spelling: 0,
+        };
+        Box::pin(async {
+            Ok(ContestedPage {
+                rows: Vec::new(),
+                next: None,
+                total: 0,
+                counts,
+                survey: SURVEY,
+            })
+        })
     }
 
     fn authors(
@@ -273,7 +370,13 @@ impl DatabaseReads for FakeDatabase {
         _: SubjectScope,
         _: AuthorsPlan,
     ) -> DatabaseFuture<'_, Result<SurveyedAuthors, ReadError>> {
-        Box::pin(async { Err(ReadError::Overloaded) })
+        Box::pin(async {
+            Ok(SurveyedAuthors {
+                tallies: Vec::new(),
+                resembling: Vec::new(),
+                survey: SURVEY,
+            })
+        })
     }
 
     fn count_claims(&self, plan: CountPlan) -> DatabaseFuture<'_, Result<CountPage, ReadError>> {
@@ -421,6 +524,8 @@ impl DatabaseReads for FakeDatabase {
         limit: usize,
     ) -> DatabaseFuture<'_, Result<ExportPage, ReadError>> {
         Box::pin(async move {
+            let time = *self.export_time.lock().unwrap();
+            tokio::time::sleep(time).await;
             let records = self.records.lock().unwrap();
             let start = after.map_or(0, |after| usize::try_from(after.0).unwrap());
             // A page may be shorter than requested. One record per page checks that the export

@@ -12,6 +12,7 @@ mod bodies;
 mod fake;
 mod feed;
 mod fuzz_corpus;
+mod guards;
 mod lenses;
 mod operators;
 mod probes;

@@ -8,7 +8,6 @@ use host::text_input::composed;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 /// The context for deriving the digest of a subject.
@@ -75,22 +74,19 @@ impl ScrubbedEntry for AuditedRequest {
     }
 }
 
-/// Removes search terms from a request, and returns whether it changed.
+/// Redacts a request, of which an earlier release may have kept more. Returns whether it changed.
 ///
 /// A request about an erased subject loses all its parameters, since they also hold its predicates.
 /// It stays a valid request, for programs that replay every query.
 fn scrub_request(request: &mut String, subjects: &ErasedSubjects) -> bool {
+    let redacted = without_words(request);
     let is_named = !subjects.is_empty()
-        && named_subjects(request)
-            .iter()
-            .any(|name| is_among(name, subjects));
+        && named_subjects(&redacted)
+            .is_none_or(|names| names.iter().any(|name| is_among(name, subjects)));
     let left = match request.split_once('?') {
         Some((path @ "/v1/constraints", _)) if is_named => format!("{path}?context={HIDDEN}"),
         Some((path, _)) if is_named => format!("{path}?subject={HIDDEN}"),
-        Some(_) | None => match without_words(request) {
-            Cow::Owned(left) => left,
-            Cow::Borrowed(_) => return false,
-        },
+        Some(_) | None => redacted.into_owned(),
     };
     std::mem::replace(request, left) != *request
 }
@@ -117,5 +113,26 @@ fn a_subject_is_taken_out_as_a_prefix_and_in_another_spelling() {
         let mut request = format!("/v1/query?{parameter}");
         scrub_request(&mut request, &erased);
         assert_eq!(request == "/v1/query?subject=*", is_scrubbed, "{parameter}");
+    }
+}
+
+#[test]
+fn stored_conditions_and_cursors_do_not_outlive_an_erasure() {
+    let erased = [SubjectDigest::of("ada")].into();
+    for (stored, left) in [
+        (
+            "GET /v1/table/changes?prefix=a&where=subject+%3D+ada&from=t1YWRh",
+            "GET /v1/table/changes?prefix=a&where=*&from=*",
+        ),
+        (
+            "GET /v1/statements?cursor=04616461",
+            "GET /v1/statements?cursor=*",
+        ),
+        ("/v1/statements?cursor=04616461", "/v1/statements?subject=*"),
+        ("/v1/table?cursor=*&prefix=a", "/v1/table?cursor=*&prefix=a"),
+    ] {
+        let mut request = stored.to_owned();
+        scrub_request(&mut request, &erased);
+        assert_eq!(request, left);
     }
 }

@@ -12,6 +12,7 @@ mod reader;
 mod relay;
 mod relays;
 mod subscriber_slots;
+mod table_slots;
 
 pub(crate) use crate::feed::change_source::send_changes;
 pub(crate) use reach::RecordReach;

@@ -8,6 +8,7 @@
 use super::reader::FeedReader;
 use super::relay::{OwnerRelay, RelayKind, RelayRun};
 use crate::feed::subscriber_slots::SubscriberSlots;
+use crate::feed::table_slots::TableSlots;
 use crate::services::NodeServices;
 use ::cluster::feed::{FeedMarks, WindowReader, cursor};
 use ::cluster::placement::homes;
@@ -53,6 +54,7 @@ pub(crate) struct FeedRelays(Arc<SharedRelays>);
 struct SharedRelays {
     cluster: NodeServices,
     subscriber_slots: Arc<SubscriberSlots>,
+    table_slots: TableSlots,
     private_turns: Arc<Semaphore>,
     stop: watch::Receiver<bool>,
     open: Mutex<OpenRelay>,
@@ -83,6 +85,7 @@ impl FeedRelays {
         stop: watch::Receiver<bool>,
     ) -> Self {
         Self(Arc::new(SharedRelays {
+            table_slots: TableSlots::new(Arc::clone(&cluster.node.clock)),
             cluster,
             subscriber_slots: SubscriberSlots::new(readers_max),
             private_turns: Arc::new(Semaphore::new(PRIVATE_RELAYS_MAX)),
@@ -143,6 +146,11 @@ impl FeedRelays {
             notice,
             (slot, stop),
         )))
+    }
+
+    /// Returns the slots for subscribers to table changes.
+    pub(crate) fn table_slots(&self) -> &TableSlots {
+        &self.0.table_slots
     }
 
     /// Returns the number of subscribers.

@@ -4,7 +4,7 @@
 //! its slot only until another subscriber needs one. This module reads no clock: callers pass in
 //! the time.
 
-use api_types::access::ClientNetwork;
+use api::SlotClient;
 use host::lock;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -25,8 +25,8 @@ pub(crate) struct SubscriberSlots {
 struct TakenSlots {
     /// A counter from which each new subscriber's slot gets its number.
     begun: u64,
-    /// For each slot, the time of its subscriber's last read, and the client's network.
-    last: BTreeMap<u64, (Duration, Option<ClientNetwork>)>,
+    /// For each slot, the time of its subscriber's last read, and the client.
+    last: BTreeMap<u64, (Duration, Option<SlotClient>)>,
 }
 
 impl TakenSlots {
@@ -36,16 +36,31 @@ impl TakenSlots {
         (now.saturating_sub(*since) >= STUCK_AFTER).then_some(*stuck)
     }
 
-    /// Picks a slot to evict: the newest of the client with the most slots, provided that it has
-    /// more than `share` and `client` has fewer.
-    fn greedy(&self, client: ClientNetwork, share: usize) -> Option<u64> {
-        let mut by_client = BTreeMap::<_, (usize, u64)>::new();
+    /// Picks a slot to evict for `client`: from another key, or else from another address of its
+    /// own key.
+    fn fair(&self, client: SlotClient, share: usize) -> Option<u64> {
+        let within_key = |other: SlotClient| (other.key == client.key).then_some(other.network);
+        self.greedy(client, share, |other| Some(other.key))
+            .or_else(|| self.greedy(client, share, within_key))
+    }
+
+    /// Groups the slots by `holder`, and picks the newest of the largest group, provided that it
+    /// has more than `share` and the group of `client` has fewer.
+    fn greedy<H: Ord>(
+        &self,
+        client: SlotClient,
+        share: usize,
+        holder: impl Fn(SlotClient) -> Option<H>,
+    ) -> Option<u64> {
+        let mut groups = BTreeMap::<H, (usize, u64)>::new();
         for (number, (_, who)) in &self.last {
-            let (count, newest) = by_client.entry((*who)?).or_default();
-            (*count, *newest) = (*count + 1, *number);
+            if let Some(who) = who.and_then(&holder) {
+                let (count, newest) = groups.entry(who).or_default();
+                (*count, *newest) = (*count + 1, *number);
+            }
         }
-        let held = by_client.get(&client).map_or(0, |(count, _)| *count);
-        let (most, newest) = by_client.into_values().max()?;
+        let held = groups.get(&holder(client)?).map_or(0, |(count, _)| *count);
+        let (most, newest) = groups.into_values().max()?;
         (most > share.max(1) && held < share.max(1)).then_some(newest)
     }
 }
@@ -69,14 +84,14 @@ impl SubscriberSlots {
     /// over a quarter of all slots while `client` holds fewer. Returns `None` if neither exists.
     pub(crate) fn take(
         self: &Arc<Self>,
-        client: Option<ClientNetwork>,
+        client: Option<SlotClient>,
         now: Duration,
     ) -> Option<SubscriberSlot> {
         let mut taken = self.taken();
         if taken.last.len() >= self.max {
             let loser = taken
                 .stuck(now)
-                .or_else(|| taken.greedy(client?, self.max / 4))?;
+                .or_else(|| taken.fair(client?, self.max / 4))?;
             taken.last.remove(&loser);
         }
         taken.begun += 1;
@@ -136,7 +151,12 @@ fn only_a_stuck_subscriber_loses_its_slot() {
 #[test]
 fn a_client_that_has_most_slots_makes_room_for_another() {
     let slots = SubscriberSlots::new(4);
-    let client = |last: u8| Some(std::net::IpAddr::from([10, 0, 0, last]).into());
+    let client = |last: u8| {
+        Some(SlotClient {
+            key: None,
+            network: Some(std::net::IpAddr::from([10, 0, 0, last]).into()),
+        })
+    };
     let take = |last| slots.take(client(last), Duration::ZERO);
     let all: Vec<_> = (0..4).map_while(|_| take(1)).collect();
     assert_eq!(all.len(), 4, "alone it may have all");
@@ -145,4 +165,21 @@ fn a_client_that_has_most_slots_makes_room_for_another() {
     assert!(other.is_some() && take(2).is_none(), "each has its share");
     let stay = all.iter().map(|slot| slot.keep(Duration::ZERO));
     assert_eq!(stay.collect::<Vec<_>>(), [true, true, true, false]);
+}
+
+#[test]
+fn a_key_with_many_addresses_makes_room_for_another_key() {
+    let slots = SubscriberSlots::new(8);
+    let take = |key: u8, last: u8| {
+        let client = SlotClient {
+            key: Some(api_types::access::KeyId([key; 8])),
+            network: Some(std::net::IpAddr::from([10, 0, 0, last]).into()),
+        };
+        slots.take(Some(client), Duration::ZERO)
+    };
+    let nodes_own = slots.take(None, Duration::ZERO).unwrap();
+    let first: Vec<_> = (0..9).map_while(|last| take(1, last)).collect();
+    let second: Vec<_> = (0..9).map_while(|_| take(2, 0)).collect();
+    assert_eq!((first.len(), second.len()), (7, 2));
+    assert!(take(1, 9).is_none() && nodes_own.keep(Duration::ZERO));
 }

@@ -64,7 +64,6 @@ pub(crate) async fn contested(
         parameters: &request.parameters,
         filled_in: &[],
         lens: Rule::Skeptic.into(),
-        subject: None,
     };
     let facts = chosen
         .rows

@@ -79,7 +79,6 @@ pub(in crate::routes) async fn compare(
         parameters: &request.common.parameters,
         filled_in: &[],
         lens: terms.lens.unwrap_or(present.lenses.default_lens),
-        subject: None,
     };
     let result = serde_json::to_vec(&changes_result(&page)).or(Err(RequestFault::Internal))?;
     let sent = (vec![result.into()], &meta);

@@ -33,7 +33,7 @@ pub(crate) async fn history(
         .await?;
     let cursor = history.next.map(|as_of| QueryCursor {
         as_of,
-        after: question.clone(),
+        after: question,
         rest: None,
     });
     let result = serde_json::value::to_raw_value(&HistoryResult {
@@ -59,7 +59,6 @@ pub(crate) async fn history(
         parameters: &request.parameters,
         filled_in: &[],
         lens: request.terms.lens.unwrap_or(page.lenses.default_lens),
-        subject: Some(&question.subject),
     };
     let sent = (vec![result.get().to_owned().into()], &meta);
     noted(&app, who, &audited, AnswerFacts::of(&page), sent)
