@@ -10,7 +10,9 @@ use std::path::Path;
 use std::process::Command;
 
 const NODES: usize = 3;
-const NEW: &str = "evidence 6";
+const NEW: &str = "evidence 7";
+/// Default lens and lens version of a cluster founded by the first release with format version 3.
+const TYPED: &str = "evidence 6";
 /// Default lens and lens version of a cluster founded before format version 3.
 const FOUNDED: &str = "evidence 5";
 const INHERITED: &str = "authority 4";
@@ -31,7 +33,7 @@ fn a_new_cluster_has_evidence_until_an_operator_chooses_another_default() {
         let is_shown = |line: &str| line.split_whitespace().eq(["default_lens", lens]);
         assert!(shown.lines().any(is_shown), "{shown}");
     }
-    until_all_have(&cluster, 0..NODES, "recency 6");
+    until_all_have(&cluster, 0..NODES, "recency 7");
     let refusal = cluster.refused(0, &["settings", "set", "--default-lens", "skeptic"]);
     assert!(refusal.contains("picks a winner"), "{refusal}");
 
@@ -48,7 +50,7 @@ fn a_new_cluster_has_evidence_until_an_operator_chooses_another_default() {
     let after = write_rivals(cluster.clients[1].url(), "test://b");
     for url in cluster.urls() {
         assert_eq!(stable_answer(&url, before), answer);
-        assert_eq!(stable_answer(&url, after).0, "recency 6");
+        assert_eq!(stable_answer(&url, after).0, "recency 7");
     }
     cluster.stop();
 }
@@ -64,7 +66,7 @@ fn a_restored_node_has_the_lenses_of_its_backup() {
     order(&node, "backup", "");
     assert!(node.terminate().success());
     let node = restored(folder.path());
-    assert_eq!(lenses_at(&node.admin_url), "consensus 6");
+    assert_eq!(lenses_at(&node.admin_url), "consensus 7");
     assert_eq!(stable_answer(&node.url, before), answer);
 }
 
@@ -77,6 +79,7 @@ fn a_released_node_and_its_backup_keep_their_lens_and_get_at_least_version_5_at_
         let before = write_rivals(&old.url, "test://a");
         let (theirs, upgraded) = match founding_lenses(&old.url) {
             INHERITED => (INHERITED, UPGRADED),
+            TYPED => (TYPED, NEW),
             lenses => (lenses, lenses),
         };
         order(&old, "backup", "");
@@ -104,6 +107,9 @@ fn the_version_is_that_of_the_oldest_release_among_the_members() {
             until_all_have(&cluster, 0..NODES, lenses);
             let mixed = write_rivals(cluster.clients[1].url(), "test://a");
             answers_like(cluster.clients[0].url(), cluster.clients[1].url(), mixed);
+            if lenses == TYPED {
+                version_7_comes_and_goes(&mut cluster, &released, mixed);
+            }
             cluster.stop();
             continue;
         }
@@ -142,12 +148,24 @@ fn the_version_is_that_of_the_oldest_release_among_the_members() {
     }
 }
 
+/// Upgrades node 0, which is the last one with lens version 6, and then rolls node 2 back.
+fn version_7_comes_and_goes(cluster: &mut ProcessCluster, released: &Path, mixed: Stamp) {
+    let answer = stable_answer(cluster.clients[1].url(), mixed);
+    restart(cluster, 0, &program());
+    until_all_have(cluster, 0..NODES, NEW);
+    until_in_force(cluster.clients[1].url(), NEW);
+    assert_eq!(stable_answer(cluster.clients[0].url(), mixed), answer);
+    restart(cluster, 2, released);
+    until_all_have(cluster, 0..NODES, TYPED);
+}
+
 /// The lens and version with which the node's release founds a cluster.
 fn founding_lenses(url: &str) -> &'static str {
     let (_, health) = get(&client(), &format!("{url}/v1/health"));
     let health: Value = serde_json::from_str(&health).unwrap();
     if health["speaks"]["max"].as_u64() >= Some(3) {
-        NEW
+        let (_, page) = get(&client(), &format!("{url}/v1/query?subject=a"));
+        if lenses_of(&page) == NEW { NEW } else { TYPED }
     } else if has_evidence(url) {
         FOUNDED
     } else {
@@ -220,10 +238,10 @@ fn stable_answer(url: &str, as_of: Stamp) -> (String, String) {
     answer.unwrap()
 }
 
-/// Asserts that this build answers like the released node, if that node uses lens version 4 or 6.
+/// Asserts that this build answers like the released node, unless that node uses lens version 5.
 fn answers_like(released_url: &str, url: &str, as_of: Stamp) {
     let released = stable_answer(released_url, as_of);
-    if [INHERITED, NEW].contains(&released.0.as_str()) {
+    if [INHERITED, TYPED, NEW].contains(&released.0.as_str()) {
         assert_eq!(stable_answer(url, as_of), released);
     }
 }

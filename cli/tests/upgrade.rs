@@ -114,7 +114,7 @@ fn check_activation(
         assert_eq!(ask(cluster, 2, "subject=a")["meta"]["lens_version"], 5);
         let said = cluster.done(2, &["node", "activate", "3"]);
         assert!(said.contains("version 3 is active"), "{said}");
-        assert_eq!(ask(cluster, 2, "subject=a")["meta"]["lens_version"], 6);
+        assert_eq!(ask(cluster, 2, "subject=a")["meta"]["lens_version"], 7);
         until_all_go_by(cluster, 3);
         assert_eq!(store_early_between_others(cluster), [false; 3]);
         stable_time(cluster);

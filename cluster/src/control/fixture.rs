@@ -5,6 +5,7 @@ use super::{
     VersionRange,
 };
 use crate::id::{NodeId, NodeKey};
+use model::lens::LensVersion;
 
 /// Founds a cluster of the nodes 1, 2, …, one per letter of `zones`; the letter is the node's zone.
 pub(crate) fn founded(zones: &str, copies: u8) -> ControlState {
@@ -13,7 +14,7 @@ pub(crate) fn founded(zones: &str, copies: u8) -> ControlState {
     let replication_factor = copies.try_into().unwrap();
     let mut found = ControlCommand::found(members, ClusterSettings { replication_factor }).unwrap();
     if let ControlCommand::Found { rulings, .. } = &mut found {
-        *rulings = TimedRuling::founded(VersionRange::SHIPPED.min);
+        *rulings = TimedRuling::founded(VersionRange::SHIPPED.min, LensVersion::V5);
     }
     let mut state = ControlState::default();
     assert_eq!(state.apply(&found), CommandOutcome::Changed);

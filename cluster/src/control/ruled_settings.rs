@@ -9,6 +9,7 @@ use model::{AgentId, Stamp, SubjectPrefix};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::mem::discriminant;
+use std::ops::RangeInclusive;
 
 /// A change of a setting. Variants are added at the end, each with a new format version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -86,12 +87,13 @@ impl RuledSetting {
 
 impl TimedRuling {
     /// The first rulings of a new cluster whose founders all support lens version 5 or later. If
-    /// `format` is at least [`TYPED_SINCE`], the rulings also activate that format version.
-    pub fn founded(format: FormatVersion) -> Vec<Self> {
+    /// `format` is at least [`TYPED_SINCE`], the rulings also activate that format version, and put
+    /// `lenses` in force.
+    pub fn founded(format: FormatVersion, lenses: LensVersion) -> Vec<Self> {
         if format < TYPED_SINCE {
             return vec![legacy::founded()];
         }
-        let rulings = RuledSetting::founded(LensVersion::V6).map(AuthorityRuling::Set);
+        let rulings = RuledSetting::founded(lenses).map(AuthorityRuling::Set);
         let times = (0..).map(Stamp::from_bits);
         times
             .zip(rulings)
@@ -106,6 +108,34 @@ impl TimedRuling {
             at: Stamp::end_of_ms(0),
             ruling: AuthorityRuling::OpenTiers(false),
         }
+    }
+}
+
+impl FormatVersion {
+    /// The lens versions that can be in force under this format version. Every release that speaks
+    /// the format supports the first of them.
+    pub fn lens_versions(self) -> RangeInclusive<LensVersion> {
+        match self >= TYPED_SINCE {
+            true => LensVersion::V6..=LensVersion::NEWEST,
+            false => LensVersion::V4..=LensVersion::V5,
+        }
+    }
+
+    /// The newest lens version under this format that all nodes support, given the number that each
+    /// has announced. Returns `None` if that depends on a node that has announced none.
+    pub fn common_lens_version(
+        self,
+        announced: impl IntoIterator<Item = Option<u32>>,
+    ) -> Option<LensVersion> {
+        let (oldest, mut common) = self.lens_versions().into_inner();
+        let mut is_complete = true;
+        for number in announced {
+            match number {
+                Some(number) => common = lens_version(number).clamp(oldest, common),
+                None => is_complete = false,
+            }
+        }
+        (is_complete || common == oldest).then_some(common)
     }
 }
 
@@ -154,7 +184,8 @@ fn lens_version(number: u32) -> LensVersion {
     match number {
         ..=4 => LensVersion::V4,
         5 => LensVersion::V5,
-        6.. => LensVersion::V6,
+        6 => LensVersion::V6,
+        7.. => LensVersion::V7,
     }
 }
 
@@ -275,6 +306,21 @@ mod tests {
     }
 
     #[test]
+    fn the_common_lens_version_is_the_oldest_announced_one_that_the_format_allows() {
+        for (format, announced, expected) in [
+            (TYPED_SINCE, [Some(7), Some(8)], Some(7)),
+            (TYPED_SINCE, [Some(6), Some(7)], Some(6)),
+            (TYPED_SINCE, [None, Some(6)], Some(6)),
+            (TYPED_SINCE, [None, Some(7)], None),
+            (ENTRIES_SINCE, [Some(7), Some(6)], Some(5)),
+            (ENTRIES_SINCE, [None, Some(0)], Some(4)),
+        ] {
+            let common = format.common_lens_version(announced);
+            assert_eq!(common.map(LensVersion::number), expected, "{announced:?}");
+        }
+    }
+
+    #[test]
     fn each_format_takes_only_its_own_spelling() {
         let mut state = founded("a", 1);
         let rule = |state: &mut ControlState, format| {
@@ -301,7 +347,7 @@ mod tests {
     #[test]
     fn the_bytes_of_settings_are_frozen() {
         assert_eq!(
-            TimedRuling::encode_all(&TimedRuling::founded(TYPED_SINCE)),
+            TimedRuling::encode_all(&TimedRuling::founded(TYPED_SINCE, LensVersion::V6)),
             b"\x01\x03\0\x0a\0\x06\x01\x0a\x01\x08evidence\x02\x0a\x02\x03\x02\x0a"
         );
         let dismissal = crate::wire::encode(1, &RuledSetting::DismissFrom(appointment("a")));

@@ -12,7 +12,7 @@ pub enum LearningMethod {
     /// to be meaningful. Curators' decisions are used as if they were an unbiased sample of true
     /// values. An answer's probability does not depend on which authors support it.
     Agreement2,
-    /// The way to learn authors' reliability under lens version 6. Agreeing with others raises an
+    /// The way to learn authors' reliability since lens version 6. Agreeing with others raises an
     /// author's weight only where enough authors answer the same questions. Accuracy is checked
     /// only against gold standards.
     Agreement3,
@@ -25,7 +25,7 @@ impl LearningMethod {
     pub fn under(version: LensVersion) -> Self {
         match version {
             LensVersion::V4 | LensVersion::V5 => Self::Agreement2,
-            LensVersion::V6 => Self::Agreement3,
+            LensVersion::V6 | LensVersion::V7 => Self::Agreement3,
         }
     }
 

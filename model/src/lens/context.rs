@@ -81,7 +81,7 @@ impl LensContext {
     }
 
     /// The terms of the curators' rule, if there is one.
-    pub(super) fn rule_terms(&self) -> Option<&RuleTerms> {
+    pub(crate) fn rule_terms(&self) -> Option<&RuleTerms> {
         self.rule.as_ref().map(|known| &known.rule.terms)
     }
 

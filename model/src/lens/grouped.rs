@@ -50,7 +50,7 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
     ) -> Self {
         let comparison = match version {
             LensVersion::V4 => ValueComparison::EXACT,
-            LensVersion::V5 | LensVersion::V6 => context.comparison(terms),
+            LensVersion::V5 | LensVersion::V6 | LensVersion::V7 => context.comparison(terms),
         };
         decisions::imply_units(&mut candidates, context);
         let decay = WeightDecay::new(terms);

@@ -6,7 +6,7 @@
 use super::evidence::WeighedEvidence;
 use super::order::OrderedClaim;
 use super::{KnownRule, LensContext};
-use crate::id::AgentId;
+use crate::id::{AgentId, RecordId};
 use crate::record::Validity;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -29,6 +29,8 @@ pub struct JointChoice {
     pub author: AgentId,
     /// The sources that tie with the chosen one, whether or not they state the same values.
     pub equals: BTreeSet<AgentId>,
+    /// The claims that lose to a decision, a strict rule or a stronger tier, whoever is chosen.
+    pub outranked: BTreeSet<RecordId>,
 }
 
 /// The chosen source's claims on one question.
@@ -56,7 +58,9 @@ impl JointClaims {
         let stated_by = |is_meant: &dyn Fn(AgentId) -> bool| {
             Vec::from_iter(candidates.iter().enumerate().filter(|(_, it)| {
                 let mut authors = it.claim.authors.iter().map(AgentId::from);
-                it.claim.validity == validity && authors.any(is_meant)
+                it.claim.validity == validity
+                    && !choice.outranked.contains(&it.claim.id)
+                    && authors.any(is_meant)
             }))
         };
         let own = stated_by(&|author| author == choice.author);

@@ -18,11 +18,13 @@ pub enum LensVersion {
     /// Values can agree despite different units, aliases or precision. Lists in different orders
     /// disagree. Claims in a weaker tier never affect which values agree in a stronger tier.
     V6,
+    /// A rule that takes several predicates from one source yields to tiers and to strict rules.
+    V7,
 }
 
 impl LensVersion {
     /// The newest lens version that this release implements.
-    pub const NEWEST: Self = Self::V6;
+    pub const NEWEST: Self = Self::V7;
 
     /// The number that answers show as `lens_version`.
     pub const fn number(self) -> u32 {
@@ -30,6 +32,7 @@ impl LensVersion {
             Self::V4 => 4,
             Self::V5 => 5,
             Self::V6 => 6,
+            Self::V7 => 7,
         }
     }
 }
@@ -45,7 +48,7 @@ pub struct LensSettings {
 }
 
 impl LensSettings {
-    /// The settings of a newly founded cluster. Lens version 6 comes with format version 3.
+    /// The settings of a newly founded cluster. Later lens versions need format version 3.
     pub const FOUNDED: Self = Self::new(LensVersion::V5, Rule::Evidence);
     /// The settings of a cluster founded by an earlier release, until all its nodes are upgraded.
     pub const INHERITED: Self = Self::new(LensVersion::V4, Rule::Authority);

@@ -8,6 +8,7 @@
 mod answers;
 mod claims;
 mod context;
+mod together;
 
 use answers::{appraised, resolution};
 use model::lens::{Lens, LensVersion, StoredClaim, resolve};
@@ -101,6 +102,14 @@ fn written(file: &Json) -> String {
 fn lenses_answer_as_the_vector_files_say() {
     check("vectors/lenses.json", LensVersion::V5);
     check("vectors/lenses-6.json", LensVersion::V6);
+}
+
+#[test]
+fn version_7_answers_a_single_question_like_version_6() {
+    let file: Json = include_str!("../../vectors/lenses-6.json").parse().unwrap();
+    for case in file["cases"].as_array().unwrap() {
+        assert_eq!(answered(case.clone(), LensVersion::V7), *case);
+    }
 }
 
 fn check(file: &str, version: LensVersion) {

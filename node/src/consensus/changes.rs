@@ -85,7 +85,7 @@ impl ConsensusMember {
             .await
             .ok();
         if command == ControlCommand::Activate(TYPED_SINCE) {
-            Box::pin(self.begin_lens_version_6()).await?;
+            Box::pin(self.adapt_lens_version()).await?;
             self.node.reach_rulings().await;
         }
         Ok(changed)

@@ -5,16 +5,15 @@
 //! support. Any member may propose a change, since the leader may run an earlier release. It first
 //! greets all members again: two members with stale greetings would undo each other's rulings.
 //!
-//! Formats 1 and 2 end at lens version 5. Version 6 comes with the activation of format 3.
+//! Formats 1 and 2 end at lens version 5. The activation of format 3 brings at least version 6.
 
 use crate::consensus::ConsensusMember;
 use ::cluster::NodeId;
-use ::cluster::control::{ControlCommand, RuledSetting, TYPED_SINCE};
+use ::cluster::control::{ControlCommand, RuledSetting};
 use api::database::ChangeError;
 use futures_util::future::join_all;
 use model::Stamp;
 use model::lens::{Lens, LensVersion};
-use proto::NodeGreeting;
 use std::time::Duration;
 
 /// How often the active lens version is compared with the members' last greetings.
@@ -62,24 +61,28 @@ impl ConsensusMember {
         }
     }
 
-    async fn adapt_lens_version(&self) -> Result<(), ChangeError> {
+    /// Puts the newest lens version that all members support in force, unless it already is.
+    pub(super) async fn adapt_lens_version(&self) -> Result<(), ChangeError> {
         let state = self.node.control_state();
-        let Some(members) = state.members().filter(|_| self.node.store.is_indexed()) else {
+        let founded = state.members().zip(state.active_version());
+        let Some((members, format)) = founded.filter(|_| self.node.store.is_indexed()) else {
             return Ok(());
         };
-        if state.active_version() >= Some(TYPED_SINCE) {
-            return self.begin_lens_version_6().await;
-        }
-        let in_force = self.node.standing(Stamp::MAX).lenses.version;
+        let in_force = || self.node.standing(Stamp::MAX).lenses.version;
+        let due = |announced: Vec<Option<u32>>| {
+            // Even a member that is down supports the format's oldest lens version.
+            let assured = in_force().max(*format.lens_versions().start());
+            let version = format.common_lens_version(announced).unwrap_or(assured);
+            (version != in_force()).then_some(version)
+        };
         let others = || members.iter().filter(|(node, _)| **node != self.node.id);
-        let known = others().map(|(node, _)| self.node.neighbour(*node));
-        let Some(version) = common_version(known).filter(|version| *version != in_force) else {
+        let known = others().map(|(node, _)| Some(self.node.neighbour(*node)?.lens_version));
+        let Some(expected) = due(known.collect()) else {
             return Ok(());
         };
-        let change = RuledSetting::LensVersion(version.number());
         let asked = Stamp::ZERO;
         // Dry-run first: a full list of rulings would refuse the change at every attempt.
-        for ruling in self.rulings_for(change.clone(), asked)? {
+        for ruling in self.rulings_for(RuledSetting::LensVersion(expected.number()), asked)? {
             state
                 .what_if(&ControlCommand::Rule { ruling, asked })
                 .map_err(|refusal| ChangeError::Refused(refusal.to_string()))?;
@@ -87,35 +90,27 @@ impl ConsensusMember {
         let greeted = join_all(others().map(|(node, member)| async move {
             let reply = self.node.handshake(member.rpc, false);
             let greeting = reply.await.ok()?.greeting;
-            (NodeId(greeting.node) == *node).then_some(greeting)
+            (NodeId(greeting.node) == *node).then_some(greeting.lens_version)
         }));
-        if common_version(greeted.await) != Some(version) {
+        let announced = greeted.await;
+        let is_same_format = self.node.control_state().active_version() == Some(format);
+        let Some(version) = due(announced).filter(|_| is_same_format) else {
             tokio::time::sleep(GREET_AGAIN_AFTER).await;
             return Ok(());
-        }
-        let asked = match version {
+        };
+        let asked = match version < in_force() {
             // An older member is already serving queries, so downgrade as early as time marks
             // allow.
-            LensVersion::V4 => asked,
-            LensVersion::V5 | LensVersion::V6 => self.stamp_request().await?,
+            true => asked,
+            false => self.stamp_request().await?,
         };
-        self.decide_setting(change, asked).await?;
+        self.decide_setting(RuledSetting::LensVersion(version.number()), asked)
+            .await?;
         tracing::info!(
             version = version.number(),
             "lenses use the newest version that all members support"
         );
         Ok(())
-    }
-
-    /// Switches to lens version 6, unless it is already in force. Format 3 must be active, which
-    /// guarantees that every member supports it, even one that is down.
-    pub(super) async fn begin_lens_version_6(&self) -> Result<(), ChangeError> {
-        if self.node.standing(Stamp::MAX).lenses.version >= LensVersion::V6 {
-            return Ok(());
-        }
-        let change = RuledSetting::LensVersion(LensVersion::V6.number());
-        self.decide_setting(change, self.stamp_request().await?)
-            .await
     }
 
     /// Fetches the leader's control state, which may be newer than this node's. Returns `None` if
@@ -125,22 +120,4 @@ impl ConsensusMember {
         let deadline = self.node.settings.owner_deadline;
         (leader == self.node.id || self.node.learn_from(leader, deadline).await).then_some(())
     }
-}
-
-/// Returns the newest lens version up to 5 that all the greeted nodes support, or `None` if that
-/// depends on a missing greeting.
-pub(super) fn common_version(
-    greetings: impl IntoIterator<Item = Option<NodeGreeting>>,
-) -> Option<LensVersion> {
-    let mut common = Some(LensVersion::V5);
-    for greeting in greetings {
-        match greeting {
-            Some(greeting) if greeting.lens_version < LensVersion::V5.number() => {
-                return Some(LensVersion::V4);
-            }
-            Some(_) => {}
-            None => common = None,
-        }
-    }
-    common
 }

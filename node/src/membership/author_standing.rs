@@ -36,7 +36,9 @@ impl LocalNode {
 
     /// Waits until this node's queries use the newest lens version that needs no format activation.
     pub(crate) async fn until_newest_lenses(&self) {
-        let is_newest = || self.standing(Stamp::MAX).lenses.version >= LensVersion::V5;
+        let format = self.control_state().active_version();
+        let newest = format.map_or(LensVersion::V5, |format| *format.lens_versions().end());
+        let is_newest = || self.standing(Stamp::MAX).lenses.version >= newest;
         if is_newest() {
             return;
         }

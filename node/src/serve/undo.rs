@@ -18,6 +18,7 @@ use ::cluster::control::{ControlState, RuledSetting, TYPED_SINCE, TimedRuling};
 use ::cluster::founding::FoundingPromise;
 use host::chain;
 use model::Stamp;
+use model::lens::LensVersion;
 use node_raft::KeptControlLog as KeptDecisions;
 use node_transport::identity::{self, NodeSecret};
 use node_world::World;
@@ -122,7 +123,7 @@ fn what_would_be_lost(
         )
     });
     let on_lenses: BTreeSet<_> = on_lenses.map(|(at, _)| at).collect();
-    let founded = TimedRuling::founded(TYPED_SINCE);
+    let founded = TimedRuling::founded(TYPED_SINCE, LensVersion::NEWEST);
     let rulings = rulings
         .iter()
         .filter(|ruled| !on_lenses.contains(&ruled.at) && !founded.contains(ruled))

@@ -80,7 +80,7 @@ fn context() -> impl Strategy<Value = LensContext> {
         btree_set(agents(), 0..2),
         btree_map(agents(), select(SourceClass::ALL), 0..3),
         any::<bool>(),
-        select(vec![LensVersion::V5, LensVersion::V6]),
+        select(vec![LensVersion::V5, LensVersion::V6, LensVersion::V7]),
     );
     let standing = standing.prop_map(|(curators, tiers, tiers_open, version)| AuthorStanding {
         lenses: LensSettings {

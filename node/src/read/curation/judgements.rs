@@ -18,7 +18,9 @@ pub(crate) fn is_under(
 ) -> bool {
     match standing.lenses.version {
         LensVersion::V4 => record.home() == Home::of(subject),
-        LensVersion::V5 | LensVersion::V6 => subject_of(record) == Some(subject.as_str()),
+        LensVersion::V5 | LensVersion::V6 | LensVersion::V7 => {
+            subject_of(record) == Some(subject.as_str())
+        }
     }
 }
 

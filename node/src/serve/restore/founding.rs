@@ -153,6 +153,6 @@ fn entries_of_any_kind_are_inherited_also_when_they_fill_the_control_plane() {
     inherited.entries = names.map(|name| (name.to_owned(), value.clone())).into();
     let state = founded(&inherited);
     assert_eq!(names.map(|name| state.entry(name)), [Some(&value[..]); 2]);
-    inherited.rulings = TimedRuling::founded(TYPED_SINCE);
+    inherited.rulings = TimedRuling::founded(TYPED_SINCE, model::lens::LensVersion::V6);
     assert_eq!(founded(&inherited).active_version(), Some(TYPED_SINCE));
 }
