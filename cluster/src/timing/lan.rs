@@ -50,8 +50,16 @@ pub const GONE_AFTER: Millis = Millis(15_000);
 
 // The control plane.
 
-/// How often a leader sends heartbeats, and how long a follower may take to append.
+/// How often a leader sends heartbeats.
 pub const HEARTBEAT_EVERY: Duration = Duration::from_millis(50);
+/// For how long a leader keeps sending heartbeats during one write to its log. If the write takes
+/// about half a second more, a faster node takes over.
+pub const HEARTBEATS_DURING_WRITE_MAX: Duration = Duration::from_millis(250);
+/// The extra time that a Raft call gets for the peer's syncs. Pings detect a dead peer sooner.
+pub const RAFT_SYNC_ALLOWANCE: Duration = Duration::from_secs(10);
+/// A control log is hung once a write has taken this long. Its node then refuses Raft's messages,
+/// and knows no leader.
+pub const CONTROL_LOG_HUNG_AFTER: Duration = Duration::from_secs(5);
 /// The shortest and the longest election timeout, as Raft's authors recommend for a LAN.
 pub const ELECTION_TIMEOUT: (Duration, Duration) =
     (Duration::from_millis(150), Duration::from_millis(300));
@@ -60,9 +68,9 @@ pub const SNAPSHOT_CHUNK_DEADLINE_MS: u64 = 2_000;
 /// How long to wait for a change of voters. openraft never answers for an entry that the snapshot
 /// of a later leader has replaced.
 pub const VOTERS_DEADLINE: Duration = Duration::from_secs(10);
-/// Timeout of a Raft proposal. It allows for two log appends with slow syncs: the one in progress
-/// and the proposal's own.
-pub const PROPOSE_DEADLINE: Duration = Duration::from_secs(2);
+/// Timeout of a Raft proposal. It allows for two commits, the one in progress and the proposal's
+/// own, by the slowest leader that faster nodes tolerate.
+pub const PROPOSE_DEADLINE: Duration = Duration::from_secs(3);
 /// How long an operator's command waits for a leader: a few elections.
 pub const LEADER_DEADLINE: Duration = Duration::from_secs(5);
 /// How long a node may take to learn of a decision: the next append brings it.

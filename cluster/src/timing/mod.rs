@@ -5,13 +5,15 @@
 //! another zone is **remote** from [`REMOTE_FROM`] on. Bytes to it cost money, so a node that is
 //! **quiet** sends regular messages less often: it has no clients, and the cluster is at rest.
 
+mod election;
 mod lan;
 mod round_trip;
 
+pub use election::{ElectionRole, ElectionView, VoterActivity, leader_silence_max};
 pub use lan::*;
 pub use round_trip::RoundTripFilter;
 
-use crate::id::{Millis, NodeId};
+use crate::id::Millis;
 
 /// The longest round trip that the LAN timeouts allow for.
 pub const LAN_ROUND_TRIP_MAX: Millis = Millis(8);
@@ -50,12 +52,6 @@ pub const QUIET_HIGH_WATER_EVERY: Millis = Millis(60_000);
 /// How much longer a quiet node waits between two probes of gossip.
 const QUIET_PROBE_DELAY: Millis = Millis(1_000);
 
-/// How many terms in a row a node may see no leader before it backs off.
-const LEADERLESS_TERMS_FREE: u32 = 4;
-/// The first backoff of a candidate, and how often it doubles.
-const ELECTION_BACKOFF_MIN: Millis = Millis(250);
-const ELECTION_BACKOFF_DOUBLINGS_MAX: u32 = 5;
-
 /// The extra time that a call's deadline gets for a peer at this distance.
 pub fn call_allowance(distance: Millis) -> Millis {
     distance * ROUND_TRIPS_OF_A_CALL
@@ -65,31 +61,6 @@ pub fn call_allowance(distance: Millis) -> Millis {
 /// as a stand-in: one round trip, and a second for jitter.
 pub fn hedge_allowance(distance: Millis) -> Millis {
     distance * 2
-}
-
-/// How long a follower goes without a heartbeat before it may stand for election: five heartbeats,
-/// and one call that is lost. If the leader may have remote followers, three of its heartbeats.
-pub fn leader_silence_max(heartbeat: Millis, farthest: Millis, may_be_remote: bool) -> Millis {
-    let remote = REMOTE_HEARTBEAT_EVERY * 3 * u64::from(may_be_remote);
-    (heartbeat * 5).max(remote) + farthest + call_allowance(farthest)
-}
-
-/// How long an election is left to run before `node` may begin the next: two to six round trips. It
-/// differs by node and term, so that rivals fall out of step.
-pub fn election_time(farthest: Millis, node: NodeId, term: u64) -> Millis {
-    let seed = [node.0.to_be_bytes(), term.to_be_bytes()];
-    let [draw, ..] = *blake3::hash(seed.as_flattened()).as_bytes();
-    farthest * 2 + Millis(farthest.0 * u64::from(draw) / 64)
-}
-
-/// The extra wait before the next election after this many terms without a leader. A candidate with
-/// a shorter log cannot win, but its term deposes each new leader. If its timeouts are shorter, as
-/// on a faster disk, the others never overtake that term unless it waits.
-pub fn election_backoff(leaderless_terms: u32) -> Millis {
-    let doublings = leaderless_terms.checked_sub(LEADERLESS_TERMS_FREE + 1);
-    doublings.map_or(Millis(0), |doublings| {
-        ELECTION_BACKOFF_MIN * (1 << doublings.min(ELECTION_BACKOFF_DOUBLINGS_MAX))
-    })
 }
 
 /// The conditions that lengthen the gossip timers.
@@ -113,10 +84,4 @@ impl GossipPace {
     pub(crate) fn suspicion_delay(self) -> Millis {
         self.probe_delay() * 2
     }
-}
-
-#[test]
-fn a_candidate_backs_off_only_after_several_terms_and_within_a_limit() {
-    let waits = [0, 4, 5, 6, 10, u32::MAX].map(|terms| election_backoff(terms).0);
-    assert_eq!(waits, [0, 0, 250, 500, 8_000, 8_000]);
 }

@@ -9,6 +9,8 @@
 //!   would keep standing for election, and its high term would depose a healthy leader. An outage
 //!   too short for membership to notice still costs one such election: about half a second without
 //!   a leader.
+//! - **Timeouts are the same on every node**, whatever its disk. A leader's heartbeats continue
+//!   during a slow sync, and calls wait for the peer's syncs.
 //! - **A leader is identified by its vote**, the pair of term and node. openraft draws the election
 //!   timeout once per process. Two nodes that drew nearly the same one would split the votes for
 //!   ever. So within a term, a candidate with a higher id may still win after another one has. At
@@ -21,12 +23,13 @@
 //!
 //! Large futures are boxed: the body of an `async fn` is compiled into each crate that awaits it.
 
+mod activity;
 mod failure;
+mod heartbeats;
 mod kept;
 #[expect(clippy::result_large_err, reason = "the error is openraft's")]
 mod machine;
 mod network;
-mod pace;
 mod runtime;
 #[expect(clippy::result_large_err, reason = "the error is openraft's")]
 mod store;
@@ -43,8 +46,10 @@ pub use network::{RaftAnswer, RaftPeers};
 pub use types::{COMMAND_BYTES_MAX, RaftSettings};
 pub use wire::WireError;
 
+use activity::SharedActivity;
 use cluster::NodeId;
 use cluster::control::{CommandOutcome, ControlCommand, ControlState, HighWater, VOTERS_MAX};
+use cluster::timing::VoterActivity;
 use failure::FirstFailure;
 use futures_util::future::BoxFuture;
 use host::lock;
@@ -55,13 +60,13 @@ use openraft::ServerState;
 use openraft::error::{ClientWriteError, Fatal, InitializeError, InstallSnapshotError, RaftError};
 use proto::RaftKind;
 use std::collections::BTreeSet;
-use std::future::{Future, pending};
+use std::future::pending;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use storage::control::{ControlLog, ControlLogError};
 use store::{ControlStore, SnapshotKeeper};
 use tokio::sync::watch;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 use types::Raft;
 use wire::{decode, encode};
 
@@ -69,8 +74,6 @@ use wire::{decode, encode};
 #[derive(Debug)]
 pub struct OpenedControlLog {
     settings: RaftSettings,
-    /// Duration of one disk sync, estimated while opening the log.
-    sync: Duration,
     store: ControlStore,
     snapshots: SnapshotKeeper,
     released: watch::Sender<()>,
@@ -88,16 +91,11 @@ pub struct ControlPlane {
     state: watch::Receiver<Arc<ControlState>>,
     failures: FirstFailure,
     released: Arc<watch::Sender<()>>,
-    /// The heartbeat interval for an ordinary disk. It is multiplied by `slowness` to suit this
-    /// node's disk.
-    heartbeat: Duration,
-    slowness: u32,
+    activity: SharedActivity,
+    /// Ends the calls to other nodes at shutdown: they may be waiting for a hung disk.
+    stop: watch::Sender<bool>,
 }
 
-/// Number of syncs needed to open the log: one for its new file, one for the folder.
-const SYNCS_OF_AN_OPENING: u32 = 2;
-/// How often to check whether syncs take as long as they did at the start.
-const PACE_EVERY: Duration = Duration::from_secs(5);
 /// How long shutdown waits for in-flight calls from other nodes.
 const STOP_DEADLINE: Duration = Duration::from_secs(5);
 
@@ -157,6 +155,9 @@ pub enum HandleError {
     /// This kind of message must be handled by the node, not by Raft. This is a bug in the caller.
     #[error("an unknown Raft message")]
     NotRaft,
+    /// A write to this node's control log is not finishing. Retry later.
+    #[error("the disk of this node makes no progress")]
+    Hung,
     /// The control plane of this node has stopped.
     #[error("the control plane of this node has stopped")]
     Stopped,
@@ -196,12 +197,10 @@ impl OpenedControlLog {
         Box::pin(async move {
             let disk = Arc::clone(&world.disk);
             let dir = settings.dir.clone();
-            let began = Instant::now();
             let (log, recovered) = world
                 .workers
                 .run(move || ControlLog::open(disk, &dir))
                 .await??;
-            let sync = began.elapsed() / SYNCS_OF_AN_OPENING;
             if recovered.torn_bytes > 0 {
                 tracing::warn!(
                     bytes = recovered.torn_bytes,
@@ -215,7 +214,6 @@ impl OpenedControlLog {
                 ControlStore::new(log, world.workers.clone(), failures.clone());
             Ok(Self {
                 settings,
-                sync,
                 store,
                 snapshots,
                 released,
@@ -248,21 +246,25 @@ impl OpenedControlLog {
         Box::pin(async move {
             let Self {
                 settings,
-                sync,
                 store,
                 snapshots,
                 released,
                 failures,
                 ..
             } = self;
-            let heartbeat = settings.heartbeat;
-            let slowness = pace::slowness(settings.sync.unwrap_or(sync), heartbeat);
-            let settings = settings.slowed(slowness);
             let config = settings
                 .config()
                 .validate()
                 .map_err(|error| StartError::Settings(Box::new(error)))?;
             let (publisher, state) = watch::channel(Arc::default());
+            let activity = store.activity.clone();
+            let (stop, stopped) = watch::channel(false);
+            let channels = RaftChannels {
+                peers,
+                heartbeat: settings.heartbeat,
+                activity: activity.clone(),
+                stopped,
+            };
             let starting = async {
                 let machine = ControlStateMachine::open(
                     store.clone(),
@@ -271,11 +273,14 @@ impl OpenedControlLog {
                     publisher,
                 )
                 .await?;
-                let channels = RaftChannels {
-                    peers,
-                    pause: settings.heartbeat,
-                };
-                Raft::new(id.0, Arc::new(config), channels, store.clone(), machine).await
+                Raft::new(
+                    id.0,
+                    Arc::new(config),
+                    channels.clone(),
+                    store.clone(),
+                    machine,
+                )
+                .await
             };
             let started = runtime::with_entropy(Arc::clone(&world.entropy), starting).await;
             let raft =
@@ -285,6 +290,11 @@ impl OpenedControlLog {
                     .tasks
                     .watch_part("voters", voters::keep(raft.clone(), state.clone())),
             );
+            let leader = raft.clone();
+            tokio::spawn(world.tasks.watch_part("heartbeats", async move {
+                let sending = heartbeats::send_during_writes(id, &leader, &channels);
+                channels.unless_stopped(sending).await;
+            }));
             let store = Arc::new(Mutex::new(Some(store)));
             let released = Arc::new(released);
             Ok(ControlPlane {
@@ -294,8 +304,8 @@ impl OpenedControlLog {
                 state,
                 failures,
                 released,
-                heartbeat,
-                slowness,
+                activity,
+                stop,
             })
         })
     }
@@ -332,22 +342,6 @@ impl ControlPlane {
 
     fn store(&self) -> Option<ControlStore> {
         lock(&self.store).clone()
-    }
-
-    /// Waits until disk latency has changed so much that Raft's timeouts no longer suit it, and
-    /// returns the typical write time. The caller should restart the control plane with that as
-    /// [`RaftSettings::sync`].
-    pub async fn paced_wrongly(&self) -> Duration {
-        loop {
-            tokio::time::sleep(PACE_EVERY).await;
-            let typical = self.store().and_then(|store| store.typical_write());
-            let is_alone = self.metrics().voters.len() < 2; // a single voter waits for no other
-            if let Some(write) = typical.filter(|_| !is_alone)
-                && pace::is_off(self.slowness, pace::slowness(write, self.heartbeat))
-            {
-                return write;
-            }
-        }
     }
 
     /// Creates the Raft group from `members`. Every founding node may call this any number of
@@ -441,9 +435,14 @@ impl ControlPlane {
         self.metrics().leader
     }
 
-    /// The leader's heartbeat interval, adjusted for the disk's latency.
-    pub fn heartbeat(&self) -> Duration {
-        self.heartbeat * self.slowness
+    /// This node's recent votes and log writes, which decide whether it may stand for election.
+    pub fn activity(&self) -> VoterActivity {
+        self.activity.borrow().summary(self.id)
+    }
+
+    /// Resets the count of lost elections, and with it this node's backoff.
+    pub fn forget_candidacies(&self) {
+        self.activity.send_modify(|it| it.candidacies = 0);
     }
 
     /// Time since a quorum last acknowledged this leader. `None` if this node is not the leader or
@@ -474,17 +473,30 @@ impl ControlPlane {
     ///
     /// # Errors
     ///
-    /// [`HandleError`] if the message is malformed or not meant for Raft, or the control plane has
-    /// stopped.
+    /// [`HandleError`] if the message is malformed or not meant for Raft, the disk is hung, or the
+    /// control plane has stopped.
     pub fn handle_raft<'a>(
         &'a self,
         kind: RaftKind,
         message: &'a [u8],
     ) -> BoxFuture<'a, Result<Vec<u8>, HandleError>> {
         Box::pin(async move {
+            if self.activity.borrow().is_hung() {
+                return Err(HandleError::Hung); // openraft would queue messages without limit
+            }
             match kind {
-                RaftKind::Append => answer(self.raft.append_entries(decode(message)?)).await,
-                RaftKind::Vote => answer(self.raft.vote(decode(message)?)).await,
+                RaftKind::Append => {
+                    let response = self.raft.append_entries(decode(message)?).await;
+                    Ok(encode(&response.or(Err(HandleError::Stopped))?))
+                }
+                RaftKind::Vote => {
+                    let response = self.raft.vote(decode(message)?).await;
+                    let response = response.or(Err(HandleError::Stopped))?;
+                    if response.vote_granted {
+                        self.activity.send_modify(|it| it.grant_vote(response.vote));
+                    }
+                    Ok(encode(&response))
+                }
                 RaftKind::Snapshot => match self.raft.install_snapshot(decode(message)?).await {
                     Ok(installed) => Ok(encode(&Ok::<_, InstallSnapshotError>(installed))),
                     Err(RaftError::APIError(error)) => {
@@ -501,10 +513,12 @@ impl ControlPlane {
     pub fn metrics(&self) -> RaftMetrics {
         let metrics = self.raft.metrics().borrow().clone();
         let membership = metrics.membership_config.membership();
+        // openraft's metrics stand still with its disk, while the other nodes elect a new leader.
+        let is_current = self.activity.borrow().stands_by(metrics.vote);
         RaftMetrics {
             term: metrics.current_term,
-            leader: metrics.current_leader.map(NodeId),
-            is_leader: metrics.state == ServerState::Leader,
+            leader: metrics.current_leader.filter(|_| is_current).map(NodeId),
+            is_leader: is_current && metrics.state == ServerState::Leader,
             last_index: metrics.last_log_index,
             applied_index: metrics.last_applied.map(|applied| applied.index),
             snapshot_index: metrics.snapshot.map(|snapshot| snapshot.index),
@@ -534,7 +548,9 @@ impl ControlPlane {
     pub async fn leads(&self) {
         let mut raft = self.raft.metrics();
         if raft
-            .wait_for(|metrics| metrics.state == ServerState::Leader)
+            .wait_for(|it| {
+                it.state == ServerState::Leader && self.activity.borrow().stands_by(it.vote)
+            })
             .await
             .is_err()
         {
@@ -566,6 +582,7 @@ impl ControlPlane {
         if let Err(error) = self.raft.shutdown().await {
             tracing::error!(%error, "control plane did not stop cleanly");
         }
+        self.stop.send_replace(true);
         lock(&self.store).take();
         if timeout(STOP_DEADLINE, self.released.closed())
             .await
@@ -577,11 +594,3 @@ impl ControlPlane {
 }
 
 type InstalledSnapshot = openraft::raft::InstallSnapshotResponse<u64>;
-
-async fn answer<A: serde::Serialize>(
-    call: impl Future<Output = Result<A, RaftError<u64>>>,
-) -> Result<Vec<u8>, HandleError> {
-    call.await
-        .map(|answer| encode(&answer))
-        .map_err(|_stopped| HandleError::Stopped)
-}

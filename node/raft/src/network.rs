@@ -3,9 +3,11 @@
 //! This module never retries; openraft does. Every transport error is reported to openraft as
 //! "unreachable", so it waits for one heartbeat interval before retrying.
 
+use super::activity::SharedActivity;
 use super::types::Types;
 use super::wire::{WireError, decode, encode};
 use cluster::NodeId;
+use cluster::timing::RAFT_SYNC_ALLOWANCE;
 use node_transport::rpc::{self, CallError};
 use openraft::EmptyNode;
 use openraft::error::{InstallSnapshotError, RPCError, RaftError, RemoteError, Unreachable};
@@ -21,6 +23,7 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::watch;
 
 /// A future that resolves to the response to a Raft message.
 pub type RaftAnswer<'a> = Pin<Box<dyn Future<Output = Result<Vec<u8>, CallError>> + Send + 'a>>;
@@ -28,7 +31,7 @@ pub type RaftAnswer<'a> = Pin<Box<dyn Future<Output = Result<Vec<u8>, CallError>
 /// The transport over which Raft reaches other nodes.
 pub trait RaftPeers: Send + Sync + 'static {
     /// Sends a message to node `to`, where [`super::ControlPlane::handle_raft`] handles it, and
-    /// returns the response.
+    /// returns the response. `deadline` does not include the time for the peer's syncs.
     fn raft(
         &self,
         to: NodeId,
@@ -51,26 +54,43 @@ impl RaftPeers for rpc::RpcPeers {
             payload: message.into(),
         };
         Box::pin(async move {
-            Ok(Self::raft(self, to, request, deadline)
-                .await?
-                .payload
-                .to_vec())
+            Ok(
+                Self::raft(self, to, request, deadline + RAFT_SYNC_ALLOWANCE)
+                    .await?
+                    .payload
+                    .to_vec(),
+            )
         })
     }
 }
 
 /// Makes a [`RaftChannel`] to each node.
+#[derive(Clone)]
 pub(super) struct RaftChannels {
     pub(super) peers: Arc<dyn RaftPeers>,
-    /// How long to wait after a failed call.
-    pub(super) pause: Duration,
+    /// The heartbeat interval, which is also the wait after a failed call.
+    pub(super) heartbeat: Duration,
+    pub(super) activity: SharedActivity,
+    /// Becomes true when the control plane shuts down.
+    pub(super) stopped: watch::Receiver<bool>,
 }
 
 /// Sends Raft's messages to one other node.
 pub(super) struct RaftChannel {
-    peers: Arc<dyn RaftPeers>,
-    pause: Duration,
+    shared: RaftChannels,
     to: u64,
+}
+
+impl RaftChannels {
+    /// Runs `work` to its end, or returns `None` once the control plane shuts down.
+    pub(super) async fn unless_stopped<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        let mut stopped = self.stopped.clone();
+        tokio::select! {
+            biased;
+            done = work => Some(done),
+            _ = stopped.wait_for(|stopped| *stopped) => None,
+        }
+    }
 }
 
 impl RaftNetworkFactory<Types> for RaftChannels {
@@ -78,8 +98,7 @@ impl RaftNetworkFactory<Types> for RaftChannels {
 
     async fn new_client(&mut self, target: u64, _: &EmptyNode) -> RaftChannel {
         RaftChannel {
-            peers: Arc::clone(&self.peers),
-            pause: self.pause,
+            shared: self.clone(),
             to: target,
         }
     }
@@ -92,6 +111,8 @@ enum RaftChannelError {
     Call(#[from] CallError),
     #[error("the response is malformed")]
     Answer(#[from] WireError),
+    #[error("the control plane has stopped")]
+    Stopped,
 }
 
 impl RaftChannel {
@@ -101,10 +122,14 @@ impl RaftChannel {
         question: &Q,
         option: &RPCOption,
     ) -> Result<A, Unreachable> {
-        let call = self
-            .peers
-            .raft(NodeId(self.to), kind, encode(question), option.hard_ttl());
-        let answer = async move { Ok::<_, RaftChannelError>(decode(&call.await?)?) };
+        let call =
+            self.shared
+                .peers
+                .raft(NodeId(self.to), kind, encode(question), option.hard_ttl());
+        let answer = async move {
+            let ended = self.shared.unless_stopped(call).await;
+            Ok::<_, RaftChannelError>(decode(&ended.ok_or(RaftChannelError::Stopped)??)?)
+        };
         answer.await.map_err(|error| Unreachable::new(&error))
     }
 }
@@ -125,7 +150,14 @@ impl RaftNetwork<Types> for RaftChannel {
         rpc: VoteRequest<u64>,
         option: RPCOption,
     ) -> Result<VoteResponse<u64>, RaftCallError> {
-        Ok(self.ask(RaftKind::Vote, &rpc, &option).await?)
+        let activity = &self.shared.activity;
+        activity.send_modify(|it| it.begin_vote_request(rpc.vote));
+        let answer: Result<VoteResponse<u64>, _> = self.ask(RaftKind::Vote, &rpc, &option).await;
+        let is_behind = answer
+            .as_ref()
+            .is_ok_and(|it| it.last_log_id > rpc.last_log_id);
+        activity.send_modify(|it| it.end_vote_request(rpc.vote, is_behind));
+        Ok(answer?)
     }
 
     async fn install_snapshot(
@@ -139,6 +171,6 @@ impl RaftNetwork<Types> for RaftChannel {
     }
 
     fn backoff(&self) -> Backoff {
-        Backoff::new(std::iter::repeat(self.pause))
+        Backoff::new(std::iter::repeat(self.shared.heartbeat))
     }
 }

@@ -4,7 +4,7 @@
 //! openraft's own runtime it would come from the operating system, and no two runs of a simulation
 //! would be alike.
 
-use cluster::timing::{ROUND_TRIP_MAX, call_allowance};
+use cluster::timing::{RAFT_SYNC_ALLOWANCE, ROUND_TRIP_MAX, call_allowance};
 use node_world::Entropy;
 use openraft::{AsyncRuntime, OptionalSend, TokioInstant, TokioRuntime};
 use rand_core_06::{Error, RngCore};
@@ -88,17 +88,17 @@ impl AsyncRuntime for RaftRuntime {
         TokioRuntime::sleep_until(deadline)
     }
 
-    /// Extends openraft's timeouts by the allowance for the longest round trip.
+    /// Extends openraft's timeouts by the allowances for syncs and for the longest round trip.
     ///
     /// openraft allows one heartbeat interval for an append and one election timeout for a vote,
-    /// however distant the peer is. The transport gets the same timeout and adds an allowance for
-    /// that peer's round trip, so the transport times out first.
+    /// however slow or distant the peer is. The transport gets the same timeout and adds the
+    /// allowances for that peer, so the transport times out first.
     fn timeout<R, F: Future<Output = R> + OptionalSend>(
         duration: Duration,
         future: F,
     ) -> Self::Timeout<R, F> {
         TokioRuntime::timeout(
-            duration + Duration::from(call_allowance(ROUND_TRIP_MAX)),
+            duration + RAFT_SYNC_ALLOWANCE + Duration::from(call_allowance(ROUND_TRIP_MAX)),
             future,
         )
     }

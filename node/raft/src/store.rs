@@ -9,8 +9,8 @@
 //! snapshot of the leader covers while that snapshot is still being written to disk. A node that is
 //! killed in between would have neither.
 
+use super::activity::{RaftActivity, SharedActivity};
 use super::failure::{ControlFailure, FirstFailure};
-use super::pace::SyncTimes;
 use super::types::{ENTRIES_BYTES_MAX, Entry, LogId, SnapshotMeta, StorageError, Types, Vote};
 use super::wire::{decode, encode};
 use cluster::NodeId;
@@ -24,10 +24,8 @@ use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 use storage::control::{ControlLog, ControlLogError, ControlSnapshot};
 use tokio::sync::watch;
-use tokio::time::Instant;
 
 /// openraft's log storage, backed by the control log. Clones share it.
 #[derive(Clone, Debug)]
@@ -36,8 +34,8 @@ pub(super) struct ControlStore {
     workers: BlockingWorkers,
     failures: FirstFailure,
     saved: watch::Receiver<Option<u64>>,
-    /// How long the recent writes to the control log took.
-    writes: Arc<Mutex<SyncTimes>>,
+    /// The store reports its votes and writes here.
+    pub(super) activity: SharedActivity,
     /// Every user of the log holds a clone. Once all are dropped, the log may be opened again.
     open: watch::Receiver<()>,
 }
@@ -90,7 +88,7 @@ impl ControlStore {
             workers,
             failures,
             saved,
-            writes: Arc::default(),
+            activity: RaftActivity::shared(),
             open,
         };
         (
@@ -113,7 +111,9 @@ impl ControlStore {
         let log = Arc::clone(&self.log);
         let open = self.open.clone();
         let is_write = verb != ErrorVerb::Read;
-        let began = Instant::now();
+        if is_write {
+            self.activity.send_modify(RaftActivity::begin_write);
+        }
         let act = move || {
             let done = act(&mut lock(&log));
             // Release the log here, before `open` signals that it is free: the caller may have
@@ -124,7 +124,7 @@ impl ControlStore {
         };
         let done = self.workers.run(act).await;
         if is_write {
-            lock(&self.writes).note(began.elapsed());
+            self.activity.send_modify(RaftActivity::end_write);
         }
         let failure = match done {
             Ok(Ok(value)) => return Ok(value),
@@ -132,11 +132,6 @@ impl ControlStore {
             Err(broken) => ControlFailure::Broken(broken),
         };
         Err(self.failures.note(subject, verb, failure))
-    }
-
-    /// Returns the median write duration, or `None` until there are enough samples.
-    pub(super) fn typical_write(&self) -> Option<Duration> {
-        lock(&self.writes).typical()
     }
 
     /// Returns the durable vote and commit index of the log.
@@ -261,6 +256,7 @@ impl RaftLogStorage<Types> for ControlStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
+        self.activity.send_modify(|it| it.adopt_vote(*vote));
         let vote = encode(vote);
         self.with(ErrorSubject::Vote, ErrorVerb::Write, move |log| {
             log.save_vote(vote)
@@ -271,8 +267,13 @@ impl RaftLogStorage<Types> for ControlStore {
     async fn read_vote(&mut self) -> Result<Option<Vote>, StorageError> {
         let read = |log: &mut ControlLog| Ok(log.held().vote().map(<[u8]>::to_vec));
         let vote = self.with(ErrorSubject::Vote, ErrorVerb::Read, read).await?;
-        vote.map(|vote| self.decode(ErrorSubject::Vote, &vote))
-            .transpose()
+        let vote: Option<Vote> = vote
+            .map(|vote| self.decode(ErrorSubject::Vote, &vote))
+            .transpose()?;
+        // openraft reads the vote once, when it starts.
+        self.activity
+            .send_modify(|it| it.adopt_vote(vote.unwrap_or_default()));
+        Ok(vote)
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {

@@ -44,8 +44,7 @@ const CHUNK_BYTES: u64 = 512 << 10;
 pub struct RaftSettings {
     /// The folder of the control log.
     pub dir: PathBuf,
-    /// The leader's heartbeat interval; 50 ms by default. On a slow disk, it and the election
-    /// timeout are scaled up.
+    /// The leader's heartbeat interval; 50 ms by default.
     pub heartbeat: Duration,
     /// The range of the election timeout, which is drawn once per process; 150 to 300 ms by
     /// default. A node stands for election after that long without a heartbeat. While the leader's
@@ -53,8 +52,6 @@ pub struct RaftSettings {
     pub election: (Duration, Duration),
     /// Number of commands between snapshots, after which older entries are dropped; 500 by default.
     pub snapshot_every: u64,
-    /// How long a sync of the log takes. If `None`, it is measured on startup.
-    pub sync: Option<Duration>,
 }
 
 impl RaftSettings {
@@ -65,17 +62,6 @@ impl RaftSettings {
             heartbeat: HEARTBEAT_EVERY,
             election: ELECTION_TIMEOUT,
             snapshot_every: 500,
-            sync: None,
-        }
-    }
-
-    /// Scales the heartbeat interval and the election timeout by `times`, for a slow disk.
-    pub(super) fn slowed(self, times: u32) -> Self {
-        let (shortest, longest) = self.election;
-        Self {
-            heartbeat: self.heartbeat * times,
-            election: (shortest * times, longest * times),
-            ..self
         }
     }
 

@@ -5,7 +5,6 @@
 
 use crate::consensus::founder::ClusterBelonging;
 use crate::consensus::high_water::OlderDiskCopy;
-use crate::consensus::lenses::common_version;
 use crate::consensus::log_folder::FOLDER;
 use crate::consensus::{ConsensusMember, not_running};
 use crate::founding_file::load_rulings;
@@ -41,11 +40,6 @@ const ROOM_EVERY: Duration = Duration::from_secs(5);
 /// The error that ended this node's participation in the control plane, temporarily or permanently.
 type ControlPlaneEnd = Arc<dyn Error + Send + Sync>;
 
-/// The control log now syncs much faster or slower than when the control plane was started.
-#[derive(Clone, Copy, Debug, thiserror::Error)]
-#[error("a sync of the control log now takes {0:?}")]
-struct OtherSyncPace(Duration);
-
 /// The founders of a cluster, and the rulings of the cluster that it was restored from, if any.
 type Founding<'a> = (&'a FoundingList, Option<&'a [TimedRuling]>);
 
@@ -58,7 +52,7 @@ impl ConsensusMember {
         data_dir: &Path,
         belonging: &ClusterBelonging,
     ) {
-        let mut settings = RaftSettings::in_dir(data_dir.join(FOLDER));
+        let settings = RaftSettings::in_dir(data_dir.join(FOLDER));
         let rulings = match load_rulings(world.disk.as_ref(), data_dir) {
             Ok(rulings) => rulings,
             Err(error) => return self.node.store.stop_for_good(&error),
@@ -78,14 +72,6 @@ impl ConsensusMember {
                 }
                 Err(end) => end,
             };
-            if let Some(OtherSyncPace(sync)) = end.downcast_ref() {
-                tracing::warn!(
-                    ?sync,
-                    "control plane restarts with timeouts that fit the sync time of its log"
-                );
-                settings.sync = Some(*sync);
-                continue;
-            }
             if is_lost(end.as_ref()) {
                 return self.bar(end.as_ref());
             }
@@ -120,8 +106,7 @@ impl ConsensusMember {
             .map_err(end)
     }
 
-    /// Runs the Raft duties until Raft fails, the disk turns out to be rolled back, or the timeouts
-    /// no longer suit the disk's sync time.
+    /// Runs the Raft duties until Raft fails, or the disk turns out to be rolled back.
     async fn take_part_in(
         &self,
         control: &ControlPlane,
@@ -145,7 +130,6 @@ impl ConsensusMember {
             biased;
             failure = control.failed() => failure as ControlPlaneEnd,
             older = self.until_older(control) => end(older),
-            sync = control.paced_wrongly() => end(OtherSyncPace(sync)),
             ((), (), (), ()) = duties => control.failed().await as ControlPlaneEnd,
         }
     }
@@ -284,11 +268,12 @@ impl ConsensusMember {
             })
             .ok()?;
         if let ControlCommand::Found { rulings, .. } = &mut found {
-            let version = common_version(list.nodes().map(greeting));
+            let announced = list.nodes().map(|node| Some(greeting(node)?.lens_version));
+            let lenses = format.common_lens_version(announced)?;
             match inherited {
                 Some(inherited) => rulings.extend_from_slice(inherited),
-                None if version == Some(LensSettings::FOUNDED.version) => {
-                    *rulings = TimedRuling::founded(format);
+                None if lenses >= LensSettings::FOUNDED.version => {
+                    *rulings = TimedRuling::founded(format, lenses);
                 }
                 None => {}
             }

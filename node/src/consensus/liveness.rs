@@ -3,14 +3,14 @@
 //! It proposes nothing, so it never waits for the control plane that it watches.
 
 use crate::consensus::ConsensusMember;
-use ::cluster::Millis;
 use ::cluster::control::{CommitSample, CommitWatch};
 use ::cluster::findings::Code;
 use ::cluster::founding::FoundingList;
 use ::cluster::timing::{
-    GRACE_AFTER_STALL, QUORUM_UNHEARD_MAX, REMOTE_HEARTBEAT_EVERY, election_backoff, election_time,
-    leader_silence_max,
+    ElectionView, GRACE_AFTER_STALL, QUORUM_UNHEARD_MAX, REMOTE_HEARTBEAT_EVERY,
 };
+use ::cluster::{Millis, NodeId};
+use model::lens::LensVersion;
 use node_raft::{ControlPlane, RaftMetrics};
 use std::time::Duration;
 
@@ -25,8 +25,6 @@ impl ConsensusMember {
         founders: Option<&FoundingList>,
     ) {
         let mut commits = CommitWatch::default();
-        let mut term_since = (control.metrics().term, Millis(0));
-        let mut leaderless_terms = 0;
         let mut next_beat = Millis(0);
         loop {
             let now = self.node.now();
@@ -39,23 +37,20 @@ impl ConsensusMember {
                 .node
                 .farthest_of(&raft.voters)
                 .max(zones.topology.farthest());
-            let may_be_remote = zones.topology.may_be_remote();
-            let silence_max =
-                leader_silence_max(control.heartbeat().into(), farthest, may_be_remote);
+            if !sees_quorum {
+                control.forget_candidacies();
+            }
+            let election = ElectionView {
+                node: self.node.id,
+                activity: control.activity(),
+                silence,
+                farthest,
+                may_be_remote: zones.topology.may_be_remote(),
+                leader_has_own_pace: raft.leader.is_some_and(|leader| self.has_own_pace(leader)),
+            };
             // Elections must be off before a process pause: Raft's timer fires as soon as it ends.
-            let misses_leader =
-                silence >= silence_max && !self.node.has_stalled_since(now - GRACE_AFTER_STALL);
-            if term_since.0 != raft.term {
-                term_since = (raft.term, now);
-                leaderless_terms += 1;
-            }
-            if raft.leader.is_some() || !sees_quorum {
-                leaderless_terms = 0;
-            }
-            let is_electing = now - term_since.1
-                < election_time(farthest, self.node.id, raft.term)
-                    + election_backoff(leaderless_terms);
-            control.allow_elections(sees_quorum && !is_electing && (!is_follower || misses_leader));
+            let has_woken = is_follower && self.node.has_stalled_since(now - GRACE_AFTER_STALL);
+            control.allow_elections(sees_quorum && !has_woken && election.may_stand());
 
             control.beat_by_itself(!zones.saves_traffic);
             if zones.saves_traffic && raft.is_leader && now >= next_beat {
@@ -84,6 +79,14 @@ impl ConsensusMember {
             self.node.store.notice(Code::ControlStalled, stalled);
             tokio::time::sleep(LOOK_EVERY).await;
         }
+    }
+
+    /// Whether a node is alive and may pace its heartbeats by its own disk. The common pace shipped
+    /// with lens version 7, which greetings announce.
+    fn has_own_pace(&self, node: NodeId) -> bool {
+        let announced = self.node.neighbour(node).map(|it| it.lens_version);
+        announced < Some(LensVersion::V7.number())
+            && self.node.view.borrow().alive.contains_key(&node)
     }
 }
 

@@ -1,7 +1,6 @@
 //! Proposes commands to the leader of the control plane, be it this node or another one.
 
 use crate::consensus::{ConsensusMember, not_running};
-use ::cluster::Millis;
 use ::cluster::control::{ClusterSetting, CommandOutcome, ControlCommand};
 use ::cluster::timing::{LEADER_DEADLINE, PROPOSE_DEADLINE, leader_silence_max};
 use api::database::ReadError;
@@ -23,7 +22,7 @@ impl ConsensusMember {
         command: &ControlCommand,
     ) -> Result<CommandOutcome, ReadError> {
         let topology = &self.node.zones().topology;
-        let silence = leader_silence_max(Millis(0), topology.farthest(), topology.may_be_remote());
+        let silence = leader_silence_max(topology.farthest(), topology.may_be_remote());
         let until = self.node.now() + silence + LEADER_DEADLINE.into();
         loop {
             match self.carry_out(command).await {

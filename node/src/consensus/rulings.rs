@@ -7,6 +7,7 @@
 use crate::consensus::ConsensusMember;
 use crate::consensus::curators::curator_rulings;
 use ::cluster::control::{self, CommandOutcome, ControlCommand, ENTRIES_SINCE, RuledSetting};
+use ::cluster::membership::disk_watch::DiskCondition;
 use ::cluster::timing::DECISION_KNOWN_DEADLINE;
 use api::database::{ChangeError, ReadError};
 use api_types::admin::{CurrentAuthorities, DatedRuling, OperatorRuling};
@@ -171,13 +172,16 @@ impl ConsensusMember {
     /// Returns the command that makes rulings final up to this node's closed time, if this node
     /// leads. These time marks thus advance and stop with the frontier.
     ///
+    /// A leader with a sick disk repeats its last mark: only a write that stalls makes it give way.
+    ///
     /// Returns `None` while a log entry is unapplied: without a quorum, marks would only fill the
     /// log.
     pub(super) fn due_mark(&self, raft: &RaftMetrics) -> Option<ControlCommand> {
         let closed = self.node.store.reader().closed();
-        let is_new =
-            self.node.table().is_some() && self.node.control_state().marked() < Some(closed);
-        (is_new && raft.is_leader && raft.last_index == raft.applied_index)
+        let is_new = self.node.control_state().marked() < Some(closed);
+        let is_sick = self.node.store.state.disk_condition() != DiskCondition::Well;
+        let is_due = self.node.table().is_some() && (is_new || (is_sick && raft.voters.len() > 1));
+        (is_due && raft.is_leader && raft.last_index == raft.applied_index)
             .then_some(ControlCommand::Mark(closed))
     }
 }

@@ -4,6 +4,7 @@
 //! setting or another node. The other nodes report it as slow.
 
 use super::change::{findings_at, name_of};
+use super::elections::vote;
 use super::{Scenario, three_nodes};
 use crate::client::{HttpRequest, Workload};
 use crate::cluster::ClusterShape;
@@ -74,12 +75,6 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
         )));
     }
     Ok(())
-}
-
-/// The last vote on the disk of a node.
-fn vote(run: &SimRun, node: usize) -> String {
-    let log = run.cluster.control_log(node).ok().flatten();
-    format!("{:?}", log.map(|log| log.kept.vote))
 }
 
 fn violated(detail: String) -> RunFailure {

@@ -22,6 +22,7 @@ mod away_for_a_week;
 mod bad_network;
 mod calls_are_blocked;
 mod change;
+mod changes_flow_while_a_node_is_down;
 mod clients_hang_up;
 mod clients_read_their_writes;
 mod clock_a_year_ahead;
@@ -32,6 +33,7 @@ mod control_logs_rot;
 mod coordinator_dies;
 mod disk_lost_while_another_is_away;
 mod disks_rot;
+mod elections;
 mod erased_while_an_owner_is_away;
 mod every_change_crossed;
 mod every_copy_is_lost;
@@ -72,6 +74,7 @@ mod rolling_restart;
 mod rolling_upgrade;
 mod rulings_while_leaders_die;
 mod sets_get_another_secret;
+mod sick_disks;
 mod slow_disk;
 mod slow_node;
 mod the_host_sleeps;
@@ -130,6 +133,7 @@ pub const ALL: &[Scenario] = &[
     any_two_nodes_are_destroyed::SCENARIO,
     away_for_a_week::SCENARIO,
     bad_network::SCENARIO,
+    changes_flow_while_a_node_is_down::SCENARIO,
     clients_hang_up::SCENARIO,
     clients_read_their_writes::SCENARIO,
     calls_are_blocked::SCENARIO,
@@ -146,6 +150,9 @@ pub const ALL: &[Scenario] = &[
     every_repair_crossed::SCENARIO,
     everything_within_two_seconds::SCENARIO,
     failing_fsync::SCENARIO,
+    elections::ANY_DISKS,
+    elections::FAST_CANDIDATE,
+    elections::SICK_LEADER,
     feed_survives_fail_over::SCENARIO,
     first_key_during_an_absence::SCENARIO,
     founding::SCENARIO,
@@ -177,6 +184,11 @@ pub const ALL: &[Scenario] = &[
     rolling_upgrade::SCENARIO,
     rulings_while_leaders_die::SCENARIO,
     sets_get_another_secret::SCENARIO,
+    sick_disks::BRIEFLY,
+    sick_disks::CRAWLING,
+    sick_disks::OF_ALL,
+    sick_disks::OF_A_FOLLOWER,
+    sick_disks::OF_THE_LEADER,
     slow_disk::SCENARIO,
     slow_node::SCENARIO,
     the_only_voter_starts_alone::SCENARIO,

@@ -7,7 +7,8 @@
 use cluster::control::{
     ClusterMember, ClusterSettings, CommandOutcome, ControlCommand, ControlState, VersionRange,
 };
-use cluster::{NodeId, NodeKey};
+use cluster::timing::{ElectionView, RAFT_SYNC_ALLOWANCE};
+use cluster::{Millis, NodeId, NodeKey};
 use node_raft::{ControlPlane, ProposeError, RaftAnswer, RaftMetrics, RaftPeers, RaftSettings};
 use node_transport::rpc::CallError;
 use proto::RaftKind;
@@ -21,7 +22,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use storage::disk::DiskCrash;
 use tokio::runtime::{Builder, RngSeed};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 pub(crate) const MS: Duration = Duration::from_millis(1);
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
@@ -93,13 +94,31 @@ impl RaftPeers for WireEnd {
             answer
         };
         Box::pin(async move {
+            // A lost message is noticed at the deadline. One that arrives may wait for the disk.
             let late = sleep(deadline);
-            tokio::select! {
-                biased;
-                Some(answer) = call => Ok(answer),
-                () = late => Err(CallError::Deadline),
+            if let Ok(Some(answer)) = timeout(deadline + RAFT_SYNC_ALLOWANCE, call).await {
+                return Ok(answer);
             }
+            late.await;
+            Err(CallError::Deadline)
         })
+    }
+}
+
+/// Applies a node's rule for standing, which slow disks need. Raft's own timer alone judges the
+/// leader's silence.
+async fn pace_elections(node: NodeId, control: ControlPlane) {
+    loop {
+        let election = ElectionView {
+            node,
+            activity: control.activity(),
+            silence: Millis(u64::MAX),
+            farthest: Millis(0),
+            may_be_remote: false,
+            leader_has_own_pace: false,
+        };
+        control.allow_elections(election.may_stand());
+        sleep(100 * MS).await;
     }
 }
 
@@ -160,6 +179,11 @@ impl RaftGroup {
         };
         for node in group.nodes() {
             group.start(node).await;
+        }
+        if timing != DiskTiming::ORDINARY {
+            for node in group.nodes() {
+                tokio::spawn(pace_elections(node, group.control(node).clone()));
+            }
         }
         for node in group.nodes() {
             group
