@@ -2,14 +2,20 @@
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, client, get, program, signal};
+use host::clock::{NodeClock, SystemClock};
 use node::address_file::PublishedNode;
+use node::serve::Daemon;
+use node::settings::Settings;
+use node_world::World;
 use serde_json::{Value, json};
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, ErrorKind, Write as _};
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Stdio};
+use std::sync::Arc;
+use std::time::Duration;
 
 /// A home folder, in which commands use the database `./db`.
 struct UserHome(tempfile::TempDir);
@@ -27,10 +33,16 @@ impl UserHome {
     }
 
     fn command(&self, line: &str) -> Command {
-        let mut command = Command::new(program());
+        self.command_of(&program(), line)
+    }
+
+    fn command_of(&self, program: &Path, line: &str) -> Command {
+        let mut command = Command::new(program);
         command.args(line.split(' ')).current_dir(&self.0);
         command.env_clear().env("HOME", self.0.path());
-        command.env("STEMEDB_URL", "./db");
+        command
+            .env("STEMEDB_URL", "./db")
+            .env("TMPDIR", self.0.path());
         command
     }
 
@@ -238,11 +250,163 @@ fn nothing_is_created_without_need_or_among_other_files() {
     }
     let refusal = home.refusal("status --url db");
     assert!(refusal.contains("http://") && refusal.contains("./"));
+    for command in [
+        "query a://1 is",
+        "show table",
+        "status",
+        "key list",
+        "learn",
+    ] {
+        assert!(
+            home.refusal(command).contains("there is no folder"),
+            "{command}"
+        );
+    }
     assert_eq!(fs::read_dir(&home.0).unwrap().count(), 1);
     home.run("identity add");
     assert!(home.node().is_none());
     fs::write(home.path("db/local-node/settings.toml"), "zone = '?'").unwrap();
     assert!(home.refusal("status").contains("zone"));
+}
+
+#[test]
+fn a_read_only_folder_is_read_from_a_copy_that_takes_no_writes() {
+    let home = UserHome::new();
+    home.run("assert a://1 is kept");
+    let mut ann = home.agent("ann").initialized();
+    ann.remember("a://2");
+    home.kill_node();
+    let chmod = |mode| fs::set_permissions(home.path("db"), fs::Permissions::from_mode(mode));
+    chmod(0o500).unwrap();
+    assert_eq!(home.run("show table").matches("a://").count(), 2);
+    for command in ["assert a://3 is lost", "agent curator remove me"] {
+        assert!(home.refusal(command).contains("the folder is read-only"));
+    }
+    ann.begin_to_remember("a://3");
+    assert_eq!(ann.read()["result"]["isError"], true);
+    assert!(home.node().is_none());
+
+    chmod(0o700).unwrap();
+    until("the copies are deleted", || {
+        let entries = fs::read_dir(&home.0).unwrap().count();
+        (entries == 1).then_some(()).ok_or(entries)
+    });
+    ann.remember("a://4");
+    assert_eq!(home.run("show table").matches("a://").count(), 3);
+}
+
+#[test]
+#[ignore = "a slow variant"]
+fn on_a_full_or_read_only_disk_a_folder_is_read_and_a_write_names_the_cause() {
+    const SCRIPT: &str = r#"
+        mkdir disk && mount -t tmpfs -o size=400m none disk && cd disk || exit
+        "$0" assert a://1 is kept >/dev/null
+        flock db/local-node/node.lock sh -c "$1" 2>/dev/null
+        "$0" show table 2>/dev/null
+        "$0" assert a://2 is lost
+    "#;
+    for (fault, cause) in [
+        ("cat /dev/zero >filler", "disk has no space left"),
+        ("mount --bind -o ro db db", "the folder is read-only"),
+    ] {
+        let home = UserHome::new();
+        let mut shell = home.command_of(Path::new("unshare"), "--map-root-user --mount sh -c");
+        let output = shell
+            .arg(SCRIPT)
+            .arg(program())
+            .arg(fault)
+            .output()
+            .unwrap();
+        assert!(
+            String::from_utf8_lossy(&output.stdout).contains("kept"),
+            "{output:?}"
+        );
+        assert!(
+            String::from_utf8_lossy(&output.stderr).contains(cause),
+            "{output:?}"
+        );
+    }
+}
+
+#[test]
+fn an_agent_restarts_its_node_after_its_program_was_replaced_or_removed() {
+    let home = UserHome::new();
+    let bin = tempfile::tempdir_in(program().parent().unwrap()).unwrap();
+    let installed = bin.path().join("stemedb");
+    fs::hard_link(program(), &installed).unwrap();
+    let mut ann = FolderUser::start(home.command_of(&installed, "mcp --name ann")).initialized();
+    fs::remove_file(&installed).unwrap();
+    home.kill_node();
+    ann.remember("a://removed");
+    fs::hard_link(program(), &installed).unwrap();
+    home.kill_node();
+    ann.remember("a://replaced");
+    let running = fs::read_link(format!("/proc/{}/exe", home.node().unwrap().urls.pid));
+    assert_eq!(running.unwrap(), installed.canonicalize().unwrap());
+}
+
+#[test]
+#[ignore = "a slow variant"]
+fn a_command_names_the_process_of_a_stopped_node_and_gives_up() {
+    let home = UserHome::new();
+    let mut user = FolderUser::start(home.command("node open db --json"));
+    user.read();
+    let pid = home.node().unwrap().urls.pid;
+    signal(pid, "STOP");
+    let refusal = home.refusal("show table");
+    assert!(refusal.starts_with("Waiting for"), "{refusal}");
+    assert!(refusal.contains(&format!("kill -CONT {pid}")), "{refusal}");
+}
+
+/// The machine's clock, an hour ahead.
+#[derive(Debug)]
+struct ClockAhead(SystemClock);
+
+impl NodeClock for ClockAhead {
+    fn wall_ms(&self) -> u64 {
+        self.0.wall_ms() + 3_600_000
+    }
+
+    fn monotonic(&self) -> Duration {
+        self.0.monotonic()
+    }
+}
+
+#[test]
+fn after_the_clock_is_set_back_a_command_does_not_wait_and_its_advice_works() {
+    let home = UserHome::new();
+    let settings = Settings {
+        data_dir: home.path("db"),
+        bind_addr: ([127, 0, 0, 1], 0).into(),
+        admin_addr: ([127, 0, 0, 1], 0).into(),
+        log_segment_bytes_max: 4 << 20,
+        ..Settings::default()
+    };
+    let world = World {
+        clock: Arc::new(ClockAhead(SystemClock::start())),
+        ..World::machine()
+    };
+    let ahead = Daemon::start_in(&settings, world).unwrap();
+    let url = ahead.client_addr();
+    let admin_url = ahead.admin_addr();
+    for command in ["identity add", "assert a://1 is kept"] {
+        home.run(&format!(
+            "{command} --url http://{url} --admin-url http://{admin_url}"
+        ));
+    }
+    assert_eq!(ahead.stop(), None);
+
+    let refusal = home.refusal("assert a://2 is kept");
+    assert!(
+        !refusal.contains("waited") && !refusal.contains("--accept"),
+        "{refusal}"
+    );
+    assert!(refusal.contains("db/local-node/settings.toml"), "{refusal}");
+    let advice = refusal.split('`').nth(1).unwrap();
+    fs::write(home.path("db/local-node/settings.toml"), advice).unwrap();
+    home.kill_node();
+    home.run("assert a://2 is kept");
+    assert_eq!(home.run("show table").matches("a://").count(), 2);
 }
 
 #[test]

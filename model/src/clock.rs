@@ -43,7 +43,7 @@ pub enum ClockError {
     /// `--accept-clock-jump`.
     #[error(
         "the wall clock diverged from the monotonic clock by {offset_ms} ms, more than \
-         {offset_ms_max} ms; correct it or start with --accept-clock-jump"
+         {offset_ms_max} ms; correct it, or restart the node with the setting accept_clock_jump"
     )]
     Jumped {
         /// Size of the jump in milliseconds; negative if the wall clock went back.
@@ -55,7 +55,7 @@ pub enum ClockError {
     /// `--accept-clock-jump`.
     #[error(
         "the wall clock is {behind_ms} ms behind the ceiling of issued stamps, more than \
-         {offset_ms_max} ms; correct it or start with --accept-clock-jump"
+         {offset_ms_max} ms; correct it, or restart the node with the setting accept_clock_jump"
     )]
     BelowCeiling {
         /// How far the wall clock is behind the ceiling, in milliseconds.

@@ -41,6 +41,7 @@ use arguments::{
 use importer::ImportAction;
 use key::login::LoginPlace;
 pub use key::lookup::machine_key;
+use local::needs::{needs_records, only_inspects};
 use local::takeover::exclusively;
 use local::target::NodeTarget;
 pub use restore::{NodeRestorer, RestoreCommand};
@@ -150,25 +151,35 @@ fn act(
     let target = NodeTarget::new(&at, key_dir.as_deref());
     let keys = target.keys.clone();
     let client = || target.client();
-    let admin = || target.admin();
+    let reader = || target.reader();
+    let inspects = only_inspects(&command);
+    let admin = || match inspects {
+        true => target.inspector(),
+        false => target.admin(),
+    };
+    if needs_records(&command) {
+        target.must_exist()?;
+    }
     match command {
-        Query(it) => it.run(&client()?, &keys, console),
-        Former(Old::Skeptic(it)) => it.run(&client()?, &keys, console),
-        Former(Old::Layered(it)) => it.run(&client()?, &keys, console),
-        Search(it) => it.run(&client()?, &keys, console),
-        Contested(it) => it.run(&client()?, &keys, console),
-        Show(Names(it)) | Former(Old::List(it)) => it.run(&client()?, &keys, console),
-        Show(Table(it)) => it.run(&client()?, console),
-        Show(Changes(it)) => it.run(&client()?, &admin()?, console),
-        Show(Report(it)) | Former(Old::Report(it)) => it.run(&client()?, &keys, console),
-        Show(Constraints(it)) | Former(Old::Constraints(it)) => it.run(&client()?, &keys, console),
-        Show(Trace(it)) | Former(Old::Trace(it)) => it.run(&client()?, console),
-        Show(Feed(it)) | Former(Old::Feed(it)) => it.run(&client()?, &admin()?, &keys, console),
+        Query(it) => it.run(&reader()?, &keys, console),
+        Former(Old::Skeptic(it)) => it.run(&reader()?, &keys, console),
+        Former(Old::Layered(it)) => it.run(&reader()?, &keys, console),
+        Search(it) => it.run(&reader()?, &keys, console),
+        Contested(it) => it.run(&reader()?, &keys, console),
+        Show(Names(it)) | Former(Old::List(it)) => it.run(&reader()?, &keys, console),
+        Show(Table(it)) => it.run(&reader()?, console),
+        Show(Changes(it)) => it.run(&reader()?, console),
+        Show(Report(it)) | Former(Old::Report(it)) => it.run(&reader()?, &keys, console),
+        Show(Constraints(it)) | Former(Old::Constraints(it)) => it.run(&reader()?, &keys, console),
+        Show(Trace(it)) | Former(Old::Trace(it)) => it.run(&reader()?, console),
+        Show(Feed(it)) | Former(Old::Feed(it)) => it.run(&reader()?, &keys, console),
         Show(Completions { shell }) | Former(Old::Completions { shell }) => {
             show::completions::completions(shell, console)
         }
         Show(Manual { folder }) => show::manual::manual(&folder, console),
-        Mcp(it) => it.run(at, &target.writable_keys()?, move || target.client()),
+        Mcp(it) => it.run(at, &target.writable_keys()?, move || {
+            target.lenient_client()
+        }),
 
         Merge(it) => it.run(&at.url, &target, console),
         Assert(it) => it.run(&client()?, &keys, console),
@@ -182,7 +193,7 @@ fn act(
         Record(Add(Epoch(it))) | Former(Old::Epoch(it)) => it.run(&client()?, &keys, console),
         Record(Add(Alias(it))) => it.run(&client()?, &keys, console),
         Record(Value(it)) => it.run(&client()?, &keys, console),
-        Record(Export(it)) | Former(Old::Export(it)) => it.run(&client()?, console),
+        Record(Export(it)) | Former(Old::Export(it)) => it.run(&reader()?, console),
         Record(Verify(it)) | Former(Old::Verify(it)) => {
             it.run(node.verify, node.verify_backup, console)
         }
@@ -191,12 +202,16 @@ fn act(
         Review(it) => it.run(&client()?, &keys, console),
         Decide(it) => it.run(&client()?, &keys, console),
         Learn(it) => it.run(&admin()?, console),
+        Predicate(it) if it.only_reads() => it.run(&reader()?, &keys, console),
         Predicate(it) => it.run(&client()?, &keys, console),
+        CliCommand::Alias(it) if it.only_reads() => it.run(&reader()?, &keys, console),
         CliCommand::Alias(it) => it.run(&client()?, &keys, console),
+        Gold(it @ gold::GoldCommand::List) => it.run(&reader()?, &keys, console),
         Gold(it) => it.run(&client()?, &keys, console),
-        Record(Quarantine(it)) | Former(Old::Quarantine(it)) => {
-            it.run((&client()?, &admin()?), &keys, console)
+        Record(Quarantine(it)) | Former(Old::Quarantine(it)) if it.only_reads() => {
+            it.run(&reader()?, &keys, console)
         }
+        Record(Quarantine(it)) | Former(Old::Quarantine(it)) => it.run(&client()?, &keys, console),
 
         Key(KeyOrLoginCommand::Manage(it)) => it.run(&admin()?, console),
         Key(Login(it)) | Former(Old::Login(it)) => {
@@ -222,7 +237,7 @@ fn act(
 
         Demo(it) => it.run(console),
         Serve(flags) => (node.serve)(node::config::load_quietly(&flags)?.settings),
-        Status(it) => it.run(&client()?, &admin()?, console),
+        Status(it) => it.run(&reader()?, &admin()?, console),
         Node(Init(it)) | Former(Old::Init(it)) => it.run(node.init, node.undo_init, console),
         Node(NodeTaskCommand::Config(it)) | Former(Old::Config(it)) => it.run(console),
         Node(Open(it)) => it.run(&at, key_dir, console),
@@ -233,8 +248,8 @@ fn act(
         }
         Cluster(Keygen(it)) => it.of_cluster().run(&keys, console),
         Cluster(Doctor(it)) | Former(Old::Doctor(it)) => it.run(&admin()?, console),
-        Cluster(Audit(it)) | Former(Old::Audit(it)) => it.run(&client()?, &admin()?, console),
-        Cluster(Bench(it)) | Former(Old::Bench(it)) => it.run(&client()?, console),
+        Cluster(Audit(it)) | Former(Old::Audit(it)) => it.run(&reader()?, &admin()?, console),
+        Cluster(Bench(it)) | Former(Old::Bench(it)) => it.run(&target.lenient_client()?, console),
         Cluster(Sizing(it)) | Former(Old::Sizing(it)) => it.run(console),
         Backup(it) => it.run(&admin()?, console),
         Restore(it) => it.run(node.restore, console),

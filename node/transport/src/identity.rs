@@ -162,13 +162,13 @@ fn read(disk: &dyn Disk, path: &Path) -> Result<Option<String>, IdentityError> {
         path: path.to_owned(),
         source,
     };
-    let file = match disk.open(path) {
+    let bytes = match disk.read_small(path, FILE_BYTES_MAX) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        file => file.map_err(failed)?,
+        Err(error) if error.kind() == io::ErrorKind::FileTooLarge => {
+            return Err(IdentityError::Malformed(path.to_owned()));
+        }
+        bytes => bytes.map_err(failed)?,
     };
-    let length = file.length().map_err(failed)?.min(FILE_BYTES_MAX);
-    let mut bytes = vec![0; usize::try_from(length).unwrap_or_default()];
-    file.read_exact_at(&mut bytes, 0).map_err(failed)?;
     String::from_utf8(bytes)
         .map(Some)
         .or(Err(IdentityError::Malformed(path.to_owned())))

@@ -94,6 +94,23 @@ def test_a_killed_node_comes_back_also_for_a_feed(folder: Path) -> None:
     asyncio.run(use())
 
 
+def test_a_read_only_folder_is_read_and_says_so(
+    folder: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    with Memory(folder) as memory:
+        memory.say("a://1", "is", "kept")
+        kill_node(folder)
+    with (folder / "local-node/node.lock").open() as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+    folder.chmod(0o500)
+    with Memory(folder) as memory:
+        assert [one.subject for one in memory.known("a://")] == ["a://1"]
+        with pytest.raises(StemeError):
+            memory.say("a://2", "is", "lost")
+    folder.chmod(0o700)
+    assert "the folder is read-only" in caplog.text
+
+
 def test_errors_say_what_to_do(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "notes.txt").touch()
     with pytest.raises(StemeError, match="name a new or an empty folder"):

@@ -1,6 +1,7 @@
 //! The background process that the first user of a data folder starts. It runs an ordinary node,
 //! and a thread that stops the node once nobody holds a lease.
 
+use super::copy;
 use super::folder::LocalFolder;
 use super::locks::FolderLock;
 use crate::node::config::load_quietly;
@@ -20,6 +21,8 @@ use terminal::failure::CommandFailure;
 /// commands can reuse it.
 const IDLE_MAX: Duration = Duration::from_secs(3);
 const POLL_EVERY: Duration = Duration::from_millis(100);
+/// How often the node of a temporary copy checks whether its original can have a node again.
+const ORIGINAL_EVERY: Duration = Duration::from_secs(1);
 /// Timeout of the node's shutdown. After it the process exits anyway, and the next start runs
 /// recovery.
 pub(super) const STOP_WAIT_MAX: Duration = Duration::from_secs(15);
@@ -41,15 +44,20 @@ pub(super) fn run(folder: LocalFolder) -> Result<(), CommandFailure> {
     setsid().map_err(|error| CommandFailure::of("cannot detach from the terminal", &error))?;
     let settings = settings(&folder)?;
     let leases = FolderLock::Leases.open(&folder)?;
+    let original = copy::original_of(&folder);
+    let temporary = original.is_some().then(|| folder.path.clone());
     let watch = move || {
-        if let Err(error) = wait_until_idle(&folder, &leases).and_then(|()| stop()) {
+        let waited = wait_until_needless(&folder, &leases, original.as_ref());
+        if let Err(error) = waited.and_then(|()| stop()) {
             tell(folder.unusable(&error));
         }
         std::process::exit(1);
     };
     let thread = std::thread::Builder::new().name("leases".to_owned());
     (thread.spawn(watch)).map_err(|error| CommandFailure::of("cannot start a thread", &error))?;
-    node::serve::serve(settings).map_err(crate::node_failure)
+    node::serve::serve(settings).map_err(crate::node_failure)?;
+    (temporary.map_or(Ok(()), fs::remove_dir_all))
+        .map_err(|error| CommandFailure::of("cannot delete the temporary copy", &error))
 }
 
 fn settings(folder: &LocalFolder) -> Result<Settings, CommandFailure> {
@@ -75,13 +83,21 @@ fn settings(folder: &LocalFolder) -> Result<Settings, CommandFailure> {
 }
 
 /// Blocks until no lease has been held for `IDLE_MAX`. Returns with `leases` locked exclusively, so
-/// that new users wait for this process to exit.
-fn wait_until_idle(folder: &LocalFolder, leases: &File) -> io::Result<()> {
+/// that new users wait for this process to exit. If `folder` is a copy, it also returns once the
+/// `original` can have a node.
+fn wait_until_needless(
+    folder: &LocalFolder,
+    leases: &File,
+    original: Option<&LocalFolder>,
+) -> io::Result<()> {
     let path = folder.state_file(FolderLock::Leases.file_name());
     let mut seen = leases.metadata()?;
     let mut idle = SystemClock::start();
     loop {
-        StopRequest::default().wait(POLL_EVERY);
+        StopRequest::default().wait(original.map_or(POLL_EVERY, |_| ORIGINAL_EVERY));
+        if original.is_some_and(|original| original.start_obstacle().is_none()) {
+            return Ok(());
+        }
         let now = fs::metadata(&path)?;
         if now.ino() != seen.ino() {
             return Err(io::Error::other("it was replaced"));

@@ -8,6 +8,7 @@ use crate::key::lookup::machine_key;
 use node::address_file::PublishedNode;
 use signing::key_folder::write_new;
 use std::fs::{self, DirBuilder, File, Permissions};
+use std::io::{ErrorKind, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -15,8 +16,12 @@ use std::{fmt, io};
 use terminal::failure::CommandFailure;
 
 /// The subfolder for locks, the root key and the log. It is created first, and marks a database.
-const STATE: &str = "local-node";
-const PRIVATE: u32 = 0o700;
+pub(super) const STATE: &str = "local-node";
+pub(super) const SIGNING_KEYS: &str = "signing-keys";
+pub(super) const SETTINGS: &str = "settings.toml";
+pub(super) const PRIVATE: u32 = 0o700;
+/// The free space without which no node is started on a folder.
+const START_BYTES_MIN: usize = 1 << 20;
 /// Timeout for another process to finish setting up the folder.
 const SETUP_WAIT_MAX: Duration = Duration::from_secs(30);
 
@@ -24,6 +29,13 @@ const SETUP_WAIT_MAX: Duration = Duration::from_secs(30);
 #[derive(Clone, Debug)]
 pub(super) struct LocalFolder {
     pub(super) path: PathBuf,
+}
+
+/// Why nothing can be written to a folder.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum WriteObstacle {
+    ReadOnly,
+    NoSpace,
 }
 
 impl LocalFolder {
@@ -53,7 +65,7 @@ impl LocalFolder {
 
     /// The default folder of signing keys.
     pub(super) fn signing_keys(&self) -> PathBuf {
-        self.path.join("signing-keys")
+        self.path.join(SIGNING_KEYS)
     }
 
     /// The file of the root key, which makes the node require access keys. `None` for a folder that
@@ -69,7 +81,7 @@ impl LocalFolder {
 
     /// The user's settings for the node, if there are any.
     pub(super) fn settings(&self) -> Option<PathBuf> {
-        Some(self.state_file("settings.toml")).filter(|file| file.exists())
+        Some(self.state_file(SETTINGS)).filter(|file| file.exists())
     }
 
     pub(super) fn state_file(&self, name: &str) -> PathBuf {
@@ -78,6 +90,52 @@ impl LocalFolder {
 
     pub(super) fn running_node(&self) -> Result<Option<PublishedNode>, CommandFailure> {
         PublishedNode::find(&self.path).map_err(|error| self.unusable(&error))
+    }
+
+    /// Fails if the folder is missing: its name is then probably mistyped.
+    pub(super) fn must_exist(&self) -> Result<(), CommandFailure> {
+        match self
+            .path
+            .try_exists()
+            .map_err(|error| self.unusable(&error))?
+        {
+            true => Ok(()),
+            false => Err(CommandFailure::Usage(format!(
+                "there is no folder {self}: check --url, or create a database by writing to it"
+            ))),
+        }
+    }
+
+    /// Why no node can be started on the folder's database, if it has one and no node is running.
+    pub(super) fn start_obstacle(&self) -> Option<WriteObstacle> {
+        let is_at_rest = self.has_node() && matches!(self.running_node(), Ok(None));
+        is_at_rest.then(|| self.write_obstacle(START_BYTES_MIN))?
+    }
+
+    /// Why `bytes` cannot be written to the folder. It tries, since free space says nothing about
+    /// quotas. Other errors are left to the operation that meets them.
+    pub(super) fn write_obstacle(&self, bytes: usize) -> Option<WriteObstacle> {
+        // The superuser could write in spite of the mode, but the owner's intent is clear.
+        if fs::metadata(&self.path).ok()?.permissions().readonly() {
+            return Some(WriteObstacle::ReadOnly);
+        }
+        let probe = tempfile::tempfile_in(&self.path);
+        let kind = probe
+            .and_then(|mut file| file.write_all(&vec![1; bytes]))
+            .err()?
+            .kind();
+        if matches!(kind, ErrorKind::StorageFull | ErrorKind::QuotaExceeded) {
+            return Some(WriteObstacle::NoSpace);
+        }
+        matches!(
+            kind,
+            ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem
+        )
+        .then_some(WriteObstacle::ReadOnly)
+    }
+
+    pub(super) fn unwritable(&self, obstacle: WriteObstacle) -> CommandFailure {
+        CommandFailure::Failed(format!("cannot write to {self}: {obstacle}"))
     }
 
     /// Sets the folder up as a database if necessary. Returns the held [`FolderLock::Setup`] lock.
@@ -120,6 +178,15 @@ impl LocalFolder {
 
     pub(super) fn unusable(&self, error: &io::Error) -> CommandFailure {
         CommandFailure::of(format!("cannot use the folder {self}"), error)
+    }
+}
+
+impl fmt::Display for WriteObstacle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::ReadOnly => "the folder is read-only",
+            Self::NoSpace => "the folder's disk has no space left",
+        })
     }
 }
 

@@ -1,10 +1,11 @@
 //! A lease that keeps the node of a data folder running.
 
 use super::background::STOP_WAIT_MAX;
-use super::folder::LocalFolder;
+use super::folder::{LocalFolder, WriteObstacle};
 use super::locks::FolderLock;
+use super::readiness::{FolderReadiness, wait_until_ready};
 use super::waiting::wait_for;
-use super::{curators, launch};
+use super::{copy, curators, launch};
 use crate::key::lookup::machine_key;
 use model::AgentId;
 use node::address_file::PublishedNode;
@@ -19,9 +20,6 @@ use terminal::connection::NodeArguments;
 use terminal::console::warn;
 use terminal::failure::CommandFailure;
 
-/// How long to wait for the node to be ready. The command then runs anyway, so that `status` can
-/// show the problem.
-const READY_WAIT_MAX: Duration = Duration::from_secs(30);
 /// How long to wait for a lease while the folder's previous node shuts down.
 const LEASE_WAIT_MAX: Duration = STOP_WAIT_MAX.saturating_mul(2);
 
@@ -29,10 +27,23 @@ const LEASE_WAIT_MAX: Duration = STOP_WAIT_MAX.saturating_mul(2);
 #[derive(Debug)]
 pub(super) struct NodeLease {
     pub(super) node: PublishedNode,
+    /// The access key for the client listener.
     pub(super) key: AccessKey,
-    /// The canonical path of the node's data folder.
+    /// Why the node runs on a temporary copy, if it does. `key` then allows no writes.
+    obstacle: Option<WriteObstacle>,
+    /// The access key with all rights.
+    machine_key: AccessKey,
+    /// The canonical path of the data folder that the user named.
     name: String,
     _lock: File,
+}
+
+/// Whether a command may change the database in a folder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum FolderAccess {
+    /// The command can do without writes, so a temporary copy will serve.
+    Read,
+    Write,
 }
 
 impl NodeLease {
@@ -40,39 +51,87 @@ impl NodeLease {
     /// default key in `keys` a curator.
     pub(super) fn take(
         folder: &LocalFolder,
+        access: FolderAccess,
         at: &NodeArguments,
         keys: &Path,
     ) -> Result<Arc<Self>, CommandFailure> {
+        if let Some(obstacle) = folder.start_obstacle() {
+            return match access {
+                FolderAccess::Read => Self::of_copy(folder, obstacle, at),
+                FolderAccess::Write => Err(folder.unwritable(obstacle)),
+            };
+        }
         let setup = folder.create()?;
         let user = default_agent(keys)?;
         drop(setup);
-        let lease = Self::of_listening_node(folder)?;
+        let lease = Arc::new(Self::of_listening_node(folder)?);
         match lease.prepare(folder, at, user) {
-            Ok(()) => Ok(lease),
             // The node exited just after it was found, so try once more.
             Err(_) if !lease.is_running() => {
-                let lease = Self::of_listening_node(folder)?;
+                let lease = Arc::new(Self::of_listening_node(folder)?);
                 lease.prepare(folder, at, user).map(|()| lease)
             }
-            Err(failure) => {
-                warn(&failure.to_string());
-                Ok(lease)
-            }
+            prepared => prepared.map(|()| lease),
         }
     }
 
-    /// Creates a client with full rights for one of the node's listeners. The client keeps the
-    /// lease alive.
+    /// Whether the node is running, and allows `access`.
+    pub(super) fn serves(&self, access: FolderAccess) -> bool {
+        self.is_running() && (access == FolderAccess::Read || self.obstacle.is_none())
+    }
+
+    /// Creates a client of the client listener, which keeps the lease alive.
     pub(super) fn client(
         self: &Arc<Self>,
         at: &NodeArguments,
-        url: &str,
     ) -> Result<NodeClient, CommandFailure> {
-        let client = at.client(url)?.with_key(Some(self.key.clone()));
+        let client = at
+            .client(&self.node.urls.url)?
+            .with_key(Some(self.key.clone()));
         Ok(client.bound_to(Arc::<Self>::clone(self)))
     }
 
-    fn of_listening_node(folder: &LocalFolder) -> Result<Arc<Self>, CommandFailure> {
+    /// Creates a client of the admin listener, which has all rights and keeps the lease alive.
+    pub(super) fn admin(
+        self: &Arc<Self>,
+        at: &NodeArguments,
+    ) -> Result<NodeClient, CommandFailure> {
+        Ok(self.unbound_admin(at)?.bound_to(Arc::<Self>::clone(self)))
+    }
+
+    fn unbound_admin(&self, at: &NodeArguments) -> Result<NodeClient, CommandFailure> {
+        let admin = at.client(&self.node.urls.admin_url)?;
+        Ok(admin.with_key(Some(self.machine_key.clone())))
+    }
+
+    fn of_copy(
+        original: &LocalFolder,
+        obstacle: WriteObstacle,
+        at: &NodeArguments,
+    ) -> Result<Arc<Self>, CommandFailure> {
+        let mut temporary = copy::make(original, obstacle)?;
+        let lease = Self::of_listening_node(&LocalFolder {
+            path: temporary.path().to_owned(),
+        })?;
+        temporary.disable_cleanup(true); // the node deletes the copy
+        warn(&format!(
+            "reading a temporary copy of {original}: {obstacle}"
+        ));
+        let admin = lease.unbound_admin(at)?;
+        if let FolderReadiness::Unready(why) =
+            wait_until_ready(original, &lease.node, admin.clone())?
+        {
+            warn(&why);
+        }
+        Ok(Arc::new(Self {
+            key: copy::reading_key(&admin, obstacle)?,
+            obstacle: Some(obstacle),
+            name: canonical_name(original)?,
+            ..lease
+        }))
+    }
+
+    fn of_listening_node(folder: &LocalFolder) -> Result<Self, CommandFailure> {
         let what = format!("the last node on {folder} to stop");
         let mut lock = wait_for(&what, LEASE_WAIT_MAX, || {
             FolderLock::Leases.try_take(folder)
@@ -82,29 +141,36 @@ impl NodeLease {
         let key = machine_key(&folder.path).ok_or_else(|| {
             CommandFailure::Failed(format!("cannot read the key of the node on {folder}"))
         })?;
-        let path = (folder.path.canonicalize()).map_err(|error| folder.unusable(&error))?;
-        Ok(Arc::new(Self {
+        Ok(Self {
             node,
-            key,
-            name: path.display().to_string(),
+            key: key.clone(),
+            obstacle: None,
+            machine_key: key,
+            name: canonical_name(folder)?,
             _lock: lock,
-        }))
+        })
     }
 
+    /// Waits for the node, and appoints `user`. Fails only if the node is gone or silent.
     fn prepare(
         self: &Arc<Self>,
         folder: &LocalFolder,
         at: &NodeArguments,
         user: AgentId,
     ) -> Result<(), CommandFailure> {
-        let admin = self.client(at, &self.node.urls.admin_url)?;
-        let what = format!("the node on {folder} to be ready");
-        wait_for(&what, READY_WAIT_MAX, || {
-            Ok(admin.get("/v1/ready", &[])?.is_success().then_some(()))
-        })?;
-        curators::appoint(folder, &admin, user).map_err(|error| {
-            CommandFailure::of("cannot grant the curator role to the default key", &error)
-        })
+        let admin = self.admin(at)?;
+        if let FolderReadiness::Unready(why) = wait_until_ready(folder, &self.node, admin.clone())?
+        {
+            warn(&why);
+        } else if let Err(error) = curators::appoint(folder, &admin, user) {
+            let failure =
+                CommandFailure::of("cannot grant the curator role to the default key", &error);
+            if !self.is_running() {
+                return Err(failure);
+            }
+            warn(&failure.to_string());
+        }
+        Ok(())
     }
 }
 
@@ -116,6 +182,11 @@ impl TransientNode for NodeLease {
     fn is_running(&self) -> bool {
         self.node.is_running()
     }
+}
+
+fn canonical_name(folder: &LocalFolder) -> Result<String, CommandFailure> {
+    let path = (folder.path.canonicalize()).map_err(|error| folder.unusable(&error))?;
+    Ok(path.display().to_string())
 }
 
 /// The agent of the default key, which is created on first use.

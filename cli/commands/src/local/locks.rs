@@ -29,7 +29,11 @@ impl FolderLock {
     pub(super) fn open(self, folder: &LocalFolder) -> Result<File, CommandFailure> {
         let mut options = File::options();
         options.read(true).write(true).create(true).truncate(false);
-        let file = options.open(folder.state_file(self.file_name()));
+        let path = folder.state_file(self.file_name());
+        // A file in a read-only folder can still be locked.
+        let file = options
+            .open(&path)
+            .or_else(|error| File::open(&path).or(Err(error)));
         file.map_err(|error| folder.unusable(&error))
     }
 

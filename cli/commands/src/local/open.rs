@@ -3,7 +3,7 @@
 //! The command exits when the node does, so the printed address is valid while the command runs.
 
 use super::folder::LocalFolder;
-use super::lease::NodeLease;
+use super::lease::{FolderAccess, NodeLease};
 use super::{background, curators};
 use model::AgentId;
 use serde_json::json;
@@ -40,10 +40,13 @@ impl OpenCommand {
             return background::run(folder);
         }
         let keys = key_dir.unwrap_or_else(|| folder.signing_keys());
-        let lease = NodeLease::take(&folder, at, &keys)?;
+        let access = self
+            .curator
+            .map_or(FolderAccess::Read, |_| FolderAccess::Write);
+        let lease = NodeLease::take(&folder, access, at, &keys)?;
         let urls = &lease.node.urls;
         if let Some(agent) = self.curator {
-            curators::appoint(&folder, &lease.client(at, &urls.admin_url)?, agent)?;
+            curators::appoint(&folder, &lease.admin(at)?, agent)?;
         }
         let header = lease.key.header();
         let key = header.trim_start_matches("Bearer ");

@@ -18,7 +18,7 @@ pub(crate) fn exclusively<T>(
     let folder = LocalFolder {
         path: settings.data_dir.clone(),
     };
-    // No lock is needed if the folder never had a background node, or is a read-only copy.
+    // No lock is needed if the folder never had a background node, or its lock is unreadable.
     let has_lock = folder.state_file(FolderLock::Node.file_name()).exists();
     if !has_lock || FolderLock::Node.open(&folder).is_err() {
         return work(settings).map_err(crate::node_failure);

@@ -1,12 +1,11 @@
 //! The target of `--url`: a node's address, or a data folder.
 
 use super::folder::LocalFolder;
-use super::lease::NodeLease;
+use super::lease::{FolderAccess, NodeLease};
 use crate::key::lookup::find_key;
-use node::address_file::ListenerUrls;
 use signing::key_folder::KeyFolder;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use stemedb_client::NodeClient;
 use terminal::connection::NodeArguments;
 use terminal::failure::CommandFailure;
@@ -19,6 +18,8 @@ pub(crate) struct NodeTarget {
     at: NodeArguments,
     folder: Option<LocalFolder>,
     lease: Mutex<Option<Arc<NodeLease>>>,
+    /// The client of `--url`. It is kept so that the MCP server remembers a failover.
+    remote: OnceLock<NodeClient>,
 }
 
 impl NodeTarget {
@@ -35,23 +36,75 @@ impl NodeTarget {
             at: at.clone(),
             folder,
             lease: Mutex::default(),
+            remote: OnceLock::new(),
         }
     }
 
-    /// A client of the node's client listener, with the user's access key.
+    /// A client of the node's client listener, with the user's access key. Its reads are current
+    /// or fail, so a command may write on the strength of them.
     pub(crate) fn client(&self) -> Result<NodeClient, CommandFailure> {
-        self.reach(&self.at.url, |urls| &urls.url)
+        Ok(self.client_for(FolderAccess::Write)?.reading_current())
+    }
+
+    /// A client for commands that never write. It accepts stale answers, with a warning.
+    pub(crate) fn reader(&self) -> Result<NodeClient, CommandFailure> {
+        self.must_exist()?;
+        self.lenient_client()
+    }
+
+    /// A client for programs that read and may write. It accepts stale answers, and opens a
+    /// read-only folder, where its writes then fail.
+    pub(crate) fn lenient_client(&self) -> Result<NodeClient, CommandFailure> {
+        self.client_for(FolderAccess::Read)
     }
 
     /// A client of the node's admin listener, with the user's access key.
     pub(crate) fn admin(&self) -> Result<NodeClient, CommandFailure> {
-        self.reach(&self.at.admin_url, |urls| &urls.admin_url)
+        self.admin_for(FolderAccess::Write)
+    }
+
+    /// A client of the admin listener for commands that change nothing.
+    pub(crate) fn inspector(&self) -> Result<NodeClient, CommandFailure> {
+        self.must_exist()?;
+        self.admin_for(FolderAccess::Read)
+    }
+
+    /// Fails if the target is a missing folder. For commands that have no use for a new database.
+    pub(crate) fn must_exist(&self) -> Result<(), CommandFailure> {
+        self.folder.iter().try_for_each(LocalFolder::must_exist)
+    }
+
+    fn client_for(&self, access: FolderAccess) -> Result<NodeClient, CommandFailure> {
+        if let Some(folder) = &self.folder {
+            return self.lease(folder, access)?.client(&self.at);
+        }
+        if let Some(client) = self.remote.get() {
+            return self.with_key(client.clone());
+        }
+        let mut client = self.at.client(&self.at.url)?;
+        // A wrong --admin-url must not stop a command that can do without it.
+        if !self.at.is_admin_unrelated
+            && let Ok(admin) = self.admin()
+        {
+            client = client.learning_from(admin);
+        }
+        self.with_key(self.remote.get_or_init(|| client).clone())
+    }
+
+    fn admin_for(&self, access: FolderAccess) -> Result<NodeClient, CommandFailure> {
+        let admin = match &self.folder {
+            Some(folder) => self.lease(folder, access)?.admin(&self.at)?,
+            None => self.with_key(self.at.client(&self.at.admin_url)?)?,
+        };
+        Ok(admin.reading_current())
     }
 
     /// Returns the key folder after setting up the data folder, if any. For commands that write
     /// keys before they contact the node.
     pub(crate) fn writable_keys(&self) -> Result<PathBuf, CommandFailure> {
-        if let Some(folder) = &self.folder {
+        if let Some(folder) = &self.folder
+            && folder.start_obstacle().is_none()
+        {
             folder.create()?;
         }
         Ok(self.keys.clone())
@@ -63,21 +116,21 @@ impl NodeTarget {
         (self.folder.as_ref()).map_or_else(|| self.keys.clone(), LocalFolder::signing_keys)
     }
 
-    fn reach(
+    fn with_key(&self, client: NodeClient) -> Result<NodeClient, CommandFailure> {
+        let key = find_key(&self.at, client.address(), &self.keys)?;
+        Ok(client.with_key(key))
+    }
+
+    fn lease(
         &self,
-        address: &str,
-        listener: fn(&ListenerUrls) -> &String,
-    ) -> Result<NodeClient, CommandFailure> {
-        let Some(folder) = &self.folder else {
-            let key = find_key(&self.at, address, &self.keys)?;
-            return Ok(self.at.client(address)?.with_key(key));
-        };
+        folder: &LocalFolder,
+        access: FolderAccess,
+    ) -> Result<Arc<NodeLease>, CommandFailure> {
         let mut held = host::lock(&self.lease);
-        let lease = match held.take().filter(|lease| lease.node.is_running()) {
+        let lease = match held.take().filter(|lease| lease.serves(access)) {
             Some(lease) => lease,
-            None => NodeLease::take(folder, &self.at, &self.keys)?,
+            None => NodeLease::take(folder, access, &self.at, &self.keys)?,
         };
-        let lease = held.insert(lease);
-        lease.client(&self.at, listener(&lease.node.urls))
+        Ok(Arc::clone(held.insert(lease)))
     }
 }

@@ -3,13 +3,13 @@
 use host::clock::{NodeClock as _, SystemClock};
 use host::stop::StopRequest;
 use std::time::Duration;
-use terminal::console::tell;
 use terminal::failure::CommandFailure;
+use terminal::waiting::tell_of_wait;
 
 const PAUSE_MIN: Duration = Duration::from_millis(5);
 const PAUSE_MAX: Duration = Duration::from_millis(100);
 /// Waiting time after which a notice is printed to standard error.
-const SILENCE_MAX: Duration = Duration::from_secs(5);
+pub(super) const SILENCE_MAX: Duration = Duration::from_secs(4);
 
 /// Calls `poll` until it returns a value, fails, or `limit` passes. `what` completes the message
 /// "waiting for …".
@@ -19,7 +19,6 @@ pub(super) fn wait_for<T>(
     mut poll: impl FnMut() -> Result<Option<T>, CommandFailure>,
 ) -> Result<T, CommandFailure> {
     let clock = SystemClock::start();
-    let mut is_explained = false;
     loop {
         if let Some(found) = poll()? {
             return Ok(found);
@@ -29,9 +28,8 @@ pub(super) fn wait_for<T>(
             let message = format!("waited {} s for {what}", limit.as_secs());
             return Err(CommandFailure::Failed(message));
         }
-        if waited > SILENCE_MAX && !is_explained {
-            tell(format_args!("Waiting for {what}"));
-            is_explained = true;
+        if waited > SILENCE_MAX {
+            tell_of_wait(what);
         }
         StopRequest::default().wait((waited / 20).clamp(PAUSE_MIN, PAUSE_MAX));
     }

@@ -3,21 +3,27 @@
 from __future__ import annotations
 
 import asyncio
+import io
 import json
+import logging
 import os
 import selectors
 import shutil
 import subprocess
 import threading
+import time
 import weakref
 from contextlib import suppress
 from importlib import metadata
 from pathlib import Path
+from typing import IO
 
 from stemedb.errors import StemeError, UnavailableError
 
 _OPEN_WAIT_S_MAX = 300
 """Longer than the program's own limits, whose errors say more."""
+_FAILURE_PREFIX = b"stemedb: "
+_LOG = logging.getLogger("stemedb")
 
 
 def is_path(name: object) -> bool:
@@ -64,13 +70,11 @@ class Lease:
         self._output = process.stdout
         self.close = weakref.finalize(self, _end, process)
         self.close.atexit = False  # other handlers may still write
-        if not self._is_readable(_OPEN_WAIT_S_MAX):
+        try:
+            line = _first_line(folder, process.stdout, process.stderr)
+        except BaseException:
             self.close()
-            raise UnavailableError(f"{folder} did not open within {_OPEN_WAIT_S_MAX} s")
-        if not (line := self._output.readline()):
-            why = process.stderr.read().decode(errors="replace").strip()
-            self.close()
-            raise StemeError(why.removeprefix("stemedb: ") or f"cannot open {folder}")
+            raise
         opened = json.loads(line)
         self.url: str = opened["url"]
         self.access_key: str = opened["access_key"]
@@ -79,12 +83,7 @@ class Lease:
 
     def has_ended(self) -> bool:
         """Tell whether the address is void. Unlike an exit status, a fork sees this, too."""
-        return self._output.closed or self._is_readable(0)
-
-    def _is_readable(self, wait_s: float) -> bool:
-        with selectors.DefaultSelector() as selector:
-            selector.register(self._output, selectors.EVENT_READ)
-            return bool(selector.select(wait_s))
+        return self._output.closed or bool(_readable([self._output], 0))
 
 
 class LocalNode:
@@ -121,6 +120,31 @@ class LocalNode:
                 raise StemeError("this memory is closed")
             if self.lease.has_ended():
                 self.lease = Lease(self.lease.folder)
+
+
+def _first_line(folder: str, output: IO[bytes], errors: IO[bytes]) -> bytes:
+    """Wait for the program's answer. Meanwhile log its notices, such as what it waits for."""
+    deadline = time.monotonic() + _OPEN_WAIT_S_MAX
+    unlogged = b""
+    while ready := _readable([output, errors], deadline - time.monotonic()):
+        if errors in ready and (text := os.read(errors.fileno(), io.DEFAULT_BUFFER_SIZE)):
+            unlogged += text
+            while b"\n" in unlogged and not unlogged.startswith(_FAILURE_PREFIX):
+                notice, unlogged = unlogged.split(b"\n", 1)
+                _LOG.warning("%s", notice.decode(errors="replace"))
+        elif line := output.readline():
+            return line
+        else:
+            why = (unlogged + errors.read()).removeprefix(_FAILURE_PREFIX)
+            raise StemeError(why.decode(errors="replace").strip() or f"cannot open {folder}")
+    raise UnavailableError(f"{folder} did not open within {_OPEN_WAIT_S_MAX} s")
+
+
+def _readable(pipes: list[IO[bytes]], wait_s: float) -> list[IO[bytes]]:
+    with selectors.DefaultSelector() as selector:
+        for pipe in pipes:
+            selector.register(pipe, selectors.EVENT_READ, pipe)
+        return [key.data for key, _ in selector.select(wait_s)]
 
 
 def _end(process: subprocess.Popen[bytes]) -> None:
