@@ -127,6 +127,7 @@ runbooks *args:
 # alert rules with their tests, dashboards, and whether every metric they name exists
 monitoring *args:
     tests/trials/prometheus/check.py {{args}}
+    .ci/full missed-scrapes
 
 # Needs chromium, and what cli/tests/support/issuer.txt lists.
 # the console in a real browser, with a login

@@ -1,9 +1,11 @@
 # Alerts have two severities: `page` should wake someone, and `ticket` can wait until morning.
 #
-# Each cause raises one alert. `unless ... ALERTS{...}` suppresses an alert while a more serious one
-# that explains it is active. Without an `alertstate` matcher, suppression starts as soon as the
-# more serious alert is pending. The order of the rules therefore matters, so they are all in one
-# group, which Prometheus evaluates in order.
+# `unless ... ALERTS{...}` suppresses an alert while a more serious one that explains it fires. The
+# order of the rules therefore matters, so they are all in one group, which Prometheus evaluates in
+# order.
+#
+# A missed scrape must not restart a `for` timer, because a sick node misses scrapes. So rules read
+# a gauge's last value of two minutes, and an alert that is only pending suppresses nothing.
 
 groups:
   - name: stemedb-alerts
@@ -27,7 +29,7 @@ groups:
       # If Prometheus cannot reach the zone either, StemeDBNodeDown fires for its nodes instead.
       - alert: StemeDBZoneCutOff
         expr: |
-          count(count by (node) (stemedb_findings{code="zone_cut_off"}))
+          count(count by (node) (instance:stemedb_findings:last{code="zone_cut_off"}))
           unless on () ALERTS{alertname="StemeDBNoLeader", alertstate="firing"}
         for: 1m
         labels:
@@ -42,8 +44,8 @@ groups:
       - alert: StemeDBControlStalled
         expr: |
           count(
-            stemedb_findings{code="control_stalled"}
-            unless on (instance) stemedb_findings{code="zone_cut_off"}
+            instance:stemedb_findings:last{code="control_stalled"}
+            unless on (instance) instance:stemedb_findings:last{code=~"zone_cut_off|disk_stalled"}
           )
           unless on () ALERTS{alertname="StemeDBNoLeader", alertstate="firing"}
         for: 2m
@@ -54,6 +56,17 @@ groups:
           impact: A key that is revoked may keep working. Nodes and settings cannot be changed.
           runbook: '{{ $externalLabels.runbooks }}/lost-quorum.md'
 
+      # This also fires if all disks hang, in which case the nodes stay ready.
+      - alert: StemeDBDiskStalled
+        expr: max by (instance) (instance:stemedb_findings:last{code="disk_stalled"})
+        for: 1m
+        labels:
+          severity: page
+        annotations:
+          summary: The disk of {{ $labels.instance }} does not respond
+          impact: The node stores nothing. The others answer for it, if their disks work.
+          runbook: '{{ $externalLabels.runbooks }}/high-replication-lag.md'
+
       # The delay allows for a restart, which takes seconds, or a reboot, which takes two minutes.
       # A pending pod has no address, and so no `up`. It shows when a node misses a member, and
       # knows of more nodes than Prometheus has targets.
@@ -61,10 +74,11 @@ groups:
         expr: |
           (
             (up{job="stemedb"} == 0 or stemedb_ready == 0)
-            unless on (instance) stemedb_findings{code="zone_cut_off"}
+            unless on (instance) instance:stemedb_findings:last{code="zone_cut_off"}
+            unless on (instance) ALERTS{alertname="StemeDBDiskStalled", alertstate="firing"}
             or max(
-              count by (instance) (stemedb_findings{code=~"node_down|node_unheard"})
-              + on (instance) stemedb_members{state="alive"} + 1
+              count by (instance) (instance:stemedb_findings:last{code=~"node_down|node_unheard"})
+              + max by (instance) (last_over_time(stemedb_members{state="alive"}[2m])) + 1
             ) > count(up{job="stemedb"})
           )
           unless on () ALERTS{alertname="StemeDBNoLeader", alertstate="firing"}
@@ -80,11 +94,30 @@ groups:
             writes.
           runbook: '{{ $externalLabels.runbooks }}/server-wont-start.md'
 
+      # A node that keeps coming back never fires StemeDBNodeDown. Two reboots, or a missed scrape
+      # now and then, stay below these thresholds.
+      - alert: StemeDBNodeFlapping
+        expr: |
+          (
+            1 - avg_over_time(instance:stemedb_available:bool[15m]) > 0.2
+            and resets(instance:stemedb_available:bool[15m]) >= 3
+          )
+          unless on (instance) ALERTS{
+            alertname=~"StemeDB(NodeDown|DiskStalled)", alertstate="firing"
+          }
+        for: 1m
+        labels:
+          severity: page
+        annotations:
+          summary: '{{ $labels.instance }} is down or not ready again and again'
+          impact: Requests to it fail or wait, and its records have one copy less each time.
+          runbook: '{{ $externalLabels.runbooks }}/server-wont-start.md'
+
       # At an offset of 10 s (`clock_offset_max_ms`) a node refuses writes and is not ready. The
       # alert blames the node with the largest offset.
       - alert: StemeDBClockSkew
         expr: |
-          max(abs(stemedb_clock_offset_seconds)) > 1
+          max(abs(last_over_time(stemedb_clock_offset_seconds[2m]))) > 1
           unless on () ALERTS{alertname="StemeDBNodeDown", alertstate="firing"}
         for: 10m
         labels:
@@ -92,7 +125,7 @@ groups:
         annotations:
           summary: >-
             The clock of
-            {{ range query "topk(1, abs(stemedb_clock_offset_seconds))"
+            {{ range query "topk(1, abs(last_over_time(stemedb_clock_offset_seconds[2m])))"
             }}{{ .Labels.instance }}{{ end }}
             is {{ $value | humanizeDuration }} off
           impact: It stamps records with a wrong time, and from 10 s on it refuses writes.
@@ -115,7 +148,7 @@ groups:
             alertname=~"StemeDB(NoLeader|NodeDown|DiskFull|ReplicationLagHigh|UnderReplicated)",
             alertstate="firing"
           }
-          unless on () ALERTS{alertname="StemeDBZoneCutOff", alertstate="firing"}
+          unless on () ALERTS{alertname=~"StemeDB(ZoneCutOff|DiskStalled)", alertstate="firing"}
         for: 5m
         labels:
           severity: ticket
@@ -127,7 +160,7 @@ groups:
           runbook: '{{ $externalLabels.runbooks }}/server-wont-start.md'
 
       - alert: StemeDBDiskFull
-        expr: stemedb_disk_full == 1
+        expr: last_over_time(stemedb_disk_full[2m]) == 1
         for: 1m
         labels:
           severity: page
@@ -140,7 +173,10 @@ groups:
       # lag between zones. The threshold is half of the default `--zone-lag-max`.
       - alert: StemeDBZoneLag
         expr: |
-          max(max_over_time(stemedb_zone_backlog_seconds[1m])) > 5
+          max(
+            max_over_time(stemedb_zone_backlog_seconds[1m])
+            or last_over_time(stemedb_zone_backlog_seconds[2m])
+          ) > 5
           unless on () ALERTS{alertname=~"StemeDB(NoLeader|ZoneCutOff)", alertstate="firing"}
         for: 3m
         labels:
@@ -153,10 +189,15 @@ groups:
       # -- replication: these alerts are suppressed while a node is down or refuses writes, and
       # their `for` timers start over when it recovers
 
+      # With the median, a node that catches up for a moment does not restart the timer.
       - alert: StemeDBReplicationLagHigh
         expr: |
-          peer:replication_lag_seconds:max > 10
-          unless on () ALERTS{alertname=~"StemeDB(NoLeader|ZoneCutOff|NodeDown|DiskFull)"}
+          max_over_time(peer:replication_lag_seconds:max[1m])
+          and quantile_over_time(0.5, peer:replication_lag_seconds:max[1m]) > 10
+          unless on () cluster:stemedb_dead_nodes:count
+          unless on () ALERTS{
+            alertname=~"StemeDB(NoLeader|ZoneCutOff|NodeDown|DiskFull)", alertstate="firing"
+          }
         for: 3m
         labels:
           severity: page
@@ -171,7 +212,10 @@ groups:
       - alert: StemeDBReplicationLag
         expr: |
           max_over_time(peer:replication_lag_seconds:max[2m]) > 5
-          unless on () ALERTS{alertname=~"StemeDB(NoLeader|ZoneCutOff|NodeDown|DiskFull)"}
+          unless on () cluster:stemedb_dead_nodes:count
+          unless on () ALERTS{
+            alertname=~"StemeDB(NoLeader|ZoneCutOff|NodeDown|DiskFull)", alertstate="firing"
+          }
           unless on (peer) ALERTS{alertname="StemeDBReplicationLagHigh", alertstate="firing"}
         for: 10m
         labels:
@@ -186,7 +230,10 @@ groups:
       - alert: StemeDBUnderReplicated
         expr: |
           cluster:stemedb_under_replicated_records:sum > 10 * cluster:stemedb_assertions:rate5m
-          unless on () ALERTS{alertname=~"StemeDB(NoLeader|ZoneCutOff|NodeDown|DiskFull)"}
+          unless on () cluster:stemedb_dead_nodes:count
+          unless on () ALERTS{
+            alertname=~"StemeDB(NoLeader|ZoneCutOff|NodeDown|DiskFull)", alertstate="firing"
+          }
           unless on () ALERTS{alertname="StemeDBReplicationLagHigh", alertstate="firing"}
         for: 5m
         labels:
@@ -201,8 +248,14 @@ groups:
       # cannot fire.
       - alert: StemeDBRepairStalled
         expr: |
-          max(stemedb_repair_same_age_seconds unless stemedb_repair_left_seconds) > 600
-          unless on () ALERTS{alertname=~"StemeDB(NoLeader|ZoneCutOff|NodeDown|DiskFull)"}
+          max(
+            last_over_time(stemedb_repair_same_age_seconds[2m])
+            unless last_over_time(stemedb_repair_left_seconds[2m])
+          ) > 600
+          unless on () cluster:stemedb_dead_nodes:count
+          unless on () ALERTS{
+            alertname=~"StemeDB(NoLeader|ZoneCutOff|NodeDown|DiskFull)", alertstate="firing"
+          }
           unless on () ALERTS{
             alertname=~"StemeDBReplicationLagHigh|StemeDBUnderReplicated", alertstate="firing"
           }
@@ -245,6 +298,29 @@ groups:
           impact: Readers wait.
           runbook: '{{ $externalLabels.runbooks }}/high-query-latency.md'
 
+      # -- CPU and memory
+
+      - alert: StemeDBCpuHigh
+        expr: instance:stemedb_cpu_used:ratio_rate5m > 0.7
+        for: 10m
+        labels:
+          severity: ticket
+        annotations:
+          summary: '{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its CPU limit'
+          impact: The node has little reserve for a peak, or for the work of a failed node.
+          runbook: '{{ $externalLabels.runbooks }}/high-query-latency.md'
+
+      - alert: StemeDBMemoryHigh
+        expr: instance:stemedb_memory_used:ratio > 0.8
+        for: 5m
+        labels:
+          severity: ticket
+        annotations:
+          summary: >-
+            {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory limit
+          impact: More reads go to the disk. At the limit, the kernel kills the node.
+          runbook: '{{ $externalLabels.runbooks }}/high-query-latency.md'
+
       # -- disks
 
       # After 100 ms (`write.owner_deadline_ms`) a write goes to a stand-in instead of this node.
@@ -260,7 +336,7 @@ groups:
           impact: >-
             Writes wait for this disk, or go to another node first. Disks that fail often become
             slow before.
-          runbook: '{{ $externalLabels.runbooks }}/replace-node.md'
+          runbook: '{{ $externalLabels.runbooks }}/high-replication-lag.md'
 
       # An import into an empty disk shows the same growth for an hour, so the rule waits until the
       # disk is half full.
@@ -295,7 +371,7 @@ groups:
 
       # Fires until the records are restored or an operator accepts the loss.
       - alert: StemeDBRecordsLost
-        expr: count(stemedb_findings{code="records_lost"})
+        expr: count(instance:stemedb_findings:last{code="records_lost"})
         for: 2m
         labels:
           severity: page
@@ -307,8 +383,8 @@ groups:
       # If any other node had an intact copy, the records would have been repaired by now.
       - alert: StemeDBDamageNotHealed
         expr: |
-          stemedb_damaged_records > 0
-          unless on () ALERTS{alertname="StemeDBRecordsLost"}
+          last_over_time(stemedb_damaged_records[2m]) > 0
+          unless on () ALERTS{alertname="StemeDBRecordsLost", alertstate="firing"}
         for: 30m
         labels:
           severity: page
@@ -337,7 +413,7 @@ groups:
       # -- problems that would otherwise be noticed too late
 
       - alert: StemeDBCertificateExpires
-        expr: probe_ssl_earliest_cert_expiry - time() < 14 * 86400
+        expr: last_over_time(probe_ssl_earliest_cert_expiry[2m]) - time() < 14 * 86400
         for: 1h
         labels:
           severity: ticket
@@ -350,7 +426,7 @@ groups:
       # Only nodes that serve HTTPS export this metric. They reload a renewed certificate
       # automatically.
       - alert: StemeDBNodeCertificateExpires
-        expr: stemedb_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        expr: last_over_time(stemedb_certificate_expiry_timestamp_seconds[2m]) - time() < 14 * 86400
         for: 1h
         labels:
           severity: ticket
@@ -364,8 +440,11 @@ groups:
       # startup, which is the case that the second condition covers.
       - alert: StemeDBBackupOld
         expr: |
-          max(stemedb_backup_age_seconds) > 900
-          or count(up{job="stemedb"} == 1 unless on (instance) stemedb_backup_age_seconds) > 0
+          max(last_over_time(stemedb_backup_age_seconds[2m])) > 900
+          or count(
+            max_over_time(up{job="stemedb"}[2m]) == 1
+            unless on (instance) last_over_time(stemedb_backup_age_seconds[2m])
+          )
         for: 15m
         labels:
           severity: ticket

@@ -9,7 +9,7 @@ already can be named with STEMEDB.
 - promtool accepts the configuration, the rules and every query of a dashboard, and the tests of the
   rules pass.
 - Every alert has summary, impact and runbook, a severity, a test in which it fires and one in which
-  it stays quiet.
+  it stays quiet. No alert is suppressed by one that is only pending.
 - Every metric that is asked for is exported: by a node, as docs/metrics.md has it, by Prometheus or
   the blackbox exporter, or recorded by a rule.
 - docs/operations.md names every alert with its runbook, and no other.
@@ -229,6 +229,9 @@ def check_alerts(alerts):
             yield f"{name}: the severity is none of {', '.join(sorted(SEVERITIES))}"
         if alert.get("runbook") and runbook_of(alert) not in RUNBOOKS:
             yield f"{name}: {alert['runbook']} is no runbook"
+        suppressors = re.findall(r"ALERTS\{[^}]*", alert["expr"])
+        if any('alertstate="firing"' not in suppressor for suppressor in suppressors):
+            yield f"{name}: a pending alert suppresses it, so a missed scrape restarts its timer"
         if (name, True) not in tested:
             yield f"{name}: no test in which it fires"
         if (name, False) not in tested:

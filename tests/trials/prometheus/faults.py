@@ -17,6 +17,7 @@ node that is built already can be named with STEMEDB.
 
 import argparse
 import contextlib
+import itertools
 import json
 import os
 import re
@@ -35,7 +36,9 @@ sys.path.append(str(Path(__file__).resolve().parents[1]))
 # `nodes` is in the folder that was just added to the path.
 from nodes import (
     HOST,
+    Client,
     Processes,
+    connect,
     fail,
     find_stemedb,
     run,
@@ -98,7 +101,20 @@ def a_node_killed(world):
     start_again(world, leader)
 
 
-@fault("StemeDBFinding", "a node killed every few seconds", "StemeDBErrors")
+@fault(
+    "StemeDBNodeFlapping",
+    "a node stands still for 4 s out of 8",
+    "StemeDBErrors",
+    "StemeDBFinding",
+    "StemeDBFsyncSlow",
+    "StemeDBQueriesSlow",
+)
+def a_node_that_comes_and_goes(world):
+    with stuttering(world.cluster.pid((world.cluster.leader() + 1) % NODES), stands_s=4, runs_s=4):
+        yield
+
+
+@fault("StemeDBFinding", "a node killed every few seconds", "StemeDBErrors", "StemeDBNodeFlapping")
 def a_node_that_crashes(world):
     for _ in range(3):
         world.cluster.kill(1)
@@ -125,6 +141,7 @@ BLIND = "StemeDBRepairStalled", "StemeDBFinding"  # what tells that nodes do not
 @fault(
     "StemeDBReplicationLagHigh",
     "each fsync of a node takes 4 s",
+    "StemeDBDiskStalled",
     "StemeDBControlStalled",  # its control log is on that disk too
     "StemeDBFsyncSlow",
     "StemeDBErrors",
@@ -191,6 +208,7 @@ def a_zone_cut_off(world):
 @fault(
     "StemeDBZoneLag",
     "local acknowledgement, and each fsync in the other zone takes 4 s",
+    "StemeDBDiskStalled",
     "StemeDBReplicationLagHigh",
     "StemeDBControlStalled",
     "StemeDBFinding",
@@ -213,6 +231,7 @@ def a_zone_that_runs_ahead(world):
 @fault(
     "StemeDBQueriesSlow",
     "a node gets a fiftieth of the processor",
+    "StemeDBNodeFlapping",
     "StemeDBFsyncSlow",
     "StemeDBFinding",
 )
@@ -223,7 +242,46 @@ def a_node_starved(world):
         yield
 
 
+# --- CPU and memory
+
+
+@fault("StemeDBCpuHigh", "a node sorts tables without pause, on one core", "StemeDBQueriesSlow")
+def a_busy_node(world):
+    port = world.cluster.ports[1]["BIND"]
+    sorts = itertools.repeat(("GET", "/v1/table?order=number&limit=1", None, b""))
+    cores = [str(core) for core in os.sched_getaffinity(0)]
+    pin = ("taskset", "--all-tasks", "--cpu-list", "--pid")
+    run(*pin, cores[-1], world.cluster.pid(1))
+    with Client(lambda: connect(port, FIRES_S_MAX), sorts, rate=10_000):
+        yield
+    run(*pin, ",".join(cores), world.cluster.pid(1))
+
+
+@fault("StemeDBMemoryHigh", "a node sees a machine with no more memory than the node uses")
+def a_small_machine(world):
+    pid = world.cluster.pid(1)
+    used = re.search(r"VmRSS:(.*)", Path(f"/proc/{pid}/status").read_text())[1]
+    meminfo = world.processes.work / "meminfo"
+    meminfo.write_text(f"MemTotal:{used}\n")
+    inside = ("nsenter", "--mount", "--target", pid)
+    run(*inside, "mount", "--bind", meminfo, "/proc/meminfo")
+    yield
+    run(*inside, "umount", "--lazy", "/proc/meminfo")
+
+
 # --- disks
+
+
+@fault(
+    "StemeDBDiskStalled",
+    "the fsync of a node hangs",
+    "StemeDBReplicationLagHigh",
+    "StemeDBFsyncSlow",
+    "StemeDBErrors",
+)
+def a_stalled_disk(world):
+    with slow_fsync(world, 600_000):
+        yield
 
 
 @fault("StemeDBFsyncSlow", "each fsync of a node takes 0.15 s")

@@ -161,7 +161,9 @@ class Watched(Cluster):
         return super().settings(node) | (clock if self.clock(node).exists() else {})
 
     def command(self, node):
-        return ["setpriv", "--regid", self.group(node), "--clear-groups", *super().command(node)]
+        group = ["setpriv", "--regid", self.group(node), "--clear-groups"]
+        # With mounts of its own, a node can be shown another /proc/meminfo.
+        return ["unshare", "--mount", *group, *super().command(node)]
 
 
 @contextlib.contextmanager

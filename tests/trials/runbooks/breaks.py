@@ -7,6 +7,7 @@ import threading
 import time
 
 from nodes import HOST, ROOT, Unheld, ask_once, get, question, run, stuttering, write
+from sick_disk import SickDisk
 from trial import Balancer
 
 MANY = 10_000  # claims, where few would be over at once
@@ -130,7 +131,7 @@ def disk_full(trial):
 
 def high_replication_lag(trial):
     """One of three nodes has an old state of its log put back; repair is slow there, and paused on
-    the others."""
+    the others. Then its disk hangs."""
     site = trial.found()
     data, snapshot = site.folder(1) / "data", site.folder(1) / "snapshot"
     site.stop(1)
@@ -147,7 +148,20 @@ def high_replication_lag(trial):
     snapshot.rename(data)
     site.set(1, STEMEDB_REPAIR_BYTES_PER_SECOND="64KiB")
     site.start_unit(1)
-    trial.follow({"each node": range(3), "the node that lacks records": 1})
+    places = {
+        "each node": range(3),
+        "the node that lacks records": 1,
+        "the node with the slow disk": 1,
+    }
+    trial.follow(places, "Check", "Repair is paused", "Records travel slowly", "Proof")
+    disk = SickDisk(data)
+    site.stop(1)
+    site.set(1, **disk.settings)
+    site.start_unit(1)
+    trial.follow(places, "Proof")
+    with disk.fault("hung"):
+        trial.follow(places, "A disk is slow or hangs")
+    trial.follow(places, "Proof")
     trial.settle()
 
 

@@ -243,3 +243,64 @@ tests:
       - alertname: StemeDBRepairStalled
         eval_time: 25m
         exp_alerts: []
+
+  - name: a lagging node misses its scrapes for 90 s at a time
+    interval: 15s
+    external_labels: { runbooks: docs/runbooks }
+    input_series:
+      - series: 'up{job="stemedb", instance="node-1"}'
+        values: 1x200
+      - series: 'up{job="stemedb", instance="node-2"}'
+        values: 1x3 0x5 1x3 0x5 1x3 0x5 1x20
+      - series: 'replication_lag_seconds{instance="node-1", peer="aa"}'
+        values: 60x60
+    alert_rule_test:
+      - alertname: StemeDBReplicationLagHigh
+        eval_time: 2m45s
+        exp_alerts: []
+      - alertname: StemeDBReplicationLagHigh
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { peer: aa, severity: page }
+            exp_annotations:
+              summary: Node aa lacks records that are 1m 0s old
+              impact: These records have one copy too few.
+              runbook: docs/runbooks/high-replication-lag.md
+
+  - name: a lagging node catches up for a moment every two minutes
+    interval: 15s
+    external_labels: { runbooks: docs/runbooks }
+    input_series:
+      - series: 'up{job="stemedb", instance="node-1"}'
+        values: 1x200
+      - series: 'replication_lag_seconds{instance="node-1", peer="aa"}'
+        values: 60x6 0 60x6 0 60x6 0 60x6
+    alert_rule_test:
+      - alertname: StemeDBReplicationLagHigh
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { peer: aa, severity: page }
+            exp_annotations:
+              summary: Node aa lacks records that are 1m 0s old
+              impact: These records have one copy too few.
+              runbook: docs/runbooks/high-replication-lag.md
+
+  - name: a node reboots for two minutes, and catches up for two more
+    interval: 15s
+    external_labels: { runbooks: docs/runbooks }
+    input_series:
+      - series: 'up{job="stemedb", instance="node-1"}'
+        values: 1x200
+      - series: 'up{job="stemedb", instance="node-2"}'
+        values: 1x19 0x7 1x40
+      - series: 'stemedb_findings{job="stemedb", instance="node-1", code="node_down", node="aa"}'
+        values: _x20 1x7 stale
+      - series: 'replication_lag_seconds{instance="node-1", peer="aa"}'
+        values: 0x19 15+15x15 0x30
+    alert_rule_test:
+      - alertname: StemeDBReplicationLagHigh
+        eval_time: 8m45s
+        exp_alerts: []
+      - alertname: StemeDBNodeFlapping
+        eval_time: 10m
+        exp_alerts: []

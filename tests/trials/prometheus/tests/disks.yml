@@ -41,7 +41,7 @@ tests:
               impact: >-
                 Writes wait for this disk, or go to another node first. Disks that fail often become
                 slow before.
-              runbook: docs/runbooks/replace-node.md
+              runbook: docs/runbooks/high-replication-lag.md
 
   - name: 'a disk fills up within hours and then is full: one alert at a time'
     interval: 1m

@@ -178,15 +178,15 @@ tests:
     input_series:
       - series: 'up{job="stemedb", instance="node-1"}'
         values: 1x400
-      - series: 'stemedb_ready{instance="node-1"}'
+      - series: 'stemedb_ready{job="stemedb", instance="node-1"}'
         values: 1x40
-      - series: 'stemedb_ready{instance="node-2"}'
+      - series: 'stemedb_ready{job="stemedb", instance="node-2"}'
         values: 0x40
     alert_rule_test:
       - alertname: StemeDBNodeDown
         eval_time: 5m
         exp_alerts:
-          - exp_labels: { instance: node-2, severity: page }
+          - exp_labels: { instance: node-2, job: stemedb, severity: page }
             exp_annotations:
               summary: node-2 is down or not ready
               impact: >-
@@ -321,5 +321,106 @@ tests:
         eval_time: 15m
         exp_alerts: []
       - alertname: StemeDBControlStalled
+        eval_time: 20m
+        exp_alerts: []
+
+  - name: a node keeps coming back for a minute, and at last for good
+    interval: 15s
+    external_labels: { runbooks: docs/runbooks }
+    input_series:
+      - series: 'up{job="stemedb", instance="node-1"}'
+        values: 1x200
+      - series: 'up{job="stemedb", instance="node-2"}'
+        values: 1x59 0x6 1x3 0x6 1x3 0x6 1x3 0x6 1x100
+    alert_rule_test:
+      - alertname: StemeDBNodeFlapping
+        eval_time: 17m
+        exp_alerts: []
+      - alertname: StemeDBNodeFlapping
+        eval_time: 22m
+        exp_alerts:
+          - exp_labels: { instance: node-2, severity: page }
+            exp_annotations:
+              summary: node-2 is down or not ready again and again
+              impact: Requests to it fail or wait, and its records have one copy less each time.
+              runbook: docs/runbooks/server-wont-start.md
+      - alertname: StemeDBNodeFlapping
+        eval_time: 45m
+        exp_alerts: []
+
+  - name: a node answers every scrape, but is ready only every other minute
+    interval: 15s
+    external_labels: { runbooks: docs/runbooks }
+    input_series:
+      - series: 'up{job="stemedb", instance="node-1"}'
+        values: 1x200
+      - series: 'up{job="stemedb", instance="node-2"}'
+        values: 1x60
+      - series: 'stemedb_ready{job="stemedb", instance="node-2"}'
+        values: 1x3 0x3 1x3 0x3 1x3 0x3 1x3 0x3 1x3 0x3 1x3 0x3
+    alert_rule_test:
+      - alertname: StemeDBNodeFlapping
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { instance: node-2, severity: page }
+            exp_annotations:
+              summary: node-2 is down or not ready again and again
+              impact: Requests to it fail or wait, and its records have one copy less each time.
+              runbook: docs/runbooks/server-wont-start.md
+
+  - name: the disk of a node stalls for seconds, and later for good
+    interval: 15s
+    external_labels: { runbooks: docs/runbooks }
+    input_series:
+      - series: 'up{job="stemedb", instance="node-1"}'
+        values: 1x200
+      - series: 'up{job="stemedb", instance="node-2"}'
+        values: 1x80
+      - series: 'stemedb_ready{job="stemedb", instance="node-2"}'
+        values: 1 0 1x17 0x60
+      - series: 'stemedb_findings{job="stemedb", instance="node-2", code="disk_stalled", node="aa"}'
+        values: _ 1 stale _x17 1x60
+      - series: 'replication_lag_seconds{instance="node-1", peer="aa"}'
+        values: 0x19 60x60
+    alert_rule_test:
+      - alertname: StemeDBDiskStalled
+        eval_time: 1m30s
+        exp_alerts: []
+      - alertname: StemeDBDiskStalled
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { instance: node-2, severity: page }
+            exp_annotations:
+              summary: The disk of node-2 does not respond
+              impact: The node stores nothing. The others answer for it, if their disks work.
+              runbook: docs/runbooks/high-replication-lag.md
+      - alertname: StemeDBReplicationLagHigh
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: { peer: aa, severity: page }
+            exp_annotations:
+              summary: Node aa lacks records that are 1m 0s old
+              impact: These records have one copy too few.
+              runbook: docs/runbooks/high-replication-lag.md
+      - alertname: StemeDBNodeDown
+        eval_time: 15m
+        exp_alerts: []
+      - alertname: StemeDBFinding
+        eval_time: 15m
+        exp_alerts: []
+
+  - name: a healthy node misses one scrape in eight
+    interval: 15s
+    external_labels: { runbooks: docs/runbooks }
+    input_series:
+      - series: 'up{job="stemedb", instance="node-1"}'
+        values: 1x200
+      - series: 'up{job="stemedb", instance="node-2"}'
+        values: 1x6 0 1x6 0 1x6 0 1x6 0 1x6 0 1x6 0 1x6 0 1x6 0 1x6 0 1x6 0 1x6 0 1x6 0
+    alert_rule_test:
+      - alertname: StemeDBNodeFlapping
+        eval_time: 20m
+        exp_alerts: []
+      - alertname: StemeDBNodeDown
         eval_time: 20m
         exp_alerts: []
