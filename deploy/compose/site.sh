@@ -7,4 +7,6 @@ change=
 if [ "$(printf '%s\n' 1.25.1 "$version" | sort -V | head -n 1)" = 1.25.1 ]; then
     change='s/^\( *\)\(listen 443 ssl\) http2;/\1\2;\n\1http2 on;/'
 fi
-sed "$change" /etc/nginx/stemedb.conf >/etc/nginx/conf.d/default.conf
+# The request log goes to the container's output.
+sed -e "$change" -e 's|/var/log/nginx/stemedb.log|/dev/stdout|' /etc/nginx/stemedb.conf \
+    >/etc/nginx/conf.d/default.conf

@@ -55,7 +55,56 @@ static_resources:
                   max_concurrent_streams: 128
                   initial_stream_window_size: 65536
                   initial_connection_window_size: 1048576
+                # The request log has no query string, header or body. They can hold keys, subjects
+                # and conditions, and an erasure cannot reach this log.
+                access_log:
+                  - name: envoy.access_loggers.stdout
+                    typed_config:
+                      "@type": "type.googleapis.com/envoy.extensions.access_loggers.stream.\
+                        v3.StdoutAccessLog"
+                      log_format:
+                        json_format:
+                          time: "%START_TIME%"
+                          client: "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%"
+                          method: "%REQ(:METHOD)%"
+                          path: "%PATH(NQ:PATH)%"
+                          status: "%RESPONSE_CODE%"
+                          milliseconds: "%DURATION%"
+                          bytes_received: "%BYTES_RECEIVED%"
+                          bytes_sent: "%BYTES_SENT%"
+                          node: "%UPSTREAM_HOST%"
+                          tries: "%UPSTREAM_REQUEST_ATTEMPT_COUNT%"
+                          flags: "%RESPONSE_FLAGS%"
                 http_filters:
+                  # Rate limits for each client address. An upload, a download or a stream is one
+                  # request. The general limit is about twice what three nodes serve on two cores,
+                  # so it stops only floods: lower it to suit your clients. A login needs no access
+                  # key, and has a low limit.
+                  - name: envoy.filters.http.local_ratelimit
+                    typed_config:
+                      "@type": "type.googleapis.com/envoy.extensions.filters.http.local_ratelimit.\
+                        v3.LocalRateLimit"
+                      stat_prefix: clients
+                      filter_enabled: {default_value: {numerator: 100}}
+                      filter_enforced: {default_value: {numerator: 100}}
+                      token_bucket: &requests
+                        {max_tokens: 20000, tokens_per_fill: 20000, fill_interval: 1s}
+                      always_consume_default_token_bucket: false # addresses share no bucket
+                      max_dynamic_descriptors: 20000
+                      descriptors:
+                        - entries: [{key: remote_address}]
+                          token_bucket: *requests
+                        - entries: [{key: header_match, value: login}, {key: remote_address}]
+                          token_bucket: {max_tokens: 100, tokens_per_fill: 10, fill_interval: 1s}
+                      rate_limits:
+                        - actions: [{remote_address: {}}]
+                        - actions:
+                            - header_value_match:
+                                descriptor_value: login
+                                headers: [{name: ":path", string_match: {prefix: /v1/login}}]
+                            - remote_address: {}
+                      response_headers_to_add:
+                        - header: {key: retry-after, value: "1"}
                   # Buffers each request before forwarding it, so a slow client does not tie up a
                   # node. The limit is that of one signed record (http.body_bytes_max).
                   - name: envoy.filters.http.buffer
@@ -71,6 +120,17 @@ static_resources:
                 # to that.
                 local_reply_config:
                   mappers:
+                    - filter:
+                        status_code_filter:
+                          comparison: {op: EQ, value: {default_value: 429, runtime_key: unused}}
+                      body_format_override:
+                        content_type: application/problem+json
+                        json_format:
+                          type: urn:stemedb:problem:load_balancer
+                          title: Answered by the load balancer
+                          status: "%RESPONSE_CODE%"
+                          code: load_balancer
+                          detail: too many requests from this address; send it again in a second
                     - filter:
                         status_code_filter:
                           comparison: {op: GE, value: {default_value: 500, runtime_key: unused}}

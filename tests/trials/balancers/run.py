@@ -17,8 +17,8 @@ may fail while
 At last one node is killed (SIGKILL), and failed requests are reported.
 
 Exits 1 if a request failed before that, or a balancer does not do what its file says
-(administration out of reach, limits, HTTP/2, streams, the speed of uploads); 2 if nothing could be
-measured. Takes about three minutes.
+(administration out of reach, limits, HTTP/2, streams, the speed of uploads, Parquet, the request
+log); 2 if nothing could be measured. Takes about three minutes.
 
 Wants nginx, Envoy and openssl, and says how to get what is missing. A node that is built already
 can be named with STEMEDB.
@@ -31,6 +31,7 @@ import http.client
 import itertools
 import json
 import os
+import re
 import shutil
 import signal
 import socket
@@ -64,6 +65,7 @@ from nodes import (  # it is in the folder above
     until,
     upload,
 )
+from traffic import limit_faults, log_faults, parquet_faults
 
 VENV = ROOT / "target/balancers-venv"
 NGINX_FILE = ROOT / "deploy/nginx/stemedb.conf"
@@ -77,6 +79,7 @@ UPLOAD_EVERY = 100  # requests there is one
 BULK_S_MAX = 900  # for an upload of all claims at once
 SPEED_MIN = 0.8  # of what it has without a balancer, for such an upload
 TROUBLE_S = 10  # for how long requests go on with a full disk, a cut-off port, or a node less
+LOW_LIMIT = 10  # requests a second, in place of the general rate limit
 BEHIND = "127.0.0.2"  # where the node listens whose port is cut off
 
 
@@ -135,6 +138,9 @@ def measure(programs, processes, rate, bulk, tls):
         "nginx": {"faults": doors["nginx"].faults(to_read[:half])},
         "envoy": {"faults": doors["envoy"].faults(to_read[half:])},
     }
+    for name, door in doors.items():
+        report[name]["faults"] += parquet_faults(door, programs["stemedb"], processes, name)
+        report[name]["faults"] += limit_faults(door, "/v1/login", burst=100)
     if bulk:
         measure_uploads(cluster, doors, at_once, report)
     cluster.rest(BULK_S_MAX)
@@ -193,7 +199,23 @@ def measure(programs, processes, rate, bulk, tls):
         cluster.kill(leader)
         time.sleep(TROUBLE_S)
         tally_all("kill")
+    for name in doors:
+        processes.end(name, signal.SIGTERM)  # this flushes its log
+        report[name]["faults"] += log_faults((processes.work / f"{name}.log").read_text())
+        door = start_with_low_limit(name, programs[name], processes, cluster, authority)
+        report[name]["faults"] += limit_faults(door, "/v1/health", burst=LOW_LIMIT)
     return report
+
+
+def start_with_low_limit(name, program, processes, cluster, authority):
+    """Starts a balancer with a general rate limit that this script can exceed."""
+    start, shipped = (start_nginx, NGINX_FILE) if name == "nginx" else (start_envoy, ENVOY_FILE)
+    limits = r"(rate=|burst=|max_tokens: |tokens_per_fill: )20000"
+    lowered = processes.work / f"{name}.lowered"
+    lowered.write_text(re.sub(limits, rf"\g<1>{LOW_LIMIT}", shipped.read_text()))
+    door = start(program, processes, cluster, authority, shipped=lowered)
+    time.sleep(1)  # the requests that waited for its start no longer count
+    return door
 
 
 def restart(cluster, node, own, meanwhile=lambda: None):
@@ -294,6 +316,7 @@ def start_nginx(program, processes, cluster, authority=None, others="", shipped=
         for number, (host, bind) in enumerate(cluster.upstreams(), 1)
     }
     changes |= {"listen 443 ": f"listen {HOST}:{port} "}
+    changes |= {"/var/log/nginx/stemedb.log": work / "nginx.log"}
     changes |= {"/etc/nginx/tls/stemedb.crt": certificate, "/etc/nginx/tls/stemedb.key": key}
     if authority:
         changes |= {"/etc/nginx/tls/nodes.crt": authority}
@@ -307,6 +330,7 @@ def start_nginx(program, processes, cluster, authority=None, others="", shipped=
     kinds = ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
     folders = "".join(f"{kind}_temp_path {work}/{kind}; " for kind in kinds)
     (work / "nginx.conf").write_text(
+        "error_log stderr;\n"
         f"{user} worker_processes 2; daemon off; pid {work}/nginx.pid; events {{}}\n"
         f"http {{ access_log off; {folders} include {work}/stemedb.conf; {others} }}\n"
     )
