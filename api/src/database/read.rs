@@ -4,8 +4,8 @@ use super::{ConflictFilter, ResultDigest};
 use api_types::access::SubjectScope;
 use api_types::answer::ShownConfirmation;
 use model::lens::{
-    HalfLife, KnownRule, Lens, LensSettings, LensTerms, Millionths, RequestedComparison,
-    Resolution, Rule,
+    ClaimValue, HalfLife, KnownRule, Lens, LensSettings, LensTerms, Millionths,
+    RequestedComparison, Resolution, Rule,
 };
 use model::near::SimilarityQuery;
 use model::record::{
@@ -425,6 +425,11 @@ pub struct ResolvedQuestion {
 }
 
 impl ResolvedQuestion {
+    /// The sum of [`ClaimView::page_cost`] over the answer's claims.
+    pub fn page_cost(&self) -> usize {
+        self.claims.iter().map(ClaimView::page_cost).sum()
+    }
+
     /// Whether any of the claims has a validity period.
     pub fn is_dated(&self) -> bool {
         self.claims
@@ -511,6 +516,24 @@ pub struct ClaimView {
     pub assertion: Assertion,
     /// The edition that confirms the claim, if any.
     pub confirmed: Option<Box<ShownConfirmation>>,
+}
+
+impl ClaimView {
+    /// The number of short claims that take as much memory as this one. A page of periods or steps
+    /// is limited by this cost, because it has a copy of the claim for each of them.
+    pub fn page_cost(&self) -> usize {
+        const SHORT_CLAIM_BYTES: usize = 512;
+        let claim = &self.assertion;
+        let text = match ClaimValue::from(&claim.object) {
+            ClaimValue::Text(text) | ClaimValue::Reference(text) => text.len(),
+            ClaimValue::Number(_) | ClaimValue::Boolean(_) => 0,
+        };
+        let meta = claim
+            .meta
+            .pairs()
+            .map(|(key, value)| key.len() + value.len());
+        1 + (text + meta.sum::<usize>() + size_of_val(claim.vector.as_slice())) / SHORT_CLAIM_BYTES
+    }
 }
 
 /// A predicate as a curator defined it.

@@ -86,6 +86,14 @@ pub struct AnswerChange {
     pub after: Option<ResolvedQuestion>,
 }
 
+impl AnswerChange {
+    /// The sum of [`ClaimView::page_cost`] over the claims of both answers.
+    pub fn page_cost(&self) -> usize {
+        let answers = self.before.iter().chain(&self.after);
+        answers.map(ResolvedQuestion::page_cost).sum()
+    }
+}
+
 impl ChangesPage {
     /// Keeps the first `limit` changes, at least one, and leaves the others to the next page.
     pub fn cut(&mut self, limit: usize) {

@@ -22,7 +22,7 @@ pub use held::HeldValues;
 pub use history::{AcceptanceStep, HistoryEvents, RetractionTimes, StepCause};
 pub use joint::choose_joint_sources;
 pub use periods::{TimelinePeriod, nearness, undated_moment};
-pub use rows::{HeldInPeriod, TableRow, rows_at_one_moment, table_rows};
+pub use rows::{HeldInPeriod, RowLayout};
 
 use crate::lens::{self, Lens, LensContext, LensOutcome, LensTerms, Resolution, Rule, StoredClaim};
 use crate::record::Validity;

@@ -28,16 +28,36 @@ pub struct HeldInPeriod {
     pub is_stated_as_list: bool,
 }
 
-/// A table row: one subject's values in one period.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TableRow {
-    /// The row's period. If unbounded, the row applies wherever no other row overrides it.
-    pub validity: Validity,
-    /// The claims in each cell, keyed by question index. Each is a period index and an index into
-    /// that period's claims.
-    pub cells: BTreeMap<usize, Vec<(usize, usize)>>,
+/// The periods of one subject's rows. Cells are computed on demand: a value may repeat in every
+/// row, so all cells together can be far larger than the claims.
+#[derive(Debug)]
+pub struct RowLayout {
+    periods: Vec<Validity>,
+    questions: Vec<QuestionLayout>,
 }
 
+#[derive(Debug)]
+enum QuestionLayout {
+    ByPeriod(QuestionTenures),
+    AtOneMoment {
+        held: HeldInPeriod,
+        /// The reporting periods whose figures get a row each.
+        reported: BTreeMap<RowKey, Validity>,
+    },
+}
+
+/// The tenures of a question's claims, indexed by time.
+#[derive(Debug)]
+struct QuestionTenures {
+    periods: Vec<HeldInPeriod>,
+    tenures: Vec<ClaimTenure>,
+    /// The start of each bounded period, with the indices of the tenures that include it.
+    running: Vec<(Option<ValidTime>, Vec<usize>)>,
+    /// The indices of the tenures whose row is longer than they are, by that row.
+    widened: BTreeMap<RowKey, Vec<usize>>,
+}
+
+#[derive(Debug)]
 struct ClaimTenure {
     validity: Validity,
     /// The period of the table row for this stretch of time in which the claim wins; `None` if the
@@ -60,94 +80,91 @@ impl HeldInPeriod {
     }
 }
 
-/// Lays out one subject's rows. Each entry of `questions` lists a question's periods in order.
-pub fn table_rows(questions: &[Vec<HeldInPeriod>]) -> Vec<TableRow> {
-    let tenures: Vec<_> = questions.iter().map(|periods| tenures(periods)).collect();
-    let row = |validity| {
-        (
-            key(validity),
-            TableRow {
-                validity,
-                cells: BTreeMap::new(),
-            },
-        )
-    };
-    let mut rows: BTreeMap<_, _> = tenures
-        .iter()
-        .flatten()
-        .filter_map(|it| it.row.map(row))
-        .collect();
-    // An undated value appears in the dated rows. It needs its own row if there are none, or if
-    // dated values override it.
-    if rows.is_empty()
-        || questions
-            .iter()
-            .any(|it| it.len() > 1 && undated(it).is_some())
-    {
-        rows.extend([row(Validity::default())]);
-    }
-    for (number, (periods, tenures)) in questions.iter().zip(&tenures).enumerate() {
-        let mut covering = BTreeMap::<_, Vec<_>>::new();
-        for tenure in tenures {
-            if let Some(whole) = tenure.row.filter(|row| *row != tenure.validity) {
-                covering.entry(key(whole)).or_default().push(tenure);
-            }
-            let (from, is_endless, to) = key(tenure.validity);
-            let begun = rows
-                .range((from, false, None)..)
-                .take_while(|(row, _)| is_endless || row.0 < to);
-            for (row, _) in begun.filter(|(row, _)| (row.1, row.2) <= (is_endless, to)) {
-                covering.entry(*row).or_default().push(tenure);
-            }
+impl RowLayout {
+    /// Lays out one subject's rows. Each entry of `questions` lists a question's periods in order.
+    pub fn by_period(questions: impl IntoIterator<Item = Vec<HeldInPeriod>>) -> Self {
+        let questions = Vec::from_iter(questions.into_iter().map(tenures));
+        let tenures = questions.iter().flat_map(|it| &it.tenures);
+        let mut rows = BTreeMap::new();
+        rows.extend(tenures.filter_map(|it| it.row).map(|row| (key(row), row)));
+        // An undated value appears in the dated rows. It needs its own row if there are none, or if
+        // dated values override it.
+        let is_overridden =
+            |it: &QuestionTenures| it.periods.len() > 1 && undated(&it.periods).is_some();
+        let always = Validity::default();
+        if (rows.is_empty() || questions.iter().any(is_overridden))
+            && questions.iter().any(|it| !it.cell(always).is_empty())
+        {
+            rows.insert(key(always), always);
         }
-        for (key, row) in &mut rows {
-            let cell = match covering.remove(key) {
-                Some(tenures) => dated_cell(tenures, row.validity),
-                None => undated_cell(periods, row.validity),
-            };
-            row.cells
-                .extend((!cell.is_empty()).then_some((number, cell)));
+        Self {
+            periods: rows.into_values().collect(),
+            questions: Vec::from_iter(questions.into_iter().map(QuestionLayout::ByPeriod)),
         }
     }
-    rows.into_values()
-        .filter(|row| !row.cells.is_empty())
-        .collect()
+
+    /// Lays out the rows for questions that were resolved at one moment. There is one row, unless a
+    /// source has figures for a year and for a part of it, which get a row each.
+    pub fn at_one_moment(questions: impl IntoIterator<Item = HeldInPeriod>) -> Self {
+        let mut rows = BTreeMap::new();
+        let questions = Vec::from_iter(questions.into_iter().map(|held| {
+            let own = held.claims.iter().map(|(_, own)| *own);
+            let own = own.filter(|own| is_reporting(*own));
+            let mut reported = BTreeMap::from_iter(own.map(|own| (key(own), own)));
+            if reported.len() == 1 || held.is_list() {
+                reported.clear();
+            }
+            rows.extend(reported.clone());
+            QuestionLayout::AtOneMoment { held, reported }
+        }));
+        if rows.is_empty() {
+            rows.insert(key(Validity::default()), Validity::default());
+        }
+        Self {
+            periods: rows.into_values().collect(),
+            questions,
+        }
+    }
+
+    /// The period of each row, sorted by start and then by end. An unbounded row applies wherever
+    /// no other row overrides it.
+    pub fn periods(&self) -> &[Validity] {
+        &self.periods
+    }
+
+    /// Returns the claims in the cell of a question, for the row with the period `row`. Each is a
+    /// period index and an index into that period's claims.
+    pub fn cell(&self, question: usize, row: Validity) -> Vec<(usize, usize)> {
+        match self.questions.get(question) {
+            Some(QuestionLayout::ByPeriod(tenures)) => tenures.cell(row),
+            Some(QuestionLayout::AtOneMoment { held, reported }) => {
+                (held.claims.iter().enumerate())
+                    .filter(|(_, (_, own))| *own == row || !reported.contains_key(&key(*own)))
+                    .map(|(place, _)| (0, place))
+                    .collect()
+            }
+            None => Vec::new(),
+        }
+    }
 }
 
-/// Lays out the rows for questions that were resolved at one moment. There is one row, unless a
-/// source has figures for a year and for a part of it, which get a row each.
-pub fn rows_at_one_moment(questions: &[HeldInPeriod]) -> Vec<TableRow> {
-    let reported = |held: &HeldInPeriod| {
-        let own = held
-            .claims
-            .iter()
-            .map(|(_, own)| *own)
-            .filter(|own| is_reporting(*own));
-        let periods: BTreeMap<_, _> = own.map(|own| (key(own), own)).collect();
-        let figures = Some(periods).filter(|it| it.len() > 1 && !held.is_list());
-        figures.unwrap_or_default()
-    };
-    let reported: Vec<_> = questions.iter().map(reported).collect();
-    let mut periods: BTreeMap<_, _> = reported
-        .iter()
-        .flatten()
-        .map(|(key, own)| (*key, *own))
-        .collect();
-    if periods.is_empty() {
-        periods.insert(key(Validity::default()), Validity::default());
-    }
-    let row = |validity: Validity| {
-        let mut cells = BTreeMap::<_, Vec<_>>::new();
-        for (number, (held, reported)) in questions.iter().zip(&reported).enumerate() {
-            for (place, (_, own)) in held.claims.iter().enumerate() {
-                if *own == validity || !reported.contains_key(&key(*own)) {
-                    cells.entry(number).or_default().push((0, place));
-                }
-            }
+impl QuestionTenures {
+    fn cell(&self, row: Validity) -> Vec<(usize, usize)> {
+        let end = |it: Validity| (it.to().is_none(), it.to());
+        let lasts =
+            |at: &&usize| (self.tenures.get(**at)).is_some_and(|it| end(it.validity) >= end(row));
+        let begun = (self.running).partition_point(|(from, _)| *from <= row.from());
+        let at_start = begun.checked_sub(1).and_then(|at| self.running.get(at));
+        let lasting = at_start.into_iter().flat_map(|(_, all)| all).filter(lasts);
+        let widened = self.widened.get(&key(row)).into_iter().flatten();
+        let mut covering = Vec::from_iter(lasting.chain(widened).copied());
+        if covering.is_empty() {
+            return undated_cell(&self.periods, row);
         }
-        TableRow { validity, cells }
-    };
-    periods.into_values().map(row).collect()
+        covering.sort_unstable();
+        let covering = covering.into_iter().filter_map(|at| self.tenures.get(at));
+        dated_cell(covering.collect(), row)
+    }
 }
 
 fn is_reporting(period: Validity) -> bool {
@@ -155,7 +172,8 @@ fn is_reporting(period: Validity) -> bool {
     ends.is_some_and(|(from, to)| to.ms() - from.ms() <= REPORTING_MS_MAX)
 }
 
-fn tenures(periods: &[HeldInPeriod]) -> Vec<ClaimTenure> {
+fn tenures(periods: Vec<HeldInPeriod>) -> QuestionTenures {
+    let mut running = Vec::new();
     let mut tenures = Vec::<ClaimTenure>::new();
     let mut latest = BTreeMap::<_, usize>::new();
     let mut listed = BTreeSet::new();
@@ -192,9 +210,12 @@ fn tenures(periods: &[HeldInPeriod]) -> Vec<ClaimTenure> {
                 });
             }
         }
+        let indices = claims.iter().filter_map(|(id, _)| latest.get(id).copied());
+        running.push((validity.from(), Vec::from_iter(indices)));
     }
     let mut whole = BTreeSet::new();
-    for tenure in &mut tenures {
+    let mut widened = BTreeMap::<_, Vec<_>>::new();
+    for (at, tenure) in tenures.iter_mut().enumerate() {
         let claim = periods
             .get(tenure.period)
             .and_then(|it| it.claims.get(tenure.place));
@@ -203,15 +224,21 @@ fn tenures(periods: &[HeldInPeriod]) -> Vec<ClaimTenure> {
             Some(&(id, own))
                 if own != tenure.validity
                     && !listed.contains(&id)
-                    && yields_only_to_parts(periods, id, own) =>
+                    && yields_only_to_parts(&periods, id, own) =>
             {
                 whole.insert(id);
+                widened.entry(key(own)).or_default().push(at);
                 Some(own)
             }
             Some(_) | None => Some(tenure.validity),
         };
     }
-    tenures
+    QuestionTenures {
+        periods,
+        tenures,
+        running,
+        widened,
+    }
 }
 
 /// Whether a claim for a year or less is overridden only by claims for parts of its period.
@@ -296,9 +323,9 @@ mod tests {
     fn laid_out(periods: &[HeldInPeriod]) -> Vec<(Validity, String)> {
         let name =
             |(period, place): &(usize, usize)| periods[*period].claims[*place].0.0[0] as char;
-        let rows = table_rows(&[periods.to_vec()]).into_iter();
-        rows.map(|row| (row.validity, row.cells[&0].iter().map(name).collect()))
-            .collect()
+        let layout = RowLayout::by_period([periods.to_vec()]);
+        let row = |row: &Validity| (*row, layout.cell(0, *row).iter().map(name).collect());
+        layout.periods().iter().map(row).collect()
     }
 
     #[test]
@@ -308,11 +335,12 @@ mod tests {
         let list = [('E', days(0, 365)), ('F', days(0, 90))];
         let questions = [figures, others, list].map(|it| held(Validity::default(), &it));
         let both = || vec![(0, 0), (0, 1)];
-        let row = |to, place| TableRow {
-            validity: days(0, to),
-            cells: [(0, vec![(0, place)]), (1, both()), (2, both())].into(),
-        };
-        assert_eq!(rows_at_one_moment(&questions), [row(90, 1), row(365, 0)]);
+        let layout = RowLayout::at_one_moment(questions);
+        assert_eq!(layout.periods(), [days(0, 90), days(0, 365)]);
+        for (to, place) in [(90, 1), (365, 0)] {
+            let cells = [0, 1, 2].map(|question| layout.cell(question, days(0, to)));
+            assert_eq!(cells, [vec![(0, place)], both(), both()]);
+        }
     }
 
     #[test]

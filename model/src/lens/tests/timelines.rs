@@ -160,20 +160,21 @@ proptest! {
     #[test]
     fn a_table_has_all_winners_and_no_other(scenes in vec(dated_scene(), 2)) {
         let timelines: Vec<_> = scenes.iter().map(held_by_period).collect();
-        let rows = table_rows(&timelines);
+        let layout = RowLayout::by_period(timelines.clone());
+        let rows = layout.periods();
         for (number, periods) in timelines.iter().enumerate() {
-            let cell = |row: &TableRow| -> Vec<_> {
-                let places = row.cells.get(&number).into_iter().flatten();
-                places.map(|(period, place)| periods[*period].claims[*place]).collect()
+            let cell = |row: &Validity| -> Vec<_> {
+                let places = layout.cell(number, *row).into_iter();
+                places.map(|(period, place)| periods[period].claims[place]).collect()
             };
             let all: Vec<_> = rows.iter().flat_map(cell).collect();
             for at in (0..9).map(moment) {
                 let period = periods.iter().rfind(|it| it.validity.contains(at));
                 let held = period.map_or(&[][..], |it| &it.claims);
                 prop_assert!(held.iter().all(|claim| all.contains(claim)));
-                let there = rows.iter().filter(|it| it.validity.contains(at));
-                for row in there.filter(|it| it.validity.is_bounded()) {
-                    let whole = row.validity;
+                let there = rows.iter().filter(|it| it.contains(at));
+                for row in there.filter(|it| it.is_bounded()) {
+                    let whole = *row;
                     let has_parts = held.iter().all(|(_, it)| {
                         *it != whole && it.from() >= whole.from() && it.to() <= whole.to()
                     });

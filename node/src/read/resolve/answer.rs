@@ -14,7 +14,7 @@ use model::record::Validity;
 use std::sync::Arc;
 use storage::store::StoreReader;
 
-/// A page ends once its periods total this many claims. A claim is counted once per period.
+/// A page ends once its periods cost this many short claims. A claim is counted once per period.
 const PERIOD_CLAIMS_MAX: usize = 20_000;
 
 /// Maximum total number of claims examined when looking for a question's most contested period.
@@ -118,8 +118,9 @@ impl FillingPage<'_> {
             if self.is_full() {
                 return Some(period.validity);
             }
-            self.period_claims += period.claims.len();
-            self.push(loaded.answer_in(&timeline, &period, sources));
+            let answer = loaded.answer_in(&timeline, &period, sources);
+            self.period_claims += answer.page_cost();
+            self.push(answer);
         }
         None
     }

@@ -243,7 +243,9 @@ impl ChangesWalk<'_> {
     }
 
     fn is_spent(&self) -> bool {
+        let cost: usize = self.page.changes.iter().map(|it| it.page_cost()).sum();
         self.page.changes.len() >= self.plan.terms.limit.get()
+            || cost > stretch::CLAIMS_MAX
             || self.page.next_period.is_some()
             || self.gatherer.node.clock.monotonic() >= self.deadline
     }

@@ -27,8 +27,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use storage::store::StoreReader;
 
-/// A batch ends once its changed answers total this many claims.
-const CLAIMS_MAX: usize = 20_000;
+/// A batch ends once its changed answers cost this many short claims.
+pub(super) const CLAIMS_MAX: usize = 20_000;
 
 /// Returns the changes in the next batch of questions, within `part` or else the plan's whole
 /// selection.
@@ -207,7 +207,6 @@ impl GatheredStretch {
             for change in changed {
                 let room = page.changes.len();
                 let is_full = room == self.terms.limit.get() || claims > CLAIMS_MAX;
-                claims += change.before.len() + change.after.len();
                 let period = |claims| TimelinePeriod {
                     validity: change.validity,
                     claims,
@@ -218,6 +217,7 @@ impl GatheredStretch {
                     before: earlier.answer(&one, &period(change.before)),
                     after: later.answer(&other, &period(change.after)),
                 });
+                claims += page.changes.last().map_or(0, AnswerChange::page_cost);
                 if is_full {
                     page.cut(room);
                     return Ok(Some(page));

@@ -20,7 +20,7 @@ use std::time::Duration;
 
 /// A page ends early, with a cursor, after this much time.
 const PAGE_TIME_MAX: Duration = Duration::from_secs(1);
-/// A page ends early, with a cursor, once its answers total this many claims.
+/// A page ends early, with a cursor, once its answers cost this many short claims.
 const PAGE_CLAIMS_MAX: usize = 100_000;
 
 /// Returns up to `plan.limit` steps of a question's history, latest first.
@@ -93,7 +93,7 @@ impl HistoryWalk {
                 self.page.next = Some(step.as_of);
                 return ControlFlow::Break(());
             }
-            self.claims += step.answer.as_ref().map_or(0, |it| it.claims.len());
+            self.claims += step.answer.as_ref().map_or(0, |it| it.page_cost());
             self.page.steps.extend(is_shown.then_some(step));
             let is_spent =
                 self.claims > PAGE_CLAIMS_MAX || self.node.clock.monotonic() >= self.deadline;

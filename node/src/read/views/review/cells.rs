@@ -34,11 +34,18 @@ pub(super) struct RowCell<'r> {
     pub(super) resolved: &'r ResolvedCell,
 }
 
-/// Iterates over the cells of `rows`, which must be grouped by subject. A cell without a period is
-/// yielded once, however many rows repeat it.
-pub(super) fn cells_of(rows: &[ResolvedRow]) -> impl Iterator<Item = RowCell<'_>> {
-    let subjects = rows.chunk_by(|one, next| one.subject == next.subject);
-    subjects.flat_map(|rows| {
+/// Lists the cells of a table's rows. A cell without a period is listed once, however many rows
+/// repeat it.
+#[derive(Default)]
+pub(super) struct DistinctCells {
+    subject: String,
+    /// The predicates of the cells without a period that were listed for `subject`.
+    undated: BTreeSet<String>,
+}
+
+impl DistinctCells {
+    /// Iterates over the cells of the next rows, which may continue the previous subject.
+    pub(super) fn of<'r>(&mut self, rows: &'r [ResolvedRow]) -> impl Iterator<Item = RowCell<'r>> {
         let cells = rows.iter().flat_map(|row| {
             row.cells.iter().map(|(predicate, resolved)| RowCell {
                 subject: &row.subject,
@@ -47,11 +54,14 @@ pub(super) fn cells_of(rows: &[ResolvedRow]) -> impl Iterator<Item = RowCell<'_>
                 resolved,
             })
         });
-        let mut undated = BTreeSet::new();
-        cells.filter(move |it| {
-            it.period.is_some() || rows.len() == 1 || undated.insert(it.predicate)
+        cells.filter(move |cell| {
+            if self.subject != cell.subject {
+                cell.subject.clone_into(&mut self.subject);
+                self.undated.clear();
+            }
+            cell.period.is_some() || self.undated.insert(cell.predicate.to_owned())
         })
-    })
+    }
 }
 
 impl<'r> RowCell<'r> {

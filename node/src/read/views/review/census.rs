@@ -1,6 +1,6 @@
 //! Counts the cells of a table by stratum, and keeps a random sample of each.
 
-use super::cells::{RowCell, TableCell, cells_of};
+use super::cells::{DistinctCells, RowCell, TableCell};
 use crate::read::views::table::TableWalk;
 use api::database::ReadError;
 use model::review::{QuestionLottery, Stratum};
@@ -30,9 +30,10 @@ impl CellCensus {
             decided: QuestionLottery::new(0, DECIDED_CELLS_MAX),
             tied_predicates: BTreeSet::new(),
         };
+        let mut cells = DistinctCells::default();
         while let Some(stretch) = walk.next().await? {
             walk.note(&stretch);
-            cells_of(&stretch.rows).for_each(|cell| census.count(cell));
+            cells.of(&stretch.rows).for_each(|cell| census.count(cell));
         }
         Ok(census)
     }

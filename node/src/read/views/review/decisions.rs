@@ -1,6 +1,6 @@
 //! Lists the cells that curators have decided, newest first. Each page scans the whole table.
 
-use super::cells::{CellObserver, TableCell, cells_of, observe_cells};
+use super::cells::{CellObserver, DistinctCells, TableCell, observe_cells};
 use crate::read::curation::gold;
 use crate::read::gather::ClaimGatherer;
 use crate::read::resolve::lens_context::ClaimContext;
@@ -25,9 +25,10 @@ pub(crate) async fn list_decisions(
     let mut walk = TableWalk::begin(gatherer, plan.clone()).await?;
     let mut newest = BTreeMap::<DecisionPlace, TableCell>::new();
     let (mut total, mut has_more) = (0, false);
+    let mut cells = DistinctCells::default();
     while let Some(stretch) = walk.next().await? {
         walk.note(&stretch);
-        for cell in cells_of(&stretch.rows) {
+        for cell in cells.of(&stretch.rows) {
             let Some(decided_at) = cell.resolved.decided_at else {
                 continue;
             };

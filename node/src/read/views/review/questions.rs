@@ -89,7 +89,14 @@ impl DrawnQuestions {
         let mut whole_rows = TableWalk::begin(gatherer, whole_rows).await?;
         for (question, predicate) in drawn.questions.iter_mut().zip(&drawn.predicates) {
             let subject = Subject::new(&question.subject).or(Err(ReadError::Fault))?;
-            question.about = about(question, predicate, &whole_rows.only(&subject).await?.rows);
+            let mut stretch = whole_rows.only(&subject, 0).await?;
+            while let Some(next_row) = stretch.next_row
+                && question.period.is_some()
+                && stretch.rows.iter().all(|row| row.period != question.period)
+            {
+                stretch = whole_rows.only(&subject, next_row).await?;
+            }
+            question.about = about(question, predicate, &stretch.rows);
         }
         Ok(drawn)
     }

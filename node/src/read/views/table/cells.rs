@@ -20,6 +20,16 @@ use std::collections::BTreeSet;
 
 /// Maximum number of sources listed in a cell.
 const SOURCES_MAX: usize = 20;
+/// Approximate memory of one winning value in one period, including its part of the row layout.
+const HELD_VALUE_BYTES: usize = 300;
+
+/// Why a question has no cells.
+pub(super) enum UnresolvedCell {
+    /// The question's lens picks no winner.
+    Undecided,
+    /// The answers in all periods do not fit in memory together.
+    TooLarge,
+}
 
 /// The answer to a question in one period.
 pub(super) struct PeriodAnswer<'a> {
@@ -33,7 +43,8 @@ pub(super) struct PeriodAnswer<'a> {
     is_tie: bool,
     is_contested: bool,
     decided_at: Option<Stamp>,
-    sources: BTreeSet<String>,
+    sources: Vec<String>,
+    sources_left_out: usize,
 }
 
 /// A winning value, taken from its highest-ranked claim.
@@ -55,10 +66,14 @@ pub(super) struct CellResolver<'a, 'c> {
 }
 
 impl<'a> CellResolver<'a, '_> {
-    /// The answers in the periods that the plan asks for; `None` if the lens picks no winner.
-    pub(super) fn periods(&self) -> Option<Vec<PeriodAnswer<'a>>> {
+    /// The answers in the periods that the plan asks for. The memory of a timeline is deducted from
+    /// `memory_left`: a list that grows daily takes the square of its length.
+    pub(super) fn periods(
+        &self,
+        memory_left: &mut usize,
+    ) -> Result<Vec<PeriodAnswer<'a>>, UnresolvedCell> {
         if let Some(answer) = self.unanimous_answer() {
-            return Some(vec![answer]);
+            return Ok(vec![answer]);
         }
         let LoadedQuestion {
             claims,
@@ -73,16 +88,19 @@ impl<'a> CellResolver<'a, '_> {
         let valid_at = self.plan.terms.valid_at;
         if !(valid_at.needs_timeline() && self.question.is_dated()) {
             let resolution = self.question.how().resolve(claims, context);
-            return Some(vec![
+            return Ok(vec![
                 self.answer(&resolution, None, || skeptic.resolve(claims, context))?,
             ]);
         }
         let timeline = self.question.timeline();
         let conflicts = LazyCell::new(|| QuestionTimeline::new(claims, context, skeptic));
         let answer = |period: TimelinePeriod| {
-            self.answer(&timeline.resolve(&period.claims), Some(&period), || {
+            let answer = self.answer(&timeline.resolve(&period.claims), Some(&period), || {
                 conflicts.resolve(&period.claims)
-            })
+            })?;
+            let left = memory_left.checked_sub(answer.memory());
+            *memory_left = left.ok_or(UnresolvedCell::TooLarge)?;
+            Ok(answer)
         };
         match valid_at == ValidAt::Latest {
             true => timeline
@@ -123,7 +141,8 @@ impl<'a> CellResolver<'a, '_> {
             is_tie: false,
             is_contested: false,
             decided_at: None,
-            sources: BTreeSet::new(),
+            sources: Vec::new(),
+            sources_left_out: 0,
         })
     }
 
@@ -134,9 +153,9 @@ impl<'a> CellResolver<'a, '_> {
         resolution: &Resolution,
         period: Option<&TimelinePeriod>,
         skeptic: impl FnOnce() -> Resolution,
-    ) -> Option<PeriodAnswer<'a>> {
+    ) -> Result<PeriodAnswer<'a>, UnresolvedCell> {
         let LensOutcome::Decision(decision) = &resolution.outcome else {
-            return None;
+            return Err(UnresolvedCell::Undecided);
         };
         let question = self.question;
         // Gold standards are numbered after the claims.
@@ -154,12 +173,14 @@ impl<'a> CellResolver<'a, '_> {
         let may_be_contested =
             self.plan.details.marks && summary.is_none_or(|it| it.kind.is_some());
         let decision = decision.as_ref().filter(|_| self.plan.details.sources);
-        Some(PeriodAnswer {
+        let sources = decision.map(|it| self.supporters(resolution, it, position));
+        let sources = sources.unwrap_or_default();
+        let mut values = Vec::with_capacity(held.len());
+        values.extend(held.filter_map(|number| self.value(position(number), resolution)));
+        Ok(PeriodAnswer {
             validity: period.map(|it| it.validity).unwrap_or_default(),
             label: period.and_then(|period| self.label(period)),
-            held: held
-                .filter_map(|number| self.value(position(number), resolution))
-                .collect(),
+            held: values,
             has_many_values: question.context.cardinality == Cardinality::Many,
             is_exact: question.context.comparison(&question.terms).exact,
             is_tie: resolution.support().is_some_and(WinnerSupport::is_tie),
@@ -167,9 +188,8 @@ impl<'a> CellResolver<'a, '_> {
             decided_at: (summary.and_then(|it| it.decision.as_ref()))
                 .filter(|_| self.plan.details.marks)
                 .and_then(|it| self.received_at(it.id)),
-            sources: decision
-                .map(|decision| self.supporters(resolution, decision, position))
-                .unwrap_or_default(),
+            sources_left_out: sources.len().saturating_sub(SOURCES_MAX),
+            sources: sources.into_iter().take(SOURCES_MAX).collect(),
         })
     }
 
@@ -269,6 +289,11 @@ impl PeriodAnswer<'_> {
         self.validity.is_bounded() || self.held.iter().any(|it| it.validity.is_bounded())
     }
 
+    fn memory(&self) -> usize {
+        let values = self.held.iter().map(|it| HELD_VALUE_BYTES + it.unit.len());
+        values.chain(self.sources.iter().map(String::len)).sum()
+    }
+
     pub(super) fn for_layout(&self) -> HeldInPeriod {
         HeldInPeriod {
             validity: self.validity,
@@ -308,12 +333,8 @@ impl PeriodAnswer<'_> {
             tie: self.is_tie,
             contested: self.is_contested,
             decided_at: self.decided_at.map(Stamp::ms),
-            sources: self.sources.iter().take(SOURCES_MAX).cloned().collect(),
-            sources_left_out: self
-                .sources
-                .len()
-                .checked_sub(SOURCES_MAX)
-                .filter(|left| *left > 0),
+            sources: self.sources.clone(),
+            sources_left_out: Some(self.sources_left_out).filter(|left| *left > 0),
         })
     }
 }

@@ -25,6 +25,7 @@ pub(crate) async fn count_rows(
 ) -> Result<(RowCounts, TableReading), ReadError> {
     let _turn = gatherer.whole_table_turns.acquire().await;
     let mut walk = TableWalk::begin(gatherer, plan).await?;
+    Arc::make_mut(&mut walk.task).only_counts = true;
     let task = Arc::clone(&walk.task);
     let column = task.plan.counted_by.as_ref();
     let mut counter = GroupCounter {

@@ -1,12 +1,14 @@
 //! Resolves the rows of subjects with aliases. Their names span several partitions, so owners skip
 //! them, and the coordinator gathers their claims in batches.
 
+use super::budget::{STRETCH_MEMORY_FULL, memory_per_core};
 use super::rows::{RowMaker, StretchError};
 use super::stretch::{TableStretch, TableTask};
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::by_name::{NamedThing, read_names, under_one_name};
 use crate::read::gather::owners::GatheredAnswers;
 use crate::read::plan::request;
+use crate::read::scan::companions::CompanionFinder;
 use crate::read::scan::{ReadCaches, SCAN_BYTES_MAX, ScannedQuestion};
 use api::database::ReadError;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
@@ -27,6 +29,7 @@ pub(super) struct JoinedStretch {
     pub(super) heard: GatheredAnswers,
     claims: usize,
     bytes: u64,
+    rows_memory: usize,
 }
 
 /// A batch of aliased entities whose rows are resolved together.
@@ -37,7 +40,7 @@ struct ThingBatch {
 }
 
 /// Resolves the rows displayed under `subjects`, which must be ascending. Stops early after reading
-/// `claims_full` claims, and fails if a batch exceeds the scan limits.
+/// `claims_full` claims or filling a stretch, and fails if a batch exceeds the scan limits.
 pub(super) async fn joined_stretch(
     gatherer: &Arc<ClaimGatherer>,
     task: &Arc<TableTask>,
@@ -55,8 +58,14 @@ pub(super) async fn joined_stretch(
         all.heard.count_in(next.heard);
         all.claims += next.claims;
         all.bytes += next.bytes;
-        let is_full = all.claims >= claims_full || all.bytes >= SCAN_BYTES_MAX;
-        next.stretch.end = batch.last().filter(|_| is_full).map(ToString::to_string);
+        all.rows_memory += next.rows_memory;
+        let is_full = next.stretch.end.is_some()
+            || all.claims >= claims_full
+            || all.bytes >= SCAN_BYTES_MAX
+            || all.rows_memory > STRETCH_MEMORY_FULL;
+        if is_full && next.stretch.end.is_none() {
+            next.stretch.end = batch.last().map(ToString::to_string);
+        }
         parts.push(next.stretch);
         if is_full {
             break;
@@ -79,12 +88,16 @@ async fn resolve_batch(
     let mut batch = batch.await?;
     let mut joined = Box::pin(batch.gather(gatherer, task)).await?;
     let task = Arc::clone(task);
+    let memory_full = memory_per_core(gatherer.scan_cores().for_one_scan());
     let resolved = gatherer.read_store(move |reader, caches| {
         let _turn = turn; // held until the work is done, even if the caller cancels
-        Ok(batch.resolve(&task, reader, caches))
+        let mut maker = RowMaker::new(&task, reader, caches, memory_full);
+        let added = batch.resolve(&task, task.companion_finders(reader, caches), &mut maker);
+        joined.rows_memory = maker.memory;
+        joined.stretch = maker.stretch;
+        Ok(added.map(|()| joined))
     });
-    joined.stretch = resolved.await??;
-    Ok(joined)
+    resolved.await?
 }
 
 impl JoinedStretch {
@@ -94,6 +107,7 @@ impl JoinedStretch {
             heard: GatheredAnswers::nothing(),
             claims: 0,
             bytes: 0,
+            rows_memory: 0,
         }
     }
 }
@@ -162,11 +176,9 @@ impl ThingBatch {
     fn resolve(
         self,
         task: &TableTask,
-        reader: &StoreReader,
-        caches: &ReadCaches,
-    ) -> Result<TableStretch, StretchError> {
-        let mut maker = RowMaker::new(task, reader, caches);
-        let mut finders = task.companion_finders(reader, caches);
+        mut finders: Vec<CompanionFinder<'_>>,
+        maker: &mut RowMaker<'_>,
+    ) -> Result<(), StretchError> {
         for thing in self.things {
             let mut found = under_one_name(&thing.shown, thing.read, &task.aliases);
             for finder in &mut finders {
@@ -174,7 +186,10 @@ impl ThingBatch {
             }
             found.retain(|it| task.reads(&it.question.predicate));
             maker.add(&thing.shown, &found)?;
+            if maker.is_full() {
+                break;
+            }
         }
-        Ok(maker.stretch)
+        Ok(())
     }
 }

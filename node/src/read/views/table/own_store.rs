@@ -2,6 +2,7 @@
 //!
 //! Columns used in conditions are read first; the rest are read only for subjects that may match.
 
+use super::budget::{SUBJECT_BYTES_MAX, memory_per_core, too_large};
 use super::rows::{RowMaker, StretchError};
 use super::stretch::{TableStretch, TableTask};
 use crate::read::curation::aliases::FollowedAliases;
@@ -17,7 +18,7 @@ use api::database::{QueryPlan, ReadError, TableProduct};
 use api_types::access::SubjectScope;
 use futures_util::future::try_join_all;
 use model::record::Subject;
-use model::{InputRefusal, Question, RefusalCode, Stamp};
+use model::{Question, Stamp};
 use proto::limits::ANSWER_BYTES_MAX;
 use proto::{HomeSet, RowsReply, RowsRequest, ScanRequest};
 use std::sync::Arc;
@@ -28,8 +29,6 @@ use storage::store::{ListedQuestion, ListingTerms, StoreReader};
 const STRETCH_BYTES_FULL: usize = ANSWER_BYTES_MAX * 3 / 4;
 /// Maximum number of questions in one batch of rows.
 const QUESTIONS_MAX: usize = 500_000;
-/// Maximum size of the claims on one subject.
-pub(super) const SUBJECT_BYTES_MAX: u64 = 256 << 20;
 
 /// Serves another node's request for a range of table rows.
 pub(crate) async fn rows_for_another(
@@ -59,8 +58,9 @@ pub(crate) async fn rows_for_another(
     }
     let stretch = own_stretch(gatherer, &task, &request).await?;
     tenure.confirm()?;
+    let is_whole = stretch.next_row.is_none();
     let stretch = serde_json::to_vec(&stretch).or(Err(ReadError::Fault))?;
-    if stretch.len() > ANSWER_BYTES_MAX {
+    if !is_whole || stretch.len() > ANSWER_BYTES_MAX {
         return Err(declined("the rows do not fit in one message"));
     }
     Ok(RowsReply {
@@ -85,6 +85,7 @@ pub(super) async fn own_stretch(
             homes: *homes,
             claims: request.claims as usize,
             bytes_full: STRETCH_BYTES_FULL / shares.len(),
+            memory_full: memory_per_core(shares.len()),
         };
         let task = Arc::clone(task);
         async move {
@@ -108,16 +109,6 @@ pub(super) async fn own_stretch(
     ))
 }
 
-/// Builds the error for a subject whose claims do not fit in memory together.
-pub(super) fn too_large(subject: &Subject) -> ReadError {
-    let expected = format!("fewer columns, or a `valid_at`: {subject} has too many claims");
-    ReadError::TooBroad(InputRefusal::new(
-        RefusalCode::TooLarge,
-        "columns",
-        expected,
-    ))
-}
-
 /// The subject range and partitions whose rows one core resolves.
 struct StretchShare {
     prefix: Option<Subject>,
@@ -125,6 +116,7 @@ struct StretchShare {
     homes: HomeSet,
     claims: usize,
     bytes_full: usize,
+    memory_full: usize,
 }
 
 /// Questions listed from the index, grouped by subject.
@@ -176,9 +168,9 @@ impl StretchShare {
             .list(terms, &|subject| !aliases.is_aliased(subject))?
             .ok_or(ReadError::Fault)?;
         if let Some(last) = listing.questions.get(QUESTIONS_MAX - 1) {
-            return Err(too_large(&last.question.subject).into());
+            return Err(too_large(&last.question.subject, "too many claims").into());
         }
-        let mut maker = RowMaker::new(task, reader, caches);
+        let mut maker = RowMaker::new(task, reader, caches, self.memory_full);
         maker.stretch.end = listing.looked_to.map(|last| last.subject.to_string());
         let mut companions = TableCompanions::new(task, sweep);
         let mut subjects = ListedSubjects::new();
@@ -204,7 +196,7 @@ impl StretchShare {
             let (subject, mut found) = read?;
             companions.add_to(&mut found)?;
             maker.add(&subject, &found)?;
-            if maker.bytes > self.bytes_full {
+            if maker.is_full() || maker.bytes > self.bytes_full {
                 maker.stretch.end = Some(subject.to_string());
                 break;
             }
@@ -310,7 +302,7 @@ fn read_subjects(
             let question = sweep.complete(question, is_judged, SCAN_BYTES_MAX)?;
             bytes += question.bytes();
             if bytes > SUBJECT_BYTES_MAX {
-                return Err(too_large(&subject).into());
+                return Err(too_large(&subject, "too many claims").into());
             }
             found.push(question);
         }

@@ -3,8 +3,9 @@
 //! A row's **place** is its cursor: its sort key, its subject, a zero byte, and its four-byte index
 //! among that subject's rows. Rows are ordered by place.
 
+use super::budget::row_bytes;
 use super::statements::mind_aliases;
-use super::stretch::row_bytes;
+use super::stretch::TableStretch;
 use super::walk::TableWalk;
 use crate::read::gather::ClaimGatherer;
 use api::database::{ReadError, TablePage, TablePlan, TableProduct};
@@ -38,11 +39,21 @@ pub(crate) async fn table_page(
     plan: TablePlan,
 ) -> Result<TablePage, ReadError> {
     let mut walk = TableWalk::begin(gatherer, plan).await?;
+    let TablePlan {
+        order,
+        skips_sorting,
+        terms,
+        ..
+    } = &walk.task.plan;
+    let is_by_subject = order.is_empty() || *skips_sorting;
+    if is_by_subject {
+        Arc::make_mut(&mut walk.task).subject_rows_max = terms.limit.get();
+    }
     let task = Arc::clone(&walk.task);
     if task.plan.product != TableProduct::Rows {
         return without_rows(gatherer, walk).await;
     }
-    let (mut rows, next) = match task.plan.order.is_empty() || task.plan.skips_sorting {
+    let (mut rows, next) = match is_by_subject {
         true => by_subject(gatherer, &mut walk, &task.plan).await?,
         false => {
             let _turn = gatherer.whole_table_turns.acquire().await;
@@ -104,12 +115,7 @@ async fn by_subject(
     let limit = plan.terms.limit.get();
     let mut rows = Vec::new();
     if let Some((subject, number)) = plan.after.as_deref().and_then(read_place) {
-        if number != LAST_ROW {
-            let rest = numbered(walk.only(&subject).await?.rows).filter(|(_, own)| *own > number);
-            if let Some(end) = fill(&mut rows, rest, limit) {
-                return Ok((rows, Some(end)));
-            }
-        }
+        walk.next_row = (number != LAST_ROW).then(|| number + 1);
         walk.after = Some(subject);
     }
     let mut bytes = 0;
@@ -127,19 +133,19 @@ async fn by_subject(
         }
         walk.note(&stretch);
         bytes += stretch.rows.iter().map(row_bytes).sum::<usize>();
-        if let Some(end) = fill(&mut rows, numbered(stretch.rows), limit).or(behind_last) {
+        let has_more = stretch.end.is_some();
+        if let Some(end) = fill(&mut rows, numbered(stretch), limit).or(behind_last) {
             return Ok((rows, Some(end)));
         }
-        if stretch.end.is_some()
-            && (bytes >= PAGE_BYTES_FULL || gatherer.node.clock.monotonic() >= deadline)
-        {
+        if has_more && (bytes >= PAGE_BYTES_FULL || gatherer.node.clock.monotonic() >= deadline) {
             break;
         }
     }
     let last = walk.after.as_ref().filter(|_| !walk.is_over());
+    let number = walk.next_row.map_or(LAST_ROW, |next| next - 1);
     Ok((
         rows,
-        last.map(|subject| place(Vec::new(), subject.as_str(), LAST_ROW)),
+        last.map(|subject| place(Vec::new(), subject.as_str(), number)),
     ))
 }
 
@@ -171,7 +177,7 @@ async fn sorted(walk: &mut TableWalk<'_>, plan: &TablePlan) -> Result<PlacedRows
         // The first page already reported the gaps of the whole table.
         stretch.gaps.retain(|_| plan.after.is_none());
         walk.note(&stretch);
-        for (row, number) in numbered(stretch.rows) {
+        for (row, number) in numbered(stretch) {
             let place = place(sort_key(&mut order, &row), &row.subject, number);
             if Some(&place) > plan.after.as_ref() && left_out.as_ref().is_none_or(|it| place < *it)
             {
@@ -206,9 +212,15 @@ fn sort_key(order: &mut [ColumnOrder], row: &ResolvedRow) -> Vec<u8> {
 }
 
 /// Pairs each row with its index among its subject's rows.
-fn numbered(rows: Vec<ResolvedRow>) -> impl Iterator<Item = (ResolvedRow, u32)> {
+fn numbered(stretch: TableStretch) -> impl Iterator<Item = (ResolvedRow, u32)> {
+    let TableStretch {
+        rows,
+        mut first_row,
+        ..
+    } = stretch;
     let subjects = rows.chunk_by(|one, next| one.subject == next.subject);
-    let numbers = Vec::from_iter(subjects.flat_map(|rows| (0..).take(rows.len())));
+    let numbers = subjects.flat_map(|rows| (std::mem::take(&mut first_row)..).take(rows.len()));
+    let numbers = Vec::from_iter(numbers);
     rows.into_iter().zip(numbers)
 }
 

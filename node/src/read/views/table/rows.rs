@@ -1,24 +1,21 @@
 //! Builds table rows subject by subject, and keeps those that meet the conditions.
 
-use super::cells::{CellResolver, PeriodAnswer};
+use super::budget::{TIMELINES_MEMORY_MAX, row_bytes, row_memory, too_large};
+use super::cells::{CellResolver, UnresolvedCell};
 use super::comparison::count_changes;
 use super::statements::{SubjectStatements, statement_bytes};
-use super::stretch::{TableStretch, TableTask, row_bytes};
+use super::stretch::{TableStretch, TableTask};
+use super::subject_rows::{AnsweredColumn, SubjectRows};
 use crate::read::error::{ContextError, to_client_error};
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
 use crate::read::scan::{ReadCaches, ScannedQuestion};
 use api::database::{ReadError, TableGap, TableProduct, ValidAt};
-use api_types::answer::{ChangeCounts, ResolvedRow, ShownPeriod};
-use model::record::{Subject, Validity};
+use api_types::answer::{ChangeCounts, ResolvedRow};
+use model::record::Subject;
 use model::table::{ColumnCondition, TableColumn};
-use model::timeline::{TableRow, rows_at_one_moment, table_rows};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use storage::store::{self, StoreReader};
-
-/// The time span of a row without a period.
-const ALL_TIME_MS: (i64, i64) = (i64::MIN, i64::MAX);
 
 /// Why a range of rows could not be resolved.
 #[derive(Debug)]
@@ -37,12 +34,9 @@ pub(super) struct RowMaker<'a> {
     pub(super) stretch: TableStretch,
     /// Approximate size of the output so far.
     pub(super) bytes: usize,
-}
-
-/// The answers to one question, under a name of its predicate.
-struct AnsweredColumn<'a> {
-    name: &'a str,
-    periods: Vec<PeriodAnswer<'a>>,
+    /// Approximate memory of the rows so far.
+    pub(super) memory: usize,
+    memory_full: usize,
 }
 
 impl<'a> RowMaker<'a> {
@@ -50,6 +44,7 @@ impl<'a> RowMaker<'a> {
         task: &'a TableTask,
         reader: &'a StoreReader,
         caches: &'a ReadCaches,
+        memory_full: usize,
     ) -> Self {
         let context = ClaimContext::new((reader, caches), Arc::clone(&task.standing), task.as_of);
         let earlier = task.earlier.as_ref().map(|(from, standing)| {
@@ -62,10 +57,18 @@ impl<'a> RowMaker<'a> {
             context: context.following(&task.aliases),
             stretch: TableStretch::default(),
             bytes: 0,
+            memory: 0,
+            memory_full,
         }
     }
 
-    /// Adds the rows of a subject, from all of its questions that the task reads.
+    /// Whether the stretch has ended with the last subject that was added.
+    pub(super) fn is_full(&self) -> bool {
+        self.memory > self.memory_full || self.stretch.next_row.is_some()
+    }
+
+    /// Adds the rows of a subject, from all of its questions that the task reads. The caller must
+    /// stop once the stretch [is full](Self::is_full).
     pub(super) fn add(
         &mut self,
         subject: &Subject,
@@ -93,6 +96,11 @@ impl<'a> RowMaker<'a> {
             gaps.retain(|gap| *gap != TableGap::TooManyNames);
             gaps.extend(found.iter().map(|_| TableGap::TooManyNames));
         }
+        // The first stretch of a subject reports all of its gaps.
+        gaps.retain(|_| self.stretch.first_row == 0);
+        if self.is_full() {
+            self.stretch.end = Some(subject.to_string());
+        }
         self.bytes += gaps.len() * (subject.as_str().len() + size_of::<String>());
         self.stretch
             .gaps
@@ -106,15 +114,38 @@ impl<'a> RowMaker<'a> {
         found: &[ScannedQuestion],
         gaps: &mut Vec<TableGap>,
     ) -> Result<(), StretchError> {
-        for row in self.rows(subject, found, gaps)? {
-            match meets(&row, self.task.plan.conditions.iter()) {
-                Some(true) => {
-                    self.bytes += row_bytes(&row);
-                    self.stretch.rows.push(row);
-                }
-                Some(false) => {}
-                None => gaps.push(TableGap::Incomparable),
+        let task = self.task;
+        let questions = self.load_all(found, gaps)?;
+        let rows = self.lay_out(subject, &questions, gaps)?;
+        let conditions = &task.plan.conditions;
+        let tested = conditions.iter().map(|it| &it.column);
+        let tested = rows.columns_for(&Vec::from_iter(tested.chain(&task.plan.counted_by)));
+        let tested_row = |number| rows.partial_row(number, tested.iter().copied());
+        let mut matching = (0..rows.count()).filter(|number| {
+            conditions.is_empty() || {
+                let is_met = meets(&tested_row(*number), conditions.iter());
+                gaps.extend(is_met.is_none().then_some(TableGap::Incomparable));
+                is_met == Some(true)
             }
+        });
+        let first = self.stretch.first_row;
+        for (number, index) in matching.by_ref().skip(first as usize).zip(first..) {
+            if self.is_full() || (index - first) as usize == task.subject_rows_max {
+                self.stretch.next_row = Some(index);
+                break;
+            }
+            let row = match task.only_counts {
+                true => tested_row(number),
+                false => rows.row(number),
+            };
+            let bytes = row_bytes(&row);
+            self.bytes += bytes;
+            self.memory += row_memory(&row, bytes);
+            self.stretch.rows.push(row);
+        }
+        // Test the remaining rows too, to count their gaps.
+        if first == 0 {
+            matching.for_each(drop);
         }
         Ok(())
     }
@@ -163,56 +194,76 @@ impl<'a> RowMaker<'a> {
         tested: &[ScannedQuestion],
     ) -> Result<bool, StretchError> {
         let mut gaps = Vec::new();
-        let mut rows = self.rows(subject, tested, &mut gaps)?;
-        let row = rows.pop().unwrap_or_else(|| empty_row(subject));
+        let questions = self.load_all(tested, &mut gaps)?;
+        let rows = self.lay_out(subject, &questions, &mut gaps)?;
         let conditions = self
             .task
             .plan
             .conditions
             .iter()
             .filter(|it| it.column != TableColumn::Period);
-        Ok(gaps.is_empty()
-            && rows.is_empty()
-            && row.period.is_none()
-            && meets(&row, conditions) == Some(false))
+        Ok(gaps.is_empty() && !rows.is_dated() && meets(&rows.row(0), conditions) == Some(false))
     }
 
-    fn rows(
+    fn load_all<'q>(
         &mut self,
-        subject: &Subject,
-        found: &[ScannedQuestion],
+        found: &'q [ScannedQuestion],
         gaps: &mut Vec<TableGap>,
-    ) -> Result<Vec<ResolvedRow>, StretchError> {
+    ) -> Result<Vec<LoadedQuestion<'q>>, StretchError>
+    where
+        'a: 'q,
+    {
+        let mut questions = Vec::with_capacity(found.len());
+        for found in found {
+            questions.extend(self.task.load(found, &mut self.context, gaps)?);
+        }
+        self.note_expiry(questions.iter());
+        Ok(questions)
+    }
+
+    /// Resolves a subject's questions, and finds the periods of its rows.
+    fn lay_out<'q>(
+        &mut self,
+        subject: &'q Subject,
+        questions: &'q [LoadedQuestion<'q>],
+        gaps: &mut Vec<TableGap>,
+    ) -> Result<SubjectRows<'q>, StretchError>
+    where
+        'a: 'q,
+    {
         let TableTask {
             plan,
             aliases,
             names,
             ..
         } = self.task;
-        let mut questions = Vec::with_capacity(found.len());
-        for found in found {
-            let loaded = self.task.load(found, &mut self.context, gaps)?;
-            questions.extend(loaded.map(|question| (&found.question.predicate, question)));
-        }
-        self.note_expiry(questions.iter().map(|(_, question)| question));
+        let is_by_period = plan.terms.valid_at.needs_timeline();
+        let mut memory_left = TIMELINES_MEMORY_MAX;
         let mut columns = Vec::with_capacity(questions.len());
         let mut sorting = Vec::new();
         let mut has_other_values = false;
-        for (predicate, question) in &questions {
+        for question in questions {
+            let predicate = &question.question().predicate;
             let asked = names.get(aliases.preferred(predicate));
             for name in asked
                 .into_iter()
                 .flatten()
-                .chain(asked.is_none().then_some(*predicate))
+                .chain(asked.is_none().then_some(predicate))
             {
-                let Some(periods) = (CellResolver {
+                let resolver = CellResolver {
                     plan,
                     question,
                     sources: &self.context,
-                })
-                .periods() else {
-                    gaps.push(TableGap::Undecided);
-                    continue;
+                };
+                let periods = match resolver.periods(&mut memory_left) {
+                    Ok(periods) => periods,
+                    Err(UnresolvedCell::Undecided) => {
+                        gaps.push(TableGap::Undecided);
+                        continue;
+                    }
+                    Err(UnresolvedCell::TooLarge) => {
+                        return Err(too_large(subject, "too many values in its periods").into());
+                    }
                 };
                 let only_sorts = self.task.only_sorting.contains(name);
                 let name = name.as_str();
@@ -227,23 +278,14 @@ impl<'a> RowMaker<'a> {
                 }
                 // Other predicates only prove that the subject exists; their periods split no rows.
                 has_other_values |= has_value && self.task.reads_all;
-                sorting.extend(only_sorts.then_some(column));
-            }
-        }
-        let is_by_period = plan.terms.valid_at.needs_timeline();
-        let mut rows = laid_out(subject, &columns, is_by_period);
-        rows.retain(|row| !row.cells.is_empty());
-        if rows.is_empty() && has_other_values {
-            rows.push(empty_row(subject));
-        }
-        for column in sorting {
-            let own_rows = laid_out(subject, &[column], is_by_period);
-            for row in &mut rows {
-                if let Some(own) = row_to_sort_by(&own_rows, span_ms(row)) {
-                    row.cells.extend(own.cells.clone());
+                if only_sorts {
+                    sorting.push(SubjectRows::new(subject, vec![column], is_by_period));
                 }
             }
         }
+        let mut rows = SubjectRows::new(subject, columns, is_by_period);
+        rows.sorting = sorting;
+        rows.has_other_values = has_other_values;
         Ok(rows)
     }
 
@@ -290,13 +332,6 @@ impl TableTask {
     }
 }
 
-fn empty_row(subject: &Subject) -> ResolvedRow {
-    ResolvedRow {
-        subject: subject.to_string(),
-        ..ResolvedRow::default()
-    }
-}
-
 /// Whether a row meets all conditions, in three-valued logic: `None` means unknown.
 fn meets<'c>(
     row: &ResolvedRow,
@@ -311,107 +346,6 @@ fn meets<'c>(
         }
     }
     known
-}
-
-fn laid_out(
-    subject: &Subject,
-    columns: &[AnsweredColumn<'_>],
-    is_by_period: bool,
-) -> Vec<ResolvedRow> {
-    let answers = || columns.iter().flat_map(|column| &column.periods);
-    if !answers().any(PeriodAnswer::is_dated) {
-        let cell = |column: &AnsweredColumn<'_>| {
-            let answer = column.periods.first()?;
-            Some((
-                column.name.to_owned(),
-                answer.cell(answer.held.iter().collect())?,
-            ))
-        };
-        let mut cells = BTreeMap::new();
-        cells.extend(columns.iter().filter_map(cell));
-        return vec![ResolvedRow {
-            subject: subject.to_string(),
-            period: None,
-            cells,
-        }];
-    }
-    let timeline = |column: &AnsweredColumn<'_>| {
-        column
-            .periods
-            .iter()
-            .map(PeriodAnswer::for_layout)
-            .collect()
-    };
-    let layout = match is_by_period {
-        true => table_rows(&Vec::from_iter(columns.iter().map(timeline))),
-        false => rows_at_one_moment(&Vec::from_iter(answers().map(PeriodAnswer::for_layout))),
-    };
-    let row = |mut row: TableRow| {
-        if !is_by_period && !row.validity.is_bounded() {
-            let periods = answers()
-                .flat_map(|answer| &answer.held)
-                .map(|it| it.validity);
-            row.validity = periods.min_by_key(|it| length_ms(*it)).unwrap_or_default();
-        }
-        dated_row(subject, columns, &row)
-    };
-    layout.into_iter().map(row).collect()
-}
-
-fn dated_row(subject: &Subject, columns: &[AnsweredColumn<'_>], row: &TableRow) -> ResolvedRow {
-    let mut label = None;
-    let cells = row.cells.iter().filter_map(|(number, places)| {
-        let AnsweredColumn { name, periods } = columns.get(*number)?;
-        let held = places
-            .iter()
-            .filter_map(|(period, place)| periods.get(*period)?.held.get(*place));
-        let answer = periods.get(places.first()?.0)?;
-        let mut labels = held
-            .clone()
-            .map(|it| (it.validity, it.label))
-            .chain([(answer.validity, answer.label)]);
-        label = label.or_else(|| {
-            labels.find_map(|(validity, label)| label.filter(|_| validity == row.validity))
-        });
-        // The marks and sources are those of the period in which the row begins.
-        let begun = periods.partition_point(|it| it.validity.from() <= row.validity.from());
-        let at_start = periods.get(begun.saturating_sub(1)).filter(|it| {
-            answer.validity.is_bounded() && it.validity.from() > answer.validity.from()
-        });
-        let mut cell = at_start.unwrap_or(answer).cell(held.collect())?;
-        cell.undated = row.validity.is_bounded() && !answer.is_dated();
-        Some(((*name).to_owned(), cell))
-    });
-    ResolvedRow {
-        subject: subject.to_string(),
-        cells: cells.collect(),
-        period: ShownPeriod::of(row.validity, label),
-    }
-}
-
-/// Picks the row of a sort column to use for a period: the one with the same period, else the
-/// latest that overlaps it, else the one without a period.
-fn row_to_sort_by(rows: &[ResolvedRow], (from, to): (i64, i64)) -> Option<&ResolvedRow> {
-    let exactly = |span: (i64, i64)| rows.binary_search_by_key(&span, span_ms).ok();
-    let begun = rows.get(..rows.partition_point(|it| span_ms(it).0 < to))?;
-    let overlaps = |it: &ResolvedRow| it.period.is_some() && span_ms(it).1 > from;
-    let place = exactly((from, to))
-        .or_else(|| begun.iter().rposition(overlaps))
-        .or_else(|| exactly(ALL_TIME_MS))?;
-    rows.get(place)
-}
-
-/// Returns the start and end of a row's period. A subject's rows are sorted by this.
-fn span_ms(row: &ResolvedRow) -> (i64, i64) {
-    row.period.as_ref().map_or(ALL_TIME_MS, |period| {
-        let from = period.valid_from.unwrap_or(i64::MIN);
-        (from, period.valid_to.unwrap_or(i64::MAX))
-    })
-}
-
-fn length_ms(period: Validity) -> u64 {
-    let to = period.to().map_or(i64::MAX, |it| it.ms());
-    to.abs_diff(period.from().map_or(i64::MIN, |it| it.ms()))
 }
 
 impl From<ReadError> for StretchError {

@@ -1,5 +1,6 @@
 //! Parts of a table as of a given time, to be compared with those of another time.
 
+use super::budget::{row_bytes, too_large};
 use super::stretch::TableStretch;
 use super::walk::TableWalk;
 use crate::read::gather::ClaimGatherer;
@@ -10,6 +11,11 @@ use model::record::Subject;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// Maximum size of one subject's rows as JSON. A change carries all of them, before and after.
+const SUBJECT_ROWS_BYTES_MAX: usize = 16 << 20;
+/// A slice of listed subjects ends with the subject that takes its JSON over this size.
+const LISTED_BYTES_FULL: usize = 1 << 20;
+
 /// The rows of each subject that has any.
 pub(crate) type RowsBySubject = BTreeMap<Subject, Vec<ResolvedRow>>;
 
@@ -18,7 +24,7 @@ pub(crate) type RowsBySubject = BTreeMap<Subject, Vec<ResolvedRow>>;
 pub(crate) enum SliceSubjects {
     /// The next batch of subjects after this one; `None` starts at the beginning.
     After(Option<Subject>),
-    /// Exactly these subjects.
+    /// These subjects, in ascending order, as many as fit in one slice.
     Listed(Vec<Subject>),
 }
 
@@ -46,8 +52,16 @@ pub(crate) async fn table_slice(
     let mut stretches = Vec::<TableStretch>::new();
     match subjects {
         SliceSubjects::Listed(subjects) => {
+            let mut bytes = 0;
             for subject in subjects {
-                stretches.push(walk.only(subject).await?);
+                let stretch = walk.only(subject, 0).await?;
+                let stretch = completed(&mut walk, stretch).await?;
+                bytes += stretch.rows.iter().map(row_bytes).sum::<usize>();
+                stretches.push(stretch);
+                if bytes > LISTED_BYTES_FULL && stretches.len() < subjects.len() {
+                    walk.after = Some(subject.clone());
+                    break;
+                }
             }
         }
         SliceSubjects::After(after) => {
@@ -55,7 +69,7 @@ pub(crate) async fn table_slice(
             while walk.after == *after
                 && let Some(stretch) = walk.next().await?
             {
-                stretches.push(stretch);
+                stretches.push(completed(&mut walk, stretch).await?);
             }
         }
     }
@@ -75,4 +89,25 @@ pub(crate) async fn table_slice(
         expires_ms,
         reading: walk.end(),
     })
+}
+
+/// Appends the remaining rows of the subject in which `stretch` ends.
+async fn completed(
+    walk: &mut TableWalk<'_>,
+    mut stretch: TableStretch,
+) -> Result<TableStretch, ReadError> {
+    while let Some((next_row, end)) = stretch.next_row.zip(stretch.end.as_ref()) {
+        let subject = Subject::new(end).or(Err(ReadError::Fault))?;
+        let rest = walk.only(&subject, next_row).await?;
+        stretch.rows.extend(rest.rows);
+        stretch.next_row = rest.next_row;
+        let own = stretch.rows.iter().filter(|row| row.subject == *end);
+        if own.map(row_bytes).sum::<usize>() > SUBJECT_ROWS_BYTES_MAX {
+            return Err(too_large(
+                &subject,
+                "over 16 MiB of rows to send as one change",
+            ));
+        }
+    }
+    Ok(stretch)
 }

@@ -205,10 +205,12 @@ async fn with_claims(
             limit: NAMES_AT_ONCE,
             waits: true,
         };
-        let counted = count_claims(gatherer, plan).await?;
-        match counted.is_behind {
-            true => found.extend_from_slice(some),
-            false => found.extend(
+        // A node may have no text index, which must not keep a source from importing its file.
+        let counted = count_claims(gatherer, plan).await;
+        let counted = counted.inspect_err(|error| tracing::debug!(%error, "claims not counted"));
+        match counted.ok().filter(|it| !it.is_behind) {
+            None => found.extend_from_slice(some),
+            Some(counted) => found.extend(
                 counted
                     .names
                     .iter()

@@ -5,18 +5,15 @@ use crate::read::gather::ClaimGatherer;
 use crate::read::scan::ReadCaches;
 use crate::read::scan::companions::CompanionFinder;
 use api::database::{QueryPlan, ReadError, TableGap, TablePlan, TableProduct, ValidAt};
-use api_types::answer::{ChangeCounts, ListedStatement, ResolvedCell, ResolvedRow};
+use api_types::answer::{ChangeCounts, ListedStatement, ResolvedRow};
 use model::Stamp;
-use model::lens::{AuthorStanding, ClaimValue};
+use model::lens::AuthorStanding;
 use model::record::Predicate;
 use model::table::{CellView, TableColumn};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use storage::store::StoreReader;
-
-/// Approximate JSON overhead of a row, a cell or a list item.
-const FRAMING_BYTES: usize = 16;
 
 /// A table plan pinned to one `as_of`, with the aliases and standing at that time.
 #[derive(Clone, Debug)]
@@ -35,6 +32,10 @@ pub(super) struct TableTask {
     pub(super) shows_all: bool,
     /// Whether the predicates that the plan does not name are read, too.
     pub(super) reads_all: bool,
+    /// Whether rows are only counted, so that they need just the cells that the plan names.
+    pub(super) only_counts: bool,
+    /// A stretch ends once it has this many rows of one subject.
+    pub(super) subject_rows_max: usize,
 }
 
 /// Table results for a range of consecutive subjects in some partitions. Sent between nodes as
@@ -55,6 +56,13 @@ pub(crate) struct TableStretch {
     pub(super) end: Option<String>,
     /// The earliest time at which a row may change or appear without any new record.
     pub(super) expires_ms: Option<u64>,
+    /// The number of the first subject's rows that earlier stretches had.
+    #[serde(skip)]
+    pub(super) first_row: u32,
+    /// If the subject `end` has more rows, the index of the next one. Nodes send each other only
+    /// whole subjects.
+    #[serde(skip)]
+    pub(crate) next_row: Option<u32>,
 }
 
 impl TableTask {
@@ -104,6 +112,8 @@ impl TableTask {
             earlier: earlier.map(|from| (from, gatherer.node.standing(from))),
             only_sorting,
             shows_all,
+            only_counts: false,
+            subject_rows_max: usize::MAX,
             reads_all: shows_all || wants_empty_cells,
             plan,
             as_of,
@@ -169,7 +179,10 @@ impl TableStretch {
     /// Merges results for disjoint subjects that start at the same cursor, up to the earliest
     /// `end`.
     pub(super) fn merged(parts: Vec<Self>) -> Self {
-        let mut all = Self::default();
+        let mut all = Self {
+            end: parts.iter().filter_map(|it| it.end.as_ref()).min().cloned(),
+            ..Self::default()
+        };
         for part in parts {
             all.rows.extend(part.rows);
             all.statements.extend(part.statements);
@@ -177,7 +190,9 @@ impl TableStretch {
             all.gaps.extend(part.gaps);
             all.present.extend(part.present);
             all.expires_ms = all.expires_ms.into_iter().chain(part.expires_ms).min();
-            all.end = all.end.into_iter().chain(part.end).min();
+            if part.end == all.end {
+                all.next_row = all.next_row.or(part.next_row);
+            }
         }
         all.rows
             .sort_by(|one, other| one.subject.cmp(&other.subject));
@@ -195,25 +210,24 @@ impl TableStretch {
         self.statements.retain(|it| it.subject <= end);
         self.changes.retain(|(subject, _)| *subject <= end);
         self.gaps.retain(|(subject, _)| *subject <= end);
+        self.next_row.take_if(|_| self.end.as_ref() != Some(&end));
         self.end = Some(end);
     }
 }
 
-/// Estimates a row's size as JSON.
-pub(crate) fn row_bytes(row: &ResolvedRow) -> usize {
-    let cell = |(name, cell): (&String, &ResolvedCell)| {
-        let values = cell.quantities().map(|it| match it.value {
-            ClaimValue::Text(text) | ClaimValue::Reference(text) => text.len(),
-            ClaimValue::Number(_) | ClaimValue::Boolean(_) => it.unit.len(),
-        });
-        let parts = values
-            .chain(cell.sources.iter().map(String::len))
-            .chain([name.len()]);
-        parts.map(|bytes| bytes + FRAMING_BYTES).sum::<usize>()
+#[test]
+fn a_merged_stretch_resumes_only_the_subject_that_it_ends_with() {
+    let part = |end: &str, next_row| TableStretch {
+        end: Some(end.to_owned()),
+        next_row,
+        ..TableStretch::default()
     };
-    let period = row
-        .period
-        .as_ref()
-        .map_or(0, |it| it.label.len() + 6 * FRAMING_BYTES);
-    2 * FRAMING_BYTES + row.subject.len() + period + row.cells.iter().map(cell).sum::<usize>()
+    let resumed = |parts| TableStretch::merged(parts).next_row;
+    assert_eq!(resumed(vec![part("b", Some(7)), part("a", None)]), None);
+    assert_eq!(
+        resumed(vec![part("b", Some(7)), part("a", Some(3))]),
+        Some(3)
+    );
+    assert_eq!(resumed(vec![part("a", Some(3)), part("a", None)]), Some(3));
+    assert_eq!(resumed(vec![part("a", None), part("a", Some(3))]), Some(3));
 }

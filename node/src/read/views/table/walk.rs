@@ -4,8 +4,9 @@
 //! subjects. It falls back to gathering all claims, as a query does, under `consistency=all` or if
 //! an owner fails, is behind, or runs an earlier release.
 
+use super::budget::{STRETCH_MEMORY_FULL, SUBJECT_BYTES_MAX, too_large};
 use super::joined::joined_stretch;
-use super::own_store::{SUBJECT_BYTES_MAX, own_stretch, too_large};
+use super::own_store::own_stretch;
 use super::rows::{RowMaker, StretchError};
 use super::stretch::{TableStretch, TableTask};
 use crate::read::gather::ClaimGatherer;
@@ -46,6 +47,8 @@ pub(crate) struct TableWalk<'a> {
     parts: VecDeque<Option<SubjectPart>>,
     /// The last subject that has been read.
     pub(super) after: Option<Subject>,
+    /// If the subject `after` has more rows, the index of the next one.
+    pub(super) next_row: Option<u32>,
     claims: u32,
     /// Whether partition owners resolve the rows. After one fails, this node fetches the claims and
     /// resolves them itself.
@@ -70,6 +73,9 @@ impl<'a> TableWalk<'a> {
         let hears_all = plan.terms.consistency == Consistency::All && !gatherer.node.is_alone();
         if hears_all {
             Box::pin(gatherer.catch_up_with_all()).await?;
+        } else if gatherer.is_current() {
+            // An owner gives a late record a new stamp, which `as_of` must cover.
+            Box::pin(gatherer.catch_up_everywhere()).await?;
         }
         let as_of = time_of(gatherer, &plan);
         let mut page = empty_page(gatherer, as_of);
@@ -95,6 +101,7 @@ impl<'a> TableWalk<'a> {
             gatherer,
             parts,
             after: None,
+            next_row: None,
             claims: if plan.product == TableProduct::Rows
                 && plan.terms.limit.get() < FIRST_CLAIMS as usize
             {
@@ -127,10 +134,18 @@ impl<'a> TableWalk<'a> {
         let Some(part) = self.parts.front().cloned() else {
             return Ok(None);
         };
+        if let Some((first_row, subject)) = self.next_row.zip(self.after.clone()) {
+            let _turn = self.gatherer.scan_cores().turn().await;
+            let mut stretch = self.only(&subject, first_row).await?;
+            stretch.end = Some(subject.to_string());
+            self.next_row = stretch.next_row;
+            return Ok(Some(stretch));
+        }
         let stretch = match Box::pin(self.by_owners(part.as_ref())).await {
             Some(stretch) => stretch,
-            None => Box::pin(self.gathered(part, self.after.clone())).await?,
+            None => Box::pin(self.gathered(part, self.after.clone(), 0)).await?,
         };
+        self.next_row = stretch.next_row;
         self.claims = (self.claims * 2).min(CLAIMS_MAX);
         let last = stretch
             .end
@@ -150,8 +165,13 @@ impl<'a> TableWalk<'a> {
         Ok(Some(stretch))
     }
 
-    /// Reads the rows of one subject. The result is empty if the subject is outside the table.
-    pub(crate) async fn only(&mut self, subject: &Subject) -> Result<TableStretch, ReadError> {
+    /// Reads the rows of one subject from the index `first_row` on, as many as fit in a stretch.
+    /// The result is empty if the subject is outside the table.
+    pub(crate) async fn only(
+        &mut self,
+        subject: &Subject,
+        first_row: u32,
+    ) -> Result<TableStretch, ReadError> {
         if !self
             .parts
             .iter()
@@ -159,7 +179,7 @@ impl<'a> TableWalk<'a> {
         {
             return Ok(TableStretch::default());
         }
-        Box::pin(self.gathered(Some(SubjectPart::One(subject.clone())), None)).await
+        Box::pin(self.gathered(Some(SubjectPart::One(subject.clone())), None, first_row)).await
     }
 
     /// Adds a batch's gaps and present columns to the summary. Call it after trimming the batch to
@@ -289,7 +309,7 @@ impl<'a> TableWalk<'a> {
         self.gatherer.catch_up(owner, request.homes).await.ok()?;
         let owned = if owner == node.id {
             OwnedStretch {
-                age_ms: if node.is_alone() {
+                age_ms: if node.is_alone() || self.gatherer.is_current() {
                     Some(0)
                 } else {
                     replica.cutoff_age_ms(&request.homes)
@@ -321,17 +341,20 @@ impl<'a> TableWalk<'a> {
         &mut self,
         part: Option<SubjectPart>,
         after: Option<Subject>,
+        first_row: u32,
     ) -> Result<TableStretch, ReadError> {
         loop {
             let (found, end) = self.whole_subjects(part.clone(), after.as_ref()).await?;
             let task = Arc::clone(&self.task);
             let resolved = self.gatherer.read_store(move |reader, caches| {
-                let mut maker = RowMaker::new(&task, reader, caches);
+                let mut maker = RowMaker::new(&task, reader, caches, STRETCH_MEMORY_FULL);
+                maker.stretch.first_row = first_row;
                 maker.stretch.end = end.map(|subject| subject.to_string());
                 let mut subjects =
                     found.chunk_by(|one, next| one.question.subject == next.question.subject);
                 let added = subjects.try_for_each(|all| {
                     all.first()
+                        .filter(|_| !maker.is_full())
                         .map_or(Ok(()), |it| maker.add(&it.question.subject, all))
                 });
                 Ok(added.map(|()| maker.stretch))
@@ -389,7 +412,7 @@ impl<'a> TableWalk<'a> {
                     if found.iter().map(ScannedQuestion::bytes).sum::<u64>()
                         > SUBJECT_BYTES_MAX =>
                 {
-                    return Err(too_large(&next.subject));
+                    return Err(too_large(&next.subject, "too many claims"));
                 }
                 next => terms.after = next,
             }
