@@ -6,12 +6,15 @@ use crate::support::cluster::until;
 use crate::support::folder::NodeFolder;
 use crate::support::{claim, key};
 use crate::timelines::measured;
+use api_types::json::envelope_json;
 use model::Record;
 use parquet::file::reader::{FileReader as _, SerializedFileReader};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::io::Write as _;
 use stemedb_client::NodeClient;
+
+const YEARS: u64 = 300;
 
 #[test]
 fn the_table_is_the_same_at_every_node_and_in_every_form() {
@@ -41,6 +44,14 @@ fn the_table_is_the_same_at_every_node_and_in_every_form() {
     );
     an_erased_dispute_is_gone_at_every_node(&cluster);
 
+    let file = |client: &NodeClient| {
+        let reply = client
+            .get("/v1/table.parquet", &[("prefix", "r://".to_owned())])
+            .unwrap();
+        assert!(reply.is_success(), "{}", reply.refusal());
+        reply.body
+    };
+    let with_all_nodes = file(&cluster.0.clients[2]);
     cluster.0.kill(2);
     assert_eq!(
         rows(
@@ -49,6 +60,65 @@ fn the_table_is_the_same_at_every_node_and_in_every_form() {
         ),
         first
     );
+    assert!(file(&cluster.0.clients[0]) == with_all_nodes);
+}
+
+/// Starts a node on which `t://b` has a figure for each of `YEARS`, and a long undated text.
+fn long_series() -> (NodeFolder, NodeClient) {
+    let node = NodeFolder::start();
+    let client = NodeClient::new(&node.node.url).unwrap();
+    let yearly = (1..=YEARS).map(|year| in_year(year, 1, measured(1, "t://b", year as f64, "m")));
+    let undated = [
+        says(1, "t://a", "about", "before"),
+        says(1, "t://b", "about", &"x".repeat(60_000)),
+        says(1, "t://c", "about", "after"),
+    ];
+    let lines = yearly.chain(undated).map(|it| envelope_json(it.envelope()));
+    let lines = Vec::from_iter(lines).join(&b'\n');
+    client
+        .post("/v1/records", &[], "application/x-ndjson", &lines)
+        .unwrap();
+    (node, client)
+}
+
+#[test]
+fn a_text_that_every_period_repeats_shortens_the_page() {
+    let (_node, client) = long_series();
+    let page = get(&client, "/v1/table", "limit=1000");
+    assert!(page["result"]["rows"].as_array().unwrap().len() < 200);
+    assert!(page["meta"]["cursor"].is_string());
+}
+
+#[test]
+#[ignore = "a slow variant"]
+fn a_subject_that_exceeds_the_memory_budget_is_read_in_parts() {
+    let (_node, client) = long_series();
+    let years = |query| {
+        let rows = rows(&client, query).into_iter();
+        Vec::from_iter(rows.map(|row| row["cells"]["is"]["value"].as_u64().unwrap_or(0)))
+    };
+    assert_eq!(years("limit=1000"), Vec::from_iter((0..=YEARS).chain([0])));
+    assert_eq!(years("limit=200&where=is > 50"), Vec::from_iter(51..=YEARS));
+    // All rows have the same sort key, so only their numbers tell them apart.
+    assert_eq!(
+        years("limit=200&subject=t://b&order=subject"),
+        Vec::from_iter(1..=YEARS)
+    );
+    assert_eq!(
+        get(&client, "/v1/table/count", "")["result"]["rows"],
+        YEARS + 2
+    );
+    let stream = client
+        .get("/v1/table/changes", &[("follow", "false".to_owned())])
+        .unwrap();
+    assert!(String::from_utf8_lossy(&stream.body).contains("t://b has over 16 MiB of rows"));
+
+    client
+        .submit(&says(2, "t://b", "is", &"x".repeat(60_000)))
+        .unwrap();
+    let periods = "subject=t://b&predicate=is&valid_at=each&limit=1000&lens=none";
+    let page = get(&client, "/v1/query", periods);
+    assert!((100..200).contains(&page["result"]["answers"].as_array().unwrap().len()));
 }
 
 #[test]
@@ -348,6 +418,15 @@ fn files_have_typed_columns(client: &NodeClient) {
         first.to_string(),
         r#"{subject: "air://LIM", name: "=Lima", is (cm): 3400, is (m): null}"#
     );
+
+    let no_rows = [&terms[..], &[("where", "name = Nowhere".to_owned())]].concat();
+    let mut empty = tempfile::tempfile().unwrap();
+    empty
+        .write_all(&client.get("/v1/table.parquet", &no_rows).unwrap().body)
+        .unwrap();
+    let empty = SerializedFileReader::new(empty).unwrap();
+    let [empty, full] = [&empty, &file].map(|it| it.metadata().file_metadata());
+    assert_eq!((empty.num_rows(), empty.schema()), (0, full.schema()));
 }
 
 fn an_erased_dispute_is_gone_at_every_node(cluster: &AliasCluster) {

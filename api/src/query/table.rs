@@ -38,6 +38,15 @@ impl TableRequest {
     pub(crate) fn cursor(&self, as_of: Stamp, place: &[u8]) -> String {
         printed(TABLE_VERSION, as_of, &digest(&self.parameters), place)
     }
+
+    /// Returns the plan of a table file without `where` and `valid_at`; `None` if it has neither.
+    pub(crate) fn unfiltered(&self) -> Option<TablePlan> {
+        let query = only_parameters(&self.plan.query, |name| {
+            !["where", "valid_at"].contains(&name)
+        });
+        let query = Some(query).filter(|it| *it != self.plan.query)?;
+        Some(table(Some(query), TableFileQuery::NAMES).ok()?.plan)
+    }
 }
 
 /// Parses the query string of a table route that accepts the parameters in `names`.
@@ -162,13 +171,19 @@ pub(crate) fn decisions(query: Option<&str>) -> Result<TableRequest, RequestFaul
 
 /// Builds a table request with `marks=true`, ignoring parameters that tables do not accept.
 fn marked_table(query: Option<&str>) -> Result<TableRequest, RequestFault> {
-    let is_of_table = |pair: &&str| {
+    let query = only_parameters(query.unwrap_or_default(), |name| {
+        TableQuery::NAMES.contains(&name)
+    });
+    table(Some(query + "&marks=true"), TableQuery::NAMES)
+}
+
+/// Filters a query string by the decoded names of its parameters.
+fn only_parameters(query: &str, keeps: impl Fn(&str) -> bool) -> String {
+    let is_kept = |pair: &&str| {
         let name = pair.split('=').next().and_then(decoded);
-        name.is_some_and(|name| TableQuery::NAMES.contains(&name.as_str()))
+        name.is_some_and(|name| keeps(&name))
     };
-    let pairs = query.unwrap_or_default().split('&').filter(is_of_table);
-    let query = Vec::from_iter(pairs.chain(["marks=true"])).join("&");
-    table(Some(query), TableQuery::NAMES)
+    Vec::from_iter(query.split('&').filter(is_kept)).join("&")
 }
 
 /// Parses a forwarded [`TablePlan::query`] on an owner; `None` if it needs a later release.

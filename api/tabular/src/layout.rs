@@ -2,6 +2,7 @@
 //!
 //! The columns are known only after the last row, so writing a file takes two passes over the rows.
 
+use crate::parquet_column::VALUE_BYTES;
 use crate::{ColumnType, RowCell, RowColumn};
 use api_types::answer::{ResolvedCell, ResolvedRow};
 use model::lens::ClaimValue;
@@ -27,6 +28,9 @@ pub enum LayoutError {
     /// The table has too many columns. Select fewer.
     #[error("the table would have more than 16,000 columns")]
     TooWide,
+    /// The table has too many columns for its length. Select fewer, or write CSV.
+    #[error("the table is too wide and long for one Parquet file")]
+    TooLarge,
     /// The table's columns changed between finding them and writing the rows, because a record
     /// arrived late. Retry.
     #[error("the columns changed while the table was read")]
@@ -39,6 +43,9 @@ pub struct FoundColumns {
     /// The columns, by predicate and then by unit.
     found: BTreeMap<String, BTreeMap<String, RowColumn>>,
     count: usize,
+    rows: usize,
+    cells: usize,
+    value_bytes: usize,
     has_periods: bool,
 }
 
@@ -52,6 +59,9 @@ pub struct TableLayout {
     places: BTreeMap<String, (usize, Vec<String>)>,
     has_periods: bool,
     details: CellDetails,
+    pub(crate) rows: usize,
+    /// Approximate size of the values in all rows, as Parquet buffers them.
+    pub(crate) value_bytes: usize,
 }
 
 impl FoundColumns {
@@ -62,6 +72,9 @@ impl FoundColumns {
     /// [`LayoutError::TooWide`] if there would be too many columns.
     pub fn take(&mut self, row: &ResolvedRow) -> Result<(), LayoutError> {
         self.has_periods |= row.period.is_some();
+        self.rows += 1;
+        self.cells += row.cells.len();
+        self.value_bytes += value_bytes(row);
         for (predicate, cell) in &row.cells {
             let units = match self.found.get_mut(predicate) {
                 Some(units) => units,
@@ -82,6 +95,22 @@ impl FoundColumns {
         (self.count <= COLUMNS_MAX)
             .then_some(())
             .ok_or(LayoutError::TooWide)
+    }
+
+    /// Whether no row was seen.
+    pub fn is_empty(&self) -> bool {
+        self.rows == 0
+    }
+
+    /// Keeps the columns, for a file that has none of the rows seen.
+    #[must_use]
+    pub fn without_rows(self) -> Self {
+        Self {
+            rows: 0,
+            cells: 0,
+            value_bytes: 0,
+            ..self
+        }
     }
 
     /// Each predicate, with the number of its units.
@@ -105,9 +134,15 @@ impl FoundColumns {
         }
         let mut columns = Vec::new();
         let mut names = BTreeSet::new();
+        let predicates = BTreeSet::from_iter(self.found.keys().cloned());
         let mut push = |stem: &str, suffix: &str, column: RowColumn| {
             let mut name = format!("{stem}{suffix}");
-            while !names.insert(name.clone()) {
+            // SQL engines ignore case. A predicate in lower case keeps its name.
+            let is_twin = |name: &str| {
+                let lower = name.to_ascii_lowercase();
+                name != lower && predicates.contains(&lower)
+            };
+            while is_twin(&name) || !names.insert(name.to_ascii_lowercase()) {
                 name.insert(stem.len(), '_');
             }
             columns.push(RowColumn { name, ..column });
@@ -149,7 +184,10 @@ impl FoundColumns {
                 );
             }
         }
+        let marks = if details.marks { 2 * self.cells } else { 0 };
         TableLayout {
+            rows: self.rows,
+            value_bytes: self.value_bytes + marks * (VALUE_BYTES + 1),
             columns,
             places,
             has_periods: self.has_periods,
@@ -232,6 +270,18 @@ impl From<ClaimValue<'_>> for RowCell {
             ClaimValue::Boolean(truth) => Self::Boolean(truth),
         }
     }
+}
+
+fn value_bytes(row: &ResolvedRow) -> usize {
+    let values = row.cells.values().flat_map(ResolvedCell::quantities);
+    let values = values.map(|it| match it.value {
+        ClaimValue::Text(text) | ClaimValue::Reference(text) => text.len(),
+        ClaimValue::Number(_) | ClaimValue::Boolean(_) => size_of::<f64>(),
+    });
+    let sources = row.cells.values().flat_map(|cell| &cell.sources);
+    let labels = row.period.iter().map(|it| &it.label).chain([&row.subject]);
+    let lengths = values.chain(sources.chain(labels).map(String::len));
+    lengths.map(|length| VALUE_BYTES + length).sum()
 }
 
 fn type_of(value: ClaimValue<'_>) -> ColumnType {

@@ -5,7 +5,10 @@ mod cells;
 mod chunks;
 pub mod escaping;
 mod layout;
+mod parquet_column;
 mod parquet_rows;
+#[cfg(test)]
+mod tests;
 
 pub use cells::{ColumnType, RowCell, RowColumn};
 pub use chunks::{FileChunks, FileFormat};

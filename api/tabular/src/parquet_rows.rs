@@ -1,21 +1,24 @@
 //! Rows as a Parquet file with typed columns, one row group at a time.
 
 use crate::cells::{ColumnType, RowCell, RowColumn};
-use jiff::civil::{Date, date};
+use crate::parquet_column::ColumnBuffer;
 use parquet::basic::{Compression, ConvertedType, LogicalType, Repetition, Type as PhysicalType};
-use parquet::data_type::{BoolType, ByteArrayType, DataType, DoubleType, Int32Type, Int64Type};
 use parquet::errors::ParquetError;
-use parquet::file::properties::WriterProperties;
-use parquet::file::writer::{SerializedColumnWriter, SerializedFileWriter};
+use parquet::file::properties::{EnabledStatistics, WriterProperties};
+use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::types::Type;
 use std::io::Write;
 use std::sync::Arc;
+
+/// The padding before a row group is shorter than the group's values, within these bounds.
+const PADDING_BYTES_BOUNDS: (usize, usize) = (4 << 10, 64 << 10);
 
 /// A Parquet file that is being written.
 #[derive(Debug)]
 pub struct ParquetRows<W: Write> {
     file: SerializedFileWriter<W>,
-    group: Vec<Vec<RowCell>>,
+    group: Vec<ColumnBuffer>,
+    group_rows: u32,
     group_bytes: usize,
     group_bytes_max: usize,
 }
@@ -31,14 +34,19 @@ impl<W: Write + Send> ParquetRows<W> {
     ) -> Result<Self, ParquetError> {
         let fields = columns.iter().map(field).collect::<Result<_, _>>()?;
         let schema = Type::group_type_builder("claims").with_fields(fields);
-        let properties = WriterProperties::builder().set_compression(Compression::SNAPPY);
+        // Page indexes would stay in memory until the footer, for every column of every group.
+        let properties = WriterProperties::builder()
+            .set_compression(Compression::SNAPPY)
+            .set_statistics_enabled(EnabledStatistics::Chunk)
+            .set_offset_index_disabled(true);
         Ok(Self {
             file: SerializedFileWriter::new(
                 file,
                 Arc::new(schema.build()?),
                 Arc::new(properties.build()),
             )?,
-            group: Vec::new(),
+            group: columns.iter().map(|_| ColumnBuffer::default()).collect(),
+            group_rows: 0,
             group_bytes: 0,
             group_bytes_max,
         })
@@ -46,56 +54,75 @@ impl<W: Write + Send> ParquetRows<W> {
 
     /// Appends a row, whose cells must be in column order.
     pub fn write(&mut self, row: Vec<RowCell>, columns: &[RowColumn]) -> Result<(), ParquetError> {
-        self.group_bytes += row.iter().map(bytes).sum::<usize>();
-        self.group.push(row);
-        if self.group_bytes >= self.group_bytes_max {
-            self.write_group(columns)?;
+        self.buffer(&row, columns);
+        if self.is_group_full() {
+            self.write_group(columns)?.try_for_each(|step| step)?;
         }
         Ok(())
+    }
+
+    /// Writes the last rows and the footer.
+    pub fn finish(mut self, columns: &[RowColumn]) -> Result<W, ParquetError> {
+        self.write_group(columns)?.try_for_each(|step| step)?;
+        self.file.into_inner()
+    }
+
+    /// Appends a row to the open group.
+    pub(crate) fn buffer(&mut self, row: &[RowCell], columns: &[RowColumn]) {
+        for ((cell, column), buffer) in row.iter().zip(columns).zip(&mut self.group) {
+            for value in cell.items() {
+                self.group_bytes += buffer.push(self.group_rows, column.of, value);
+            }
+        }
+        self.group_rows += 1;
+    }
+
+    pub(crate) fn is_group_full(&self) -> bool {
+        self.group_bytes >= self.group_bytes_max
     }
 
     pub(crate) fn output(&mut self) -> &mut W {
         self.file.inner_mut()
     }
 
-    /// Writes the last rows and the footer.
-    pub fn finish(mut self, columns: &[RowColumn]) -> Result<W, ParquetError> {
-        self.write_group(columns)?;
-        self.file.into_inner()
-    }
-
-    #[expect(clippy::cast_possible_truncation, reason = "the column is of integers")]
-    fn write_group(&mut self, columns: &[RowColumn]) -> Result<(), ParquetError> {
-        let rows = std::mem::take(&mut self.group);
-        self.group_bytes = 0;
-        if rows.is_empty() {
+    /// Writes a number of zeros that depends on all values of the open group.
+    ///
+    /// Some readers fetch the footer and each group separately, and do not compare `ETag`s. The
+    /// padding moves a group that has changed meanwhile, so that they fail to parse it instead of
+    /// mixing two versions of a table.
+    pub(crate) fn pad(&mut self) -> std::io::Result<()> {
+        if self.group_rows == 0 {
             return Ok(());
         }
-        let mut group = self.file.next_row_group()?;
-        for (place, column) in columns.iter().enumerate() {
-            let Some(mut writer) = group.next_column()? else {
-                break;
+        let mut hasher = blake3::Hasher::new();
+        self.group.iter().for_each(|it| it.hash_into(&mut hasher));
+        let [low, high, ..] = *hasher.finalize().as_bytes();
+        let (least, most) = PADDING_BYTES_BOUNDS;
+        let length =
+            usize::from(u16::from_le_bytes([low, high])) % self.group_bytes.clamp(least, most);
+        self.file.write_all(&vec![0; length])
+    }
+
+    /// Writes the open group, unless it is empty. Each step of the iterator writes one column, so
+    /// that the caller can pause in between.
+    pub(crate) fn write_group(
+        &mut self,
+        columns: &[RowColumn],
+    ) -> Result<impl Iterator<Item = Result<(), ParquetError>> + Send, ParquetError> {
+        let rows = std::mem::take(&mut self.group_rows);
+        self.group_bytes = 0;
+        let mut group = match rows {
+            0 => None,
+            _ => Some(self.file.next_row_group()?),
+        };
+        let mut unwritten = self.group.iter_mut().zip(columns);
+        Ok(std::iter::from_fn(move || {
+            let Some((buffer, column)) = unwritten.next() else {
+                return Some(group.take()?.close().map(drop));
             };
-            let cells: Vec<_> = rows.iter().filter_map(|row| row.get(place)).collect();
-            let to = (&mut writer, column, cells.as_slice());
-            match column.of {
-                ColumnType::Label | ColumnType::Text => {
-                    write::<ByteArrayType>(to, |cell| Some(cell.text().into_bytes().into()))
-                }
-                ColumnType::Number => write::<DoubleType>(to, number),
-                ColumnType::Integer => write::<Int64Type>(to, |cell| Some(number(cell)? as i64)),
-                ColumnType::Boolean => {
-                    write::<BoolType>(to, |cell| Some(*cell == RowCell::Boolean(true)))
-                }
-                ColumnType::Day => write::<Int32Type>(to, |cell| {
-                    let day: Date = cell.text().parse().ok()?;
-                    Some(day.since(date(1970, 1, 1)).ok()?.get_days())
-                }),
-            }?;
-            writer.close()?;
-        }
-        group.close()?;
-        Ok(())
+            let out = group.as_mut()?.next_column().transpose()?;
+            Some(out.and_then(|out| std::mem::take(buffer).write(out, column, rows)))
+        }))
     }
 }
 
@@ -130,45 +157,4 @@ fn field(column: &RowColumn) -> Result<Arc<Type>, ParquetError> {
         .with_logical_type(Some(LogicalType::List))
         .with_fields(vec![Arc::new(items.build()?)]);
     list.build().map(Arc::new)
-}
-
-/// Writes the cells of one column with their definition and repetition levels.
-fn write<T: DataType>(
-    (writer, column, cells): (&mut SerializedColumnWriter<'_>, &RowColumn, &[&RowCell]),
-    value: impl Fn(&RowCell) -> Option<T::T>,
-) -> Result<(), ParquetError> {
-    let mut values = Vec::new();
-    let mut defined = Vec::new();
-    let mut repeated = Vec::new();
-    for cell in cells {
-        let before = values.len();
-        values.extend(cell.items().iter().filter_map(&value));
-        let items = values.len() - before;
-        for item in 0..items.max(1) {
-            defined.push(i16::from(items > 0) * (1 + i16::from(column.is_list)));
-            repeated.push(i16::from(item > 0));
-        }
-    }
-    let defined = (column.of != ColumnType::Label).then_some(defined.as_slice());
-    let repeated = column.is_list.then_some(repeated.as_slice());
-    writer
-        .typed::<T>()
-        .write_batch(&values, defined, repeated)?;
-    Ok(())
-}
-
-fn number(cell: &RowCell) -> Option<f64> {
-    let RowCell::Number(number) = cell else {
-        return None;
-    };
-    *number
-}
-
-fn bytes(cell: &RowCell) -> usize {
-    let held = match cell {
-        RowCell::Text(text) | RowCell::Numeral(text) => text.len(),
-        RowCell::List(items) => items.iter().map(bytes).sum(),
-        RowCell::Number(_) | RowCell::Boolean(_) => 0,
-    };
-    size_of::<RowCell>() + held
 }

@@ -113,8 +113,8 @@ async fn the_document_describes_every_route_and_the_docs_need_no_network() {
         get /v1/sources/{id}/impact: 200 400 401 403 414 422 429 431 500 503
         get /v1/statements: 200 400 401 403 414 422 429 431 500 503
         get /v1/table: 200 400 401 403 414 422 429 431 500 503
-        get /v1/table.csv: 200 400 401 403 414 422 429 431 500 503
-        get /v1/table.parquet: 200 400 401 403 414 422 429 431 500 503
+        get /v1/table.csv: 200 206 304 400 401 403 412 414 416 422 429 431 500 503
+        get /v1/table.parquet: 200 206 304 400 401 403 412 414 416 422 429 431 500 503
         get /v1/table/changes: 200 400 401 403 414 429 431 500 503
         get /v1/table/count: 200 400 401 403 414 422 429 431 500 503
         get /v1/terms: 200 400 401 403 414 422 429 431 500 503

@@ -96,7 +96,8 @@ impl hyper::body::Body for WatchedAnswer {
         let mut rest = lock(&self.rest);
         rest.asked += 1;
         rest.is_client_due = false;
-        if rest.frame.is_empty() {
+        // Skip empty frames: Envoy takes two in a row for a flood, and closes the connection.
+        while rest.frame.is_empty() {
             let Some(body) = &mut rest.body else {
                 let late = io::Error::from(io::ErrorKind::TimedOut);
                 return Poll::Ready(Some(Err(axum::Error::new(late))));
@@ -148,6 +149,17 @@ mod tests {
     use std::convert::Infallible;
 
     const PAUSE: Duration = Duration::from_secs(30);
+
+    #[tokio::test]
+    async fn empty_frames_are_not_sent() {
+        let pieces = stream::iter(["", "a", "", "", "b", ""].map(Ok::<_, Infallible>));
+        let answer = end_unread(Response::new(Body::from_stream(pieces)), PAUSE);
+        let frames = answer.into_body().into_data_stream();
+        let frames: Vec<_> = futures_util::TryStreamExt::try_collect(frames)
+            .await
+            .unwrap();
+        assert_eq!(frames, ["a", "b"]);
+    }
 
     #[tokio::test(start_paused = true)]
     async fn unread_answer_ends_while_others_on_its_connection_go_on() {

@@ -12,6 +12,7 @@ import contextlib
 import http.server
 import itertools
 import os
+import signal
 import sys
 import tempfile
 import threading
@@ -35,6 +36,7 @@ Reader = Callable[[str], pandas.DataFrame]
 
 
 def main() -> None:
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # so that child processes are ended
     programs = find_programs()
     with (
         tempfile.TemporaryDirectory(prefix="stemedb-readers-") as work,

@@ -4,6 +4,8 @@ mod file;
 mod imports;
 mod review;
 
+pub(super) use file::DownloadBudget;
+
 use super::audit::{AnswerFacts, AuditedQuestion, note};
 use super::describe::QueryProblems;
 use super::served::Requester;
@@ -123,7 +125,6 @@ fn audited<'a>(
         parameters: &request.parameters,
         filled_in: &[],
         lens: terms.lens.unwrap_or(reading.page.lenses.default_lens),
-        subject: terms.selection.subject.as_ref(),
     };
     let mut facts = AnswerFacts::of(&reading.page);
     facts.is_aliased = terms.selection.follow_aliases;
