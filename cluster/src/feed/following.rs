@@ -124,9 +124,11 @@ impl OwnerFollower {
         out: &mut Vec<Output>,
     ) {
         for followed in self.followed.values_mut() {
+            // The stream of a paused node stays open, so do not wait for it to break.
+            let node = followed.node;
             followed
                 .homes
-                .retain(|home| table.reads(followed.node, *home));
+                .retain(|home| table.reads(node, *home) && eligibility(node, *home).is_some());
         }
         self.leave(out, |followed| followed.homes.is_empty());
         self.avoided.retain(|_, until| *until > now);

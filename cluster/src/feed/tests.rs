@@ -460,6 +460,25 @@ fn a_node_whose_stream_broke_off_is_followed_again_after_a_while_if_there_is_no_
 }
 
 #[test]
+fn a_node_that_is_down_is_left_although_its_stream_is_open() {
+    let owners = homes().map(|_| vec![NodeId(1), NodeId(2)]).collect();
+    let table = PlacementTable::new(TableEpoch(1), owners).unwrap();
+    let mut following = OwnerFollower::new(few(), &FeedMarks::at(Stamp::ZERO));
+    let mut out = Vec::new();
+    for up in [NodeId(1), NodeId(2)] {
+        let eligibility = |node, _| (node == up).then_some(true);
+        following.plan(&table, eligibility, |_| 0, Millis(0), &mut out);
+    }
+    let follow = |number| Output::Follow {
+        number,
+        node: NodeId(number),
+        homes: few(),
+        from: FeedMarks::at(Stamp::ZERO),
+    };
+    assert_eq!(out, [follow(1), Output::Leave(1), follow(2)]);
+}
+
+#[test]
 fn an_erased_record_is_removed_and_a_repeated_one_is_sent_once() {
     let id = RecordId([1; 32]);
     let other = RecordId([2; 32]);

@@ -53,6 +53,9 @@ pub(crate) enum FeedEnd {
     /// Continuing might skip records, or the store cannot be read.
     #[error("the log cannot be followed without a gap: {0}")]
     Tail(#[from] TailError),
+    /// This node has stopped storing new records, so the follower must ask another owner.
+    #[error("{0}")]
+    Withdrawn(String),
     /// The node is stopping.
     #[error("the node is stopping")]
     Broken(#[from] BrokenWork),
@@ -90,6 +93,7 @@ pub(crate) async fn send_changes(
         above: BTreeMap::new(),
         to,
     };
+    telling.must_be_in_service()?;
     while telling.say_settled().await? > BACKLOG_SHORT {}
     let log_tail = telling.say_the_rest().await?;
     telling.say_changes(log_tail).await
@@ -162,6 +166,7 @@ impl<L: FeedListener> ChangeSource<'_, L> {
         let mut looked = self.cluster.node.clock.monotonic();
         let mut spoke = self.cluster.node.clock.monotonic();
         loop {
+            self.must_be_in_service()?;
             stored.borrow_and_update();
             let now = self.cluster.node.clock.monotonic();
             let is_due = !self.above.is_empty() && now.saturating_sub(looked) >= SETTLE_EVERY;
@@ -242,6 +247,12 @@ impl<L: FeedListener> ChangeSource<'_, L> {
             stable.raise(home, stamp);
         }
         stable
+    }
+
+    /// Fails if this node's disk has stalled. Heartbeats would then hide that records are missing.
+    fn must_be_in_service(&self) -> Result<(), FeedEnd> {
+        let withdrawal = self.cluster.node.withdrawal();
+        withdrawal.map_or(Ok(()), |why| Err(FeedEnd::Withdrawn(why)))
     }
 
     fn reader(&self) -> &StoreReader {

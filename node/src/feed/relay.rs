@@ -389,7 +389,7 @@ impl FeedListener for RelayInput {
     }
 }
 
-/// Follows one node until its stream ends.
+/// Follows one node until its stream ends, or the node falls behind the other owners.
 async fn follow(
     cluster: NodeServices,
     node: NodeId,
@@ -397,16 +397,19 @@ async fn follow(
     (number, said): (u64, mpsc::Sender<(u64, Option<FollowPage>)>),
 ) {
     let mut to = RelayInput((number, said.clone()));
-    let why = if node == cluster.node.id {
-        send_changes(&cluster, request, to)
-            .await
-            .err()
-            .map(|over| over.to_string())
-    } else {
-        follow_there(&cluster, node, request, &mut to)
-            .await
-            .err()
-            .map(|error| error.to_string())
+    let streamed = async {
+        if node == cluster.node.id {
+            let sent = send_changes(&cluster, request, to).await;
+            sent.err().map(|over| over.to_string())
+        } else {
+            let followed = follow_there(&cluster, node, request, &mut to).await;
+            followed.err().map(|error| error.to_string())
+        }
+    };
+    let why = tokio::select! {
+        biased;
+        () = cluster.node.until_it_falls_behind(node) => Some("it lags behind".to_owned()),
+        why = streamed => why,
     };
     tracing::debug!(%node, why, "the feed stopped streaming records from a node");
     said.send((number, None)).await.ok(); // the relay has ended
