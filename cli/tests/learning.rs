@@ -424,7 +424,7 @@ fn time_of(report: &Value) -> Stamp {
 
 #[test]
 #[ignore = "a slow variant"]
-fn a_run_needs_a_key_and_all_nodes_and_changes_no_stable_answer_at_any_node() {
+fn a_run_needs_a_key_but_not_all_nodes_and_changes_no_stable_answer_at_any_node() {
     let mut cluster = KeyedCluster::start();
     let keyless = cluster.nodes.refused(1, &["learn"]);
     assert!(keyless.contains("--access-key"), "{keyless}");
@@ -467,8 +467,13 @@ fn a_run_needs_a_key_and_all_nodes_and_changes_no_stable_answer_at_any_node() {
 
     // Kill the node that signed the run.
     cluster.nodes.kill(1);
-    let refusal = cluster.refusal(0, "operate");
-    assert!(refusal.contains("while a node is away"), "{refusal}");
+    let without = cluster.learn(0, &[]);
+    assert_eq!(without["status"], "unchanged");
+    assert_eq!(without["claims"], learned["claims"]);
+    assert_eq!(
+        [&learned["provisional"], &without["provisional"]],
+        [false, true]
+    );
     assert_eq!(cluster.learn(0, &["--check"])["status"], "verified");
     assert_eq!([cluster.winner(0), cluster.winner(2)], ["truth"; 2]);
     cluster.nodes.run(1);

@@ -64,8 +64,8 @@ impl LearnCommand {
         if report.status == LearningStatus::Differs {
             return Err(CommandFailure::Failed(
                 "the learning run in force cannot be reproduced from the records of its time: \
-                 some were erased, the run comes from another cluster, or it is wrong; `stemedb \
-                 learn` replaces it"
+                 some were erased or were only on a node that was down, the run comes from \
+                 another cluster, or it is wrong; `stemedb learn` replaces it"
                     .to_owned(),
             ));
         }
@@ -91,6 +91,12 @@ fn print(report: &LearningReport, console: &mut CommandConsole<'_>) -> io::Resul
     };
     let verdict = console.paint(tone, &verdict(report, console));
     console.line(verdict)?;
+    if report.provisional {
+        console.line(
+            "This result is provisional: a node is down or behind, and may hold records that no \
+             other node has.",
+        )?;
+    }
     if needs_gold(report) {
         console.line(format_args!(
             "\nAgreement cannot tell so few sources apart, so only gold standards weigh them.\n\

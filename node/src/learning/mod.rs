@@ -8,7 +8,7 @@ mod storing;
 use crate::consensus::ConsensusMember;
 use crate::membership::LocalNode;
 use crate::read::gather::ClaimGatherer;
-use crate::read::views::observation::{observe, run_in_force};
+use crate::read::views::observation::{ObservedTime, observe, run_in_force};
 use crate::write::WriteCoordinator;
 use api::database::{ChangeError, ReadError};
 use api_types::admin::{LearningMode, LearningOrder, LearningReport, LearningStatus};
@@ -103,10 +103,13 @@ impl LearningService {
             as_of,
             memory_bytes_max: self.memory_bytes_max,
         };
-        let learned = self.compute(&terms, turn).await?;
+        let mut time = ObservedTime::new(terms.as_of);
+        let learned = self.compute(&terms, &mut time, turn).await?;
         let before = run_in_force(&self.gatherer, terms.prefix.clone(), as_of);
         let (before, is_uniform) = before.await.map_err(ChangeError::Read)?;
-        let mut report = self.report(&terms, &learned, before.as_ref()).await?;
+        let mut report = self
+            .report(&terms, &time, &learned, before.as_ref())
+            .await?;
         // An empty run for a prefix would shadow the broader run for claims written there later.
         let is_unused_prefix = terms.prefix.is_some() && learned.claims_read == 0;
         if is_unused_prefix || (before.is_none() && is_uniform && report.authors_total == 0) {
@@ -119,7 +122,7 @@ impl LearningService {
         report.answers_changed = None;
         if learned.claims_read <= RECOUNTED_CLAIMS_MAX {
             let counter = ChangedAnswers::under(Arc::clone(&learned.model));
-            let counted = observe(&self.gatherer, terms.prefix.clone(), as_of, counter);
+            let counted = observe(&self.gatherer, terms.prefix.clone(), &mut time, counter);
             report.answers_changed = Some(counted.await.map_err(ChangeError::Read)?.count);
         }
         report.status = LearningStatus::WouldStore;
@@ -164,8 +167,9 @@ impl LearningService {
             as_of: run.as_of.min(now),
             memory_bytes_max: run.memory_bytes_max,
         };
-        let learned = self.compute(&terms, turn).await?;
-        let mut report = self.report(&terms, &learned, Some(&found)).await?;
+        let mut time = ObservedTime::new(terms.as_of);
+        let learned = self.compute(&terms, &mut time, turn).await?;
+        let mut report = self.report(&terms, &time, &learned, Some(&found)).await?;
         let is_same = found.model == learned.model
             && (run.questions, run.claims) == (report.questions, report.claims)
             && run.gold_questions == report.gold_questions
@@ -181,11 +185,12 @@ impl LearningService {
     async fn compute(
         &self,
         terms: &RunTerms,
+        time: &mut ObservedTime,
         turn: &Arc<OwnedMutexGuard<()>>,
     ) -> Result<FinishedLearning, ChangeError> {
         let room = usize::try_from(terms.memory_bytes_max).unwrap_or(usize::MAX);
         let observer = LearningObserver::new(terms.method, room);
-        let observed = observe(&self.gatherer, terms.prefix.clone(), terms.as_of, observer);
+        let observed = observe(&self.gatherer, terms.prefix.clone(), time, observer);
         let observer = Box::pin(observed).await.map_err(ChangeError::Read)?;
         let turn = Arc::clone(turn);
         let finished = self.node.store.read(move |_| {

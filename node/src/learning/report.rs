@@ -4,6 +4,7 @@
 use crate::learning::observers::FinishedLearning;
 use crate::learning::{LearningService, RunTerms};
 use crate::read::curation::learned::RunInForce;
+use crate::read::views::observation::ObservedTime;
 use api::database::{ChangeError, ReadError};
 use api_types::admin::{LearningReport, LearningStatus, ReportedAuthor};
 use model::RecordId;
@@ -21,6 +22,7 @@ impl LearningService {
     pub(super) async fn report(
         &self,
         terms: &RunTerms,
+        time: &ObservedTime,
         learned: &FinishedLearning,
         before: Option<&RunInForce>,
     ) -> Result<LearningReport, ChangeError> {
@@ -57,6 +59,7 @@ impl LearningService {
             run,
             method: terms.method.as_str().to_owned(),
             as_of: terms.as_of.to_string(),
+            provisional: time.is_provisional,
             prefix: terms.prefix.as_ref().map(ToString::to_string),
             questions: learned.questions,
             claims: learned.claims,

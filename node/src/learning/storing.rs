@@ -2,7 +2,7 @@
 
 use crate::learning::observers::FinishedLearning;
 use crate::learning::{LearningService, RunTerms, not_ready, refused};
-use crate::read::views::observation::until_final;
+use crate::read::views::observation::until_settled;
 use api::database::{ChangeError, ReadError, SubmitError, SubmitOutcome, SubmitTerms};
 use api_types::admin::OperatorRuling;
 use ed25519_dalek::SigningKey;
@@ -49,7 +49,7 @@ impl LearningService {
             }
         }
         if !self.node.is_alone() {
-            let spread = Box::pin(until_final(&self.gatherer, latest));
+            let spread = Box::pin(until_settled(&self.gatherer, latest));
             tokio::time::timeout(SPREAD_DEADLINE, spread).await.ok(); // the run is stored anyway
         }
         Ok((id, created))

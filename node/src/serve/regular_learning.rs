@@ -29,7 +29,10 @@ pub(super) async fn run(services: NodeServices, relays: FeedRelays, every: Durat
         };
         match Box::pin(services.learning.learn(order)).await {
             Ok(report) => {
-                learned_to = report.as_of.parse().unwrap_or(learned_to);
+                // A provisional run may have missed records, so it is repeated.
+                if !report.provisional {
+                    learned_to = report.as_of.parse().unwrap_or(learned_to);
+                }
                 let run = report.run.as_deref();
                 tracing::info!(status = ?report.status, run, claims = report.claims, "learned");
             }

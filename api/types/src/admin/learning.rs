@@ -59,6 +59,10 @@ pub struct LearningReport {
     pub method: String,
     /// The run used the records accepted up to this time, `<ms>.<counter>`.
     pub as_of: String,
+    /// True if `as_of` was not stable, as when a node is down. That node may hold records that the
+    /// run did not see, so a later check of the run may differ.
+    #[serde(default)]
+    pub provisional: bool,
     /// The prefix of the subjects; null for all subjects.
     pub prefix: Option<String>,
     /// How many questions the run learned from.

@@ -2,6 +2,7 @@
 
 pub(crate) mod changes;
 pub(crate) mod history;
+pub(crate) mod horizon;
 pub(crate) mod observation;
 pub(crate) mod registers;
 pub(crate) mod review;

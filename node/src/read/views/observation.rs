@@ -1,6 +1,7 @@
 //! Shows a learner every question of the cluster, in order and as of one time.
 //!
-//! Only records at or below the stable time are read, so a repeated run sees the same input.
+//! A pass waits until its time is stable, so that a repeated run sees the same input. If the stable
+//! time stalls, the pass reads what the live owners have, and says so.
 
 use crate::read::curation::aliases::FollowedAliases;
 use crate::read::curation::learned::{LearnedLookup, LearnedView, RunInForce};
@@ -11,6 +12,7 @@ use crate::read::gather::merge::UnitedAnswers;
 use crate::read::plan::request;
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::scan::ScannedQuestion;
+use crate::read::views::horizon::HorizonWatch;
 use api::database::{QueryPlan, ReadError};
 use model::learning::ObservedQuestion;
 use model::lens::{self, AuthorStanding, LensContext, LensTerms, Rule, StoredClaim};
@@ -32,6 +34,25 @@ const PAGE_EVERY: Duration = Duration::from_millis(250);
 /// A page of questions, and the aliases used to merge them.
 type ObservedPage = (UnitedAnswers, FollowedAliases);
 
+/// The time as of which questions are observed, and whether it proved stable.
+#[derive(Debug)]
+pub(crate) struct ObservedTime {
+    as_of: Stamp,
+    horizon: HorizonWatch,
+    /// True once the stable time has stalled before `as_of`. Pages then no longer wait for it.
+    pub(crate) is_provisional: bool,
+}
+
+impl ObservedTime {
+    pub(crate) fn new(as_of: Stamp) -> Self {
+        Self {
+            as_of,
+            horizon: HorizonWatch::default(),
+            is_provisional: false,
+        }
+    }
+}
+
 /// Receives each question of a pass, on a blocking thread.
 pub(crate) trait QuestionObserver: Send + 'static {
     /// Receives one question with its claims and context. Each other period of the question follows
@@ -49,9 +70,10 @@ pub(crate) trait QuestionObserver: Send + 'static {
 pub(crate) async fn observe<Observer: QuestionObserver>(
     gatherer: &Arc<ClaimGatherer>,
     prefix: Option<Subject>,
-    as_of: Stamp,
+    time: &mut ObservedTime,
     mut observer: Observer,
 ) -> Result<Observer, ReadError> {
+    let as_of = time.as_of;
     let mut plan = QueryPlan::every(Rule::Evidence.into());
     let standing = gatherer.node.standing(as_of);
     let whole = Vec::from_iter(prefix.as_ref().map(Subject::as_str));
@@ -59,25 +81,27 @@ pub(crate) async fn observe<Observer: QuestionObserver>(
     plan.selection.prefix = prefix;
     plan.selection.follow_aliases = true;
     let terms = plan.terms(as_of);
-    let mut page = final_page(gatherer, &plan, as_of, None).await?;
+    let mut page = settled_page(gatherer, &plan, time, None).await?;
     loop {
         let after = page.0.looked_to.take();
         let shown = show(gatherer, page, (terms, Arc::clone(&teachers)), observer);
         let Some(after) = after else {
             return shown.await;
         };
-        let next = Box::pin(final_page(gatherer, &plan, as_of, Some(after)));
+        let next = Box::pin(settled_page(gatherer, &plan, time, Some(after)));
         (observer, page) = tokio::try_join!(shown, next)?;
     }
 }
 
-/// Waits until the stable time reaches `as_of`.
-pub(crate) async fn until_final(
+/// Waits until the stable time or, if that stalls, the provisional time reaches `as_of`.
+pub(crate) async fn until_settled(
     gatherer: &Arc<ClaimGatherer>,
     as_of: Stamp,
 ) -> Result<(), ReadError> {
     let plan = QueryPlan::every(Rule::Evidence.into());
-    final_page(gatherer, &plan, as_of, None).await.map(drop)
+    settled_page(gatherer, &plan, &mut ObservedTime::new(as_of), None)
+        .await
+        .map(drop)
 }
 
 /// Returns the learning run in force for `prefix`, and whether it applies to every subject under
@@ -105,22 +129,24 @@ pub(crate) async fn run_in_force(
     found.await
 }
 
-/// Gathers the next page once it is final. Retries transient errors, so that a long run survives a
-/// briefly slow node.
-async fn final_page(
+/// Gathers the next page once its time is stable or provisional. Retries transient errors, so that
+/// a long run survives a briefly slow node.
+async fn settled_page(
     gatherer: &Arc<ClaimGatherer>,
     plan: &QueryPlan,
-    as_of: Stamp,
+    time: &mut ObservedTime,
     after: Option<Question>,
 ) -> Result<ObservedPage, ReadError> {
+    let as_of = time.as_of;
     let deadline = gatherer.node.clock.monotonic() + PAGE_DEADLINE;
     let mut limit = PAGE_QUESTIONS_MAX;
     loop {
         gatherer.replica.must_answer()?;
         // A single node never receives records with earlier stamps.
-        let is_final = |stable_at| gatherer.node.is_alone() || stable_at >= Some(as_of);
+        let needs_no_proof = gatherer.node.is_alone() || time.is_provisional;
+        let is_settled = |stable_at| needs_no_proof || stable_at >= Some(as_of);
         let mut error = not_final();
-        if is_final(gatherer.replica.global_stable_at()) {
+        if is_settled(gatherer.replica.global_stable_at()) {
             let mut scan = request(plan, (as_of, as_of), after.clone(), limit);
             let mut aliases = FollowedAliases::default();
             if plan.selection.follow_aliases {
@@ -132,7 +158,7 @@ async fn final_page(
                 None => Box::pin(gatherer.gather(plan.consistency, &None, scan)).await,
             };
             match gathered {
-                Ok(gathered) if is_final(gathered.stable_at) => {
+                Ok(gathered) if is_settled(gathered.stable_at) => {
                     return Ok((gathered.united, aliases));
                 }
                 Ok(_) => {}
@@ -142,6 +168,11 @@ async fn final_page(
                 }
                 Err(lasting) => return Err(lasting),
             }
+        }
+        match time.horizon.poll(gatherer).await {
+            Ok(Some(it)) => time.is_provisional |= !it.is_final && it.time >= as_of,
+            Ok(None) => {}
+            Err(passing) => error = passing,
         }
         if gatherer.node.clock.monotonic() >= deadline {
             return Err(error);
@@ -245,7 +276,7 @@ fn show_one(
 }
 
 fn not_final() -> ReadError {
-    let what = "the newest records are not final while a node is away or catching up; see \
+    let what = "the newest records are not final while a node is catching up; see \
                 `stemedb status`, and learn when all nodes are in sync";
     ReadError::NotReady {
         what: what.to_owned(),
