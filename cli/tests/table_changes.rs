@@ -3,10 +3,11 @@
 
 use crate::aliased_reads::{AliasCluster, in_year, retraction, same, same_predicate, says};
 use crate::resolved_table::{random_claims, rows};
-use crate::support::cluster::until;
+use crate::support::cluster::{ProcessCluster, until};
 use crate::support::folder::NodeFolder;
-use crate::support::{NodeServer, key};
+use crate::support::{NodeServer, copy_folder, key};
 use api_types::answer::{ResolvedRow, TableChanges};
+use api_types::json::envelope_json;
 use model::record::Validity;
 use model::{Record, RecordBody, Stamp, acceptance};
 use serde_json::json;
@@ -44,6 +45,25 @@ impl KeptRows {
             assert_eq!(change.before.as_ref().unwrap_or(&had), &had);
         }
         self.cursor = Some(batch.cursor);
+    }
+
+    /// Applies all changes since the last call, and checks the copy against the table.
+    #[track_caller]
+    fn catch_up(&mut self, client: &NodeClient) {
+        until("the stream ends with a current copy", || {
+            let mut terms = vec![("format", "ndjson".into()), ("follow", "false".into())];
+            terms.extend(self.cursor.clone().map(|it| ("from", it)));
+            let body = client.stream("/v1/table/changes", &terms);
+            let mut ending = Err("no batch".to_owned());
+            for line in BufReader::new(body.map_err(|it| it.to_string())?).lines() {
+                let batch: TableChanges = serde_json::from_str(&line.unwrap()).unwrap();
+                ending = (batch.current.then_some(())).ok_or(format!("{:?}", batch.error));
+                self.apply(batch);
+            }
+            ending
+        });
+        let copy = Vec::from_iter(self.rows.values().flatten());
+        assert_eq!(json!(copy), json!(rows(client, "limit=1000")));
     }
 }
 
@@ -181,6 +201,92 @@ fn a_copy_that_is_kept_from_the_changes_equals_the_table() {
 }
 
 #[test]
+#[ignore = "a slow variant"]
+fn changes_flow_while_a_node_is_down_and_another_restarts() {
+    let mut cluster = ProcessCluster::start(3);
+    let clients = cluster.clients.clone();
+    // Each edition has more rows than may be sent early.
+    let write = |edition: &str| {
+        for row in 0..200 {
+            let claim = says(1, &format!("n://{row}"), edition, &"lorem ".repeat(1_200));
+            until("it is stored", || clients[0].submit(&claim).map(drop));
+        }
+    };
+    let follower = TableSubscriber::start(&clients[..2], "prefix=n://", usize::MAX);
+    let mut polled = KeptRows::default();
+    polled.catch_up(&clients[2]);
+
+    cluster.kill(2);
+    write("first");
+    polled.catch_up(&clients[0]);
+    follower.level("the first edition");
+    cluster.terminate(1);
+    cluster.run(1);
+    write("second");
+    polled.catch_up(&clients[1]);
+    KeptRows::default().catch_up(&clients[1]);
+    follower.level("the second edition");
+
+    cluster.run(2);
+    until("the node is back", || cluster.replicated());
+    polled.catch_up(&clients[2]);
+    follower.level("the node's return");
+    assert_eq!((polled.rows.len(), polled.resets), (200, 1));
+}
+
+#[test]
+#[ignore = "a slow variant"]
+fn claims_that_only_the_absent_node_had_reach_the_copy_when_it_returns() {
+    let mut cluster = ProcessCluster::start(3);
+    let clients = cluster.clients.clone();
+    cluster.kill(0);
+    cluster.kill(1);
+    for row in 0..12 {
+        let body = envelope_json(says(1, &format!("n://{row}"), "is", "late").envelope());
+        until("one node stores it", || {
+            let ack = [("ack", "1".to_owned())];
+            let reply = clients[2].post("/v1/assert", &ack, "application/json", &body);
+            reply.unwrap().taken().map(drop)
+        });
+    }
+    cluster.kill(2);
+    cluster.run(0);
+    cluster.run(1);
+    let follower = TableSubscriber::start(&clients[..1], "prefix=n://", usize::MAX);
+    let mut polled = KeptRows::default();
+    polled.catch_up(&clients[1]);
+    assert!(polled.rows.is_empty());
+
+    cluster.run(2);
+    until("the table has the claims", || {
+        let count = rows(&clients[0], "prefix=n://").len();
+        (count == 12).then_some(()).ok_or(count)
+    });
+    follower.level("the node's return");
+    polled.catch_up(&clients[0]);
+    assert_eq!((polled.rows.len(), polled.resets), (12, 2));
+}
+
+#[test]
+fn a_cursor_survives_a_restart_but_not_a_folder_that_was_put_back() {
+    let parent = tempfile::tempdir().unwrap();
+    let [folder, backup] = ["folder", "backup"].map(|name| parent.path().join(name));
+    let mut kept = KeptRows::default();
+    let mut resets_after_writing = |folder: &std::path::Path, subject| {
+        let server = NodeServer::start(folder, &[]);
+        let client = NodeClient::new(&server.url).unwrap();
+        client.submit(&says(1, subject, "is", "there")).unwrap();
+        kept.catch_up(&client);
+        assert!(server.terminate().success());
+        kept.resets
+    };
+    assert_eq!(resets_after_writing(&folder, "p://kept"), 1);
+    copy_folder(&folder, &backup);
+    assert_eq!(resets_after_writing(&folder, "p://lost"), 1);
+    assert_eq!(resets_after_writing(&backup, "p://new"), 2);
+}
+
+#[test]
 fn an_erasure_at_a_single_node_reaches_the_copy() {
     let folder = tempfile::tempdir().unwrap();
     let server = NodeServer::start(folder.path(), &[]);
@@ -234,7 +340,9 @@ fn a_mistyped_column_of_the_changes_is_named_once() {
     let client = NodeClient::new(&node.node.url).unwrap();
     let receipt = client.submit(&says(1, "m://a", "name", "Lima")).unwrap();
     client.submit(&says(1, "m://a", "land", "Peru")).unwrap();
-    for from in ["start".to_owned(), receipt.received_at.unwrap()] {
+    let first = node.warns("show changes --predicate name land nmae");
+    let cursor = first.split_whitespace().last().unwrap().to_owned();
+    for from in ["start".to_owned(), receipt.received_at.unwrap(), cursor] {
         let line = format!("show changes --from {from} --predicate name land nmae");
         let warned = node.warns(&line);
         let named = Vec::from_iter(warned.lines().filter(|it| it.starts_with("No value")));

@@ -1,9 +1,10 @@
 //! Tracks the requested predicates for which a table stream has found no value. No I/O.
 
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// The requested predicates that had no value in any part of the table read so far.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct AbsentPredicates {
     /// The predicates still absent; `None` before the first slice is read.
     names: Option<BTreeSet<String>>,
@@ -24,6 +25,11 @@ impl AbsentPredicates {
     pub(super) fn note_pass(&mut self, is_first: bool, is_last: bool) {
         self.has_read_start |= is_first;
         self.has_read_all |= self.has_read_start && is_last;
+    }
+
+    /// Whether some predicate had no value in the slices read so far.
+    pub(super) fn has_any(&self) -> bool {
+        self.names.as_ref().is_some_and(|names| !names.is_empty())
     }
 
     /// Returns the predicates absent from the whole table. Empty until all of it has been read.

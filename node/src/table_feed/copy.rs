@@ -1,22 +1,34 @@
 //! Tracks the state of a subscriber's copy of a table, and computes the changes to send. No I/O.
 
+use super::absent::AbsentPredicates;
 use crate::read::views::table::{RowsBySubject, row_bytes};
 use api_types::answer::{ChangedSubject, ResolvedRow};
 use model::Stamp;
 use model::record::Subject;
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::Wrapping;
 
-/// Size limit for rows sent before their time is stable. No more are sent until some are confirmed.
+/// Size limit for rows sent early. Further changes wait until the whole copy reaches their time.
 const EARLY_BYTES_FULL: usize = 1 << 20;
+
+/// The sum of the hashes of some rows. The checksums of a table's parts add up to the table's.
+pub(super) type RowsChecksum = Wrapping<u64>;
 
 /// Describes which version of each row a subscriber has. The default is an empty copy.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct TableCopy {
-    /// The subscriber has all rows as of this stable time, except as `partway` and `early` say.
+    /// The subscriber has all rows as of this time, except as `partway` and `early` say.
     pub(super) settled: Stamp,
-    /// During an update: the last subject that has been advanced, and the stable time that it
-    /// reached.
+    /// During an update: the last subject that has been advanced, and the time that it reached.
     pub(super) partway: Option<(Subject, Stamp)>,
+    /// The checksum of the rows as of `settled` and `partway`; `None` until all have been read.
+    pub(super) checksum: Option<RowsChecksum>,
+    /// The last stable time of a copy that has since relied on rows which may not be final. The
+    /// copy stays provisional until its checksum matches the table as of a stable time.
+    pub(super) provisional_since: Option<Stamp>,
+    /// Number of operators' rulings that the rows reflect.
+    pub(super) rulings: usize,
+    pub(super) absent: AbsentPredicates,
     /// The subjects whose rows were sent before their time was stable.
     pub(super) early: BTreeMap<Subject, EarlyRows>,
     /// The earliest time at which a row may change without any new record.
@@ -40,12 +52,37 @@ pub(super) struct RowComparison<'a> {
     pub(super) later: RowsBySubject,
     /// The time of the `later` rows.
     pub(super) as_of: Stamp,
-    pub(super) is_stable: bool,
+    /// True if the copy advances to `as_of`, and false if the `later` rows are sent early.
+    pub(super) settles: bool,
 }
 
 impl TableCopy {
-    /// Returns the stable time as of which the subscriber has a subject's rows, ignoring `early`
-    /// ones.
+    /// The state of a subscriber that says it has the table as of `time`.
+    pub(super) fn as_of(time: Stamp) -> Self {
+        Self {
+            settled: time,
+            // This makes an earlier release read all rows too, if it gets the cursor.
+            expires_ms: Some(0),
+            ..Self::default()
+        }
+    }
+
+    /// Returns the latest time that any subject has reached, ignoring `early` rows.
+    pub(super) fn furthest(&self) -> Stamp {
+        self.partway
+            .as_ref()
+            .map_or(self.settled, |(_, time)| *time)
+    }
+
+    pub(super) fn is_provisional(&self) -> bool {
+        self.provisional_since.is_some()
+    }
+
+    pub(super) fn make_provisional(&mut self) {
+        self.provisional_since.get_or_insert(self.settled);
+    }
+
+    /// Returns the time as of which the subscriber has a subject's rows, ignoring `early` ones.
     pub(super) fn time_of(&self, subject: &Subject) -> Stamp {
         let ahead = self.partway.as_ref().filter(|(last, _)| subject <= last);
         ahead.map_or(self.settled, |(_, time)| *time)
@@ -65,11 +102,14 @@ impl TableCopy {
             mut earlier,
             mut later,
             as_of,
-            is_stable,
+            settles,
         } = compared;
+        if settles && let Some(sum) = &mut self.checksum {
+            *sum += checksum(&later, covers) - checksum(&earlier, covers);
+        }
         let subjects = earlier.keys().chain(later.keys()).chain(self.early.keys());
         let is_ahead =
-            |subject| is_stable && self.early.get(subject).is_some_and(|it| it.as_of > as_of);
+            |subject| settles && self.early.get(subject).is_some_and(|it| it.as_of > as_of);
         let subjects: BTreeSet<_> = subjects
             .filter(|it| covers(it) && !is_ahead(*it))
             .cloned()
@@ -81,13 +121,13 @@ impl TableCopy {
                 Some(early) => early.rows.clone(),
                 None => Some(earlier.remove(&subject).unwrap_or_default()),
             };
-            if is_stable {
+            if settles {
                 self.early.remove(&subject);
             }
             if before.as_ref() == Some(&rows) {
                 continue;
             }
-            if !is_stable {
+            if !settles {
                 let rows = Some(rows.clone());
                 self.early
                     .insert(subject.clone(), EarlyRows { as_of, rows });
@@ -101,13 +141,36 @@ impl TableCopy {
         changes
     }
 
-    /// Notes that the subjects up to `last` (`None`: all) have reached the stable `time`.
+    /// Notes that the subjects up to `last` (`None`: all) have reached `time`.
     pub(super) fn settle(&mut self, time: Stamp, last: Option<Subject>) {
         if last.is_none() {
             self.settled = time;
         }
         self.partway = last.map(|subject| (subject, time));
     }
+
+    /// Checks the copy against the checksum of the whole `table` as of `settled`. Returns false,
+    /// and forgets the copy, if they differ.
+    pub(super) fn verify(&mut self, table: RowsChecksum, is_final: bool) -> bool {
+        let is_equal = *self.checksum.get_or_insert(table) == table;
+        if !is_equal {
+            *self = Self::default();
+        } else if is_final {
+            self.provisional_since = None;
+        }
+        is_equal
+    }
+}
+
+/// Computes the checksum of the rows of the subjects that `covers` accepts.
+pub(super) fn checksum(rows: &RowsBySubject, covers: &dyn Fn(&Subject) -> bool) -> RowsChecksum {
+    let hash = |row: &ResolvedRow| {
+        let hash = blake3::hash(&serde_json::to_vec(row).unwrap_or_default());
+        let head = hash.as_bytes().first_chunk().copied().unwrap_or_default();
+        Wrapping(u64::from_le_bytes(head))
+    };
+    let covered = rows.iter().filter(|(subject, _)| covers(subject));
+    covered.flat_map(|(_, rows)| rows).map(hash).sum()
 }
 
 #[cfg(test)]
@@ -116,7 +179,7 @@ mod tests {
 
     /// Updates one subject from no rows to `rows` rows. Returns the number sent, or `None` if
     /// nothing is.
-    fn sent(copy: &mut TableCopy, rows: usize, ms: u64, is_stable: bool) -> Option<usize> {
+    fn sent(copy: &mut TableCopy, rows: usize, ms: u64, settles: bool) -> Option<usize> {
         let mut changes = copy.update(RowComparison {
             covers: &|_| true,
             earlier: RowsBySubject::new(),
@@ -126,9 +189,49 @@ mod tests {
             )]
             .into(),
             as_of: Stamp::end_of_ms(ms),
-            is_stable,
+            settles,
         });
         changes.pop().map(|change| change.rows.len())
+    }
+
+    /// A table with a row for each letter.
+    fn table(letters: &str) -> RowsBySubject {
+        let entry = |subject: String| {
+            let name = Subject::new(&subject).unwrap();
+            let row = ResolvedRow {
+                subject,
+                ..ResolvedRow::default()
+            };
+            (name, vec![row])
+        };
+        letters.chars().map(String::from).map(entry).collect()
+    }
+
+    #[test]
+    fn a_copy_is_verified_only_if_its_past_has_not_changed() {
+        let sum = |letters| checksum(&table(letters), &|_| true);
+        for (reread, later, is_exact) in [
+            ("ab", "bc", true),
+            ("ab", "", true),
+            ("abx", "bcx", false),
+            ("a", "ac", false),
+        ] {
+            let mut copy = TableCopy::as_of(Stamp::end_of_ms(1));
+            copy.make_provisional();
+            assert!(copy.verify(sum("ab"), false) && copy.is_provisional());
+            for settles in [false, true] {
+                copy.update(RowComparison {
+                    covers: &|_| true,
+                    earlier: table(reread),
+                    later: table(later),
+                    as_of: Stamp::end_of_ms(2),
+                    settles,
+                });
+            }
+            assert_eq!(copy.verify(sum(later), true), is_exact, "{reread}");
+            assert_eq!(copy.furthest() > Stamp::ZERO, is_exact);
+            assert!(!copy.is_provisional());
+        }
     }
 
     #[test]

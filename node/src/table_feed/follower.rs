@@ -1,17 +1,18 @@
 //! Decides which rows are compared next, for one subscriber.
 //!
-//! A **step** advances the subscriber's copy to the next stable time, one slice of subjects at a
-//! time. It compares either the subjects that received records or, in a **pass**, all subjects.
-//! Between slices, the newest changes are sent early: before their time is stable.
+//! [Steps](super::step) advance the subscriber's copy, usually to the stable times that the record
+//! feed reports. If the feed reports none, they follow the [horizon](ReadHorizon). Between the
+//! slices of a step, the newest changes are sent early.
 
-use super::absent::AbsentPredicates;
-use super::copy::{RowComparison, TableCopy};
+use super::copy::{RowsChecksum, TableCopy};
 use super::cursor::{self, TableBasis};
 use super::news::TableNews;
 use super::source::TableSource;
+use super::step::{CopyStep, SLICE_SUBJECTS, SlicePair, StepProgress};
 use crate::feed::FeedRelays;
 use crate::read::gather::ClaimGatherer;
-use crate::read::views::table::{RowsBySubject, SliceSubjects, TableSlice};
+use crate::read::views::horizon::{HorizonWatch, ReadHorizon};
+use crate::read::views::table::SliceSubjects;
 use api::database::{
     DatabaseFuture, Feed, FeedError, FeedItem, FeedStart, ReadError, TableFeedPlan,
 };
@@ -21,24 +22,21 @@ use model::record::Subject;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::OwnedSemaphorePermit;
 
 /// How long records are collected before their subjects are read.
 const TICK: Duration = Duration::from_millis(200);
 /// How often a subscriber gets a cursor if nothing changes.
 const CURSOR_EVERY: Duration = Duration::from_secs(5);
-/// How many listed subjects are compared at a time.
-const SLICE_SUBJECTS: usize = 64;
 /// The pause between full passes, as a multiple of the last pass's duration.
 const REST_FACTOR: u32 = 4;
-/// If the stable time stalls for this long, as when a node is down, full passes stop waiting for
-/// it.
-const STALLED_AFTER: Duration = Duration::from_secs(6);
+/// How long pending work waits for the feed to report a stable time, which costs no extra read.
+const FEED_WAIT_MAX: Duration = Duration::from_secs(5);
+/// The minimum interval between two polls of the horizon, once the copy has caught up.
+const POLL_EVERY: Duration = Duration::from_secs(1);
+/// How often a provisional copy is verified if nothing else calls for a pass.
+const VERIFY_EVERY: Duration = Duration::from_secs(300);
 /// Time allowed for nodes to apply an erasure before the whole table is sent again.
 const ERASED_AFTER: Duration = Duration::from_secs(3);
-/// This long after a stable time, any serving node is assumed to have all records up to it, even if
-/// it cannot confirm that.
-const EVERYWHERE_AFTER_MS: u64 = 10_000;
 
 /// Subscribes to the changes of a table.
 pub(crate) async fn follow_table(
@@ -47,39 +45,20 @@ pub(crate) async fn follow_table(
     plan: TableFeedPlan,
 ) -> Result<Box<dyn Feed>, FeedError> {
     gatherer.replica.must_answer()?;
-    let slot = Arc::clone(&gatherer.table_feed_slots)
-        .try_acquire_owned()
-        .or(Err(ReadError::Overloaded))?;
+    let from = plan.from.clone();
     let source = Arc::new(TableSource {
         gatherer,
         relays,
         plan,
     });
     let basis = source.basis();
-    // Expiry 0 forces a full pass, which finds when the rows really expire.
-    let as_of = |time: Stamp| TableCopy {
-        settled: time.min(source.gatherer.now()),
-        expires_ms: Some(0),
-        ..TableCopy::default()
-    };
-    let copy = match &source.plan.from {
-        FeedStart::Now => Some(as_of(Stamp::MAX)),
-        FeedStart::After(time) => (*time > Stamp::ZERO).then(|| as_of(*time)),
-        FeedStart::Cursor(text) => cursor::parse(text, basis, source.present())?,
-    };
-    let follower = Box::pin(TableFollower::new(source, basis, copy)).await?;
-    Ok(Box::new(TableFeed {
-        follower: Some(follower),
-        _slot: slot,
-    }))
+    let follower = Box::pin(TableFollower::new(source, basis, &from)).await?;
+    Ok(Box::new(TableFeed(Some(follower))))
 }
 
+/// A subscription to the changes of a table. It holds no follower once it has ended.
 #[derive(Debug)]
-struct TableFeed {
-    /// Computes the table changes to send to the subscriber; `None` once the feed has ended.
-    follower: Option<TableFollower>,
-    _slot: OwnedSemaphorePermit,
-}
+struct TableFeed(Option<TableFollower>);
 
 #[derive(Debug)]
 struct TableFollower {
@@ -90,49 +69,45 @@ struct TableFollower {
     /// The state that the subscriber's copy will have once it receives `unsent`.
     copy: TableCopy,
     unsent: TableChanges,
-    absent: AbsentPredicates,
     news: TableNews,
+    horizon: HorizonWatch,
     step: Option<CopyStep>,
     /// Changed subjects to read once more, since their owner may have lacked the record the first
     /// time.
     read_once: BTreeSet<Subject>,
-    /// How long the next iteration listens to the feed before it compares rows.
+    pace: FollowerPace,
+    /// An upper bound on the stamps of the writes from before the subscription.
+    began: Stamp,
+    /// The time that the copy must reach to include the changes that were not sent early.
+    held_back_until: Stamp,
+    /// Whether the copy needs a pass before it can be trusted.
+    is_unverified: bool,
+    /// Whether the copy has included all writes up to `began`.
+    has_caught_up: bool,
+    is_current: bool,
+}
+
+/// The timers of a follower. Points in time are monotonic.
+#[derive(Debug, Default)]
+struct FollowerPace {
+    /// How long the next turn listens to the feed before it compares rows.
     pause: Duration,
     /// How long the last full pass took.
     pass_time: Duration,
     passed_at: Duration,
-    /// The start of the subscription. The copy is current once it has all writes up to this time.
-    began: Stamp,
-    /// Number of operators' rulings at the start of the last full table read that did not wait for
-    /// the stable time.
-    early_rulings: Option<usize>,
-    is_current: bool,
-}
-
-/// The remaining work to advance a subscriber's copy to a later time.
-#[derive(Debug)]
-struct CopyStep {
-    /// The target stable time; `None` for a pass that reads the present without waiting for
-    /// stability.
-    to: Option<Stamp>,
-    subjects: SliceSubjects,
-}
-
-/// The result of comparing one slice of a table at two times.
-enum SliceOutcome {
-    /// The nodes that were read have not confirmed that the time is stable. Retry later.
-    TooEarly,
-    /// The slice was compared. Holds its last subject, if more may follow.
-    Compared(Option<Subject>),
+    /// When the copy last advanced or had no need to.
+    advanced_at: Duration,
+    next_poll_at: Duration,
+    next_cursor_at: Duration,
 }
 
 impl Feed for TableFeed {
     fn next(&mut self) -> DatabaseFuture<'_, Option<Vec<FeedItem>>> {
         Box::pin(async {
-            let follower = self.follower.as_mut()?;
+            let follower = self.0.as_mut()?;
             let changes = follower.next_changes().await;
             if changes.error.is_some() || (changes.current && !follower.source.plan.follow) {
-                self.follower = None;
+                self.0 = None;
             }
             Some(vec![FeedItem::Changes(Arc::new(changes))])
         })
@@ -140,30 +115,40 @@ impl Feed for TableFeed {
 }
 
 impl TableFollower {
-    /// Creates a follower. If `copy` is `None`, it starts by sending the whole table.
     async fn new(
         source: Arc<TableSource>,
         basis: TableBasis,
-        copy: Option<TableCopy>,
+        from: &FeedStart,
     ) -> Result<Self, FeedError> {
-        let copy = copy.filter(|it| it.settled > Stamp::ZERO || it.partway.is_some());
+        let began = source.present().await;
+        let now = source.gatherer.now();
+        let copy = match from {
+            FeedStart::Now => Some(TableCopy::as_of(now)),
+            FeedStart::After(time) => Some(TableCopy::as_of(now.min(*time))),
+            FeedStart::Cursor(text) => cursor::parse(text, basis, began)?,
+        };
+        let latest = source.gatherer.node.ahead_of(now);
+        let copy = copy.filter(|it| it.furthest() > Stamp::ZERO && it.furthest() <= latest);
         let reset = copy.is_none();
-        let copy = copy.unwrap_or_default();
-        let (after, mut to) = copy.partway.clone().unzip();
+        let mut copy = copy.unwrap_or_default();
         if reset {
-            let unknown = || ReadError::NotReady {
-                what: "the stable time is not known yet".to_owned(),
-            };
-            to = Some(source.stable_time().await?.ok_or_else(unknown)?);
+            copy.checksum = Some(RowsChecksum::default());
+        } else if copy.checksum.is_some() && source.may_have_started_after(copy.furthest()) {
+            copy.make_provisional();
+        }
+        let is_unverified = reset || copy.checksum.is_none() || copy.is_provisional();
+        // A pass needs none of the earlier records.
+        let since = if is_unverified { now } else { copy.furthest() };
+        let mut pace = FollowerPace::default();
+        // Without a cursor, a subscriber could not resume from the same "now".
+        if *from != FeedStart::Now {
+            pace.next_cursor_at = source.monotonic() + CURSOR_EVERY;
         }
         Ok(Self {
-            news: TableNews::since(&source, to.unwrap_or(copy.settled)).await?,
-            step: to.is_some().then_some(CopyStep {
-                to,
-                subjects: SliceSubjects::After(after),
-            }),
+            news: TableNews::since(&source, since).await?,
+            horizon: HorizonWatch::default(),
+            step: CopyStep::resume(&copy),
             read_once: copy.early.keys().cloned().collect(),
-            began: source.present(),
             source,
             basis,
             next_basis: None,
@@ -172,65 +157,100 @@ impl TableFollower {
                 reset,
                 ..TableChanges::default()
             },
-            absent: AbsentPredicates::default(),
-            pause: Duration::ZERO,
-            pass_time: Duration::ZERO,
-            passed_at: Duration::ZERO,
-            early_rulings: None,
+            pace,
+            began,
+            held_back_until: began,
+            is_unverified,
+            has_caught_up: false,
             is_current: false,
         })
     }
 
+    /// Starts again with the whole table.
+    async fn reset(&mut self, basis: TableBasis) -> Result<(), FeedError> {
+        let start = FeedStart::After(Stamp::ZERO);
+        *self = Box::pin(Self::new(Arc::clone(&self.source), basis, &start)).await?;
+        Ok(())
+    }
+
     async fn next_changes(&mut self) -> TableChanges {
-        let deadline = self.source.monotonic() + CURSOR_EVERY;
         let was_current = self.is_current;
-        let mut error = None;
-        while error.is_none()
-            && self.unsent.changes.is_empty()
-            && self.is_current == was_current
-            && self.source.monotonic() < deadline
-        {
-            error = Box::pin(self.turn()).await.err().map(|it| it.to_string());
+        let error = loop {
+            if let Err(error) = Box::pin(self.turn()).await {
+                break Some(error.to_string());
+            }
+            if !self.unsent.changes.is_empty()
+                || self.is_current != was_current
+                || self.source.monotonic() >= self.pace.next_cursor_at
+            {
+                break None;
+            }
+        };
+        self.pace.next_cursor_at = self.source.monotonic() + CURSOR_EVERY;
+        // Until then, the copy may lack a predicate written just before the request.
+        if self.has_caught_up {
+            self.unsent.absent = self.copy.absent.of_whole_table();
         }
-        // Until the copy is current, it may lack a predicate written just before the request.
-        if self.is_current {
-            self.unsent.absent = self.absent.of_whole_table();
-        }
+        let stable_at = self.copy.provisional_since.unwrap_or(self.copy.settled);
         TableChanges {
             cursor: cursor::print(&self.copy, self.basis),
-            stable_at: self.copy.settled.to_string(),
-            current: self.is_current,
+            stable_at: stable_at.to_string(),
+            current: self.is_current && error.is_none(),
             error,
             ..std::mem::take(&mut self.unsent)
         }
     }
 
-    /// Listens to the feed, then performs one bounded step of comparing rows.
+    /// Listens to the feed, then compares a bounded number of rows.
     async fn turn(&mut self) -> Result<(), FeedError> {
-        let pause = std::mem::replace(&mut self.pause, TICK);
-        self.news.listen(&self.source, pause).await?;
+        let pause = std::mem::replace(&mut self.pace.pause, TICK);
+        self.news.listen(&self.source, &self.copy, pause).await?;
+        self.source.gatherer.replica.must_answer()?;
         let now = self.source.monotonic();
         match self.next_basis {
-            Some((basis, seen_at)) if now >= seen_at + ERASED_AFTER => {
-                *self = Box::pin(Self::new(Arc::clone(&self.source), basis, None)).await?;
-            }
+            Some((basis, seen_at)) if now >= seen_at + ERASED_AFTER => self.reset(basis).await?,
             Some(_) => {}
             None => {
                 self.next_basis =
                     Some((self.source.basis(), now)).filter(|(it, _)| *it != self.basis)
             }
         }
+        // Announce a backlog before working on it, which may take long.
+        if self.is_current && self.has_backlog() {
+            self.is_current = false;
+            self.pace.pause = Duration::ZERO;
+            return Ok(());
+        }
         if self.source.plan.follow && self.copy.has_room() {
             self.send_early().await?;
+        } else if !self.news.unread.is_empty() {
+            self.hold_back();
         }
         if self.step.is_none() {
-            self.step = self.next_step().await?.or_else(|| self.early_pass());
+            self.step = self.next_step().await?;
         }
-        if let Some(step) = self.step.take() {
-            self.step = self.advance(step).await?;
+        self.advance().await?;
+        if self.has_caught_up {
+            // Records may have arrived while the rows were read.
+            let arrived = self.news.listen(&self.source, &self.copy, Duration::ZERO);
+            arrived.await?;
+            self.is_current = !self.has_backlog() && self.news.unread.is_empty();
+        } else {
+            // This is reported even with a backlog, which may never end under steady writes.
+            self.has_caught_up = !self.is_unverified && self.copy.settled >= self.began;
+            self.is_current = self.has_caught_up;
         }
-        self.is_current |= self.copy.settled >= self.began;
         Ok(())
+    }
+
+    /// Whether there may be more unsent changes than the next turn sends early.
+    fn has_backlog(&self) -> bool {
+        self.copy.settled < self.held_back_until
+            || self.news.unread.len() > SLICE_SUBJECTS
+            || self.news.pass_due.is_some()
+            || self.news.is_waiting
+            || self.next_basis.is_some()
+            || self.source.next_ruling_at(self.copy.rulings).is_some()
     }
 
     async fn send_early(&mut self) -> Result<(), ReadError> {
@@ -240,201 +260,180 @@ impl TableFollower {
         let mut subjects = std::mem::replace(&mut self.read_once, unread);
         subjects.extend(self.read_once.iter().cloned());
         if !self.news.unread.is_empty() {
-            self.pause = Duration::ZERO;
+            self.pace.pause = Duration::ZERO;
         }
+        let now = self.source.gatherer.node.stamp_now();
+        let now = now.max(self.latest_known());
         let timed = Vec::from_iter(subjects.into_iter().map(|it| (self.copy.time_of(&it), it)));
         for same in timed.chunk_by(|one, next| one.0 == next.0) {
             let from = same.first().map_or(Stamp::ZERO, |(time, _)| *time);
             let subjects = SliceSubjects::Listed(same.iter().map(|(_, it)| it.clone()).collect());
-            self.compare(&subjects, from, None).await?;
+            let pair = SlicePair::read(&self.source, subjects, from, now).await?;
+            // Rows that overflow a slice would overflow the room for early rows, too.
+            let is_cut = same.iter().any(|(_, subject)| !pair.covers(subject));
+            pair.send_early(&mut self.copy, &mut self.unsent);
+            if is_cut {
+                self.hold_back();
+            }
         }
         Ok(())
     }
 
+    /// Leaves the changes that are known so far to the next steps, instead of sending them early.
+    fn hold_back(&mut self) {
+        self.held_back_until = self.latest_known();
+        self.news.unread.clear();
+    }
+
+    /// Returns the latest time of any known change, and of any row that was sent.
+    fn latest_known(&self) -> Stamp {
+        let early = self.copy.early.values().map(|it| it.as_of);
+        let times = early.chain([self.copy.furthest(), self.news.latest]);
+        times.fold(self.held_back_until, Stamp::max)
+    }
+
     async fn next_step(&mut self) -> Result<Option<CopyStep>, FeedError> {
-        let settled = self.copy.settled;
-        let reached = self.news.reached;
-        let needs_pass = self.news.pass_due.is_some()
-            || self.copy.expires_ms.is_some_and(|ms| ms <= reached.ms())
-            || self.source.rulings(settled) != self.source.rulings(reached);
-        if !needs_pass {
-            return Ok(self.step_over_touched());
-        }
-        if !self.has_rested() {
-            return Ok(None);
-        }
-        let to = self
-            .source
-            .stable_time()
-            .await?
-            .map_or(reached, |it| it.max(reached));
-        if to <= settled || Some(to) < self.news.pass_due {
-            return Ok(None);
-        }
-        self.news = TableNews::since(&self.source, to).await?;
-        self.pass_time = Duration::ZERO;
-        Ok(Some(CopyStep {
-            to: Some(to),
-            subjects: SliceSubjects::After(None),
-        }))
-    }
-
-    fn step_over_touched(&mut self) -> Option<CopyStep> {
         // The node knows all rulings only up to its own stable time.
-        let to = self
-            .source
-            .gatherer
-            .replica
-            .global_stable_at()?
-            .min(self.news.reached);
-        if to <= self.copy.settled {
-            return None;
+        let own = self.source.gatherer.replica.global_stable_at();
+        let reached = own.unwrap_or(Stamp::ZERO).min(self.news.reached);
+        let reported = ReadHorizon::stable(reached);
+        if self.is_worth_a_step(reached) && !self.needs_pass(reported) {
+            return Ok(Some(self.step_over_touched(reported)));
         }
-        // Include subjects whose records are later than `to`: the feed's stamps are provisional.
-        let subjects: BTreeSet<_> = self
-            .news
-            .touched
-            .keys()
-            .chain(self.copy.early.keys())
-            .cloned()
-            .collect();
-        self.news.touched.retain(|_, latest| *latest > to);
-        Some(CopyStep {
-            to: Some(to),
-            subjects: SliceSubjects::Listed(Vec::from_iter(subjects)),
-        })
-    }
-
-    fn early_pass(&mut self) -> Option<CopyStep> {
-        let rulings = Some(self.source.rulings(Stamp::MAX));
-        let is_due = self.news.is_all_unread
-            || !self.is_current
-            || rulings != self.early_rulings
-            || self
-                .copy
-                .expires_ms
-                .is_some_and(|ms| ms <= self.source.present().ms());
-        let is_stalled = self.source.monotonic() >= self.news.reached_at + STALLED_AFTER;
-        (is_due && is_stalled && self.has_rested() && self.copy.has_room()).then(|| {
-            self.news.is_all_unread = false;
-            self.early_rulings = rulings;
-            self.pass_time = Duration::ZERO;
-            CopyStep {
-                to: None,
-                subjects: SliceSubjects::After(None),
+        if !self.is_behind() {
+            self.pace.advanced_at = self.source.monotonic();
+        }
+        let Some(to) = self.poll_horizon().await? else {
+            return Ok(None);
+        };
+        if !self.needs_pass(to) {
+            let is_left_to_feed = to.is_final && self.awaits_feed();
+            if !self.is_worth_a_step(to.time) || !self.is_behind() || is_left_to_feed {
+                return Ok(None);
             }
-        })
-    }
-
-    fn has_rested(&self) -> bool {
-        !self.is_current || self.source.monotonic() >= self.passed_at + self.pass_time * REST_FACTOR
-    }
-
-    /// Queues the changes in the next batch of subjects for the subscriber. Returns the remaining
-    /// work of `step`, if any.
-    async fn advance(&mut self, step: CopyStep) -> Result<Option<CopyStep>, ReadError> {
-        let slice = match &step.subjects {
-            SliceSubjects::After(after) => SliceSubjects::After(after.clone()),
-            SliceSubjects::Listed(all) => {
-                SliceSubjects::Listed(all.iter().take(SLICE_SUBJECTS).cloned().collect())
+            let heard = self.news.latest;
+            self.news.catch_up(&self.source, self.copy.settled).await;
+            if heard < self.news.latest.min(to.time) {
+                self.hold_back(); // the feed lags, so these records were not sent early
             }
+            if !self.needs_pass(to) {
+                return Ok(Some(self.step_over_touched(to)));
+            }
+        }
+        self.begin_pass(to).await
+    }
+
+    /// Whether to compare the touched subjects at `time`. Before `began`, they would only have to
+    /// be compared again.
+    fn is_worth_a_step(&self, time: Stamp) -> bool {
+        time > self.copy.settled && time >= self.began
+    }
+
+    /// Whether a step to the present would change or confirm any row.
+    fn is_behind(&self) -> bool {
+        self.copy.settled < self.held_back_until
+            || !self.news.touched.is_empty()
+            || !self.copy.early.is_empty()
+    }
+
+    /// Whether the feed may still report the stable time for the next step.
+    fn awaits_feed(&self) -> bool {
+        self.has_caught_up && self.source.monotonic() < self.pace.advanced_at + FEED_WAIT_MAX
+    }
+
+    /// Returns the horizon, if the copy has a use for it and it is time to ask.
+    async fn poll_horizon(&mut self) -> Result<Option<ReadHorizon>, ReadError> {
+        let gatherer = &self.source.gatherer;
+        let now = self.source.monotonic();
+        let is_wanted = !self.awaits_feed()
+            || self.has_backlog()
+            || self.needs_pass(ReadHorizon::stable(gatherer.node.stamp_now()));
+        if !is_wanted || (self.has_caught_up && now < self.pace.next_poll_at) {
+            return Ok(None);
+        }
+        self.pace.next_poll_at = now + POLL_EVERY;
+        self.horizon.poll(gatherer).await
+    }
+
+    /// Whether a step to `to` must compare all subjects.
+    fn needs_pass(&self, to: ReadHorizon) -> bool {
+        let is_check_due = self.source.monotonic() >= self.pace.passed_at + VERIFY_EVERY;
+        self.is_unverified
+            || (self.copy.is_provisional() && (to.is_final || is_check_due))
+            || self.news.pass_due.is_some()
+            || self.copy.expires_ms.is_some_and(|ms| ms <= to.time.ms())
+            || self.source.rulings(to.time) > self.copy.rulings
+    }
+
+    /// Begins a pass, unless `to` is too early for it or the last pass was too recent.
+    async fn begin_pass(&mut self, to: ReadHorizon) -> Result<Option<CopyStep>, FeedError> {
+        let settled = self.copy.settled;
+        let is_useful = match self.is_unverified {
+            true => to.time >= settled && to.time > Stamp::ZERO,
+            false => to.time > settled,
+        };
+        // A copy that catches up waits for no record that is later than the request.
+        let due = self.news.pass_due.map(|due| match self.has_caught_up {
+            true => due,
+            false => due.min(self.began),
+        });
+        let rested_at = self.pace.passed_at + self.pace.pass_time * REST_FACTOR;
+        let is_resting = self.has_caught_up && self.source.monotonic() < rested_at;
+        if !is_useful || Some(to.time) < due || is_resting {
+            return Ok(None);
+        }
+        self.hold_back();
+        self.held_back_until = self.held_back_until.max(to.time);
+        self.news = TableNews::since(&self.source, to.time).await?;
+        self.pace.pass_time = Duration::ZERO;
+        Ok(Some(CopyStep::new(to, SliceSubjects::After(None))))
+    }
+
+    fn step_over_touched(&mut self, to: ReadHorizon) -> CopyStep {
+        // Include subjects whose records are later than `to`: their stamps may still fall.
+        let subjects = self.news.touched.keys().chain(self.copy.early.keys());
+        let subjects: BTreeSet<_> = subjects.cloned().collect();
+        self.news.touched.retain(|_, latest| *latest > to.time);
+        CopyStep::new(to, SliceSubjects::Listed(Vec::from_iter(subjects)))
+    }
+
+    /// Compares the next slice of the step in progress, if there is one.
+    async fn advance(&mut self) -> Result<(), FeedError> {
+        let Some(step) = &mut self.step else {
+            return Ok(());
         };
         let began = self.source.monotonic();
-        let SliceOutcome::Compared(mut last) =
-            self.compare(&slice, self.copy.settled, step.to).await?
-        else {
-            return Ok(Some(step));
-        };
-        let subjects = match step.subjects {
-            SliceSubjects::After(_) => {
-                self.passed_at = self.source.monotonic();
-                self.pass_time += self.passed_at.saturating_sub(began);
-                SliceSubjects::After(last.clone())
-            }
-            SliceSubjects::Listed(mut all) => {
-                let rest = all.split_off(SLICE_SUBJECTS.min(all.len()));
-                last = all.pop().filter(|_| !rest.is_empty());
-                SliceSubjects::Listed(rest)
-            }
-        };
-        match step.to {
-            Some(to) => self.copy.settle(to, last.clone()),
-            None if last.is_none() => self.is_current = true,
-            None if self.copy.has_room() => {}
-            None => return Ok(None),
+        let progress = step.advance(&self.source, &mut self.copy, &mut self.unsent);
+        let progress = progress.await?;
+        let now = self.source.monotonic();
+        self.pace.advanced_at = now;
+        let took = now.saturating_sub(began);
+        let listed_slices = step.listed_slices();
+        if listed_slices.is_none() {
+            self.pace.passed_at = now;
+            self.pace.pass_time += took;
         }
-        Ok(last.map(|_| {
-            self.pause = Duration::ZERO;
-            CopyStep {
-                to: step.to,
-                subjects,
+        match progress {
+            StepProgress::TooEarly => {}
+            StepProgress::Partway => {
+                self.pace.pause = Duration::ZERO;
+                // Listed subjects are read one by one, so a scan is faster if they are many.
+                let time_left = took * listed_slices.unwrap_or(0);
+                if !self.pace.pass_time.is_zero() && time_left > 2 * self.pace.pass_time {
+                    self.pace.pass_time = Duration::ZERO;
+                    self.step = CopyStep::resume(&self.copy);
+                }
             }
-        }))
-    }
-
-    /// Queues the changes to `subjects` between `from` and the stable time `to` (`None`: the
-    /// present).
-    async fn compare(
-        &mut self,
-        subjects: &SliceSubjects,
-        from: Stamp,
-        to: Option<Stamp>,
-    ) -> Result<SliceOutcome, ReadError> {
-        let later = self
-            .source
-            .slice(subjects, to.unwrap_or(Stamp::MAX))
-            .await?;
-        let as_of = later.reading.page.as_of;
-        if to.is_some_and(|to| self.may_change(&later, to)) {
-            return Ok(SliceOutcome::TooEarly);
-        }
-        let mut end = later.end;
-        let mut earlier = RowsBySubject::new();
-        if from > Stamp::ZERO {
-            let slice = self.source.slice(subjects, from).await?;
-            // This read may have gone to different owners.
-            if to.is_some() && self.may_change(&slice, from) {
-                return Ok(SliceOutcome::TooEarly);
+            StepProgress::Done => self.step = None,
+            StepProgress::Verified => {
+                self.step = None;
+                self.is_unverified = false;
             }
-            end = end.into_iter().chain(slice.end).min();
-            earlier = slice.rows;
-        }
-        if to.is_some() && matches!(subjects, SliceSubjects::After(None)) {
-            self.copy.expires_ms = None; // a full pass recomputes it
-        }
-        self.copy.expires_ms = self
-            .copy
-            .expires_ms
-            .into_iter()
-            .chain(later.expires_ms)
-            .min();
-        let covers = |subject: &Subject| match subjects {
-            SliceSubjects::Listed(all) => all.binary_search(subject).is_ok(),
-            SliceSubjects::After(after) => {
-                Some(subject) > after.as_ref() && end.as_ref().is_none_or(|end| subject <= end)
+            StepProgress::Diverged => {
+                tracing::info!("the past of a followed table has changed; sending all rows again");
+                self.reset(self.basis).await?;
             }
-        };
-        let changes = self.copy.update(RowComparison {
-            covers: &covers,
-            earlier,
-            later: later.rows,
-            as_of,
-            is_stable: to.is_some(),
-        });
-        self.unsent.changes.extend(changes);
-        self.absent.note_slice(&later.reading.absent);
-        if let SliceSubjects::After(after) = subjects {
-            self.absent.note_pass(after.is_none(), end.is_none());
         }
-        self.unsent.note(later.reading.into_meta(None));
-        Ok(SliceOutcome::Compared(end))
-    }
-
-    /// Whether the rows in `slice` may still change, because the nodes that supplied them may have
-    /// lacked records stamped up to `time`.
-    fn may_change(&self, slice: &TableSlice, time: Stamp) -> bool {
-        let page = &slice.reading.page;
-        page.stable_at < Some(time)
-            && self.source.present().ms() < page.as_of.ms() + EVERYWHERE_AFTER_MS
+        Ok(())
     }
 }

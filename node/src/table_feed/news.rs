@@ -1,10 +1,11 @@
-//! Tracks which subjects of a table have received records since a stable time.
+//! Tracks which subjects of a table have received records since the time of a subscriber's copy.
 
+use super::copy::TableCopy;
 use super::source::TableSource;
 use crate::feed::RecordReach;
 use crate::read::curation::aliases::FollowedAliases;
 use ::cluster::feed::cursor;
-use api::database::{Feed, FeedError, FeedItem, FeedRecord, ReadError};
+use api::database::{Feed, FeedError, FeedItem, FeedNotice, FeedRecord, ReadError};
 use model::Stamp;
 use model::lens::AuthorStanding;
 use model::record::Subject;
@@ -23,18 +24,20 @@ pub(super) struct TableNews {
     /// The aliases when the feed was opened. Any change to them triggers a full pass.
     aliases: FollowedAliases,
     standing: Arc<AuthorStanding>,
-    /// The feed has delivered all records up to this stable time.
+    /// The stable time up to which the feed has delivered all records; zero until it reports one.
     pub(super) reached: Stamp,
-    /// The monotonic time at which `reached` last advanced.
-    pub(super) reached_at: Duration,
+    /// The time after which the feed began.
+    since: Stamp,
+    /// The stamp of the latest record that may have changed a row.
+    pub(super) latest: Stamp,
     /// Each changed subject, with the stamp of its latest record.
     pub(super) touched: BTreeMap<Subject, Stamp>,
     /// The changed subjects whose current rows have not been read yet.
     pub(super) unread: BTreeSet<Subject>,
     /// The stamp of a record that needs a full pass, because `touched` does not cover its effects.
     pub(super) pass_due: Option<Stamp>,
-    /// Whether a record may have changed subjects that are not in `unread`.
-    pub(super) is_all_unread: bool,
+    /// Whether records are delayed because some partition has no responding owner.
+    pub(super) is_waiting: bool,
 }
 
 impl TableNews {
@@ -44,12 +47,13 @@ impl TableNews {
             feed: source.records_after(time).await?,
             aliases: source.gatherer.aliases_within(within, time).await?,
             standing: source.gatherer.node.standing(time),
-            reached: time,
-            reached_at: source.monotonic(),
+            reached: Stamp::ZERO,
+            since: time,
+            latest: Stamp::ZERO,
             touched: BTreeMap::new(),
             unread: BTreeSet::new(),
             pass_due: None,
-            is_all_unread: false,
+            is_waiting: false,
         })
     }
 
@@ -57,12 +61,13 @@ impl TableNews {
     pub(super) async fn listen(
         &mut self,
         source: &TableSource,
+        copy: &TableCopy,
         time: Duration,
     ) -> Result<(), ReadError> {
         let listening = async {
             while let Some(items) = self.feed.next().await {
                 for item in items {
-                    self.take(source, &item);
+                    self.take(source, copy, &item);
                 }
             }
         };
@@ -74,30 +79,54 @@ impl TableNews {
         }
     }
 
-    fn take(&mut self, source: &TableSource, item: &FeedItem) {
-        if let FeedItem::Record(record) = item {
-            self.take_record(source, record);
-        } else if let FeedItem::Cursor(text) = item
-            && let Some(least) =
-                cursor::parse(text).and_then(|it| it.marks.groups().into_keys().next())
-            && least > self.reached
-        {
-            self.reached = least;
-            self.reached_at = source.monotonic();
+    /// Asks the owners for their records after `time`, for a step beyond `reached`. Calls for a
+    /// full pass if that fails.
+    pub(super) async fn catch_up(&mut self, source: &TableSource, time: Stamp) {
+        let listing = source.list_records_after(time, |record| drop(self.touch(source, record)));
+        if !listing.await {
+            self.pass_due.get_or_insert(time);
         }
     }
 
-    fn take_record(&mut self, source: &TableSource, record: &FeedRecord) {
+    fn take(&mut self, source: &TableSource, copy: &TableCopy, item: &FeedItem) {
+        match item {
+            FeedItem::Record(record) => {
+                // The rows as of a provisional time may have been read without this record.
+                let is_late = copy.is_provisional() && record.received_at <= copy.furthest();
+                for name in self.touch(source, record) {
+                    if is_late || self.unread.len() >= SUBJECTS_MAX {
+                        self.pass_due.get_or_insert(record.received_at);
+                    } else {
+                        self.unread.insert(name);
+                    }
+                }
+            }
+            FeedItem::Cursor(text) => {
+                let least = cursor::parse(text).and_then(|it| it.marks.groups().into_keys().next());
+                if let Some(least) = least.filter(|it| *it > self.since) {
+                    self.reached = self.reached.max(least);
+                }
+            }
+            FeedItem::Notice(FeedNotice::Waiting(partitions)) => self.is_waiting = *partitions > 0,
+            FeedItem::Notice(FeedNotice::Behind | FeedNotice::Restarted)
+            | FeedItem::Erased(_)
+            | FeedItem::Missing(_)
+            | FeedItem::Changes(_) => {}
+        }
+    }
+
+    /// Notes the effects of a record, and returns the subjects of the table that it is about.
+    fn touch(&mut self, source: &TableSource, record: &FeedRecord) -> Vec<Subject> {
         let selection = &source.plan.table.terms.selection;
         let stamp = record.received_at;
-        let names = match RecordReach::of(record.envelope.body(), &selection.within, &self.standing)
-        {
+        let reach = RecordReach::of(record.envelope.body(), &selection.within, &self.standing);
+        let mut names = match reach {
             RecordReach::Subject(subject) => self.aliases.subjects(subject),
-            RecordReach::Nothing => return,
+            RecordReach::Nothing => Vec::new(),
             RecordReach::Citations | RecordReach::Everything => {
                 self.pass_due.get_or_insert(stamp);
-                self.is_all_unread = true;
-                return;
+                self.latest = self.latest.max(stamp);
+                Vec::new()
             }
         };
         let prefix = selection
@@ -105,21 +134,16 @@ impl TableNews {
             .as_ref()
             .or(selection.subject.as_ref())
             .map_or("", Subject::as_str);
-        for name in names
-            .into_iter()
-            .filter(|it| it.as_str().starts_with(prefix))
-        {
-            if self.unread.len() < SUBJECTS_MAX {
-                self.unread.insert(name.clone());
-            } else {
-                self.is_all_unread = true;
-            }
+        names.retain(|it| it.as_str().starts_with(prefix));
+        for name in &names {
+            self.latest = self.latest.max(stamp);
             if self.touched.len() < SUBJECTS_MAX {
-                let latest = self.touched.entry(name).or_default();
+                let latest = self.touched.entry(name.clone()).or_default();
                 *latest = stamp.max(*latest);
             } else {
                 self.pass_due.get_or_insert(stamp);
             }
         }
+        names
     }
 }

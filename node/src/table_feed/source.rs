@@ -4,15 +4,21 @@ use super::cursor::TableBasis;
 use crate::erasure::mark::ErasureMark;
 use crate::feed::{FeedRelays, RelayKind};
 use crate::read::gather::ClaimGatherer;
-use crate::read::gather::page::gather_page;
-use crate::read::plan::WantedClaims;
+use crate::read::views::horizon::advance_clock;
 use crate::read::views::table::{SliceSubjects, TableSlice, table_slice};
-use api::database::{Feed, FeedError, FeedPlan, FeedStart, QueryPlan, ReadError, TableFeedPlan};
+use api::database::{
+    Feed, FeedError, FeedItem, FeedPlan, FeedRecord, FeedStart, ReadError, TableFeedPlan,
+};
 use model::Stamp;
-use model::lens::Rule;
-use std::num::NonZeroUsize;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::timeout;
+
+/// Time limit for listing the records that owners have after some time.
+const LISTING_DEADLINE: Duration = Duration::from_secs(3);
+/// How far the time in a cursor may have been ahead of the clock when its node stopped.
+const START_MARGIN_MS: u64 = 2_000;
 
 /// Reads the rows and new records of the table that one subscriber follows.
 #[derive(Debug)]
@@ -47,25 +53,71 @@ impl TableSource {
         self.relays.subscribe_in(plan, RelayKind::Shared).await
     }
 
-    /// A time that is stable in all partitions, if one is known.
-    pub(super) async fn stable_time(&self) -> Result<Option<Stamp>, ReadError> {
-        let plan = QueryPlan {
-            limit: NonZeroUsize::MIN,
-            ..QueryPlan::every(Rule::Skeptic.into())
+    /// Visits the records after `time` that the live owners have now. Returns false if it may have
+    /// missed some.
+    pub(super) async fn list_records_after(
+        &self,
+        time: Stamp,
+        mut visit: impl FnMut(&FeedRecord),
+    ) -> bool {
+        let plan = FeedPlan {
+            from: FeedStart::After(time),
+            client: self.plan.client,
+            ..FeedPlan::default()
         };
-        let gathered =
-            Box::pin(gather_page(&self.gatherer, &plan, WantedClaims::ThatCount)).await?;
-        Ok(gathered.page.stable_at)
+        let avoided = BTreeSet::new();
+        let listing = async {
+            let kind = RelayKind::Private { avoided };
+            let Ok(mut feed) = self.relays.subscribe_in(plan, kind).await else {
+                return false;
+            };
+            while let Some(items) = feed.next().await {
+                for item in items {
+                    if let FeedItem::Record(record) = item {
+                        visit(&record);
+                    }
+                }
+            }
+            feed.is_complete()
+        };
+        timeout(LISTING_DEADLINE, listing).await == Ok(true)
     }
 
-    /// Returns an upper bound on the stamps of all acknowledged writes.
-    pub(super) fn present(&self) -> Stamp {
+    /// Returns an upper bound on the stamps of all acknowledged writes and rulings.
+    pub(super) async fn present(&self) -> Stamp {
         let node = &self.gatherer.node;
+        let now = advance_clock(&self.gatherer).await;
         if node.is_alone() {
-            node.stamp_now().max(node.store.last_stamp())
-        } else {
-            node.ahead_of(self.gatherer.now())
+            return now;
         }
+        // Other nodes' clocks may be ahead.
+        let mut latest = now.max(node.stamp_now()).max(self.last_ruling_at());
+        let listing = self.list_records_after(latest, |it| latest = latest.max(it.received_at));
+        match listing.await {
+            true => latest,
+            false => node.ahead_of(now),
+        }
+    }
+
+    /// Whether this node may have started after `time`. If not, the cluster's data cannot have been
+    /// replaced by an older copy since then.
+    pub(super) fn may_have_started_after(&self, time: Stamp) -> bool {
+        let uptime = Duration::from_millis(self.gatherer.node.uptime().0);
+        time.ms() < self.gatherer.ago(uptime).ms() + START_MARGIN_MS
+    }
+
+    /// Returns the time of the ruling that follows the first `count` rulings.
+    pub(super) fn next_ruling_at(&self, count: usize) -> Option<Stamp> {
+        let state = self.gatherer.node.control_state();
+        state.rulings(Stamp::MAX).get(count).map(|it| it.at)
+    }
+
+    pub(super) fn last_ruling_at(&self) -> Stamp {
+        let state = self.gatherer.node.control_state();
+        state
+            .rulings(Stamp::MAX)
+            .last()
+            .map_or(Stamp::ZERO, |it| it.at)
     }
 
     /// Returns the number of rulings that operators had made by `as_of`.

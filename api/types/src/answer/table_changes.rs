@@ -16,10 +16,11 @@ pub struct TableChanges {
     pub changes: Vec<ChangedSubject>,
     /// The position from which to resume, valid on any node.
     pub cursor: String,
-    /// Every row of the client's copy is current at least up to this time.
+    /// Every row of the client's copy is current at least up to this time. It stops advancing while
+    /// a node is down, although changes keep coming.
     pub stable_at: String,
     /// True once the client's copy includes every write from before the request, or before the last
-    /// reset.
+    /// reset. False again while the node knows of changes that it has yet to send.
     pub current: bool,
     /// The reasons for gaps in the compared rows, as in a table page's `gaps`, plus
     /// `may_be_incomplete`.
@@ -43,7 +44,8 @@ pub struct ChangedSubject {
     /// The new rows; empty if the subject has left the table.
     pub rows: Vec<ResolvedRow>,
     /// The subject's previous rows. Null if the subject changed just before the stream was resumed;
-    /// `rows` may then have been sent before.
+    /// `rows` may then have been sent before. If these are not the rows that the client has, the
+    /// table's past has changed, and a reset will follow.
     pub before: Option<Vec<ResolvedRow>>,
 }
 
