@@ -20,6 +20,8 @@ const READING_MAX: Duration = Duration::from_secs(1);
 const READABLE_AFTER_MS: u64 = 1_000;
 /// Time after its stamp by which a global record, such as an alias, has reached every node.
 const EVERYWHERE_AFTER_MS: u64 = 3_000;
+/// The feed's cursor stops with the stable time. Records older than this are not read again.
+const REREAD_MS_MAX: u64 = 20_000;
 
 /// The subjects that got records, and whether all questions must be read again.
 #[derive(Debug, Default)]
@@ -35,6 +37,9 @@ pub(super) struct SurveyNews {
     /// When to scan all questions again, because the last scan may have begun before a record was
     /// visible.
     repeat_at_ms: Option<u64>,
+    /// The time up to which the feed was skipped although it was not stable. Once it is, a pass
+    /// finds the records that an absent node has brought back.
+    skipped_to: Option<Stamp>,
 }
 
 impl SurveyNews {
@@ -45,13 +50,17 @@ impl SurveyNews {
         now: Stamp,
     ) -> Result<bool, ReadError> {
         self.needs_pass |= self.repeat_at_ms.take_if(|at| *at <= now.ms()).is_some();
-        if reads.queries.gatherer.has_recent_gaps() {
+        let stable = reads.queries.gatherer.replica.all_stable_at();
+        self.needs_pass |= self.skipped_to.take_if(|to| Some(*to) <= stable).is_some();
+        if reads.queries.gatherer.has_recent_gaps() || reads.queries.gatherer.is_current() {
             // Process the records again: an earlier request may have queried a node that lacked
             // them.
             self.seen.retain(|(_, is_erasure)| *is_erasure);
         }
         let scope = reads.within;
         let standing = reads.queries.gatherer.node.standing(Stamp::MAX);
+        let overdue = Stamp::end_of_ms(now.ms().saturating_sub(REREAD_MS_MAX));
+        let mut has_stalled = false;
         let reading = async {
             if self.needs_pass {
                 return Some(true);
@@ -59,6 +68,8 @@ impl SurveyNews {
             let mut feed = reads.all_records(self.from.clone()).await?;
             while let Some(items) = feed.next().await {
                 for item in items {
+                    has_stalled |= matches!(&item, FeedItem::Record(it)
+                        if stable < Some(it.received_at) && it.received_at <= overdue);
                     self.take(item, scope, &standing);
                 }
                 if self.needs_pass {
@@ -67,7 +78,18 @@ impl SurveyNews {
             }
             Some(feed.is_complete())
         };
-        Ok(timeout(READING_MAX, reading).await == Ok(Some(true)))
+        let is_complete = timeout(READING_MAX, reading).await == Ok(Some(true));
+        if has_stalled {
+            self.skip_to(overdue, is_complete);
+        }
+        Ok(is_complete || has_stalled)
+    }
+
+    /// Makes the next read of the feed begin at `time`. A pass covers any records that were unread.
+    fn skip_to(&mut self, time: Stamp, has_read_all: bool) {
+        self.from = FeedStart::After(time);
+        self.skipped_to = Some(time);
+        self.needs_pass |= !has_read_all;
     }
 
     fn take(&mut self, item: FeedItem, scope: &SubjectScope, standing: &AuthorStanding) {
