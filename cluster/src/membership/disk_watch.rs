@@ -10,11 +10,13 @@ pub const TICK: Millis = Millis(250);
 pub const PROBE_EVERY: Millis = Millis(1_000);
 /// A probe is overdue after this time.
 const PROBE_MAX: Millis = Millis(2_000);
+/// A stalled disk stays so while a probe takes longer than this, so that the node does not flap.
+const RECOVERED_PROBE_MAX: Millis = Millis(1_000);
 /// A commit is overdue after this time. It also needs the CPU, which may be busy.
 const COMMIT_MAX: Millis = Millis(4_000);
 /// How long operations may be overdue before the disk counts as stalled. If all disks fail at once,
 /// the nodes learn that from each other's reports within this time.
-const OVERDUE_MAX: Millis = Millis(4_000);
+const OVERDUE_MAX: Millis = Millis(3_000);
 /// The disk is well again once nothing has been overdue for this long. In this time a probe of a
 /// crawling disk would be overdue again.
 const WELL_AFTER: Millis = Millis(PROBE_EVERY.0 + PROBE_MAX.0 + 1_000);
@@ -56,11 +58,13 @@ pub struct DiskWatch {
 impl DiskWatch {
     /// Notes the operations that are pending now, and returns the disk's condition.
     pub fn tick(&mut self, pending: PendingOperations) -> DiskCondition {
-        let probe = self.probe.tick(pending.probe) - PROBE_MAX;
-        let commit = self.commit.tick(pending.commit) - COMMIT_MAX;
-        let overdue_now = probe.max(commit);
+        let probe = self.probe.tick(pending.probe);
+        let commit = self.commit.tick(pending.commit);
+        let overdue_now = (probe - PROBE_MAX).max(commit - COMMIT_MAX);
         if overdue_now > Millis(0) {
             self.overdue = self.overdue + TICK;
+            self.calm = Millis(0);
+        } else if self.overdue >= OVERDUE_MAX && probe > RECOVERED_PROBE_MAX {
             self.calm = Millis(0);
         } else if self.calm < WELL_AFTER {
             self.calm = self.calm + TICK;
@@ -130,18 +134,24 @@ mod tests {
             changes(|ms| probe((ms < 30_000).then_some(1))),
             [
                 (2_250, Slow),
-                (6_000, Hung),
+                (5_000, Hung),
                 (30_000, Crawling),
                 (34_000, Well)
             ]
         );
-        assert_eq!(changes(|_| commit(Some(1))), [(4_250, Slow), (8_000, Hung)]);
+        assert_eq!(changes(|_| commit(Some(1))), [(4_250, Slow), (7_000, Hung)]);
     }
 
     #[test]
     fn a_disk_that_takes_four_seconds_for_each_sync_does_not_flap() {
-        let seen = changes(|ms| probe((ms % 5_000 <= 4_000).then_some(ms / 5_000)));
-        assert_eq!(seen, [(2_250, Slow), (9_000, Crawling)]);
+        let seen = changes(|ms| probe((ms % 5_000 < 4_000).then_some(ms / 5_000)));
+        assert_eq!(seen, [(2_250, Slow), (8_250, Crawling)]);
+    }
+
+    #[test]
+    fn a_stalled_disk_is_not_well_while_its_syncs_are_nearly_overdue() {
+        let seen = changes(|ms| probe(Some(ms.max(8_000) / 2_000)));
+        assert_eq!(seen, [(2_250, Slow), (5_000, Hung), (10_000, Crawling)]);
     }
 
     #[test]

@@ -9,6 +9,7 @@ pub(crate) mod control_state;
 mod disk_copies;
 pub(crate) mod greeting_rounds;
 pub(crate) mod handshake;
+mod lag;
 pub(crate) mod losses;
 mod misconfiguration;
 pub(crate) mod newest_state;
@@ -41,7 +42,7 @@ use node_transport::rpc::{Credentials, RpcPeers};
 use proto::NodeGreeting;
 use std::collections::BTreeMap;
 use std::num::NonZeroU8;
-use std::sync::atomic::AtomicU16;
+use std::sync::atomic::{AtomicBool, AtomicU16};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
@@ -121,6 +122,10 @@ pub(crate) struct LocalNode {
     stalls: Mutex<StallWatch>,
     /// The one slow member, if any, which requests do not wait for.
     straggler: Mutex<Option<NodeId>>,
+    /// The one member whose replicas lag behind, if any, which reads avoid.
+    laggard: watch::Sender<Option<NodeId>>,
+    /// Whether this node refuses clients because its disk is stalled.
+    is_withdrawn: AtomicBool,
     pub(crate) zone_state: zones::ZoneState,
     former_place: FormerAddress,
     founding: watch::Sender<FoundingState>,
@@ -176,6 +181,8 @@ impl LocalNode {
             reach: watch::Sender::default(),
             stalls: Mutex::default(),
             straggler: Mutex::default(),
+            laggard: watch::Sender::new(None),
+            is_withdrawn: AtomicBool::new(false),
             zone_state: zones::ZoneState::default(),
             former_place: FormerAddress::default(),
             founding: watch::Sender::new(FoundingState::Fresh { expect: 1 }),
@@ -208,6 +215,11 @@ impl LocalNode {
     /// Returns the time of this node's monotonic clock, in milliseconds.
     pub(crate) fn now(&self) -> Millis {
         Millis::from(self.clock.monotonic())
+    }
+
+    /// The time since this node started.
+    pub(crate) fn uptime(&self) -> Millis {
+        self.now() - self.started
     }
 
     /// Sleeps until a state machine wants to be woken, or for ever if it does not.

@@ -51,8 +51,11 @@ impl LocalNode {
     }
 
     /// The recent latency of calls to a node, in microseconds; 0 for this node. Nodes in other
-    /// zones get a penalty, so that they sort after this zone's.
+    /// zones get a penalty, so that they sort after this zone's. The laggard sorts last.
     pub(crate) fn latency_us(&self, node: NodeId) -> u64 {
+        if self.is_laggard(node) {
+            return u64::MAX;
+        }
         if node == self.id {
             return 0;
         }

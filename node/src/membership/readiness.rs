@@ -2,12 +2,15 @@
 
 use super::LocalNode;
 use api::database::ReadError;
+use std::sync::atomic::Ordering;
 
 /// The error that clients get before the cluster is founded.
 const NO_CLUSTER: &str = "cluster: not founded yet";
 /// The error that clients get from a single node that lost records, since any answer may be
 /// incomplete.
 const LOG_INCOMPLETE: &str = "log: a part of it is missing, and no other node has it";
+/// The error that clients get from a node that has withdrawn because of its disk.
+const DISK_STALLED: &str = "disk: stalled, so this node may lack recent writes; ask another node";
 
 /// A node that another one must replace.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,8 +27,18 @@ impl LocalNode {
         self.superseded.set(superseded).ok();
     }
 
+    /// Sets whether this node refuses clients because its disk is stalled.
+    pub(crate) fn set_withdrawn(&self, is_withdrawn: bool) {
+        self.is_withdrawn.store(is_withdrawn, Ordering::Relaxed);
+    }
+
+    /// The reason for clients, if this node has withdrawn because of its disk.
+    pub(crate) fn withdrawal(&self) -> Option<String> {
+        (self.is_withdrawn.load(Ordering::Relaxed)).then(|| DISK_STALLED.to_owned())
+    }
+
     pub(crate) fn must_be_in_a_cluster(&self) -> Result<(), ReadError> {
-        if let Some(what) = self.out_of_service() {
+        if let Some(what) = self.out_of_service().or_else(|| self.withdrawal()) {
             return Err(ReadError::NotReady { what });
         }
         if self.newest.borrow().table().is_some() {
@@ -64,6 +77,9 @@ impl LocalNode {
         }
         if self.newest.borrow().table().is_none() {
             return Err(NO_CLUSTER.to_owned());
+        }
+        if let Some(why) = self.withdrawal() {
+            return Err(why);
         }
         if let Some(why) = self.cut_off() {
             return Err(format!("cluster: {why}"));

@@ -29,6 +29,11 @@ pub(crate) fn has_finding(report: &NodeReport, code: Code) -> bool {
         .any(|said| said.code == code.as_str())
 }
 
+/// Whether a member reports that its disk is slow or stalled.
+pub(crate) fn has_slow_disk(report: &NodeReport) -> bool {
+    has_finding(report, Code::DiskSlow) || has_finding(report, Code::DiskStalled)
+}
+
 /// Whether a member reports no loss and no damage.
 pub(crate) fn is_intact(report: &NodeReport) -> bool {
     report.loss.is_none() && !DOUBTS.iter().any(|code| has_finding(report, *code))
@@ -94,6 +99,13 @@ impl MemberReports {
         lock(&self.0).get(&node).is_some_and(|(at, report)| {
             now - *at <= SLOWNESS_LASTS && has_finding(report, Code::NodeSlow)
         })
+    }
+
+    /// Whether a member's last report meets `condition`, however old it is.
+    pub(crate) fn last_says(&self, node: NodeId, condition: fn(&NodeReport) -> bool) -> bool {
+        lock(&self.0)
+            .get(&node)
+            .is_some_and(|(_, report)| condition(report))
     }
 
     /// Whether a member accepts tombstones through anti-entropy. Older releases, which report no

@@ -2,6 +2,7 @@
 //! knows which other member is slow.
 
 use crate::membership::LocalNode;
+use crate::membership::reports::has_slow_disk;
 use ::cluster::membership::STALL_TICK;
 use ::cluster::{Millis, NodeId};
 use host::lock;
@@ -33,6 +34,7 @@ impl LocalNode {
     pub(crate) fn find_straggler(&self) {
         let is_slow = |node: &NodeId| {
             self.reports.says_it_is_slow(*node, self.now())
+                || self.reports.last_says(*node, has_slow_disk)
                 || self.reachability().is_slow(*node)
                 || self.reachability().is_overdue(*node)
         };

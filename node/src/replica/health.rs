@@ -3,16 +3,18 @@
 //! This module holds the state. The rules are in [`cluster::anti_entropy::read_eligibility`], with
 //! two additions: [`LocalReplica::eligible_homes`] returns no partition while a live member cannot
 //! call this node, and [`LocalReplica::is_eligible`] uses other nodes' last reports about
-//! themselves.
+//! themselves and about the [laggard](cluster::membership::laggard).
 
 use crate::membership::ALONE_AFTER;
 use crate::membership::newest_state::ControlStateObserver;
+use crate::membership::reports::has_finding;
 use crate::replica::LocalReplica;
 use ::cluster::accounting::CopyAccounting;
 use ::cluster::anti_entropy::catch_up::CatchUp;
 use ::cluster::anti_entropy::drain_state::{DrainCheck, DrainState};
 use ::cluster::anti_entropy::read_eligibility::{self, ReadEligibility};
 use ::cluster::control::ControlState;
+use ::cluster::findings::Code;
 use ::cluster::frontier::{EqualHome, FrontierTracker};
 use ::cluster::placement::PlacementTable;
 use ::cluster::{Millis, NodeId, TableEpoch};
@@ -34,6 +36,12 @@ const READ_ELIGIBILITY: read_eligibility::Settings = read_eligibility::Settings 
 /// How long a peer's report that it is not in sync stays valid: about one comparison interval.
 const NOT_IN_SYNC_MS_MAX: u64 = 1_000;
 
+/// For this long after a start or a stall, a read fetches global records if anti-entropy has not
+/// compared them yet.
+const RESUMING_MAX: Millis = Millis(10_000);
+/// Allows for the rounding of two clocks to milliseconds, and for the time between their readings.
+const CLOCK_READING_ERROR: Millis = Millis(10);
+
 /// A node's replica health state. Its lock is held only briefly.
 #[derive(Debug)]
 pub(crate) struct ReplicaHealth(Mutex<HealthAccount>);
@@ -44,6 +52,9 @@ pub(super) struct HealthAccount {
     pub(super) read_eligibility: ReadEligibility,
     /// The cutoff up to which this node's copy of [`Home::GLOBAL`] has everything that a peer has.
     global_cutoff: Option<Stamp>,
+    started_at: Millis,
+    /// When this node last missed writes, because its process or its disk stalled.
+    stalled_at: Option<Millis>,
     pub(super) frontier: FrontierTracker,
     /// Nodes that reported that they have synced with no other owner since their start, and when.
     pub(super) not_in_sync: BTreeMap<NodeId, Millis>,
@@ -71,6 +82,12 @@ impl HealthAccount {
         let earlier = std::mem::take(&mut self.under_way);
         self.earlier.push(Arc::downgrade(&earlier));
     }
+
+    fn note_missed_writes(&mut self, now: Millis, stamp: Stamp) {
+        self.read_eligibility.begin_anew(now, stamp);
+        self.global_cutoff = None;
+        self.stalled_at = Some(now);
+    }
 }
 
 impl ReplicaHealth {
@@ -84,6 +101,8 @@ impl ReplicaHealth {
             me,
             read_eligibility,
             global_cutoff: None,
+            started_at: now,
+            stalled_at: None,
             frontier: FrontierTracker::new(me),
             not_in_sync: BTreeMap::new(),
             accounting: CopyAccounting::new(me),
@@ -172,19 +191,41 @@ impl LocalReplica {
         // A single node lacks nothing, which must be noted before others join.
         drop(self.catching_up());
         let last = self.node.store.last_stamp().max(self.node.stamp_now());
-        let mut account = self.health.lock();
-        if account
-            .read_eligibility
-            .tick(self.node.now(), self.node.stamp_now())
-        {
-            tracing::warn!(
-                "this node stalled; it syncs with other owners before it serves reads again"
-            );
-        }
+        let mut account = self.checked_account();
         account.earlier.retain(|earlier| earlier.strong_count() > 0);
         if account.earlier.is_empty() {
             account.catch_up.quiet(last);
         }
+    }
+
+    /// Locks the health state, and checks for a stall of this process. Reads must check that too:
+    /// after a pause, the waiting requests may run before the periodic check does.
+    fn checked_account(&self) -> MutexGuard<'_, HealthAccount> {
+        let mut account = self.health.lock();
+        let now = self.node.now();
+        let stamp = self.node.stamp_now();
+        if account.read_eligibility.tick(now, stamp) {
+            account.note_missed_writes(now, stamp);
+            tracing::warn!(
+                "this node stalled; it syncs with other owners before it serves reads again"
+            );
+        }
+        account
+    }
+
+    /// Notes that other nodes may have stored writes without this one until now. It must resync
+    /// before it serves reads again.
+    pub(crate) fn note_missed_writes(&self) {
+        (self.health.lock()).note_missed_writes(self.node.now(), self.node.stamp_now());
+    }
+
+    /// Whether this node has just started or stalled, and may lack records of the global partition.
+    pub(crate) fn is_resuming(&self) -> bool {
+        let account = self.checked_account();
+        let since = account.stalled_at.unwrap_or(account.started_at);
+        let is_unsynced = account.global_cutoff.is_none();
+        drop(account);
+        is_unsynced && self.node.now() < since + RESUMING_MAX && self.global_age_ms().is_none()
     }
 
     /// Checks whether the store has rebuilt its index from the log. A rebuild drops damaged records
@@ -263,12 +304,16 @@ impl LocalReplica {
 
     /// Notes that this node has its peers' records of [`Home::GLOBAL`], up to `cutoff`.
     pub(crate) fn note_global_cutoff(&self, cutoff: Stamp) {
-        let known = &mut self.health.lock().global_cutoff;
-        *known = Some(cutoff).max(*known);
+        let mut account = self.checked_account();
+        let age = Millis(self.node.clock.wall_ms()) - Millis(cutoff.ms());
+        let is_after = |stall| self.node.now() + CLOCK_READING_ERROR >= stall + age;
+        if account.stalled_at.is_none_or(is_after) {
+            account.global_cutoff = Some(cutoff).max(account.global_cutoff);
+        }
     }
 
     /// The age of the cutoff at which the global partition was last in sync, in milliseconds.
-    /// `None` if it has not been since this node started.
+    /// `None` if it has not been since this node started or stalled.
     pub(crate) fn global_age_ms(&self) -> Option<u64> {
         let is_only_reader =
             |table: &PlacementTable| table.readers(Home::GLOBAL).eq([self.node.id]);
@@ -325,8 +370,11 @@ impl LocalReplica {
     }
 
     /// Whether a node may serve reads of a partition. A peer may, unless it recently reported that
-    /// it is not in sync.
+    /// it is not in sync, or lags behind.
     pub(crate) fn is_eligible(&self, node: NodeId, home: Home) -> bool {
+        if self.node.is_laggard(node) {
+            return false;
+        }
         if node != self.node.id {
             let not_in_sync = self.health.lock().not_in_sync.get(&node).copied();
             return not_in_sync.is_none_or(|at| (self.node.now() - at).0 > NOT_IN_SYNC_MS_MAX);
@@ -353,7 +401,7 @@ impl LocalReplica {
         if !self.health.lock().read_eligibility.is_behind() {
             return None; // the usual case
         }
-        let reachable: BTreeSet<_> = self.node.view.borrow().alive.keys().copied().collect();
+        let reachable = self.comparable_peers();
         let state = self.node.control_state();
         let now = (self.node.now(), self.node.stamp_now());
         let knows = self.health.lock().read_eligibility.knows_global(
@@ -369,11 +417,23 @@ impl LocalReplica {
         })
     }
 
+    /// The live nodes with which this node can expect to get in sync.
+    fn comparable_peers(&self) -> BTreeSet<NodeId> {
+        let mut peers: BTreeSet<_> = self.node.view.borrow().alive.keys().copied().collect();
+        peers.retain(|node| {
+            !self
+                .node
+                .reports
+                .last_says(*node, |it| has_finding(it, Code::DiskStalled))
+        });
+        peers
+    }
+
     /// Filters `homes` to the partitions for which this node may serve reads.
     pub(crate) fn eligible_homes(&self, homes: impl IntoIterator<Item = Home>) -> Vec<Home> {
         self.note_index();
         self.note_room();
-        let reachable: BTreeSet<_> = self.node.view.borrow().alive.keys().copied().collect();
+        let reachable = self.comparable_peers();
         let state = self.node.control_state();
         let now = self.node.now();
         let Some(table) = state.table().filter(|_| !self.node.is_passed_by()) else {
@@ -392,14 +452,17 @@ impl LocalReplica {
 
     /// The longest time since any of these partitions was synced with another reader, in
     /// milliseconds. `None` if this node is not a reader of one, or has not synced it since it
-    /// started or stalled.
+    /// started or stalled, or lags behind.
     pub(crate) fn cutoff_age_ms(&self, homes: &HomeSet) -> Option<u64> {
         if self.node.is_alone() {
             return Some(0);
         }
+        if self.node.is_laggard(self.node.id) {
+            return None;
+        }
         let table = self.node.table()?;
         let stamp = self.node.stamp_now();
-        let account = self.health.lock();
+        let account = self.checked_account();
         let longest =
             homes.iter().try_fold(Millis(0), |longest, home| {
                 Some(longest.max(account.read_eligibility.cutoff_age(

@@ -14,7 +14,7 @@ use proto::HomeSet;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
-use storage::store::{ReadError, StoreReader};
+use storage::store::StoreReader;
 
 /// Replicas are compared only up to this long ago, so that writes in progress do not show as
 /// differences.
@@ -27,12 +27,7 @@ pub(crate) async fn run(this: Arc<LocalReplica>) {
     loop {
         this.node.reach_rulings().await;
         let until = this.may_close();
-        if let Ok(closed) = this
-            .node
-            .store
-            .read(move |reader| reader.close(until))
-            .await
-        {
+        if let Ok(closed) = this.node.store.close(until).await {
             this.health.frontier(|frontier| frontier.closed(closed));
         }
         tokio::time::sleep(CLOSE_EVERY).await;
@@ -78,13 +73,12 @@ impl LocalReplica {
         homes: BTreeSet<Home>,
     ) -> Option<HomeRoots> {
         let until = self.may_close().min(cutoff);
+        let closed = self.node.store.close(until).await.ok()?;
         let summed = self
             .node
             .store
-            .read(move |reader| sum(reader, until, cutoff, homes))
-            .await
-            .ok()?;
-        let (closed, sums) = summed.ok()?;
+            .read(move |reader| sum(reader, cutoff, homes));
+        let sums = summed.await.ok()?;
         let stable = self.health.frontier(|frontier| {
             frontier.closed(closed);
             sums.keys()
@@ -142,7 +136,7 @@ impl LocalReplica {
     }
 
     /// The stable time of answers that this node gives by itself.
-    pub(super) fn all_stable_at(&self) -> Option<Stamp> {
+    pub(crate) fn all_stable_at(&self) -> Option<Stamp> {
         self.global_stable_at().min(self.stable_at(&HomeSet::all()))
     }
 
@@ -154,15 +148,9 @@ impl LocalReplica {
     }
 }
 
-/// Advances the closed time towards `until`, and returns it with each partition's checksum up to
-/// `cutoff`. A partition whose checksum is unavailable is left out.
-fn sum(
-    reader: &StoreReader,
-    until: Stamp,
-    cutoff: Stamp,
-    homes: BTreeSet<Home>,
-) -> Result<(Stamp, BTreeMap<Home, SetSum>), ReadError> {
-    let closed = reader.close(until);
+/// Returns each partition's checksum up to `cutoff`. A partition whose checksum is unavailable is
+/// left out.
+fn sum(reader: &StoreReader, cutoff: Stamp, homes: BTreeSet<Home>) -> BTreeMap<Home, SetSum> {
     let sum = |home: Home| Some((home, reader.root(home, cutoff).ok()?));
-    Ok((closed, homes.into_iter().filter_map(sum).collect()))
+    homes.into_iter().filter_map(sum).collect()
 }

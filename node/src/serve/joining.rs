@@ -252,6 +252,7 @@ impl ClusterListeners {
         let members = detect_failures(node(), gossip.view(), publisher);
         tasks.spawn(watch.watch("failure-detector", members));
         tasks.spawn(watch.watch("stalls", node().watch_for_stalls()));
+        tasks.spawn(watch.watch("disk", Arc::clone(&services.status).watch_disk()));
         tasks.spawn(watch.watch("address", advertiser.follow(advertised, gossip.view())));
         tasks.spawn(watch.watch("version", follow_active_version(node())));
         let erasures = erasure::records::carry_out(Arc::clone(&services.erasures));

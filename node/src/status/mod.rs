@@ -3,6 +3,7 @@
 //! The rules are those of [`cluster::findings`]. The reports also drive other services:
 //! [`polling`] passes them on to failure detection, transfers, drains and quotas.
 
+mod disk_watch;
 pub(crate) mod findings;
 mod members;
 mod polling;

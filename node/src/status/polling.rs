@@ -27,6 +27,7 @@ impl StatusReporter {
                 all_asked_at = self.node.now();
             }
             self.ask_others(at, asks_all).await;
+            self.node.find_laggard();
             self.node.find_straggler();
             tokio::time::sleep(REPORT_EVERY).await;
         }

@@ -1,7 +1,7 @@
 //! Whether this node should get clients, by the rules of [`cluster::findings::readiness`]. It makes
 //! no calls.
 
-use crate::membership::reports::has_finding;
+use crate::membership::reports::{has_finding, has_slow_disk};
 use crate::status::StatusReporter;
 use ::cluster::NodeId;
 use ::cluster::control::CopyWait;
@@ -44,7 +44,11 @@ impl StatusReporter {
         }
         let service = |node| match reports.get(&node) {
             _ if silent.contains(&node) => MemberService::Silent,
-            Some(report) if !is_well(report) || is_asked_to_stop(report) => MemberService::Hindered,
+            Some(report)
+                if !is_well(report) || is_asked_to_stop(report) || has_slow_disk(report) =>
+            {
+                MemberService::Hindered
+            }
             Some(_) | None => MemberService::Serves,
         };
         let others = self

@@ -9,6 +9,7 @@ use crate::store::blocking_pool::BlockingPool;
 use crate::store::damaged::DamagedParts;
 pub(crate) use crate::store::state::ClockReport;
 use crate::store::state::NodeState;
+use crate::store::tally::TallyFile;
 use crate::store::text_index::TextIndex;
 use crate::store::verifier::{
     Continuation, Submission, SubmitResults, VerifiedRecords, verify_inline,
@@ -44,6 +45,12 @@ pub(crate) struct LocalStore {
     pub(crate) queued_max: usize,
     pub(crate) writer: WriterQueue,
     pub(crate) blocking_pool: BlockingPool,
+    /// Closing a time waits for the writer. In the read pool, such waits would take all slots while
+    /// the disk hangs.
+    pub(crate) closing_pool: BlockingPool,
+    /// Probes wait for no other work, so that they measure only the disk.
+    pub(crate) probing_pool: BlockingPool,
+    pub(crate) tally: Arc<TallyFile>,
     pub(crate) stamper: Stamper,
     pub(crate) state: Arc<NodeState>,
     /// The text index, which serves searches.
@@ -156,6 +163,19 @@ impl LocalStore {
         })
         .await?;
         done.await.ok().ok_or_else(stopping)?
+    }
+
+    /// Advances the closed time towards `until`, and returns it. See [`StoreReader::close`].
+    pub(crate) async fn close(&self, until: Stamp) -> Result<Stamp, BrokenWork> {
+        let reader = self.reader.clone();
+        self.closing_pool.run(move |_| reader.close(until)).await
+    }
+
+    /// Returns once the disk has completed a sync.
+    pub(crate) async fn probe_disk(&self) {
+        let tally = Arc::clone(&self.tally);
+        let probe = self.probing_pool.run(move |_| tally.probe());
+        probe.await.ok(); // fails only if the node is stopping
     }
 
     /// Raises the clock ceiling so that [`StoreReader::close`] can advance to `until`. Errors are

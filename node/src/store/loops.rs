@@ -77,7 +77,7 @@ pub(crate) fn start_loops(
         appender,
         reader: reader.clone(),
         state: Arc::clone(state),
-        tally,
+        tally: Arc::clone(&tally),
         eraser,
         reserve: DiskReserve::new(
             Arc::clone(disk),
@@ -86,6 +86,7 @@ pub(crate) fn start_loops(
         ),
         spares,
         workers: workers.clone(),
+        commits: 0,
     };
     let waiting = WaitingSubmissions::new(submissions);
     let mut loops = vec![
@@ -113,6 +114,9 @@ pub(crate) fn start_loops(
         queued_max,
         writer: writer_queue,
         blocking_pool: BlockingPool::new(READS_IN_FLIGHT_MAX, workers.clone()),
+        closing_pool: BlockingPool::new(1, workers.clone()),
+        probing_pool: BlockingPool::new(1, workers.clone()),
+        tally,
         stamper,
         state: Arc::clone(state),
         text: Arc::new(TextIndex::new(

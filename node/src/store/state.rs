@@ -4,6 +4,7 @@ use crate::metrics::NodeMetrics;
 use crate::store::damaged::DamagedParts;
 use ::cluster::Millis;
 use ::cluster::findings::{Code, FindingSeverity, NodeFacts, OpenFiles};
+use ::cluster::membership::disk_watch::DiskCondition;
 use host::clock::NodeClock;
 use host::lock;
 use node_world::{NodeTasks, TaskEnd};
@@ -61,6 +62,9 @@ pub(crate) struct NodeState {
     started: Duration,
     /// The open files at the last check; `None` if the system does not report them.
     files: Mutex<Option<OpenFiles>>,
+    disk_condition: Mutex<DiskCondition>,
+    /// The number of the commit that the writer is working on; `None` while it has no job.
+    pending_commit: Mutex<Option<u64>>,
     leaving: AtomicBool,
     /// Whether the node is leaving the cluster, and so stops only once it is drained.
     leaves_cluster: AtomicBool,
@@ -83,6 +87,8 @@ impl NodeState {
             crashes: Mutex::default(),
             started: clock.monotonic(),
             files: Mutex::default(),
+            disk_condition: Mutex::default(),
+            pending_commit: Mutex::default(),
             clock,
             metrics,
             damaged: DamagedParts::default(),
@@ -204,6 +210,45 @@ impl NodeState {
             full.then(|| "the disk is full; writes are refused until there is room".to_owned());
         self.notice(Code::DiskFull, what);
         self.metrics.disk_full.set(i64::from(full));
+    }
+
+    /// Returns how promptly the disk has responded lately.
+    pub(crate) fn disk_condition(&self) -> DiskCondition {
+        *lock(&self.disk_condition)
+    }
+
+    /// Sets the disk's condition, and raises or clears its findings.
+    pub(crate) fn set_disk_condition(&self, condition: DiskCondition) {
+        let before = std::mem::replace(&mut *lock(&self.disk_condition), condition);
+        let finding = |condition| match condition {
+            DiskCondition::Well => None,
+            DiskCondition::Slow => Some((Code::DiskSlow, "the disk took seconds to respond")),
+            DiskCondition::Crawling => Some((
+                Code::DiskStalled,
+                "the disk keeps taking seconds to respond",
+            )),
+            DiskCondition::Hung => Some((Code::DiskStalled, "the disk does not respond")),
+        };
+        // Raise before clearing, so that no report finds the disk well in between.
+        let raised = finding(condition);
+        if let Some((code, what)) = raised {
+            self.notice(code, Some(what.to_owned()));
+        }
+        if let Some((earlier, _)) = finding(before)
+            && raised.is_none_or(|(code, _)| code != earlier)
+        {
+            self.notice(earlier, None);
+        }
+    }
+
+    /// Returns the number of the commit that the writer is working on, if any.
+    pub(crate) fn pending_commit(&self) -> Option<u64> {
+        *lock(&self.pending_commit)
+    }
+
+    /// Notes that the writer begins the commit with this number, or has no job left.
+    pub(crate) fn set_pending_commit(&self, number: Option<u64>) {
+        *lock(&self.pending_commit) = number;
     }
 
     /// Whether the node is about to stop, and wants no more traffic.

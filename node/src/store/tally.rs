@@ -147,6 +147,19 @@ impl TallyFile {
         file.map_or(Ok(()), |file| file.sync_data())
     }
 
+    /// Syncs the file, to learn how long the disk takes. One byte is rewritten first, since a sync
+    /// of an unchanged file may not reach the disk. The log reports disk errors itself.
+    pub(super) fn probe(&self) {
+        let Some(file) = &self.file else { return };
+        let written = lock(&self.written);
+        let mut first = [0];
+        if file.read_exact_at(&mut first, 0).is_ok() {
+            file.write_all_at(&first, 0).ok();
+        }
+        drop(written);
+        file.sync_data().ok();
+    }
+
     /// Checks that the data folder is still the one that the node started with.
     pub(super) fn must_be_in_place(&self) -> io::Result<()> {
         let file = self.file.as_ref();

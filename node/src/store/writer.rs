@@ -127,6 +127,8 @@ pub(crate) struct StoreWriterTask {
     /// Asks maintenance to prepare the next segment. A full queue means that one is in progress.
     pub(crate) spares: mpsc::Sender<SpareJob>,
     pub(crate) workers: BlockingWorkers,
+    /// Counts commits, so that the disk watch can tell a busy writer from a blocked one.
+    pub(crate) commits: u64,
 }
 
 impl StoreWriterTask {
@@ -134,6 +136,7 @@ impl StoreWriterTask {
     pub(crate) async fn work(mut self, mut queue: mpsc::Receiver<WriterJob>) {
         let mut jobs = Vec::new();
         while queue.recv_many(&mut jobs, COMMIT_JOBS_MAX).await > 0 {
+            self.note_progress();
             self.perform(&mut jobs).await;
             self.state.note_stored(self.reader.applied());
             self.tally
@@ -142,6 +145,7 @@ impl StoreWriterTask {
                 self.spares.try_send(job).ok(); // if the queue is full, one is in progress
             }
             self.workers.settle().await;
+            self.state.set_pending_commit(None);
         }
         if self.state.fatal().is_none()
             && let Err(error) = self.appender.seal()
@@ -245,6 +249,12 @@ impl StoreWriterTask {
         self.write(writes).await;
         self.merge(merges).await;
         self.discharge(discharges).await;
+        self.note_progress();
+    }
+
+    fn note_progress(&mut self) {
+        self.commits += 1;
+        self.state.set_pending_commit(Some(self.commits));
     }
 
     /// Raises the clock ceiling, if any caller has requested it.

@@ -4,6 +4,7 @@ use super::{NodeDatabase, SharedDatabase};
 use crate::release::ProgramBuild;
 use crate::status::findings::finding;
 use ::cluster::findings::{self, Code};
+use ::cluster::membership::disk_watch::DiskCondition;
 use api::database::{
     DatabaseFuture, DatabaseHealth, DatabaseMaintenance as _, HttpObservation, NodeIdentity,
     ReadError,
@@ -17,11 +18,23 @@ use std::time::Duration;
 #[deny(clippy::missing_trait_methods)]
 impl DatabaseHealth for SharedDatabase {
     fn status(&self) -> DatabaseFuture<'_, Result<NodeStatus, ReadError>> {
-        self.read(|database| Ok(database.status()))
+        match self.0.state.disk_condition() {
+            DiskCondition::Well => self.read(|database| {
+                let used_bytes = |folder| database.disk.used_bytes(folder).unwrap_or(0);
+                Ok(NodeStatus {
+                    log_bytes: used_bytes(&database.wal_dir),
+                    index_bytes: used_bytes(&database.db_dir),
+                    ..database.status()
+                })
+            }),
+            DiskCondition::Slow | DiskCondition::Crawling | DiskCondition::Hung => {
+                Box::pin(async { Ok(self.0.status()) })
+            }
+        }
     }
 
-    fn is_zone_cut_off(&self) -> bool {
-        self.0.services.node.zone_silence().is_some()
+    fn may_be_stale(&self) -> bool {
+        self.coordinator().gatherer.may_be_stale()
     }
 
     fn has_lost_records(&self) -> bool {
@@ -169,6 +182,7 @@ impl NodeDatabase {
         ALWAYS.into_iter().chain(others).map(describe).collect()
     }
 
+    /// Returns the status without waiting for the disk. Sizes are those of the last measurement.
     fn status(&self) -> NodeStatus {
         let counts = self.reader.counts();
         let mut parts = self.readiness();
@@ -178,11 +192,17 @@ impl NodeDatabase {
         } else {
             "ok"
         };
-        parts.push(ReadinessPart {
-            name: "disk".to_owned(),
-            ok: !full,
-            detail: detail.to_owned(),
-        });
+        if parts.iter().all(|part| part.name != "disk") {
+            parts.push(ReadinessPart {
+                name: "disk".to_owned(),
+                ok: !full,
+                detail: detail.to_owned(),
+            });
+        }
+        let measured_bytes = |part: &str| {
+            let gauge = self.state.metrics.disk_bytes.with_label_values(&[part]);
+            gauge.get().unsigned_abs()
+        };
         NodeStatus {
             version: self.identity.version.clone(),
             commit: ProgramBuild::current().commit.map(str::to_owned),
@@ -195,8 +215,8 @@ impl NodeDatabase {
             erased: counts.erased,
             damaged: u64::try_from(self.state.damaged.count()).unwrap_or(0),
             segments: u64::from(self.reader.applied().segment),
-            log_bytes: self.disk.used_bytes(&self.wal_dir).unwrap_or(0),
-            index_bytes: self.disk.used_bytes(&self.db_dir).unwrap_or(0),
+            log_bytes: measured_bytes("log"),
+            index_bytes: measured_bytes("index"),
             uptime_s: self
                 .state
                 .clock
