@@ -1,9 +1,9 @@
-//! A client reads its writes at any node.
+//! A client reads its writes at any node, and with a current read those of all clients.
 
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{alias, claim, client, key};
 use api_types::json::envelope_json;
-use api_types::{MAY_BE_INCOMPLETE, WRITE_TOKEN};
+use api_types::{MAY_BE_INCOMPLETE, READ_CURRENT, READ_HEADER, STALE, WRITE_TOKEN};
 use model::{AgentId, Record};
 use serde_json::Value;
 use stemedb_client::NodeClient;
@@ -127,6 +127,44 @@ fn a_node_that_missed_writes_shows_them_though_another_is_down() {
     );
     assert_shows(&reader, "/v1/query?prefix=own://", &claims);
     assert_shows(&reader, "/v1/feed?follow=false&from=start", &claims);
+}
+
+#[test]
+fn a_current_read_shows_the_writes_of_other_clients_or_fails() {
+    let mut cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
+    let url = cluster.urls().remove(2);
+    let get = |path: &str| client().get(format!("{url}{path}"));
+    let current = |path: &str| get(path).header(READ_HEADER, READ_CURRENT).send();
+    let claims = claims();
+    cluster.kill(2);
+    write_all(&at(&cluster, 0), &claims, "default");
+    // A third of the claims are then only hints on node 1.
+    cluster.kill(0);
+    cluster.run(2);
+    for path in ["/v1/table", "/v1/query?prefix=own://"] {
+        until(path, || {
+            let reply = current(path).map_err(|error| error.to_string())?;
+            let status = reply.status();
+            let text = reply.text().unwrap();
+            if status == 503 {
+                return Err(text);
+            }
+            let has_row = |number| text.contains(&format!(r#""own://{number}""#));
+            assert!((0..claims.len()).all(has_row), "{text}");
+            assert!(!text.contains(r#""freshness_ms":null"#), "{text}");
+            Ok(())
+        });
+    }
+    let misspelt = get("/v1/aliases").header(READ_HEADER, "latest");
+    assert_eq!(misspelt.send().unwrap().status(), 400);
+
+    cluster.kill(1);
+    assert_eq!(current("/v1/aliases").unwrap().status(), 503);
+    until("an ordinary read is marked as stale", || {
+        let reply = get("/v1/aliases").send().unwrap();
+        let is_marked = reply.status() == 200 && reply.headers().contains_key(STALE);
+        is_marked.then_some(()).ok_or(reply.status())
+    });
 }
 
 #[test]

@@ -25,8 +25,15 @@ pub mod write_tokens;
 /// without a `meta` object also carry it while a node has lost records.
 pub const MAY_BE_INCOMPLETE: &str = "stemedb-may-be-incomplete";
 
-/// Response header set by every node of a zone that is cut off from the others.
+/// Response header set by a node that may lack recent writes: it lags behind the other nodes, or is
+/// cut off from them.
 pub const STALE: &str = "stemedb-stale";
+
+/// Request header that says how recent the data of a read must be.
+pub const READ_HEADER: &str = "stemedb-read";
+
+/// The value of [`READ_HEADER`] for a read that must reflect every acknowledged write, or fail.
+pub const READ_CURRENT: &str = "current";
 
 /// Request header with write tokens. The response must reflect those writes.
 pub const WRITE_TOKEN: &str = "stemedb-write-token";

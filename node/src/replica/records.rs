@@ -2,6 +2,7 @@
 
 use crate::replica::LocalReplica;
 use crate::replica::health::InflightWrites;
+use ::cluster::membership::disk_watch::DiskCondition;
 use ::cluster::{NodeId, TableEpoch};
 use model::Envelope;
 use node_transport::rpc::encoding::EncodedRecords;
@@ -39,6 +40,8 @@ impl LocalReplica {
         }
         let merged = self.node.store.merge(batch.incoming(role)).await;
         let merged = merged.map_err(|error| CallError::Refused(error.to_string()))?;
+        let stored = batch.records().iter().map(|stamped| &stamped.record);
+        self.note_arrivals(stored.map(|record| (record.home(), record.id())));
         Ok(merged.into_iter().map(verdict).collect())
     }
 
@@ -117,8 +120,12 @@ impl LocalReplica {
     ///
     /// # Errors
     ///
-    /// [`proto::CallRefusal::Refused`] for hints, if this node is about to leave the cluster.
+    /// [`proto::CallRefusal::Refused`] if the disk hangs, since the records would only fill the
+    /// memory. Also for hints, if this node is about to leave the cluster.
     pub(super) fn must_take(&self, role: model::StoreRole) -> Result<(), CallRefusal> {
+        if self.node.store.state.disk_condition() == DiskCondition::Hung {
+            return Err(CallRefusal::Refused("the disk does not respond".to_owned()));
+        }
         if role == model::StoreRole::Owned || self.health.drain_state().takes_hints() {
             return Ok(());
         }
@@ -213,6 +220,8 @@ impl LocalReplica {
             .merge(incoming)
             .await
             .map_err(|error| CallRefusal::Refused(error.to_string()))?;
+        let arrived = stored.iter().filter_map(|place| records.get(*place));
+        self.note_arrivals(arrived.map(|record| (record.home, record.id)));
         for (place, merged) in stored.into_iter().zip(merged) {
             if let Some(slot) = verdicts.get_mut(place) {
                 *slot = Some(verdict(merged));

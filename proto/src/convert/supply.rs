@@ -26,6 +26,8 @@ pub struct SupplyRequest {
 pub struct SupplyReply {
     /// The stable time of the requested partitions on the responder; `None` if unknown.
     pub stable_at: Option<Stamp>,
+    /// The highest stamp that the responder has issued or stored; zero from earlier releases.
+    pub latest: Stamp,
 }
 
 impl Message for SupplyRequest {
@@ -58,12 +60,15 @@ impl Message for SupplyReply {
         wire::SupplyReply {
             header: header.into_wire(),
             stable_at: optional_bits(self.stable_at),
+            latest: self.latest.to_bits(),
         }
     }
 
     fn open(wire: Self::Wire) -> Result<Self, MalformedMessage> {
-        let stable_at = optional_stamp(wire.stable_at);
-        Ok(Self { stable_at })
+        Ok(Self {
+            stable_at: optional_stamp(wire.stable_at),
+            latest: Stamp::from_bits(wire.latest),
+        })
     }
 }
 
@@ -84,7 +89,7 @@ mod tests {
                 until,
             }),
         );
-        let times = any::<u64>().prop_map(optional_stamp);
-        laws::holds(times.prop_map(|stable_at| SupplyReply { stable_at }));
+        let times = (any::<u64>().prop_map(optional_stamp), stamps());
+        laws::holds(times.prop_map(|(stable_at, latest)| SupplyReply { stable_at, latest }));
     }
 }

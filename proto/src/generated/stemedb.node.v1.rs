@@ -1625,6 +1625,9 @@ pub struct SupplyReply {
     /// The stable time of the requested partitions on the responder; 0 if unknown.
     #[prost(fixed64, tag = "2")]
     pub stable_at: u64,
+    /// The highest stamp that the responder has issued or stored; 0 from earlier releases.
+    #[prost(fixed64, tag = "3")]
+    pub latest: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ConfirmRequest {

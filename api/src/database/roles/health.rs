@@ -11,8 +11,8 @@ pub trait DatabaseHealth: Send + Sync {
     /// Returns the node's statistics for operators.
     fn status(&self) -> DatabaseFuture<'_, Result<NodeStatus, ReadError>>;
 
-    /// Whether this node's zone reaches no other one, so that its answers may be stale. Cheap.
-    fn is_zone_cut_off(&self) -> bool {
+    /// Whether this node lags behind the others, or it or its zone is cut off from them. Cheap.
+    fn may_be_stale(&self) -> bool {
         false
     }
 

@@ -26,6 +26,13 @@ pub trait DatabaseReads: Send + Sync {
         None
     }
 
+    /// Returns a view for one request whose reads either include every write that was acknowledged
+    /// before, or fail. The tokens cover writes that asked for fewer copies than usual. `None` if
+    /// reads already include all writes.
+    fn current(&self, _tokens: &JoinedTokens) -> Option<Arc<dyn Database>> {
+        None
+    }
+
     /// Whether an answer from this view may lack a write whose token was passed to `after_writes`.
     fn may_miss_writes(&self) -> bool {
         false

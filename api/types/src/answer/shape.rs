@@ -127,8 +127,8 @@ pub struct Meta {
     /// records that this answer may depend on. A loss counts until it is repaired or accepted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_be_incomplete: bool,
-    /// True if the node's zone is cut off, so other zones' writes from the last `freshness_ms` may
-    /// be missing.
+    /// True if the node lags behind the others, or if it or its zone is cut off from them. Writes
+    /// from the last `freshness_ms` may be missing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stale: bool,
     /// Questions on this page with more claims than one answer can take: only their newest claims

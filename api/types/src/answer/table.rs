@@ -111,7 +111,7 @@ pub struct TableMeta {
     /// True if a node has lost records that the rows may depend on.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub may_be_incomplete: bool,
-    /// True if the node's zone is cut off from the others.
+    /// True if the node lags behind the others, or if it or its zone is cut off from them.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub stale: bool,
     /// The rows or questions missing from this page, counted by reason. Sum the counts of all

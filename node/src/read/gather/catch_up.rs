@@ -16,10 +16,12 @@ use host::lock;
 use model::{Home, Stamp};
 use node_transport::rpc::CallError;
 use node_transport::traces::TraceParents;
-use proto::{HomeSet, SupplyRequest};
+use proto::{HomeSet, SupplyReply, SupplyRequest};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tokio::time::timeout;
 
 /// Maximum number of entries in the cache of missed writes that nodes have since received. Beyond
 /// it the cache is cleared, and nodes are checked again.
@@ -56,7 +58,11 @@ type SilentSuppliers = BTreeMap<NodeId, CallError>;
 impl ClaimGatherer {
     /// Waits until `target` has the client's own writes in the given partitions and the global one,
     /// or else marks the answer as possibly missing them. Does nothing if `target` missed no write.
+    /// For a [current read](super::current), it first waits for the writes of all clients.
     pub(crate) async fn catch_up(&self, target: NodeId, homes: HomeSet) -> Result<(), ReadError> {
+        if let Some(read) = &self.current {
+            Box::pin(self.make_current(read, target, homes)).await?;
+        }
         match self.own_writes.as_deref().zip(self.token()) {
             Some((own, token)) if token.gaps_of(target).next().is_some() => {
                 Box::pin(self.close_gaps(own, token, target, homes)).await
@@ -70,9 +76,20 @@ impl ClaimGatherer {
         self.catch_up_with_all_but(0).await
     }
 
+    /// Fetches missing global records from other nodes. On failure, answers report the old age.
+    pub(crate) async fn renew_global_age(&self, deadline: Duration) {
+        // At least one other node must respond.
+        let silent_max = usize::from(self.node.member_ids().len() > 2);
+        if self.node.down().len() <= silent_max && self.replica.must_answer().is_ok() {
+            let caught_up = self.catch_up_with_all_but(silent_max);
+            timeout(deadline, caught_up).await.ok();
+        }
+    }
+
     /// Waits until this node has every acknowledged global record with more than `silent_max`
     /// copies. Up to `silent_max` nodes may fail to respond.
-    pub(crate) async fn catch_up_with_all_but(&self, silent_max: usize) -> Result<(), ReadError> {
+    async fn catch_up_with_all_but(&self, silent_max: usize) -> Result<(), ReadError> {
+        let deadline = self.node.settings.read_deadline;
         let began = self.node.stamp_now();
         let homes = HomeSet::from_iter([Home::GLOBAL]);
         for _ in 0..ATTEMPTS_MAX {
@@ -84,7 +101,9 @@ impl ClaimGatherer {
                 until: Stamp::MAX,
             };
             let mut silent = self
-                .ask_suppliers(self.node.member_ids(), request, |it| it.len() <= silent_max)
+                .ask_suppliers(self.node.member_ids(), request, deadline, |it| {
+                    it.len() <= silent_max
+                })
                 .await;
             silent.retain(|_, why| !is_earlier_release(why));
             if silent.len() <= silent_max {
@@ -158,22 +177,12 @@ impl ClaimGatherer {
             true => GapOutcome::ClosedForGood,
             false => GapOutcome::ClosedForNow,
         };
-        // First ask only the target: it applies its own hints, and reports its stable time.
+        let before = self.apply_own_hints(open.target, open.homes).await?;
         let mut request = SupplyRequest {
             target: open.target.0,
             homes: open.homes,
-            after: Stamp::MAX,
+            after: before.stable_at.unwrap_or(Stamp::ZERO),
             until: Stamp::MAX,
-        };
-        request.after = match self.replica.supply_from(open.target, request).await {
-            Ok(reply) => reply.stable_at.unwrap_or(Stamp::ZERO),
-            Err(why) if is_earlier_release(&why) => Stamp::ZERO,
-            Err(why) => {
-                if let CallError::StaleEpoch { theirs } = why {
-                    self.node.refetch(theirs, Some(open.target)).await;
-                }
-                return Err(AskError::Call(why).into_read_error(open.target));
-            }
         };
         let mut holders = match open.gap.node {
             Some(_) if open.latest <= request.after => return Ok(GapOutcome::ClosedForGood),
@@ -193,8 +202,9 @@ impl ClaimGatherer {
             silent.is_empty() || open.gap.survives(&(&silent | &former), topology)
         };
         let live = &(&holders - &former) - &down;
+        let deadline = self.node.settings.read_deadline;
         let mut silent = self
-            .ask_suppliers(live, request, |it| suffices(it | &down))
+            .ask_suppliers(live, request, deadline, |it| suffices(it | &down))
             .await;
         let is_down = CallError::Unreachable("it is down".to_owned());
         silent.extend(down.iter().map(|node| (*node, is_down.clone())));
@@ -214,20 +224,50 @@ impl ClaimGatherer {
         Err(unavailable(&silent))
     }
 
+    /// Has `target` store its own hints for these partitions as an owner. The reply has its stable
+    /// time and its highest stamp.
+    pub(super) async fn apply_own_hints(
+        &self,
+        target: NodeId,
+        homes: HomeSet,
+    ) -> Result<SupplyReply, ReadError> {
+        let request = SupplyRequest {
+            target: target.0,
+            homes,
+            after: Stamp::MAX,
+            until: Stamp::MAX,
+        };
+        let deadline = self.node.settings.read_deadline;
+        match self.replica.supply_from(target, request, deadline).await {
+            Ok(reply) => Ok(reply),
+            Err(why) if is_earlier_release(&why) => Ok(SupplyReply {
+                stable_at: None,
+                latest: Stamp::ZERO,
+            }),
+            Err(why) => {
+                if let CallError::StaleEpoch { theirs } = why {
+                    self.node.refetch(theirs, Some(target)).await;
+                }
+                Err(AskError::Call(why).into_read_error(target))
+            }
+        }
+    }
+
     /// Sends `request` to all `nodes` in parallel, and waits until all have responded or the rest
     /// `are_dispensable`. Calls are never cancelled: HTTP/2 closes a connection with many
     /// cancellations.
-    async fn ask_suppliers(
+    pub(super) async fn ask_suppliers(
         &self,
         nodes: BTreeSet<NodeId>,
         request: SupplyRequest,
+        deadline: Duration,
         are_dispensable: impl Fn(&BTreeSet<NodeId>) -> bool,
     ) -> SilentSuppliers {
         let mut silent = SilentSuppliers::new();
         let mut calls = FuturesUnordered::new();
         for node in nodes {
             let replica = Arc::clone(&self.replica);
-            let call = async move { (node, replica.supply_from(node, request).await) };
+            let call = async move { (node, replica.supply_from(node, request, deadline).await) };
             calls.push(tokio::spawn(TraceParents::current().scope(call)));
             silent.insert(node, CallError::Deadline);
         }
@@ -266,11 +306,11 @@ impl ClosedGaps {
     }
 }
 
-fn is_earlier_release(why: &CallError) -> bool {
+pub(super) fn is_earlier_release(why: &CallError) -> bool {
     matches!(why, CallError::Malformed(_))
 }
 
-fn unavailable(silent: &SilentSuppliers) -> ReadError {
+pub(super) fn unavailable(silent: &SilentSuppliers) -> ReadError {
     let names = silent
         .iter()
         .map(|(node, why)| format!("node {node} ({why})"));

@@ -68,7 +68,7 @@ pub(crate) async fn find_everywhere(
             match reply {
                 Ok(mut reply) => {
                     let is_eligible = |home: &Home| gatherer.replica.is_eligible(node, *home);
-                    reply.is_behind |= !homes.iter().all(is_eligible);
+                    reply.is_behind |= !gatherer.is_current() && !homes.iter().all(is_eligible);
                     left.retain(|home| !homes.contains(home));
                     replies.push(reply);
                 }

@@ -1,7 +1,7 @@
 //! Reads by id alone: from the owners if the subject is known, else from every node.
 //!
 //! A record is reported as absent only if every node that may own it, or hold a hint of it, has
-//! responded.
+//! responded. A [current read](super::current) does without silent nodes, if it can.
 
 use crate::read::curation::judgements::subject_of;
 use crate::read::gather::ClaimGatherer;
@@ -38,7 +38,7 @@ pub(crate) async fn find_record(
     gatherer.node.must_be_in_a_cluster()?;
     let home = subject.as_ref().map(Home::of);
     let mut known = look_up(gatherer, id, home).await;
-    if matches!(known, KnownRecord::Absent) && gatherer.has_gaps() {
+    if matches!(known, KnownRecord::Absent) && (gatherer.has_gaps() || gatherer.is_current()) {
         // A hint may have moved from a node that was asked late to one that was asked early.
         known = look_up(gatherer, id, home).await;
     }
@@ -91,7 +91,13 @@ pub(crate) async fn look_up(
     id: RecordId,
     home: Option<Home>,
 ) -> KnownRecord {
-    look_up_among(gatherer, gatherer.node.member_ids(), id, home).await
+    let mut members = gatherer.node.member_ids();
+    let mut silent = members.clone();
+    silent.retain(|node| gatherer.node.reachability().is_silent(*node));
+    if gatherer.is_current() && gatherer.can_spare(silent.clone()) {
+        members = &members - &silent;
+    }
+    look_up_among(gatherer, members, id, home).await
 }
 
 async fn look_up_among(

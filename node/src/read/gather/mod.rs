@@ -6,6 +6,7 @@ pub(crate) mod ask;
 pub(crate) mod by_name;
 mod catch_up;
 pub(crate) mod companions;
+mod current;
 pub(crate) mod find;
 pub(crate) mod lookup;
 pub(crate) mod merge;
@@ -20,23 +21,24 @@ use crate::read::curation::aliases::FollowedAliases;
 use crate::read::curation::aliases::set::AliasSet;
 use crate::read::scan::ReadCaches;
 use crate::replica::LocalReplica;
+use ::cluster::{Millis, NodeId};
 use api::database::ReadError;
 use api_types::access::SubjectScope;
 use catch_up::ClosedGaps;
+use current::CurrentRead;
 use model::Stamp;
 use model::lens::AuthorStanding;
 use model::record::Subject;
 use own_writes::OwnWrites;
 use shares::ScanCores;
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 use storage::reference::ReferenceKind;
 use storage::store::StoreReader;
 use tokio::sync::Semaphore;
 
 /// Maximum number of tables being sorted or counted at once. Each takes up to about 100 MB.
 const WHOLE_TABLES_MAX: usize = 4;
-/// Maximum number of subscribers to table changes. Each takes up to about 20 MB.
-const TABLE_FEEDS_MAX: usize = 128;
 
 /// Reads from this node's store and from those of others. Clones share their caches and limits.
 #[derive(Clone, Debug)]
@@ -51,11 +53,14 @@ pub(crate) struct ClaimGatherer {
     all_cores_but_one: ScanCores,
     /// Limits the number of reads that buffer rows or groups for a whole table.
     pub(crate) whole_table_turns: Arc<Semaphore>,
-    pub(crate) table_feed_slots: Arc<Semaphore>,
     /// Remembers which missed writes, named by write tokens, each node has since received.
     closed_gaps: Arc<ClosedGaps>,
+    /// The nodes that could not catch up for a current read, and until when such reads avoid them.
+    avoided_until: Arc<Mutex<BTreeMap<NodeId, Millis>>>,
     /// The writes that reads must reflect. Set only when serving a request with a write token.
     own_writes: Option<Arc<OwnWrites>>,
+    /// Set only when serving a request that must reflect the writes of all clients.
+    current: Option<Arc<Mutex<CurrentRead>>>,
 }
 
 impl ClaimGatherer {
@@ -70,13 +75,14 @@ impl ClaimGatherer {
             all_cores: ScanCores::new(cores),
             all_cores_but_one: ScanCores::new(cores - 1),
             whole_table_turns: Arc::new(Semaphore::new(WHOLE_TABLES_MAX)),
-            table_feed_slots: Arc::new(Semaphore::new(TABLE_FEEDS_MAX)),
             node,
             replica,
             caches: Arc::new(caches),
             similarity_turn: Arc::default(),
             closed_gaps: Arc::default(),
+            avoided_until: Arc::default(),
             own_writes: None,
+            current: None,
         }
     }
 

@@ -13,6 +13,7 @@ use ::cluster::{Millis, NodeId};
 use api::database::ReadError;
 use api_types::write_tokens::JoinedTokens;
 use futures_util::future::join_all;
+use host::lock;
 use model::Stamp;
 use node_transport::rpc::CallError;
 use proto::HomeSet;
@@ -49,12 +50,19 @@ impl ClaimGatherer {
     }
 
     /// Waits until this node has the write token's placement table and global records, on which
-    /// every answer depends.
+    /// every answer depends. After a start or a stall, it also fetches the other global records.
     pub(crate) async fn await_own_writes(&self) -> Result<(), ReadError> {
-        let Some(token) = self.token() else {
-            return Ok(());
-        };
-        if self.node.epoch() < token.epoch && !Box::pin(self.node.refetch(token.epoch, None)).await
+        if let Some(what) = self.node.withdrawal() {
+            return Err(ReadError::NotReady { what });
+        }
+        if self.is_current() {
+            self.replica.must_answer()?;
+        } else if self.replica.is_resuming() {
+            Box::pin(self.renew_global_age(self.node.settings.owner_deadline)).await;
+        }
+        if let Some(token) = self.token()
+            && self.node.epoch() < token.epoch
+            && !Box::pin(self.node.refetch(token.epoch, None)).await
         {
             let what = "cluster: the write token names a newer placement table than this node has";
             return Err(ReadError::NotReady { what: what.into() });
@@ -98,9 +106,9 @@ impl ClaimGatherer {
         (self.own_writes.as_ref()).is_some_and(|own| own.may_be_missing.load(Ordering::Relaxed))
     }
 
-    /// Whether one of the token's writes is so recent that a text index or feed may still lack it.
+    /// Whether reads must reflect a write so recent that a text index or feed may still lack it.
     pub(crate) fn has_recent_writes(&self) -> bool {
-        self.token().is_some_and(|it| it.latest > self.settled_at())
+        self.is_current() || self.token().is_some_and(|it| it.latest > self.settled_at())
     }
 
     /// Whether any node missed one of the token's writes.
@@ -114,10 +122,12 @@ impl ClaimGatherer {
         stamps.any(|stamp| *stamp > self.settled_at())
     }
 
-    /// Returns `now`, or the stamp of the token's last write if a faster clock issued it.
+    /// Returns `now`, or the stamp of the last write to reflect if a faster clock issued it.
     pub(crate) fn not_before_own_writes(&self, now: Stamp) -> Stamp {
-        match self.token().filter(|_| !self.node.is_alone()) {
-            Some(token) => token.latest.min(self.node.ahead_of(now)).max(now),
+        let latest = self.current.as_ref().map(|read| lock(read).latest);
+        let latest = latest.max(self.token().map(|token| token.latest));
+        match latest.filter(|_| !self.node.is_alone()) {
+            Some(latest) => latest.min(self.node.ahead_of(now)).max(now),
             None => now,
         }
     }

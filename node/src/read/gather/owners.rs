@@ -170,12 +170,9 @@ impl ClaimGatherer {
                     }
                     Output::Reply(ReadOutcome::FromNotInSync) => {
                         let copies = u16::try_from(answers.len()).unwrap_or(u16::MAX);
-                        return Ok(Self::gathered(
-                            answers.into_iter().collect(),
-                            &request,
-                            copies,
-                            None,
-                        ));
+                        let gathered =
+                            Self::gathered(answers.into_iter().collect(), &request, copies, None);
+                        return Ok(self.fresh_if_current(gathered, epoch));
                     }
                     Output::Reply(ReadOutcome::Unavailable) => return Err(self.nobody(home, why)),
                 }
@@ -221,12 +218,14 @@ impl ClaimGatherer {
         self: &Arc<Self>,
         request: ScanRequest,
     ) -> Result<GatheredAnswers, ReadError> {
+        let epoch = self.node.epoch();
         let mut failed = BTreeSet::new();
         let mut answers = Vec::new();
-        // Responses of nodes that are not in sync, with their partitions. Used as a last resort.
-        let mut not_in_sync: BTreeMap<NodeId, (BTreeSet<Home>, ScanAnswer)> = BTreeMap::new();
+        // Responses of nodes that are not in sync, with their partitions. If a partition has no
+        // better one, all of them are merged: any of these nodes may be the more recent.
+        let mut not_in_sync: Vec<(NodeId, BTreeSet<Home>, ScanAnswer)> = Vec::new();
         let mut left: BTreeSet<Home> = homes().collect();
-        let mut taken: BTreeSet<NodeId> = BTreeSet::new();
+        let mut without_synced_owner = BTreeSet::new();
         let mut why = None;
         for _ in 0..ATTEMPTS_MAX {
             let table = self.node.table().ok_or_else(|| self.node.no_cluster())?;
@@ -234,21 +233,22 @@ impl ClaimGatherer {
             let eligibility = |node: NodeId, home| {
                 let can_be_asked = !failed.contains(&node)
                     && !down.contains(&node)
-                    && !not_in_sync.contains_key(&node);
+                    && !(not_in_sync.iter())
+                        .any(|(by, homes, _)| *by == node && homes.contains(&home));
                 can_be_asked.then(|| self.replica.is_eligible(node, home))
             };
             let covered = cover(&table, left.iter().copied(), eligibility, |node| {
                 self.node.latency_us(node)
             });
             for home in covered.left {
-                let Some(node) = not_in_sync
+                if !not_in_sync
                     .iter()
-                    .find_map(|(node, (homes, _))| homes.contains(&home).then_some(*node))
-                else {
+                    .any(|(_, homes, _)| homes.contains(&home))
+                {
                     return Err(self.nobody(home, why));
-                };
+                }
                 left.remove(&home);
-                taken.insert(node);
+                without_synced_owner.insert(home);
             }
             let mut calls: FuturesUnordered<_> = covered
                 .asks
@@ -262,7 +262,7 @@ impl ClaimGatherer {
             while let Some((node, homes, answer)) = calls.next().await {
                 match answer {
                     Ok(answer) if answer.cutoff_age_ms.is_none() => {
-                        drop(not_in_sync.insert(node, (homes, answer)))
+                        not_in_sync.push((node, homes, answer));
                     }
                     Ok(answer) => {
                         left.retain(|home| !homes.contains(home));
@@ -280,9 +280,10 @@ impl ClaimGatherer {
             if left.is_empty() {
                 let taken = not_in_sync
                     .into_iter()
-                    .filter(|(node, _)| taken.contains(node));
-                answers.extend(taken.map(|(node, (_, answer))| (node, answer)));
-                return Ok(Self::gathered(answers, &request, 1, None));
+                    .filter(|(_, homes, _)| !homes.is_disjoint(&without_synced_owner));
+                answers.extend(taken.map(|(node, _, answer)| (node, answer)));
+                let gathered = Self::gathered(answers, &request, 1, None);
+                return Ok(self.fresh_if_current(gathered, epoch));
             }
         }
         Err(why.unwrap_or(ReadError::Overloaded))

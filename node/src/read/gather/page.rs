@@ -83,6 +83,7 @@ pub(crate) async fn gather_page(
         // Use the latest stamp seen, but no earlier than this node's own time.
         let seen = found.iter().flat_map(|found| &found.claims);
         let seen = seen.map(|held| held.record.stamp());
+        let now = gatherer.not_before_own_writes(now); // the owners may have caught up meanwhile
         page.as_of = seen.fold(now.max(aliases.changed_at()), Stamp::max);
     }
     let standing = gatherer.node.standing(page.as_of);
@@ -212,7 +213,7 @@ pub(crate) fn empty_page(gatherer: &ClaimGatherer, as_of: Stamp) -> AnswerPage {
         stable_at: None,
         damaged: Vec::new(),
         may_be_incomplete: false,
-        is_stale: false,
+        is_stale: gatherer.may_be_stale(),
         abridged: Vec::new(),
         names: Vec::new(),
         too_many_names: BTreeSet::new(),

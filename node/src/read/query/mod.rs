@@ -18,11 +18,9 @@ use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::scan::companions::CompanionFinder;
 use crate::read::views::search::must_have_length;
 use crate::replica::LocalReplica;
-use ::cluster::Millis;
 use ::cluster::timing::hedge_allowance;
 use api::database::{AnswerPage, ClaimFilter, QueryPlan, ReadError, ValidAt};
 use api_types::access::SubjectScope;
-use api_types::write_tokens::JoinedTokens;
 use model::lens::Rule;
 use model::search::SubjectPart;
 use model::{Home, Question, RecordId, Stamp};
@@ -55,7 +53,6 @@ pub(crate) struct QueryCoordinator {
     small_questions: Arc<ReadBatcher>,
     /// Allows only one very large question to be read at a time, to bound memory use.
     large_questions: Arc<Semaphore>,
-    started: Millis,
 }
 
 impl QueryCoordinator {
@@ -63,7 +60,6 @@ impl QueryCoordinator {
     pub(crate) fn new(node: Arc<LocalNode>, replica: Arc<LocalReplica>) -> Self {
         Self {
             gatherer: Arc::new(ClaimGatherer::new(Arc::clone(&node), Arc::clone(&replica))),
-            started: node.now(),
             node,
             replica,
             answers: Arc::default(),
@@ -72,10 +68,10 @@ impl QueryCoordinator {
         }
     }
 
-    /// Returns a coordinator for one request, whose reads reflect the writes in `tokens`.
-    pub(crate) fn after_writes(&self, tokens: &JoinedTokens) -> Self {
+    /// Returns a coordinator for one request, which reads through `gatherer`.
+    pub(crate) fn through(&self, gatherer: ClaimGatherer) -> Self {
         Self {
-            gatherer: Arc::new(self.gatherer.after_writes(tokens)),
+            gatherer: Arc::new(gatherer),
             ..self.clone()
         }
     }
@@ -298,14 +294,15 @@ impl QueryCoordinator {
         found.await
     }
 
-    /// Whether this node may answer for a partition from its own store.
+    /// Whether this node may answer for a partition from its own store, without asking others.
     fn reads_by_itself(&self, home: Home) -> bool {
         let reads = || {
             self.node
                 .table()
                 .is_some_and(|table| table.readers(home).any(|node| node == self.node.id))
         };
-        self.node.is_alone() || (reads() && self.replica.is_eligible(self.node.id, home))
+        let is_eligible = || reads() && self.replica.is_eligible(self.node.id, home);
+        self.node.is_alone() || (!self.gatherer.is_current() && is_eligible())
     }
 }
 

@@ -49,6 +49,7 @@ impl QueryCoordinator {
         };
         // A caller that asks for constraints also needs the claims behind them.
         if self.node.is_alone()
+            || self.gatherer.is_current()
             || plan.rule() == Some(Rule::Constraints)
             || plain != *plan
             || has_other_names(&plan.selection)

@@ -79,6 +79,11 @@ impl SharedDatabase {
         Self(database, queries)
     }
 
+    /// Returns a handle for one request, which reads through `gatherer`.
+    fn through(&self, gatherer: ClaimGatherer) -> Self {
+        Self(Arc::clone(&self.0), Arc::new(self.1.through(gatherer)))
+    }
+
     fn coordinator(&self) -> &Arc<QueryCoordinator> {
         &self.1
     }

@@ -37,8 +37,13 @@ use storage::log::LogPosition;
 #[deny(clippy::missing_trait_methods)]
 impl DatabaseReads for SharedDatabase {
     fn after_writes(&self, tokens: &JoinedTokens) -> Option<Arc<dyn Database>> {
-        let queries = Arc::new(self.coordinator().after_writes(tokens));
-        Some(Arc::new(Self(Arc::clone(&self.0), queries)))
+        let gatherer = self.coordinator().gatherer.after_writes(tokens);
+        Some(Arc::new(self.through(gatherer)))
+    }
+
+    fn current(&self, tokens: &JoinedTokens) -> Option<Arc<dyn Database>> {
+        let gatherer = self.coordinator().gatherer.after_writes(tokens);
+        Some(Arc::new(self.through(gatherer.current())))
     }
 
     fn may_miss_writes(&self) -> bool {
@@ -82,7 +87,9 @@ impl DatabaseReads for SharedDatabase {
     ) -> DatabaseFuture<'_, Result<Box<dyn Feed>, FeedError>> {
         Box::pin(async move {
             let gatherer = Arc::clone(self.gatherer().await?);
-            follow_table(gatherer, self.0.relays.clone(), plan).await
+            let client = plan.client;
+            let feed = Box::pin(follow_table(gatherer, self.0.relays.clone(), plan));
+            self.0.relays.table_slots().admit(client, feed).await
         })
     }
 
