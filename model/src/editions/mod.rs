@@ -7,11 +7,13 @@
 //! Invariant: an edition changes nothing about which of its author's claims replace each other.
 
 mod digest;
+mod fate;
 mod statements;
 #[cfg(test)]
 mod tests;
 
 pub use digest::{ClaimArchive, ContentDigest};
+pub use fate::{ClaimFate, ClaimOrigin, SAME_DATE_MS, StoredCell};
 pub use statements::{CellStatement, cell_statements};
 
 use crate::lens::{StoredClaim, clamped};

@@ -1,6 +1,8 @@
 //! The response of `GET /v1/statements`.
 
 use super::{CellValue, TableMeta};
+use model::RecordId;
+use model::editions::{ContentDigest, StoredCell};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -40,6 +42,23 @@ pub struct ListedStatement {
     pub names_other_source: bool,
     /// Summaries of the author's claims, one per predicate and period.
     pub cells: Vec<ListedCell>,
+}
+
+impl ListedStatement {
+    /// Yields each cell, together with the form in which an import compares it with a file.
+    pub fn stored_cells(&self) -> impl Iterator<Item = (&ListedCell, StoredCell)> {
+        let source = self.source_hash.as_deref().and_then(RecordId::from_hex);
+        self.cells.iter().map(move |cell| {
+            let stored = StoredCell {
+                digest: cell.digest.as_deref().and_then(ContentDigest::from_hex),
+                timestamp_ms: self.timestamp,
+                date_ms: self.date,
+                source,
+                is_overruled: cell.overruled > 0,
+            };
+            (cell, stored)
+        })
+    }
 }
 
 /// A summary of an author's claims on one predicate, for one named period or for none.
