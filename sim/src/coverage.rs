@@ -34,6 +34,10 @@ pub enum InjectedFault {
     LostReports,
     /// A disk is slow.
     SlowDisk,
+    /// The disks of a cluster differ widely in speed.
+    UnequalDisks,
+    /// No sync of a disk returns for a while.
+    HungDisk,
     /// An fsync fails on a node's disk.
     FailedSync,
     /// A wall clock is wrong.
@@ -60,6 +64,8 @@ impl InjectedFault {
         Self::LostRaft,
         Self::LostReports,
         Self::SlowDisk,
+        Self::UnequalDisks,
+        Self::HungDisk,
         Self::FailedSync,
         Self::WrongClock,
         Self::SkippedTime,
@@ -82,6 +88,8 @@ impl InjectedFault {
             Self::LostRaft => "Raft calls are lost",
             Self::LostReports => "status reports between nodes are lost",
             Self::SlowDisk => "a disk is slow",
+            Self::UnequalDisks => "disks differ in speed",
+            Self::HungDisk => "a disk hangs",
             Self::FailedSync => "a sync fails",
             Self::WrongClock => "a wall clock is wrong",
             Self::SkippedTime => "time passes while no node runs",

@@ -21,7 +21,7 @@ pub enum AttemptEnding {
 /// A node's response to an accepted write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Acknowledgement {
-    /// Whether the record was new to the node (status 201).
+    /// Whether the record was new to the node.
     pub created: bool,
     /// Number of nodes on which the record is durable.
     pub copies: u64,

@@ -14,6 +14,7 @@ use crate::lag::lags;
 use crate::scenario::Scenario;
 use crate::trace::SimTime;
 use crate::world::{DiskTiming, FaultRates};
+use model::AgentId;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -159,17 +160,30 @@ impl SimRun {
             return self.check();
         }
         self.start_all(scenario.liveness_max)?;
-        self.appoint_curator(scenario.liveness_max)?;
+        self.appoint_curators(scenario.liveness_max)?;
+        self.cluster
+            .operations()
+            .start(self.chance.branch("operations", 0));
         self.cluster.set_writing(true);
         (scenario.faults)(self)?;
         self.mend();
+        self.pass(self.cluster.hang_left())?;
         self.until_ready(scenario.liveness_max)?;
         self.until_writes_succeed(scenario.liveness_max)?;
-        self.cluster.set_writing(false);
-        self.until("no write is under way", scenario.liveness_max, |run| {
-            run.cluster.history().pending() == 0
-        })?;
+        self.stop_writing(scenario.liveness_max)?;
         self.check()
+    }
+
+    /// Stops the clients, and waits until no write is under way.
+    ///
+    /// # Errors
+    ///
+    /// On a timeout or a failed step, like [`SimRun::until`].
+    pub fn stop_writing(&mut self, limit: Duration) -> Result<(), RunFailure> {
+        self.cluster.set_writing(false);
+        self.until("no write is under way", limit, |run| {
+            run.cluster.history().pending() == 0
+        })
     }
 
     /// Starts all nodes of the cluster and waits until they are ready.
@@ -184,11 +198,19 @@ impl SimRun {
         self.until_ready(limit)
     }
 
-    /// Appoints the workload's curator, so that its outcomes and its retractions of others' records
+    /// Appoints the workload's curators, so that their outcomes, retractions, aliases and rules
     /// take effect.
-    fn appoint_curator(&mut self, limit: Duration) -> Result<(), RunFailure> {
+    ///
+    /// # Errors
+    ///
+    /// [`RunFailure::Stuck`] if an appointment exceeds `limit`, or any error of [`SimRun::step`].
+    pub fn appoint_curators(&mut self, limit: Duration) -> Result<(), RunFailure> {
+        self.appoint(SigningAuthor::curator().agent(), limit)?;
+        self.appoint(SigningAuthor::steward().agent(), limit)
+    }
+
+    fn appoint(&mut self, agent: AgentId, limit: Duration) -> Result<(), RunFailure> {
         let begun = self.cluster.elapsed();
-        let agent = SigningAuthor::curator().agent();
         let ruling = format!("{{\"ruling\":\"appoint\",\"agent_id\":\"{agent}\"}}").into_bytes();
         let node = self.staying().first().copied().unwrap_or_default();
         loop {
@@ -541,16 +563,24 @@ impl SimRun {
     /// [`RunFailure::Violated`] if an invariant does not hold, or any error of [`SimRun::step`].
     pub fn check(&mut self) -> Result<(), RunFailure> {
         let mut invariants = std::mem::take(&mut self.invariants);
-        let checked = invariants.iter_mut().try_for_each(|invariant| {
+        let checked = self.check_now(&mut invariants);
+        self.invariants = invariants;
+        checked
+    }
+
+    /// Checks `invariants`, which may differ from those that watch the run.
+    pub(crate) fn check_now(
+        &mut self,
+        invariants: &mut [Box<dyn Invariant>],
+    ) -> Result<(), RunFailure> {
+        invariants.iter_mut().try_for_each(|invariant| {
             invariant
                 .check(self)?
                 .map_err(|detail| RunFailure::Violated {
                     invariant: invariant.name(),
                     detail,
                 })
-        });
-        self.invariants = invariants;
-        checked
+        })
     }
 
     /// Computes the final measurements: write counts, replication lag and recovery times.

@@ -11,4 +11,5 @@ mod calls;
 mod clocks;
 mod control;
 mod faults;
+mod operations;
 mod reads;

@@ -106,6 +106,9 @@ pub enum PlantedBug {
     OnlyOwnKeyAccepted,
     /// Compaction drops the frames that gave a record a lower stamp.
     StampsLostInCompaction,
+    /// A read that must be current is answered like an ordinary one, by a replica that may lack
+    /// acknowledged writes.
+    CurrentReadSkipsCatchUp,
 }
 
 impl PlantedBug {
@@ -149,6 +152,7 @@ impl PlantedBug {
         Self::VotersLeftHalfChanged,
         Self::OnlyOwnKeyAccepted,
         Self::StampsLostInCompaction,
+        Self::CurrentReadSkipsCatchUp,
     ];
 
     /// The bug's name on the command line.
@@ -192,6 +196,7 @@ impl PlantedBug {
             Self::VotersLeftHalfChanged => "voters_left_half_changed",
             Self::OnlyOwnKeyAccepted => "only_own_key_accepted",
             Self::StampsLostInCompaction => "stamps_lost_in_compaction",
+            Self::CurrentReadSkipsCatchUp => "current_read_skips_catch_up",
         }
     }
 

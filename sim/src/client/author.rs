@@ -33,6 +33,11 @@ impl SigningAuthor {
         Self(SigningKey::from_bytes(&[0; 32]))
     }
 
+    /// The curator that signs aliases and rules. No scenario dismisses it.
+    pub fn steward() -> Self {
+        Self(SigningKey::from_bytes(&[1; 32]))
+    }
+
     /// The author's public key.
     pub fn agent(&self) -> AgentId {
         AgentId(self.0.verifying_key().to_bytes())

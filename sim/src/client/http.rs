@@ -68,6 +68,8 @@ impl HttpRequest {
 pub struct HttpAnswer {
     /// The HTTP status code.
     pub status: u16,
+    /// Whether the header [`api_types::STALE`] warns that the data may be old.
+    pub is_stale: bool,
     /// The response body.
     pub body: Vec<u8>,
 }
@@ -224,6 +226,8 @@ impl HttpClient {
             .or(Err(NoAnswer))?;
         let response = connection.send_request(request).await.or(Err(NoAnswer))?;
         let status = response.status().as_u16();
+        let stale = response.headers().get(api_types::STALE);
+        let is_stale = stale.is_some_and(|it| it == "true");
         let body = response
             .into_body()
             .collect()
@@ -236,7 +240,11 @@ impl HttpClient {
         if idle.len() < IDLE_MAX {
             idle.push(connection);
         }
-        Ok(HttpAnswer { status, body })
+        Ok(HttpAnswer {
+            status,
+            is_stale,
+            body,
+        })
     }
 
     /// Returns an idle connection to `to`, or opens a new one.

@@ -19,7 +19,8 @@ pub const PAUSES: [Duration; 3] = [
 ];
 
 /// Writes a record to one of `nodes`, and logs each attempt in `history`. `choice` picks the first
-/// node from index `start`; each retry starts after the node that just failed.
+/// node from index `start`; each retry starts after the node that just failed. Returns whether
+/// the write was acknowledged.
 pub async fn write(
     http: &HttpClient,
     nodes: &[SocketAddr],
@@ -28,11 +29,13 @@ pub async fn write(
     record: Record,
     attempt_deadline: Duration,
     history: &RunHistory,
-) {
-    let path = submit_path(record.body().kind().unwrap_or(RecordKind::Assertion));
+) -> bool {
+    let kind = record.body().kind_word().and_then(RecordKind::from_word);
+    let path = submit_path(kind.unwrap_or(RecordKind::Assertion));
     let body = envelope_json(record.envelope());
     let number = history.begin(record);
     let mut start = start;
+    let mut done = false;
     for pause in std::iter::once(Duration::ZERO).chain(PAUSES) {
         if !pause.is_zero() {
             tokio::time::sleep(pause).await;
@@ -47,7 +50,7 @@ pub async fn write(
         let ending = answer.map_or(AttemptEnding::Silence, |answer| {
             ending(answer.status, &answer.json())
         });
-        let done = matches!(ending, AttemptEnding::Acknowledged(_));
+        done = matches!(ending, AttemptEnding::Acknowledged(_));
         choice.note(node, done, now());
         history.attempted(
             number,
@@ -63,9 +66,11 @@ pub async fn write(
         }
     }
     history.finished(number);
+    done
 }
 
-/// Classifies the response to a write as acknowledged or refused.
+/// Classifies the response to a write as acknowledged or refused. `POST /v1/records` answers 200
+/// in either case, with the outcome in the body.
 pub(crate) fn ending(status: u16, body: &serde_json::Value) -> AttemptEnding {
     let text = |field: &str| {
         body.get(field)
@@ -74,8 +79,8 @@ pub(crate) fn ending(status: u16, body: &serde_json::Value) -> AttemptEnding {
             .to_owned()
     };
     match status {
-        200 | 201 => AttemptEnding::Acknowledged(Acknowledgement {
-            created: status == 201,
+        200 | 201 if body.get("code").is_none() => AttemptEnding::Acknowledged(Acknowledgement {
+            created: text("status") == "created",
             copies: body
                 .get("copies")
                 .and_then(serde_json::Value::as_u64)

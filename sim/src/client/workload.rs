@@ -2,10 +2,11 @@
 //! whether or not the writes succeed.
 //!
 //! The load is open-loop: a slow or dead node does not slow the clients down. Only the number of
-//! writes in flight is limited.
+//! writes in flight is limited. One client also imports and curates tables: see `operations`.
 
 use super::choice::NodeChoice;
 use super::http::HttpClient;
+use super::operations::{OperatingUser, OperationLog};
 use super::policy::{ATTEMPT_DEADLINE, write};
 use super::record_generator::RecordGenerator;
 use crate::chance::SimRng;
@@ -16,6 +17,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
+/// The prefix of the subjects of the background load.
+pub const SUBJECTS_PREFIX: &str = "sim://subject/";
 /// Maximum writes in flight per client; further writes are skipped.
 const UNDER_WAY_MAX: usize = 64;
 /// One in this many records is signed twice, and its two envelopes are written concurrently to
@@ -33,6 +36,8 @@ pub struct Workload {
     pub value_bytes_max: u64,
     /// Timeout of one write attempt.
     pub attempt_deadline: Duration,
+    /// Pause between two operations, such as imports, of the client that makes them.
+    pub operation_pause: Duration,
 }
 
 impl Default for Workload {
@@ -42,12 +47,13 @@ impl Default for Workload {
             subjects: 50,
             value_bytes_max: 400,
             attempt_deadline: ATTEMPT_DEADLINE,
+            operation_pause: Duration::from_millis(500),
         }
     }
 }
 
 /// Writes to `nodes` whenever `on` is true, and never returns. `chance` determines the records and
-/// their timing; every claim is unique.
+/// their timing; every claim is unique. Also carries out `operations`, if there are any.
 pub async fn run(
     workload: Workload,
     http: HttpClient,
@@ -55,11 +61,25 @@ pub async fn run(
     mut chance: SimRng,
     on: Arc<AtomicBool>,
     history: RunHistory,
+    operations: Option<OperationLog>,
 ) {
     let mut generator = RecordGenerator::default();
     let under_way = Arc::new(Semaphore::new(UNDER_WAY_MAX));
     let choice = NodeChoice::among(nodes.len());
     tokio::spawn(choice.clone().check(http.clone(), Arc::clone(&nodes)));
+    if let Some(log) = operations {
+        let user = OperatingUser {
+            workload,
+            http: http.clone(),
+            nodes: Arc::clone(&nodes),
+            choice: choice.clone(),
+            chance: chance.branch("user", 0),
+            on: Arc::clone(&on),
+            history: history.clone(),
+            log,
+        };
+        tokio::spawn(user.run());
+    }
     for number in 0_u64.. {
         tokio::time::sleep(chance.between(workload.every / 2, workload.every * 3 / 2)).await;
         let Ok(permit) = Arc::clone(&under_way).try_acquire_owned() else {
@@ -68,7 +88,7 @@ pub async fn run(
         if !on.load(Ordering::Relaxed) {
             continue;
         }
-        let subject = format!("sim://subject/{}", chance.below(workload.subjects));
+        let subject = format!("{SUBJECTS_PREFIX}{}", chance.below(workload.subjects));
         let length = usize::try_from(1 + chance.below(workload.value_bytes_max)).unwrap_or(1);
         let value = format!("{:016x}{number:08}{}", chance.draw(), "x".repeat(length));
         let Ok((record, author)) = generator.next(number, (&subject, &value), &mut chance) else {

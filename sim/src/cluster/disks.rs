@@ -1,11 +1,16 @@
-//! Reads the disks of nodes for invariants, and makes disks slow, fail, get lost or roll back.
+//! Reads the disks of nodes for invariants, and makes disks slow, hang, fail, get lost or roll
+//! back.
 
 use super::SimCluster;
 use crate::coverage::InjectedFault;
 use crate::invariants::{ControlView, OnDisk, UnreadableLog};
 use crate::world::{DiskTiming, HostDisk};
 use std::sync::Arc;
+use std::time::Duration;
 use storage::disk::{DiskCrash, MemoryDisk};
+
+/// The sync latencies of unequal disks, from a local SSD to a throttled network volume.
+const UNEQUAL_SYNCS_MS: [u64; 4] = [1, 20, 170, 170];
 
 impl SimCluster {
     /// The disk of a node.
@@ -62,6 +67,31 @@ impl SimCluster {
         }
         tracing::info!(target: "sim", node, ?timing, "the disk latency is set");
         self.disk(node).set_timing(timing);
+    }
+
+    /// Gives each node a fast, a mediocre or a slow disk, at random.
+    pub fn make_disks_unequal(&mut self) {
+        self.faults.insert(InjectedFault::UnequalDisks);
+        let first = self.chance.index(UNEQUAL_SYNCS_MS.len());
+        let syncs_ms = UNEQUAL_SYNCS_MS.into_iter().cycle().skip(first);
+        for (node, ms) in (0..self.nodes()).zip(syncs_ms) {
+            self.set_timing(node, DiskTiming::with_syncs_of(Duration::from_millis(ms)));
+        }
+    }
+
+    /// Lets no sync of a node's disk return for `time`. The process keeps running, and can read.
+    pub fn hang_disk(&mut self, node: usize, time: Duration) {
+        self.faults.insert(InjectedFault::HungDisk);
+        tracing::info!(target: "sim", node, ?time, "the disk hangs");
+        self.disk(node).hang_until(self.elapsed() + time);
+    }
+
+    /// The time that is left until no disk hangs any more.
+    pub fn hang_left(&self) -> Duration {
+        let ends = (0..self.nodes()).map(|node| self.disk(node).hung_until());
+        ends.max()
+            .unwrap_or_default()
+            .saturating_sub(self.elapsed())
     }
 
     /// Makes the next sync of a node's disk fail.

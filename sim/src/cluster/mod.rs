@@ -26,7 +26,7 @@ pub(crate) use requests::OpenQuestion;
 pub use shape::ClusterShape;
 
 use crate::chance::SimRng;
-use crate::client::{SharedKey, Subscription};
+use crate::client::{OperationLog, SharedKey, Subscription};
 use crate::coverage::InjectedFault;
 use crate::history::RunHistory;
 use crate::invariants::{ControlView, DiskLooks, OnDisk};
@@ -80,6 +80,7 @@ pub struct SimCluster {
     probe: NodeProbe,
     subscriptions: Vec<Subscription>,
     history: RunHistory,
+    operations: OperationLog,
     writing: Arc<AtomicBool>,
     access_key: SharedKey,
     /// The stalled nodes, each with the time range of its stall.

@@ -2,7 +2,7 @@
 
 use super::probe::ProbeAnswer;
 use super::{ADMIN_PORT, CLIENT_PORT, DATA_DIR, SimCluster};
-use crate::client::{HttpAnswer, HttpRequest, NoAnswer, Subscription};
+use crate::client::{HttpAnswer, HttpRequest, NoAnswer, OperationLog, Subscription};
 use crate::history::RunHistory;
 use api_types::access::AccessToken;
 use node_transport::identity::NodeSecret;
@@ -15,6 +15,11 @@ impl SimCluster {
     /// The history of the clients' writes.
     pub fn history(&self) -> &RunHistory {
         &self.history
+    }
+
+    /// The imports, aliases and rules of the first client.
+    pub fn operations(&self) -> &OperationLog {
+        &self.operations
     }
 
     /// Sets whether clients start new writes.

@@ -9,7 +9,7 @@ use super::{
     RPC_PORT, SimCluster, WAL_DIR,
 };
 use crate::chance::SimRng;
-use crate::client::{HttpClient, SharedKey, run as work};
+use crate::client::{HttpClient, OperationLog, SharedKey, run as work};
 use crate::history::RunHistory;
 use crate::invariants::DiskLooks;
 use crate::trace::SimTime;
@@ -34,6 +34,7 @@ impl SimCluster {
         let addresses: Vec<_> = names.iter().map(|name| sim.lookup(name.as_str())).collect();
         let cuts = NetworkCuts::default();
         let history = RunHistory::default();
+        let operations = OperationLog::default();
         let writing = Arc::new(AtomicBool::new(false));
         let probe = NodeProbe::default();
         let mut nodes = Vec::new();
@@ -77,6 +78,7 @@ impl SimCluster {
                 let nodes = Arc::clone(&to_clients);
                 let writing = Arc::clone(&writing);
                 let history = history.clone();
+                let operations = (number == shape.nodes).then(|| operations.clone());
                 let key = Arc::clone(&access_key);
                 sim.host(name.as_str(), move || {
                     let chance = chance.branch("workload", 0);
@@ -90,6 +92,7 @@ impl SimCluster {
                         chance,
                         writing,
                         history,
+                        operations.clone(),
                     );
                     async move {
                         work.await;
@@ -128,6 +131,7 @@ impl SimCluster {
             probe,
             subscriptions: Vec::new(),
             history,
+            operations,
             writing,
             access_key,
             stalls: Vec::new(),

@@ -102,6 +102,7 @@ impl AReadWithATokenSeesItsWrites {
             return Some((get(path, token), vec![record.id()]));
         }
         let subject = subject_of(record)?;
+        let predicate = record.body().assertion()?.predicate.as_str();
         let claims = self.claims.entry(subject.clone()).or_default();
         claims.push(record.id());
         self.claims_in_all += 1;
@@ -111,7 +112,7 @@ impl AReadWithATokenSeesItsWrites {
         // Alternate between three read paths: relayed or cached, gathered from an owner, and a
         // prefix listing.
         let path = match self.claims_in_all % 3 {
-            0 => format!("/v1/query?lens=none&subject={subject}&predicate=says"),
+            0 => format!("/v1/query?lens=none&subject={subject}&predicate={predicate}"),
             1 => format!("/v1/query?lens=none&subject={subject}"),
             _ => format!("/v1/query?lens=none&prefix={subject}&limit=1"),
         };

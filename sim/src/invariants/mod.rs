@@ -28,6 +28,8 @@ mod reads_are_as_fresh_as_they_say;
 mod stamps_keep_to_the_time;
 mod stamps_never_go_back;
 mod standing;
+mod tables;
+mod the_table_equals_that_of_one_node;
 mod under_replicated_is_exact_at_rest;
 mod what_is_stable_stays;
 
@@ -57,6 +59,7 @@ pub use reads_are_as_fresh_as_they_say::ReadsAreAsFreshAsTheySay;
 pub use stamps_keep_to_the_time::StampsKeepToTheTime;
 pub use stamps_never_go_back::StampsNeverGoBack;
 pub(crate) use standing::{PlacedNodes, node_on};
+pub use the_table_equals_that_of_one_node::TheTableEqualsThatOfOneNode;
 pub use under_replicated_is_exact_at_rest::UnderReplicatedIsExactAtRest;
 pub use what_is_stable_stays::WhatIsStableStays;
 
@@ -94,6 +97,15 @@ pub trait Invariant: std::fmt::Debug {
 
 /// The invariants of every cluster of several nodes.
 pub fn of_a_cluster() -> Vec<Box<dyn Invariant>> {
+    ending_with(TheTableEqualsThatOfOneNode::default())
+}
+
+/// The invariants of a cluster whose operators block or dismiss authors of the background load.
+pub fn of_a_cluster_with_rulings() -> Vec<Box<dyn Invariant>> {
+    ending_with(TheTableEqualsThatOfOneNode::in_imported_rows())
+}
+
+fn ending_with(table: TheTableEqualsThatOfOneNode) -> Vec<Box<dyn Invariant>> {
     vec![
         Box::new(AWriteAnsweredWithTwoCopiesIsOnTwoDisks),
         Box::new(NoAcknowledgedWriteIsLost),
@@ -106,5 +118,6 @@ pub fn of_a_cluster() -> Vec<Box<dyn Invariant>> {
         Box::new(OneClusterOnly),
         Box::new(OneLeaderPerTerm::default()),
         Box::new(OneTablePerEpoch::default()),
+        Box::new(table),
     ]
 }

@@ -81,7 +81,9 @@ impl NoNodeTakesWhatIsNotItsOwn {
                 .map_or(0, |table| table.epoch().0);
             let known = self.known.entry(node).or_default();
             if known.last().is_none_or(|(_, epoch)| *epoch < newest) {
-                known.push((cluster.elapsed(), newest));
+                // A node acts on a table only once the sync of its control log has returned.
+                let since = cluster.elapsed().max(cluster.disk(node).hung_until());
+                known.push((since, newest));
             }
         }
         Ok(())

@@ -395,7 +395,11 @@ fn the_result_of_an_answer_is_the_part_before_its_meta() {
     let body =
         br#"{"result":{"answers":[{"meta":{"a":"b"}}]},"meta":{"lens":"none","stable_at":"5.1"}}"#
             .to_vec();
-    let answer = HttpAnswer { status: 200, body };
+    let answer = HttpAnswer {
+        status: 200,
+        is_stale: false,
+        body,
+    };
     assert_eq!(
         result(&answer),
         r#"{"result":{"answers":[{"meta":{"a":"b"}}]}"#

@@ -49,7 +49,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
 /// Injects one more random fault, or heals the network and restarts the nodes that are down.
 fn go_wrong(run: &mut SimRun) {
     let (node, other) = run.two_nodes();
-    match run.chance.below(8) {
+    match run.chance.below(10) {
         0 => run.cluster.kill(node),
         1 => run.cluster.power_loss(node),
         2 => run
@@ -87,6 +87,13 @@ fn go_wrong(run: &mut SimRun) {
                 },
             );
         }
+        7 => {
+            let time = run
+                .chance
+                .between(Duration::from_secs(1), Duration::from_secs(12));
+            run.cluster.hang_disk(node, time);
+        }
+        8 => run.cluster.make_disks_unequal(),
         _ => {
             run.cluster.heal();
             (0..run.cluster.nodes()).for_each(|node| run.cluster.start(node));

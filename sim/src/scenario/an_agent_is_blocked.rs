@@ -9,7 +9,7 @@ use super::keys::{decide, held};
 use super::{LIVENESS_MAX, Scenario, three_nodes};
 use crate::client::{HttpRequest, SigningAuthor};
 use crate::cluster::ClusterSite;
-use crate::invariants::of_a_cluster;
+use crate::invariants::of_a_cluster_with_rulings;
 use crate::run::{RunFailure, SimRun};
 use crate::world::EPOCH_MS;
 use model::Record;
@@ -22,7 +22,7 @@ pub(super) const SCENARIO: Scenario = Scenario {
     shape: three_nodes,
     faults,
     liveness_max: LIVENESS_MAX,
-    invariants: of_a_cluster,
+    invariants: of_a_cluster_with_rulings,
 };
 
 /// How many agents are blocked.

@@ -11,6 +11,7 @@ use crate::client::{HttpRequest, Workload};
 use crate::cluster::{ClusterShape, ProcessState};
 use crate::invariants::{
     NoAcknowledgedWriteIsLost, OneClusterOnly, OneTablePerEpoch, OwnersAgreeAtRest,
+    TheTableEqualsThatOfOneNode,
 };
 use crate::run::{RunFailure, SimRun};
 use cluster::control::VersionRange;
@@ -45,6 +46,7 @@ pub(super) const SCENARIO: Scenario = Scenario {
             Box::new(OwnersAgreeAtRest),
             Box::new(OneClusterOnly),
             Box::new(OneTablePerEpoch::default()),
+            Box::new(TheTableEqualsThatOfOneNode::default()),
         ]
     },
 };

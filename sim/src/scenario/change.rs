@@ -392,14 +392,13 @@ pub(super) fn ask_for_copies(
     set(run, nodes, &json!({"replication_factor": copies}))
 }
 
-/// Disturbs one of `nodes` in the middle of a change, or none. The node is killed, loses power, or
-/// is cut off from all others or from one of them, and comes back.
+/// Disturbs one of `nodes` in the middle of a change, or none. The node is killed, loses power, has
+/// a hung disk, or is cut off from all others or from one of them, and comes back.
 pub(super) fn disturb(run: &mut SimRun, nodes: &[usize]) -> Result<(), RunFailure> {
     disturb_soon(run, nodes, Duration::from_secs(12))
 }
 
-/// Kills, powers off or cuts off at most one of `nodes`, after a random delay of up to `within`,
-/// and then brings it back.
+/// Disturbs at most one of `nodes` like [`disturb`], after a random delay of up to `within`.
 pub(super) fn disturb_soon(
     run: &mut SimRun,
     nodes: &[usize],
@@ -419,13 +418,14 @@ pub(super) fn disturb_soon(
         .get(run.chance.index(nodes.len()))
         .copied()
         .unwrap_or_default();
-    match run.chance.below(5) {
+    match run.chance.below(6) {
         0 => {}
         1 => run.cluster.kill(node),
         2 => run.cluster.power_loss(node),
         3 => run
             .cluster
             .partition(&[ClusterSite::Node(node)], &[ClusterSite::Node(other)]),
+        4 => run.cluster.hang_disk(node, away),
         _ => run.cluster.isolate(node),
     }
     run.pass(away)?;

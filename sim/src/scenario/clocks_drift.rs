@@ -37,6 +37,7 @@ pub(super) const SCENARIO: Scenario = Scenario {
 fn shape() -> ClusterShape {
     let workload = Workload {
         every: EVERY,
+        operation_pause: EVERY * 10,
         ..Workload::default()
     };
     let settings =

@@ -1,5 +1,5 @@
 //! Subscribers follow the feed of three nodes while nodes are killed, lose power or are cut off,
-//! and partitions move.
+//! disks hang, and partitions move.
 //!
 //! One subscriber starts at each node, and one more in the middle of the faults. Their nodes fail,
 //! and so do the owners whose changes those nodes follow. The replication factor changes, so
@@ -51,12 +51,13 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
         }
         let node = run.any_node();
         run.trouble();
-        match run.chance.below(4) {
+        let away = run.chance.between(AWAY.0, AWAY.1);
+        match run.chance.below(5) {
             0 => run.cluster.power_loss(node),
             1 => run.cluster.isolate(node),
+            2 => run.cluster.hang_disk(node, away),
             _ => run.cluster.kill(node),
         }
-        let away = run.chance.between(AWAY.0, AWAY.1);
         run.pass(away)?;
         run.cluster.heal();
         run.cluster.start(node);

@@ -47,6 +47,7 @@ pub(super) const SCENARIO: Scenario = Scenario {
 fn shape() -> ClusterShape {
     let workload = Workload {
         every: EVERY,
+        operation_pause: EVERY * 10,
         ..Workload::default()
     };
     ClusterShape {
@@ -100,17 +101,18 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
 }
 
 /// Injects and then heals one random fault: a node is down, is cut off, is reachable in one
-/// direction only, or gets the other build.
+/// direction only, has a hung disk, or gets the other build.
 fn trouble(run: &mut SimRun, nodes: &[usize], builds: &mut [u16]) -> Result<(), RunFailure> {
     let lasts = run.chance.between(TROUBLE.0, TROUBLE.1);
     let (node, other) = run.two_nodes();
-    match run.chance.below(5) {
+    match run.chance.below(6) {
         0 => run.cluster.kill(node),
         1 => run.cluster.power_loss(node),
         2 => run.cluster.isolate(node),
         3 => run
             .cluster
             .partition_oneway(&[ClusterSite::Node(node)], &[ClusterSite::Node(other)]),
+        4 => run.cluster.hang_disk(node, lasts),
         _ => return exchange(run, nodes, builds),
     }
     run.pass(lasts)?;

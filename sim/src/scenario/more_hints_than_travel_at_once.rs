@@ -15,7 +15,7 @@ use model::record::Subject;
 use std::time::Duration;
 use storage::store::IdLookup;
 
-/// The only subject that clients write about.
+/// The only subject of the background load.
 const SUBJECT: &str = "sim://subject/0";
 /// Minimum records that the owner must miss. Nodes read a partition's hints in batches of 1,024.
 const MISSED_MIN: usize = 2_000;
@@ -63,10 +63,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     run.until("the owner has missed enough records", AWAY_MAX, |run| {
         run.cluster.history().acknowledgements() >= before + MISSED_MIN
     })?;
-    run.cluster.set_writing(false);
-    run.until("no write is under way", SCENARIO.liveness_max, |run| {
-        run.cluster.history().pending() == 0
-    })?;
+    run.stop_writing(SCENARIO.liveness_max)?;
     run.cluster.kill(other);
     run.cluster.start(one);
     until_found(
@@ -79,7 +76,10 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
                 .cluster
                 .on_disk(one)
                 .map_err(|error| violated(error.to_string()))?;
-            let acknowledged = run.cluster.history().acknowledged(0);
+            let mut acknowledged = run.cluster.history().acknowledged(0);
+            // Imports also write to partitions that this node does not own.
+            acknowledged
+                .retain(|it| [Home::of(&subject), Home::GLOBAL].contains(&it.record.home()));
             let lacking = acknowledged
                 .iter()
                 .filter(|write| !matches!(disk.get(&write.record.id()), Ok(IdLookup::Found(_))));

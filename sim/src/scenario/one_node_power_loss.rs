@@ -4,7 +4,9 @@
 
 use super::Scenario;
 use crate::cluster::{ClusterShape, ProcessState, SimCluster};
-use crate::invariants::{AWriteAnsweredWithTwoCopiesIsOnTwoDisks, NoAcknowledgedWriteIsLost};
+use crate::invariants::{
+    AWriteAnsweredWithTwoCopiesIsOnTwoDisks, NoAcknowledgedWriteIsLost, TheTableEqualsThatOfOneNode,
+};
 use crate::run::{RunFailure, SimRun};
 use crate::world::DiskTiming;
 use std::time::Duration;
@@ -27,6 +29,7 @@ pub(super) const SCENARIO: Scenario = Scenario {
         vec![
             Box::new(AWriteAnsweredWithTwoCopiesIsOnTwoDisks),
             Box::new(NoAcknowledgedWriteIsLost),
+            Box::new(TheTableEqualsThatOfOneNode::default()),
         ]
     },
 };

@@ -46,6 +46,7 @@ pub(super) const SCENARIO: Scenario = Scenario {
 fn shape() -> ClusterShape {
     let workload = Workload {
         every: EVERY,
+        operation_pause: EVERY * 10,
         ..Workload::default()
     };
     ClusterShape {

@@ -4,7 +4,8 @@ use super::change::{CHANGE_MAX, until_found};
 use crate::client::{HttpAnswer, HttpRequest, SigningAuthor, Workload};
 use crate::cluster::{ClusterShape, ClusterSite};
 use crate::invariants::{
-    AWriteAnsweredWithTwoCopiesIsOnTwoDisks, Invariant, NoAcknowledgedWriteIsLost, OneLeaderPerTerm,
+    AWriteAnsweredWithTwoCopiesIsOnTwoDisks, Invariant, NoAcknowledgedWriteIsLost,
+    OneLeaderPerTerm, TheTableEqualsThatOfOneNode,
 };
 use crate::run::{RunFailure, SimRun};
 use crate::world::FaultRates;
@@ -42,6 +43,7 @@ pub(super) fn with_dead_members() -> Vec<Box<dyn Invariant>> {
         Box::new(AWriteAnsweredWithTwoCopiesIsOnTwoDisks),
         Box::new(NoAcknowledgedWriteIsLost),
         Box::new(OneLeaderPerTerm::default()),
+        Box::new(TheTableEqualsThatOfOneNode::default()),
     ]
 }
 

@@ -14,7 +14,8 @@ use crate::client::HttpRequest;
 use crate::cluster::ClusterShape;
 use crate::invariants::{
     AWriteAnsweredWithTwoCopiesIsOnTwoDisks, Invariant, NoAcknowledgedWriteIsLost, OneClusterOnly,
-    OneLeaderPerTerm, OneTablePerEpoch, OwnersAgreeAtRest, UnderReplicatedIsExactAtRest,
+    OneLeaderPerTerm, OneTablePerEpoch, OwnersAgreeAtRest, TheTableEqualsThatOfOneNode,
+    UnderReplicatedIsExactAtRest,
 };
 use crate::run::{RunFailure, SimRun};
 use serde_json::{Value, json};
@@ -62,6 +63,7 @@ fn without_queries() -> Vec<Box<dyn Invariant>> {
         Box::new(OneClusterOnly),
         Box::new(OneLeaderPerTerm::default()),
         Box::new(OneTablePerEpoch::default()),
+        Box::new(TheTableEqualsThatOfOneNode::default()),
     ]
 }
 

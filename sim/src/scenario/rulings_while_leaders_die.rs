@@ -9,7 +9,7 @@ use super::late_hints::keeper;
 use super::{Scenario, three_nodes};
 use crate::client::HttpRequest;
 use crate::cluster::ClusterSite;
-use crate::invariants::{Invariant, NoNodeRulesOnThePast, of_a_cluster};
+use crate::invariants::{Invariant, NoNodeRulesOnThePast, of_a_cluster_with_rulings};
 use crate::run::{RunFailure, SimRun};
 use serde_json::json;
 use std::time::Duration;
@@ -40,7 +40,10 @@ pub(super) const SCENARIO: Scenario = Scenario {
 
 fn invariants() -> Vec<Box<dyn Invariant>> {
     let rulings: [Box<dyn Invariant>; 1] = [Box::new(NoNodeRulesOnThePast::default())];
-    rulings.into_iter().chain(of_a_cluster()).collect()
+    rulings
+        .into_iter()
+        .chain(of_a_cluster_with_rulings())
+        .collect()
 }
 
 fn faults(run: &mut SimRun) -> Result<(), RunFailure> {

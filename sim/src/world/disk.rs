@@ -4,6 +4,8 @@
 //! A call takes effect at once, and its caller waits out the latency afterwards ([`DiskPace`]). So
 //! the effect is there a little early, and survives a power failure during that wait. Calls of
 //! different tasks wait concurrently, as on a disk with a deep queue.
+//!
+//! On a hung disk a sync makes its data durable as usual, but returns only when the hang is over.
 
 use super::journal::{DiskJournal, DroppedRecord, DurableSince};
 use crate::chance::SimRng;
@@ -39,6 +41,15 @@ impl DiskTiming {
         sync_min: Duration::from_micros(400),
         sync_max: Duration::from_micros(1600),
     };
+
+    /// The latencies of a disk on which every sync takes `sync`.
+    pub const fn with_syncs_of(sync: Duration) -> Self {
+        Self {
+            sync_min: sync,
+            sync_max: sync,
+            ..Self::ORDINARY
+        }
+    }
 }
 
 /// The disk of one host. Clones are the same disk.
@@ -51,6 +62,10 @@ struct HostDiskState {
     timing: DiskTiming,
     chance: SimRng,
     owed: Duration,
+    /// The simulated time before which no sync returns.
+    hung_until: Duration,
+    /// Whether `owed` includes a sync, so that its caller also waits out a hang.
+    owes_sync: bool,
     /// Number of upcoming syncs that will fail.
     failing_syncs: u32,
     /// The number of the disk operation at which the power fails, if one is scheduled.
@@ -73,6 +88,8 @@ impl HostDisk {
             timing: DiskTiming::ORDINARY,
             chance,
             owed: Duration::ZERO,
+            hung_until: Duration::ZERO,
+            owes_sync: false,
             failing_syncs: 0,
             fuse: None,
             lies: false,
@@ -104,6 +121,17 @@ impl HostDisk {
     /// Sets the latencies of later operations.
     pub fn set_timing(&self, timing: DiskTiming) {
         self.state().timing = timing;
+    }
+
+    /// Lets no further sync return before the simulated time `end`, even after a crash.
+    pub fn hang_until(&self, end: Duration) {
+        let mut state = self.state();
+        state.hung_until = state.hung_until.max(end);
+    }
+
+    /// The simulated time at which the latest hang ends; zero if the disk never hung.
+    pub fn hung_until(&self) -> Duration {
+        self.state().hung_until
     }
 
     /// Makes the next sync fail, losing everything written since the previous one.
@@ -170,6 +198,7 @@ impl HostDisk {
         state.fuse = None;
         state.failing_syncs = 0;
         state.owed = Duration::ZERO;
+        state.owes_sync = false;
     }
 
     /// Replaces the disk with an empty one.
@@ -274,6 +303,7 @@ impl HostDisk {
         } = state.timing;
         let time = state.chance.between(sync_min, sync_max);
         state.owed += time;
+        state.owes_sync = true;
         if state.failing_syncs > 0 && state.fuse.is_none() {
             state.failing_syncs -= 1;
             state.memory.fail_at(1, DiskFault::Once);
@@ -306,7 +336,11 @@ impl DiskPace for HostDisk {
         let mut state = self.state();
         let paid = state.due();
         state.owed = state.owed.saturating_sub(paid);
-        paid
+        if !std::mem::take(&mut state.owes_sync) {
+            return paid;
+        }
+        let now = turmoil::sim_elapsed().unwrap_or_default();
+        paid + state.hung_until.saturating_sub(now)
     }
 }
 
@@ -469,6 +503,20 @@ mod tests {
         assert_eq!(paid, call * 100);
         disk.sync_dir("/d".as_ref()).unwrap();
         assert_eq!(disk.owed(), GRAIN * 7);
+    }
+
+    #[test]
+    fn a_hung_disk_holds_up_each_sync_and_no_read() {
+        let (disk, file) = disk();
+        let end = Duration::from_secs(60);
+        disk.owed();
+        disk.hang_until(end);
+        for _ in 0..2 {
+            content(&disk);
+            assert!(disk.owed() <= GRAIN);
+            file.sync_data().unwrap();
+            assert!(disk.owed() >= end);
+        }
     }
 
     #[test]

@@ -1,0 +1,181 @@
+//! Draws the operations of a run: imports of the shops of one town after another, and curation.
+//!
+//! A registry publishes three editions for each town. The second closes most shops, and the third
+//! opens them again, so a replica that missed the second finds the third unchanged. No
+//! later import touches the town, and so none repairs a wrong cell.
+//!
+//! A survey disputes one shop under another name, which an alias joins. It is dated between the
+//! last two editions: unless a rule prefers it, it loses only if the last edition's date counts.
+
+use super::UserOperation;
+use super::import::ImportedFile;
+use crate::chance::SimRng;
+use crate::client::SigningAuthor;
+use crate::world::EPOCH_MS;
+use model::record::{
+    Alias, Authors, Brief, OpaqueKind as _, Predicate, PredicateAlias, PredicateRule, Retraction,
+    RuleTerms, Subject, SubjectPair,
+};
+use model::{InputRefusal, RecordBody, Timestamp};
+use std::sync::Arc;
+
+/// The prefix of all imported subjects.
+pub const SHOPS_PREFIX: &str = "shop://";
+/// Number of shops in a town. The survey disputes the first.
+const SHOPS: usize = 3;
+/// A town's first edition comes this many rounds before its others, so that a replica that fell
+/// behind some seconds ago has the first edition alone.
+const ROUNDS_AHEAD: u64 = 2;
+const DAY_MS: u64 = 86_400_000;
+/// The predicate that the registry uses.
+const STATE: &str = "state";
+
+/// An endless plan of operations, in rounds.
+#[derive(Debug)]
+pub(super) struct OperationPlan {
+    chance: SimRng,
+    round: u64,
+    registry: SigningAuthor,
+    survey: SigningAuthor,
+    steward: SigningAuthor,
+}
+
+impl OperationPlan {
+    pub(super) fn new(chance: SimRng) -> Self {
+        Self {
+            chance,
+            round: 0,
+            registry: SigningAuthor::numbered(1_000),
+            survey: SigningAuthor::numbered(1_001),
+            steward: SigningAuthor::steward(),
+        }
+    }
+
+    /// Draws the first edition of a new town, and all other operations on an earlier town.
+    #[expect(clippy::expect_used, reason = "the plan makes up all names and times")]
+    pub(super) fn next_round(&mut self) -> Vec<UserOperation> {
+        let now = Timestamp::from_ms(EPOCH_MS).expect("a time of this century");
+        let operations = self.draw(now).expect("valid records");
+        self.round += 1;
+        operations
+    }
+
+    fn draw(&mut self, now: Timestamp) -> Result<Vec<UserOperation>, InputRefusal> {
+        let mut operations = vec![self.edition(self.round, 4, "open")?];
+        if let Some(town) = self.round.checked_sub(ROUNDS_AHEAD) {
+            let mut parts = [
+                vec![
+                    self.edition(town, 3, "closed")?,
+                    self.edition(town, 1, "open")?,
+                ],
+                self.dispute(town, now)?,
+            ];
+            if self.one_in(4) {
+                parts.reverse();
+            }
+            operations.extend(parts.into_iter().flatten());
+        }
+        Ok(operations)
+    }
+
+    /// An edition of the registry, in which most shops have the state `usual`.
+    fn edition(
+        &mut self,
+        town: u64,
+        age_days: u64,
+        usual: &str,
+    ) -> Result<UserOperation, InputRefusal> {
+        let prefix = format!("{SHOPS_PREFIX}{town}/registry/");
+        let date_ms = EPOCH_MS - age_days * DAY_MS;
+        let mut claims = Vec::new();
+        for shop in 0..SHOPS {
+            let state = if self.one_in(3) { "open" } else { usual };
+            claims.push(self.registry.assertion(
+                &format!("{prefix}{shop}"),
+                STATE,
+                state,
+                date_ms,
+            )?);
+        }
+        Ok(UserOperation::Import(Arc::new(ImportedFile {
+            source: self.registry.clone(),
+            prefix: Subject::new(prefix)?,
+            claims,
+        })))
+    }
+
+    /// The import of the survey, its aliases, and sometimes a rule or the retraction of an alias.
+    fn dispute(
+        &mut self,
+        town: u64,
+        timestamp: Timestamp,
+    ) -> Result<Vec<UserOperation>, InputRefusal> {
+        let prefix = format!("{SHOPS_PREFIX}{town}/survey/");
+        let column = match self.one_in(4) {
+            true => format!("status_{town}"),
+            false => STATE.to_owned(),
+        };
+        let claim = self.survey.assertion(
+            &format!("{prefix}0"),
+            &column,
+            "moved",
+            EPOCH_MS - 2 * DAY_MS,
+        )?;
+        let shop = Subject::new(format!("{SHOPS_PREFIX}{town}/registry/0"))?;
+        let authors = Authors::new(vec![self.steward.agent()])?;
+        let alias = Alias {
+            authors: authors.clone(),
+            timestamp,
+            pair: SubjectPair::new(claim.subject.clone(), shop.clone())?,
+        };
+        let alias = Arc::new(self.steward.sign(alias.into()));
+        let mut operations = vec![
+            UserOperation::Import(Arc::new(ImportedFile {
+                source: self.survey.clone(),
+                prefix: Subject::new(prefix)?,
+                claims: vec![claim],
+            })),
+            UserOperation::Curate(Arc::clone(&alias)),
+        ];
+        if column != STATE {
+            let column_alias = PredicateAlias {
+                authors: authors.clone(),
+                timestamp,
+                from: Predicate::new(column)?,
+                to: Predicate::new(STATE)?,
+            };
+            operations.push(self.curate(column_alias.into_opaque()));
+        }
+        if town.is_multiple_of(2) {
+            let rule = PredicateRule {
+                authors,
+                timestamp,
+                predicate: Predicate::new(STATE)?,
+                prefix: Some(shop),
+                terms: RuleTerms {
+                    sources: vec![self.survey.agent()],
+                    is_strict: self.one_in(2),
+                    ..RuleTerms::default()
+                },
+            };
+            operations.push(self.curate(rule.into_opaque()));
+        } else if self.one_in(3) {
+            operations.push(self.curate(Retraction {
+                authors,
+                timestamp,
+                target: alias.id(),
+                scope: None::<Subject>.into(),
+                reason: Brief::new("another shop")?,
+            }));
+        }
+        Ok(operations)
+    }
+
+    fn curate(&self, body: impl Into<RecordBody>) -> UserOperation {
+        UserOperation::Curate(Arc::new(self.steward.sign(body.into())))
+    }
+
+    fn one_in(&mut self, cases: u64) -> bool {
+        self.chance.below(cases) == 0
+    }
+}

@@ -1,0 +1,42 @@
+//! Reads the resolved table from a node, and compares two tables.
+
+use crate::client::{CopiedRows, HttpRequest};
+use crate::run::{RunFailure, SimRun};
+use serde_json::Value;
+
+/// Reads all pages of the table with the parameters `terms`. The inner error is a node's refusal.
+pub(super) fn table_at(
+    run: &mut SimRun,
+    node: usize,
+    terms: &str,
+) -> Result<Result<CopiedRows, String>, RunFailure> {
+    let mut table = CopiedRows::new();
+    let mut next = Some(String::new());
+    while let Some(cursor) = next {
+        let request = HttpRequest::get(format!("/v1/table?{terms}&limit=1000{cursor}"));
+        let page = run
+            .ask(node, request)?
+            .map(|it| it.json())
+            .unwrap_or_default();
+        let Some(rows) = page.pointer("/result/rows").and_then(Value::as_array) else {
+            return Ok(Err(format!("the answer is {page}, not a table")));
+        };
+        for row in rows {
+            let subject = row.get("subject").map(Value::to_string).unwrap_or_default();
+            table.entry(subject).or_default().push(row.clone());
+        }
+        next = page
+            .pointer("/meta/cursor")
+            .and_then(Value::as_str)
+            .map(|it| format!("&cursor={it}"));
+    }
+    Ok(Ok(table))
+}
+
+/// Describes the first subject whose rows differ; `None` if the tables are equal.
+pub(super) fn first_difference(found: &CopiedRows, expected: &CopiedRows) -> Option<String> {
+    let mut subjects = expected.keys().chain(found.keys());
+    let subject = subjects.find(|it| found.get(*it) != expected.get(*it))?;
+    let [found, expected] = [found, expected].map(|it| Value::from(it.get(subject).cloned()));
+    Some(format!("the rows are {found}, not {expected}"))
+}
