@@ -1,6 +1,6 @@
 //! Carries out acts: the node drafts the records, and the client checks, signs and sends them.
 
-use crate::{ClientError, NodeClient, in_turn, sign};
+use crate::{ClientError, NodeClient, sign};
 use api_types::acts::{ACTS_PATH, ActDrafts, ActRequest, AffectedClaim, ShownActEffect};
 use api_types::answer::ShownPeriod;
 use api_types::request::RequestBody as _;
@@ -82,7 +82,9 @@ impl NodeClient {
 
     fn drafts(&self, request: &ActRequest) -> Result<ActDrafts, ClientError> {
         let body = json!(request).to_string();
-        let reply = in_turn(|| self.post(ACTS_PATH, &[], "application/json", body.as_bytes()))?;
+        let current = self.clone().reading_current();
+        let reply =
+            self.in_turn(|| current.post(ACTS_PATH, &[], "application/json", body.as_bytes()))?;
         serde_json::from_slice(reply.accepted()?).map_err(ClientError::NotUnderstood)
     }
 }

@@ -3,7 +3,7 @@
 use crate::reply::problem_error;
 use crate::typed::understood;
 use crate::whole_answer::whole_query;
-use crate::{ClientError, NodeClient, in_turn};
+use crate::{ClientError, NodeClient};
 use api_types::answer::{Answer, QueryAnswer, Receipt};
 use api_types::json::{envelope_json, submit_path};
 use ed25519_dalek::SigningKey;
@@ -87,14 +87,14 @@ impl NodeClient {
             return self.submit_line(&body);
         };
         let parameters = [("effect", "true".to_owned())];
-        let reply = in_turn(|| self.post(path, &parameters, "application/json", &body))?;
+        let reply = self.in_turn(|| self.post(path, &parameters, "application/json", &body))?;
         understood(reply.taken()?)
     }
 
     /// Submits one record through the batch route, for kinds without their own route. That route
     /// reports a rejection in the response body, with status 200.
     fn submit_line(&self, line: &[u8]) -> Result<Receipt, ClientError> {
-        let reply = in_turn(|| self.post(RECORDS, &[], "application/x-ndjson", line))?;
+        let reply = self.in_turn(|| self.post(RECORDS, &[], "application/x-ndjson", line))?;
         line_receipt(reply.taken()?)
     }
 
@@ -106,7 +106,7 @@ impl NodeClient {
                 .map(|it| envelope_json(it.envelope()))
                 .collect();
             let lines = lines.join(&b'\n');
-            let reply = in_turn(|| self.post(RECORDS, &[], "application/x-ndjson", &lines))?;
+            let reply = self.in_turn(|| self.post(RECORDS, &[], "application/x-ndjson", &lines))?;
             let mut results = serde_json::Deserializer::from_slice(reply.accepted()?);
             for _ in batch {
                 line_receipt(

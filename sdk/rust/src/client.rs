@@ -1,41 +1,49 @@
-//! Requests to one node.
+//! The client, its options, and its basic requests.
 //!
-//! A request is retried only if its method says so, since the caller knows what is safe to retry.
+//! A request goes to the same node again only if its method says so, since the caller knows what is
+//! safe to retry.
 
-use crate::retry::{self, Attempt, RetryPolicy};
-use crate::transport::{HttpTransport, unreached};
-use crate::{AccessKey, AnswerMark, ClientError, NodeReply, WriteSession, tls};
-use api_types::request::push_encoded;
-use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, RETRY_AFTER};
-use reqwest::{Method, RequestBuilder, Response};
-use serde_json::Value;
+use crate::failover::{KnownNodes, NodeWait, PROBE_WAIT, RequestSeries};
+use crate::notice::ClientCallback;
+use crate::request::{ANSWER_WAIT_MAX, NodeRequest, RequestRouting};
+use crate::transport::{BodyStream, HttpTransport};
+use crate::{AccessKey, AnswerMark, ClientError, ClientNotice, NodeReply, WriteSession, tls};
+use reqwest::RequestBuilder;
+use reqwest::header::{AUTHORIZATION, CONTENT_TYPE};
 use std::io::Read;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The retry policy for rate-limited requests.
-const TURNS: RetryPolicy = RetryPolicy {
-    attempts_max: 11,
-    wait_min: Duration::ZERO,
-    wait_max: Duration::from_secs(30),
-};
-/// Timeout for a node to start its response.
-const ANSWER_WAIT_MAX: Duration = Duration::from_secs(60);
-/// The slowest supported upload rate. A request's timeout grows with its body at this rate.
-const UPLOAD_BYTES_PER_SECOND_MIN: u64 = 16 * 1024;
-
-/// An HTTP client for a node's client or admin listener, or for a load balancer.
+/// An HTTP client for the client or admin listeners of a cluster's nodes, or for a load balancer.
 #[derive(Clone, Debug)]
 pub struct NodeClient {
-    transport: HttpTransport,
-    base: String,
-    key: Option<AccessKey>,
-    /// Timeout for a whole request, including its response body.
+    pub(crate) transport: HttpTransport,
+    pub(crate) nodes: Arc<KnownNodes>,
+    pub(crate) series: Arc<RequestSeries>,
+    /// The admin listener from which further nodes are learned.
+    pub(crate) admin: Option<Arc<Self>>,
+    pub(crate) key: Option<AccessKey>,
+    pub(crate) on_mark: ClientCallback<AnswerMark>,
+    pub(crate) on_notice: ClientCallback<ClientNotice>,
+    pub(crate) transient: Option<Arc<dyn TransientNode>>,
+    /// Always [`PROBE_WAIT`], except in tests.
+    pub(crate) probe_wait: Duration,
+    /// Timeout for a whole request to one node, including its response body.
     deadline: Option<Duration>,
-    on_mark: fn(AnswerMark),
+    reads_current: bool,
     session: WriteSession,
-    transient: Option<Arc<dyn TransientNode>>,
+}
+
+/// How a client treats a streamed response that falls silent.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct StreamPatience {
+    /// The silence after which a read fails.
+    pub(crate) silence_max: Duration,
+    /// Whether silence is normal, as in an idle feed.
+    pub(crate) may_idle: bool,
+    /// Whether the caller can continue at another node.
+    pub(crate) is_resumable: bool,
 }
 
 /// A node whose address is valid only while it runs, such as one started for a local folder.
@@ -49,6 +57,8 @@ pub trait TransientNode: std::fmt::Debug + Send + Sync {
 
 impl NodeClient {
     /// A client of the node at `url`, like `http://127.0.0.1:18180`. Nothing is sent yet.
+    ///
+    /// With a comma-separated list of URLs, the client fails over between them.
     ///
     /// # Errors
     ///
@@ -64,18 +74,30 @@ impl NodeClient {
     ///
     /// Fails like [`NodeClient::new`], or if the CA certificates cannot be read.
     pub fn trusting(url: &str, authorities: Option<&Path>) -> Result<Self, ClientError> {
-        let base = url.trim_end_matches('/').to_owned();
-        let tls = match base.split_once("://") {
-            Some(("http", _)) => tls::trusting_nobody()?,
-            Some(("https", _)) => tls::trusting(authorities)?,
-            _ => return Err(ClientError::UnknownScheme { url: url.into() }),
+        let nodes = KnownNodes::parse(url);
+        let mut needs_tls = false;
+        for url in nodes.named() {
+            match url.split_once("://") {
+                Some(("http", _)) => {}
+                Some(("https", _)) => needs_tls = true,
+                _ => return Err(ClientError::UnknownScheme { url: url.clone() }),
+            }
+        }
+        let tls = match needs_tls {
+            true => tls::trusting(authorities)?,
+            false => tls::trusting_nobody()?,
         };
         Ok(Self {
             transport: HttpTransport::new(tls)?,
-            base,
+            nodes: Arc::new(nodes),
+            series: Arc::default(),
+            admin: None,
             key: None,
             deadline: None,
-            on_mark: drop,
+            on_mark: ClientCallback::new(drop),
+            on_notice: ClientCallback::new(drop),
+            probe_wait: PROBE_WAIT,
+            reads_current: false,
             session: WriteSession::default(),
             transient: None,
         })
@@ -88,10 +110,36 @@ impl NodeClient {
     ///
     /// Fails like [`NodeClient::new`] if the URL is not HTTP or HTTPS.
     pub fn with_deadline(url: &str, deadline: Duration) -> Result<Self, ClientError> {
-        Ok(Self {
+        Ok(Self::new(url)?.within(deadline))
+    }
+
+    /// Makes a request to a node time out unless the whole response arrives within `deadline`.
+    #[must_use]
+    pub fn within(self, deadline: Duration) -> Self {
+        Self {
             deadline: Some(deadline),
-            ..Self::new(url)?
-        })
+            ..self
+        }
+    }
+
+    /// Makes each read see all writes acknowledged before it, by any client, or else fail or be
+    /// reported to [`NodeClient::on_mark`]. Use this to read in order to write.
+    #[must_use]
+    pub fn reading_current(self) -> Self {
+        Self {
+            reads_current: true,
+            ..self
+        }
+    }
+
+    /// Lets the client fail over to the members that the admin listener `admin` lists. This has no
+    /// effect on the client of a [`TransientNode`].
+    #[must_use]
+    pub fn learning_from(self, admin: Self) -> Self {
+        Self {
+            admin: self.transient.is_none().then(|| Arc::new(admin)),
+            ..self
+        }
     }
 
     /// Sets the access key to send with each request; `None` sends no key.
@@ -122,24 +170,35 @@ impl NodeClient {
 
     /// Sets a callback for responses that are marked as stale or incomplete.
     #[must_use]
-    pub fn on_mark(self, on_mark: fn(AnswerMark)) -> Self {
-        Self { on_mark, ..self }
+    pub fn on_mark(self, on_mark: impl Fn(AnswerMark) + Send + Sync + 'static) -> Self {
+        Self {
+            on_mark: ClientCallback::new(on_mark),
+            ..self
+        }
+    }
+
+    /// Sets a callback for long waits and failovers. It must not block, or use a client.
+    #[must_use]
+    pub fn on_notice(self, on_notice: impl Fn(ClientNotice) + Send + Sync + 'static) -> Self {
+        Self {
+            on_notice: ClientCallback::new(on_notice),
+            ..self
+        }
     }
 
     /// Creates a client for another node of the cluster at `address`, with the same TLS settings.
     pub fn of_neighbour(&self, address: &str, deadline: Option<Duration>) -> Self {
-        let scheme = self
-            .base
-            .split_once("://")
-            .map_or("http", |(scheme, _)| scheme);
-        let key = self.key.clone().filter(|key| !key.is_local);
         Self {
-            base: format!("{scheme}://{address}"),
-            key,
             deadline,
             transient: None,
-            ..self.clone()
+            ..self.only_at(&self.nodes.url_of(address))
         }
+    }
+
+    /// Creates a client that never leaves the node now in use, for several requests about one node.
+    #[must_use]
+    pub fn pinned(&self) -> Self {
+        self.only_at(&self.nodes.current())
     }
 
     /// The value of the `Authorization` header, if the client has a key.
@@ -147,35 +206,15 @@ impl NodeClient {
         self.key.as_ref().map(AccessKey::header)
     }
 
-    /// The node's identity for display and storage: its URL, or the name of a [`TransientNode`].
+    /// The client's identity for display and storage: its first URL, or the name of a
+    /// [`TransientNode`]. A failover does not change it.
     pub fn url(&self) -> &str {
-        self.transient
-            .as_deref()
-            .map_or(self.address(), TransientNode::name)
+        self.name_of(self.address())
     }
 
-    /// The URL to which requests go, without a slash at the end.
+    /// The first URL that was named, without a slash at the end.
     pub fn address(&self) -> &str {
-        &self.base
-    }
-
-    /// Asks this admin listener for the cluster's members, and returns a client for each one's
-    /// client address. Empty if the request fails.
-    pub fn members(&self) -> Vec<Self> {
-        let cluster = self
-            .get("/v1/admin/cluster", &[])
-            .and_then(|reply| reply.taken())
-            .unwrap_or_default();
-        let members = cluster
-            .get("members")
-            .and_then(Value::as_array)
-            .cloned()
-            .unwrap_or_default();
-        members
-            .iter()
-            .filter_map(|member| member.pointer("/addresses/client")?.as_str())
-            .map(|address| self.of_neighbour(address, None))
-            .collect()
+        self.nodes.first()
     }
 
     /// Sends a GET request for `path` with these query parameters.
@@ -184,8 +223,7 @@ impl NodeClient {
     ///
     /// Returns a [`ClientError`] if no response arrives. An error status is not an error here.
     pub fn get(&self, path: &str, parameters: &[(&str, String)]) -> Result<NodeReply, ClientError> {
-        let request = self.request(Method::GET, path, parameters);
-        self.read(self.send(request, ANSWER_WAIT_MAX)?)
+        Ok(self.send(&NodeRequest::get(path, parameters))?.reply)
     }
 
     /// Like [`NodeClient::get`], but waits and retries if the key is rate-limited.
@@ -198,7 +236,7 @@ impl NodeClient {
         path: &str,
         parameters: &[(&str, String)],
     ) -> Result<NodeReply, ClientError> {
-        in_turn(|| self.get(path, parameters))
+        self.in_turn(|| self.get(path, parameters))
     }
 
     /// Like [`NodeClient::get_in_turn`], but also requests the names of authors.
@@ -226,11 +264,16 @@ impl NodeClient {
         path: &str,
         parameters: &[(&str, String)],
     ) -> Result<impl Read + use<>, ClientError> {
-        self.listen(path, parameters, Duration::MAX)
+        let patience = StreamPatience {
+            silence_max: Duration::MAX,
+            may_idle: false,
+            is_resumable: false,
+        };
+        self.open(path, parameters, patience)
     }
 
     /// Like [`NodeClient::stream`], for an endless body: reads fail once no data has arrived for
-    /// `silence`.
+    /// `silence`, or sooner if the node fails and another one is ready.
     ///
     /// # Errors
     ///
@@ -241,12 +284,12 @@ impl NodeClient {
         parameters: &[(&str, String)],
         silence: Duration,
     ) -> Result<impl Read + use<>, ClientError> {
-        let request = self.request(Method::GET, path, parameters);
-        let response = self.send(request, ANSWER_WAIT_MAX.min(silence))?;
-        if !response.status().is_success() {
-            return Err(self.read(response)?.refusal());
-        }
-        Ok(self.transport.stream(response, silence))
+        let patience = StreamPatience {
+            silence_max: silence,
+            may_idle: true,
+            is_resumable: true,
+        };
+        self.open(path, parameters, patience)
     }
 
     /// Sends `body` to `path` on the node as a POST request, with the content type `kind`.
@@ -261,101 +304,112 @@ impl NodeClient {
         kind: &str,
         body: &[u8],
     ) -> Result<NodeReply, ClientError> {
-        let request = self.request(Method::POST, path, parameters);
-        let request = request.header(CONTENT_TYPE, kind).body(body.to_vec());
-        let upload = Duration::from_secs(body.len() as u64 / UPLOAD_BYTES_PER_SECOND_MIN);
-        let reply = self.read(self.send(request, ANSWER_WAIT_MAX + upload)?)?;
+        let request = NodeRequest::post(path, parameters, kind, body);
+        let reply = self.send(&request)?.reply;
         self.session.note_receipts(&reply.body);
         Ok(reply)
     }
 
-    /// Posts a JSON request and waits for the response without the usual timeout.
+    /// Posts a JSON request and waits for the response for as long as the node is alive.
     ///
     /// # Errors
     ///
     /// Fails like [`NodeClient::post`] if no response arrives.
     pub fn post_and_wait(&self, path: &str, order: &[u8]) -> Result<NodeReply, ClientError> {
-        let request = self.request(Method::POST, path, &[]);
-        let request = request.header(CONTENT_TYPE, "application/json");
-        self.read(self.send(request.body(order.to_vec()), Duration::MAX)?)
+        let request = NodeRequest {
+            wait_max: Duration::MAX,
+            ..NodeRequest::post(path, &[], "application/json", order)
+        };
+        Ok(self.send(&request)?.reply)
     }
 
-    fn request(&self, method: Method, path: &str, parameters: &[(&str, String)]) -> RequestBuilder {
-        let mut url = format!("{}{path}", self.base);
-        for (name, value) in parameters {
-            url.push(if url.contains('?') { '&' } else { '?' });
-            push_encoded(name, &mut url);
-            url.push('=');
-            push_encoded(value, &mut url);
-        }
-        let mut request = self.transport.http.request(method, url);
-        if let Some(key) = &self.key {
+    pub(crate) fn open(
+        &self,
+        path: &str,
+        parameters: &[(&str, String)],
+        patience: StreamPatience,
+    ) -> Result<BodyStream, ClientError> {
+        let request = NodeRequest {
+            wait_max: ANSWER_WAIT_MAX.min(patience.silence_max),
+            is_streamed: true,
+            ..NodeRequest::get(path, parameters)
+        };
+        let response = self.send(&request)?;
+        let Some(body) = response.unread else {
+            return Err(response.reply.refusal());
+        };
+        let may_leave = patience.is_resumable && request.routing() == RequestRouting::Repeatable;
+        let wait = NodeWait {
+            awaited: format!("continue {}", request.name()),
+            may_idle: patience.may_idle,
+            tried: may_leave.then(|| vec![response.url.clone()]),
+            url: response.url,
+        };
+        Ok(BodyStream::new(
+            self.clone(),
+            body,
+            wait,
+            patience.silence_max,
+        ))
+    }
+
+    /// Addresses a request to the node at `url`, and adds this client's headers.
+    pub(crate) fn addressed(&self, url: &str, request: &NodeRequest) -> RequestBuilder {
+        let target = format!("{url}{}", request.target);
+        let mut built = self.transport.http.request(request.method.clone(), target);
+        if let Some(key) = self.key_for(url) {
             // This replaces a password in the URL.
             let value = key.header().parse().map(|value| (AUTHORIZATION, value));
-            request = request.headers(value.into_iter().collect());
+            built = built.headers(value.into_iter().collect());
         }
         if let Some(token) = self.session.token() {
-            request = request.header(api_types::WRITE_TOKEN, token);
+            built = built.header(api_types::WRITE_TOKEN, token);
+        }
+        if self.must_be_current(request) {
+            built = built.header(api_types::READ_HEADER, api_types::READ_CURRENT);
+        }
+        if let Some(content) = &request.content {
+            built = built.header(CONTENT_TYPE, &content.media_type);
+            built = built.body(content.bytes.clone());
         }
         if let Some(deadline) = self.deadline {
-            request = request.timeout(deadline);
+            built = built.timeout(deadline);
         }
-        request
+        built
     }
 
-    fn send(&self, request: RequestBuilder, wait_max: Duration) -> Result<Response, ClientError> {
-        if self
-            .transient
-            .as_ref()
-            .is_some_and(|node| !node.is_running())
-        {
-            return Err(ClientError::NoAnswer {
-                url: self.url().to_owned(),
-                source: "the node has stopped".into(),
-            });
-        }
-        let response = self.transport.send(request, wait_max);
-        let response = response.map_err(|cause| unreached(&self.base, cause))?;
-        let headers = response.headers();
-        if headers.contains_key(api_types::MAY_BE_INCOMPLETE) {
-            (self.on_mark)(AnswerMark::MayBeIncomplete);
-        }
-        if headers.contains_key(api_types::STALE) && response.status().is_success() {
-            (self.on_mark)(AnswerMark::Stale);
-        }
-        Ok(response)
+    pub(crate) fn must_be_current(&self, request: &NodeRequest) -> bool {
+        self.reads_current && request.reads_records()
     }
 
-    fn read(&self, response: Response) -> Result<NodeReply, ClientError> {
-        let status = response.status().as_u16();
-        let retry_after = response.headers().get(RETRY_AFTER);
-        let seconds = retry_after.and_then(|value| value.to_str().ok()?.parse().ok());
-        let body = self.transport.read(response);
-        Ok(NodeReply {
-            status,
-            retry_after: seconds.map(Duration::from_secs),
-            body: body.map_err(|cause| unreached(&self.base, cause))?,
-        })
+    /// The key to send to `url`. A machine token goes only to the first node.
+    pub(crate) fn key_for(&self, url: &str) -> Option<&AccessKey> {
+        (self.key.as_ref()).filter(|key| !key.is_local || url == self.address())
     }
-}
 
-/// Sends a request, and retries it after `Retry-After` while it is rate-limited. The request must
-/// be safe to repeat.
-///
-/// # Errors
-///
-/// Returns the error of the last attempt, if it got no response.
-pub fn in_turn(
-    send: impl Fn() -> Result<NodeReply, ClientError>,
-) -> Result<NodeReply, ClientError> {
-    TURNS.run(retry::sleep, || match send() {
-        Ok(
-            reply @ NodeReply {
-                status: 429,
-                retry_after: wait @ Some(_),
-                ..
-            },
-        ) => Attempt::failed(Ok(reply), wait),
-        reply => Attempt::Final(reply),
-    })
+    /// Creates a client of the same named nodes, whose failovers do not affect this one.
+    pub(crate) fn detached(&self) -> Self {
+        let mut client = self.clone();
+        client.nodes = Arc::new(KnownNodes::parse(&self.nodes.named().join(",")));
+        client
+    }
+
+    pub(crate) fn only_at(&self, url: &str) -> Self {
+        Self {
+            nodes: Arc::new(KnownNodes::parse(url)),
+            admin: None,
+            key: self.key_for(url).cloned(),
+            ..self.clone()
+        }
+    }
+
+    /// The name of the node at `url` in messages.
+    pub(crate) fn name_of<'a>(&'a self, url: &'a str) -> &'a str {
+        self.transient.as_deref().map_or(url, TransientNode::name)
+    }
+
+    pub(crate) fn report_wait(&self, url: &str, awaited: String) {
+        let node = self.name_of(url).to_owned();
+        self.on_notice.call(ClientNotice::Waiting { node, awaited });
+    }
 }

@@ -145,6 +145,20 @@ impl ClientError {
         matches!(self, Self::Problem { status: status @ 400..500, .. } if !is_transient(*status))
             || matches!(self, Self::AmbiguousPeriod { .. } | Self::InvalidAct(_))
     }
+
+    /// True if the request certainly did not reach the node.
+    pub(crate) fn is_unsent(&self) -> bool {
+        matches!(
+            self,
+            Self::UnknownHost { .. } | Self::NoListener { .. } | Self::Untrusted { .. }
+        )
+    }
+
+    /// The message, followed by that of its cause.
+    pub(crate) fn with_cause(&self) -> String {
+        let cause = std::error::Error::source(self);
+        cause.map_or_else(|| self.to_string(), |cause| format!("{self}: {cause}"))
+    }
 }
 
 /// True if a request that got this status may succeed on a retry.

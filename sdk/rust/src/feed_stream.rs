@@ -5,10 +5,13 @@
 use super::NodeClient;
 use super::retry::{self, Attempt, RetryPolicy};
 use crate::ClientError;
+use crate::client::StreamPatience;
 use serde_json::Value;
+use std::borrow::Cow;
 use std::collections::{BTreeSet, VecDeque};
 use std::io::{BufRead, BufReader};
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// How many recent record ids are kept for deduplication.
 const REMEMBERED_MAX: usize = 65_536;
@@ -33,9 +36,7 @@ pub enum FeedEvent<'a> {
 /// A resumable reader of a node's feed.
 #[derive(Debug)]
 pub struct FeedStream<'a> {
-    client: &'a NodeClient,
-    /// A client of the admin listener, used to discover other nodes for failover.
-    admin: &'a NodeClient,
+    client: Cow<'a, NodeClient>,
     path: &'static str,
     /// Whether a feed of table changes has yet to catch up. Unused for a feed of records.
     is_behind: bool,
@@ -46,20 +47,24 @@ pub struct FeedStream<'a> {
     /// The position from which the feed resumes.
     pub cursor: String,
     lines: u64,
+    /// When the feed last delivered a record or a change, or was known to be up to date.
+    advanced_at: Instant,
     ids: BTreeSet<String>,
     order: VecDeque<String>,
 }
 
 /// How one connection to a node's feed ended.
 enum FeedEnding {
-    /// The node ended the response normally.
+    /// The feed has caught up, and is not followed.
     Whole,
-    /// The connection failed or was interrupted.
-    Broken(ClientError),
+    /// No node opened the feed.
+    Unopened(ClientError),
+    /// The node at `url` stopped sending too early.
+    Broken { url: String, failure: ClientError },
 }
 
 impl<'a> FeedStream<'a> {
-    /// Creates a feed that starts at `cursor`. Nothing is sent yet.
+    /// Like [`FeedStream::of`], but also fails over to the members that `admin` lists.
     pub fn new(
         client: &'a NodeClient,
         admin: &'a NodeClient,
@@ -68,8 +73,21 @@ impl<'a> FeedStream<'a> {
         follow: bool,
     ) -> Self {
         Self {
-            client,
-            admin,
+            client: Cow::Owned(client.detached().learning_from(admin.clone())),
+            ..Self::of(client, filters, cursor, follow)
+        }
+    }
+
+    /// Creates a feed that starts at `cursor`, and uses the nodes of `client`. Nothing is sent yet.
+    pub fn of(
+        client: &'a NodeClient,
+        filters: Vec<(&'static str, String)>,
+        cursor: String,
+        follow: bool,
+    ) -> Self {
+        Self {
+            client: Cow::Borrowed(client),
+            advanced_at: Instant::now(),
             path: "/v1/feed",
             is_behind: false,
             filters,
@@ -102,27 +120,27 @@ impl<'a> FeedStream<'a> {
         &mut self,
         mut take: impl FnMut(FeedEvent<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
-        let mut nodes = vec![self.client.clone()];
-        let mut at = 0;
+        self.advanced_at = Instant::now();
         let mut retries = RETRIES;
         if self.follow {
             retries.attempts_max = u32::MAX;
         }
         retries.run(retry::sleep, || {
             let before = self.lines;
-            let failure = match self.listen(nodes.get(at).unwrap_or(self.client), &mut take) {
+            let failure = match self.listen(&mut take) {
                 Err(failure) => return Attempt::Final(Err(failure)),
-                Ok(FeedEnding::Whole) if !self.follow && !self.is_behind => {
-                    return Attempt::Final(Ok(()));
+                Ok(FeedEnding::Whole) => return Attempt::Final(Ok(())),
+                Ok(FeedEnding::Unopened(failure)) => {
+                    self.report_stall(&format!("open the feed: {}", failure.with_cause()));
+                    failure
                 }
-                Ok(FeedEnding::Whole) => ClientError::FeedEnded,
-                Ok(FeedEnding::Broken(failure)) => failure,
+                Ok(FeedEnding::Broken { url, failure }) => {
+                    if !self.client.leave(&url, failure.with_cause()) {
+                        self.report_stall(&format!("resume the feed: {}", failure.with_cause()));
+                    }
+                    failure
+                }
             };
-            if nodes.len() == 1 {
-                let members = self.admin.members().into_iter();
-                nodes.extend(members.filter(|node| node.url() != self.client.url()));
-            }
-            at = (at + 1) % nodes.len();
             Attempt::Retry {
                 outcome: Err(failure.into()),
                 made_progress: self.lines > before,
@@ -134,28 +152,49 @@ impl<'a> FeedStream<'a> {
     /// Reads the feed from one node until the connection ends, calling `take` for each event.
     fn listen<E: From<ClientError>>(
         &mut self,
-        node: &NodeClient,
         take: &mut impl FnMut(FeedEvent<'_>) -> Result<(), E>,
     ) -> Result<FeedEnding, E> {
-        let lines = match node.listen(self.path, &self.parameters(), SILENCE_MAX) {
-            Ok(lines) => BufReader::new(lines),
-            Err(error) if error.is_refusal() => return Err(error.into()),
-            Err(error) => return Ok(FeedEnding::Broken(error)),
+        let patience = StreamPatience {
+            silence_max: SILENCE_MAX,
+            may_idle: self.follow,
+            is_resumable: true,
         };
-        for line in lines.lines() {
+        let body = match self.client.open(self.path, &self.parameters(), patience) {
+            Ok(body) => body,
+            Err(error) if error.is_refusal() => return Err(error.into()),
+            Err(error) => return Ok(FeedEnding::Unopened(error)),
+        };
+        // The admin listener usually dies with the node, so it must be asked before that.
+        self.client.learn_members();
+        let url = body.url.clone();
+        for line in BufReader::new(body).lines() {
             match line {
                 // A node sends an empty line after every ten idle seconds.
                 Ok(line) if line.is_empty() => take(FeedEvent::Silence)?,
                 Ok(line) => self.line(&line, take)?,
                 Err(error) => {
-                    return Ok(FeedEnding::Broken(ClientError::FeedBroken {
-                        url: node.url().to_owned(),
+                    let failure = ClientError::FeedBroken {
+                        url: self.client.name_of(&url).to_owned(),
                         source: error.into(),
-                    }));
+                    };
+                    return Ok(FeedEnding::Broken { url, failure });
                 }
             }
+            if self.is_behind {
+                self.report_stall("catch up with the latest writes");
+            }
+        }
+        if self.follow || self.is_behind {
+            let failure = ClientError::FeedEnded;
+            return Ok(FeedEnding::Broken { url, failure });
         }
         Ok(FeedEnding::Whole)
+    }
+
+    fn report_stall(&self, awaited: &str) {
+        if self.client.is_worth_reporting(self.advanced_at.elapsed()) {
+            (self.client).report_wait(&self.client.nodes.current(), awaited.to_owned());
+        }
     }
 
     fn parameters(&self) -> Vec<(&'static str, String)> {
@@ -189,7 +228,11 @@ impl<'a> FeedStream<'a> {
         if id.is_some_and(|id| !self.remember(id)) {
             return Ok(());
         }
-        take(FeedEvent::Line(line, &value))
+        take(FeedEvent::Line(line, &value))?;
+        if !self.is_behind || value.pointer("/changes/0").is_some() {
+            self.advanced_at = Instant::now();
+        }
+        Ok(())
     }
 
     /// Remembers a record id, and returns true if it is new.

@@ -15,7 +15,7 @@ const OLDER_NODE: &str = ". The node may run an earlier release than this client
 pub enum AnswerMark {
     /// The response may be missing lost records, or this client's writes on unreachable nodes.
     MayBeIncomplete,
-    /// The node's zone is cut off from the others.
+    /// The response may lack recent writes: a replica lags, or the node's zone is cut off.
     Stale,
 }
 

@@ -2,10 +2,11 @@
 //! clients in the process.
 
 use crate::error::Cause;
-use crate::{ClientError, tls};
+use crate::failover::NodeWait;
+use crate::{ClientError, NodeClient, tls};
 use bytes::{Buf as _, Bytes};
 use reqwest::redirect::Policy;
-use reqwest::{Client, RequestBuilder, Response};
+use reqwest::{Client, Response};
 use rustls::ClientConfig;
 use std::error::Error;
 use std::io::{self, Read};
@@ -13,6 +14,7 @@ use std::sync::LazyLock;
 use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::mpsc;
+use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 /// Maximum size of a response body that is held in memory.
@@ -36,7 +38,7 @@ static RUNTIME: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
 #[derive(Clone, Debug)]
 pub(crate) struct HttpTransport {
     pub(crate) http: Client,
-    runtime: &'static Runtime,
+    pub(crate) runtime: &'static Runtime,
 }
 
 impl HttpTransport {
@@ -56,20 +58,12 @@ impl HttpTransport {
         Ok(Self { http, runtime })
     }
 
-    /// Sends a request, and waits at most `wait_max` for its response to begin.
-    pub(crate) fn send(
-        &self,
-        request: RequestBuilder,
-        wait_max: Duration,
-    ) -> Result<Response, Cause> {
-        self.runtime
-            .block_on(async { within(wait_max, request.send()).await })
-    }
-
     /// Reads a whole HTTP response body, failing if it exceeds `ANSWER_BYTES_MAX`.
-    pub(crate) fn read(&self, mut response: Response) -> Result<Vec<u8>, Cause> {
-        // Read on the connection's thread, to avoid a thread switch for each chunk.
-        let body = self.runtime.spawn(async move {
+    pub(crate) async fn read(&self, mut response: Response) -> Result<Vec<u8>, Cause> {
+        // Read on the connection's thread, to avoid a thread switch for each chunk. The set ends
+        // its task if the node is given up meanwhile.
+        let mut reading = JoinSet::<Result<Vec<u8>, Cause>>::new();
+        reading.spawn(async move {
             let mut body = Vec::new();
             while let Some(part) = response.chunk().await.map_err(without_url)? {
                 if body.len() + part.len() > ANSWER_BYTES_MAX {
@@ -79,18 +73,37 @@ impl HttpTransport {
             }
             Ok(body)
         });
-        self.runtime.block_on(body)?
+        reading.join_next().await.ok_or("the reader has ended")??
     }
+}
 
-    /// Streams a response body. A read fails once no data has arrived for `silence_max`.
-    pub(crate) fn stream(&self, mut response: Response, silence_max: Duration) -> BodyStream {
+/// A streamed response body. Dropping it before its end closes the connection.
+pub(crate) struct BodyStream {
+    /// The node that sends the body.
+    pub(crate) url: String,
+    parts: mpsc::Receiver<Result<Option<Bytes>, Cause>>,
+    /// The unread rest of the current chunk; `None` once the body is complete.
+    part: Option<Bytes>,
+}
+
+impl BodyStream {
+    /// Streams a body. A read fails once no data has arrived for `silence_max`, or the client's
+    /// watchdog gives the node up.
+    pub(crate) fn new(
+        client: NodeClient,
+        mut response: Response,
+        wait: NodeWait,
+        silence_max: Duration,
+    ) -> Self {
         let (sender, parts) = mpsc::channel(PARTS_AHEAD_MAX);
-        self.runtime.spawn(async move {
+        let url = wait.url.clone();
+        let runtime = client.transport.runtime;
+        runtime.spawn(async move {
             loop {
                 let part = tokio::select! {
                     biased;
                     () = sender.closed() => return,
-                    part = within(silence_max, response.chunk()) => part,
+                    part = client.watched(&wait, within(silence_max, response.chunk())) => part,
                 };
                 let is_last = !matches!(part, Ok(Some(_)));
                 if sender.send(part).await.is_err() || is_last {
@@ -98,18 +111,12 @@ impl HttpTransport {
                 }
             }
         });
-        BodyStream {
+        Self {
+            url,
             parts,
             part: Some(Bytes::new()),
         }
     }
-}
-
-/// A streamed response body. Dropping it before its end closes the connection.
-pub(crate) struct BodyStream {
-    parts: mpsc::Receiver<Result<Option<Bytes>, Cause>>,
-    /// The unread rest of the current chunk; `None` once the body is complete.
-    part: Option<Bytes>,
 }
 
 impl Read for BodyStream {
@@ -172,7 +179,7 @@ fn cause_of<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a (dyn Error + 'st
     }
 }
 
-async fn within<T>(
+pub(crate) async fn within<T>(
     wait_max: Duration,
     step: impl Future<Output = reqwest::Result<T>>,
 ) -> Result<T, Cause> {
