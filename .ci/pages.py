@@ -43,6 +43,7 @@ EXAMPLE = re.compile(
 )
 # What differs from run to run, and what stands for it in a comparison.
 MASKS = (
+    (r"(?m)^Waiting for .*\n", ""),
     (r"\b[0-9a-f]{16,}\b|\b[0-9a-f]{8}(?:…|\b)", "ID"),
     (r"\b\d{13}(?:\.\d+)?\b", "TIME"),
     (r"\d{4}-\d\d-\d\d(?:T[\d:.]+Z| \((?:now|[^()]* ago)\))", "TIME"),

@@ -35,6 +35,7 @@ mod erased_bytes;
 mod erasure;
 mod evidence;
 mod exports;
+mod failover;
 mod faults;
 mod faulty_network;
 mod feed;

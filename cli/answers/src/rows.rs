@@ -279,8 +279,6 @@ fn moment(time: Timestamp) -> Option<String> {
 
 /// Returns warnings about data that a page's rows lack.
 fn missing(meta: &Meta) -> impl Iterator<Item = String> {
-    let old =
-        (meta.stale || meta.freshness_ms.is_none()).then(|| "the rows may be stale".to_owned());
     let warning = |count: usize, what: &str| {
         (count > 0).then(|| format!("{} {what}: see --json", counted(count as u64, "question")))
     };
@@ -290,8 +288,5 @@ fn missing(meta: &Meta) -> impl Iterator<Item = String> {
     let lost = meta
         .may_be_incomplete
         .then(|| terminal::connection::INCOMPLETE.to_owned());
-    [lost, old, damaged, abridged]
-        .into_iter()
-        .flatten()
-        .chain(more)
+    [lost, damaged, abridged].into_iter().flatten().chain(more)
 }

@@ -47,7 +47,6 @@ pub struct QuestionSurvey<'a> {
     pub agents: BTreeMap<String, String>,
     /// True if any page was marked `may_be_incomplete`.
     pub may_be_incomplete: bool,
-    may_be_stale: bool,
     damaged: u64,
     abridged: u64,
 }
@@ -76,7 +75,6 @@ impl<'a> QuestionSurvey<'a> {
             sources: BTreeMap::new(),
             agents: BTreeMap::new(),
             may_be_incomplete: false,
-            may_be_stale: false,
             damaged: 0,
             abridged: 0,
         }
@@ -165,7 +163,6 @@ impl<'a> QuestionSurvey<'a> {
 
     fn note(&mut self, meta: &mut Meta) {
         self.may_be_incomplete |= meta.may_be_incomplete;
-        self.may_be_stale |= meta.stale || meta.freshness_ms.is_none();
         if self.sources.len() + self.agents.len() < NAMES_MAX {
             self.sources.append(&mut meta.sources);
             self.agents.append(&mut meta.agents);
@@ -179,7 +176,6 @@ impl<'a> QuestionSurvey<'a> {
         };
         let warnings = [
             self.may_be_incomplete.then(|| INCOMPLETE.to_owned()),
-            self.may_be_stale.then(|| "This may be stale.".to_owned()),
             some(self.damaged, "left out because of damaged claims."),
             some(self.abridged, "answered from the newest claims alone."),
         ];

@@ -129,7 +129,7 @@ impl ShowOptions<'_, '_> {
     /// Prints warnings if the answer may be incomplete, or its age is unknown.
     pub(crate) fn age(&mut self, meta: &Meta) -> io::Result<()> {
         warn_of_loss(self.console, meta.may_be_incomplete)?;
-        // The client has already warned if the zone is cut off.
+        // The client has already warned of an answer that is marked `stale`.
         if meta.freshness_ms.is_some() || meta.stale {
             return Ok(());
         }

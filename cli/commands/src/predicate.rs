@@ -72,6 +72,13 @@ pub struct SetPredicate {
 }
 
 impl PredicateCommand {
+    pub(crate) fn only_reads(&self) -> bool {
+        matches!(
+            self,
+            Self::List { .. } | Self::Rule(RuleCommand::List | RuleCommand::Export)
+        )
+    }
+
     /// Defines or lists predicates, or runs a `rule` subcommand.
     ///
     /// # Errors

@@ -31,6 +31,7 @@ use axum::http::request::Parts;
 use call::{SubjectLocks, ToolCall};
 use client_key::{KEY_HINT, client_key};
 use host::clock::SystemClock;
+use notes::MarkNotes;
 use rmcp::model::{
     CacheScope, CallToolRequestParams, CallToolResponse, CallToolResult, ContentBlock,
     Implementation, JsonObject, ListToolsResult, PaginatedRequestParams, ServerCapabilities,
@@ -166,12 +167,13 @@ impl AgentMemory {
         headers: &HeaderMap,
     ) -> Result<String, CommandFailure> {
         let arguments = ToolArguments::checked(tool.fields, given)?;
+        let notes = MarkNotes::default();
         let call = ToolCall {
-            client: self.client(headers)?,
+            client: notes.collect_from(self.client(headers)?),
             names: KeyFolder::new(&self.keys, true).names(),
             memory: self,
         };
-        (tool.run)(&call, &arguments)
+        (tool.run)(&call, &arguments).map(|answer| notes.append_to(answer))
     }
 
     /// Creates the client for one call. A shared server never uses the machine token or a login key
@@ -248,10 +250,15 @@ impl ServerHandler for AgentMemory {
     }
 }
 
-/// Warns if no node responds. The server starts anyway, since the node may come up later; until
-/// then, each tool reports the error.
+/// Learns the members, or warns if no node responds. The server starts anyway, since the node may
+/// come up later; until then, each tool reports the error.
 async fn probe(connect: ClientSource) {
-    let ask = move || Ok::<_, CommandFailure>(connect()?.with_key(None).get("/v1/health", &[])?);
+    let ask = move || {
+        let client = connect()?.with_key(None);
+        client.get("/v1/health", &[])?;
+        client.learn_members();
+        Ok::<_, CommandFailure>(())
+    };
     let answer = tokio::time::timeout(PROBE_WAIT_MAX, blocking(ask));
     if let Ok(Ok(Err(failure))) = answer.await {
         warn(&failure.to_string());

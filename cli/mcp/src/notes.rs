@@ -1,6 +1,10 @@
 //! The notes that follow an answer: the next page's cursor, and warnings.
 
 use api_types::answer::Meta;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
+use stemedb_client::{AnswerMark, NodeClient};
+use terminal::connection::STALE_TABLE;
 use terminal::escaping::harmless;
 
 /// The note for an answer that is marked `may_be_incomplete`.
@@ -8,6 +12,30 @@ pub(super) const INCOMPLETE: &str = "This may be incomplete: records are lost or
 /// The note for when the text index lacks acknowledged writes.
 pub(super) const INDEX_BEHIND: &str =
     "The index is behind, so the latest claims may be missing: `ask` has them.";
+
+/// The notes for the marks on all responses of one tool call.
+#[derive(Clone, Default)]
+pub(super) struct MarkNotes(Arc<Mutex<BTreeSet<&'static str>>>);
+
+impl MarkNotes {
+    /// Makes `client` report its marks here.
+    pub(super) fn collect_from(&self, client: NodeClient) -> NodeClient {
+        let notes = Arc::clone(&self.0);
+        client.on_mark(move |mark| {
+            host::lock(&notes).insert(match mark {
+                AnswerMark::MayBeIncomplete => INCOMPLETE,
+                AnswerMark::Stale => STALE_TABLE,
+            });
+        })
+    }
+
+    /// Appends the notes that `answer` does not have yet.
+    pub(super) fn append_to(&self, answer: String) -> String {
+        let mut notes = host::lock(&self.0).clone();
+        notes.retain(|note| answer.lines().all(|line| line != *note));
+        with_notes(answer, notes.into_iter().map(str::to_owned))
+    }
+}
 
 /// The note that explains how to get the next page, if there is one.
 pub(super) fn more(cursor: Option<&str>) -> Option<String> {
@@ -18,10 +46,6 @@ pub(super) fn more(cursor: Option<&str>) -> Option<String> {
 pub(super) fn warnings(meta: &Meta) -> impl Iterator<Item = String> {
     let warnings = [
         (meta.may_be_incomplete, INCOMPLETE),
-        (
-            meta.stale,
-            "The latest claims may be missing: a zone is cut off.",
-        ),
         (
             !meta.damaged.is_empty(),
             "Some claims are left out because they are damaged.",

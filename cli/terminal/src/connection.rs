@@ -3,10 +3,12 @@
 
 use crate::console::tell;
 use crate::failure::CommandFailure;
+use crate::waiting::tell_sparingly;
 use clap::Args;
 use host::outside::{OutsideVariables, read_secret};
 use std::path::{Path, PathBuf};
 use std::sync::{LazyLock, Once};
+use stemedb_client::api_types::answer::CountedGap;
 use stemedb_client::{
     AccessKey, AnswerMark, CertificateFault, ClientError, NodeClient, WriteSession,
 };
@@ -20,11 +22,13 @@ pub const MACHINE_HINT: &str = "An operator on a node's machine needs no key: se
 /// The warning for an answer that is marked `may_be_incomplete`.
 pub const INCOMPLETE: &str =
     "This may be incomplete: records are lost or out of reach; see `stemedb status`.";
+/// The warning among `TableMeta::warnings` that repeats a client's [`AnswerMark::Stale`].
+pub const STALE_TABLE: &str = "This may be stale.";
 
 /// Which node to talk to.
 #[derive(Clone, Debug, Args)]
 pub struct NodeArguments {
-    /// Node or ./folder
+    /// URL,… or ./folder
     // Needs a distinct clap id, because `source` has its own --url for the source's address.
     #[arg(
         id = "node_url",
@@ -49,6 +53,10 @@ pub struct NodeArguments {
     )]
     #[arg(default_value = "http://127.0.0.1:18181")]
     pub admin_url: String,
+    /// True if the user named a node but no admin listener. The default one may then belong to
+    /// anybody, so it is not asked for the cluster's members.
+    #[arg(skip)]
+    pub is_admin_unrelated: bool,
     /// CA certificates (PEM) to trust, not the system's
     #[arg(
         long,
@@ -70,12 +78,14 @@ pub struct NodeArguments {
 }
 
 impl NodeArguments {
-    /// Creates a client for `url` without a key. It warns about stale or incomplete responses.
+    /// Creates a client for `url` without a key. It reports long waits and failovers, and warns
+    /// about stale or incomplete responses.
     pub fn client(&self, url: &str) -> Result<NodeClient, CommandFailure> {
         // Each step of a command reads what the steps before it wrote.
         static SESSION: LazyLock<WriteSession> = LazyLock::new(WriteSession::default);
         let client = NodeClient::trusting(url, self.ca.as_deref())?;
-        Ok(client.in_session(SESSION.clone()).on_mark(warn_once))
+        let client = client.on_mark(warn_once).on_notice(tell_sparingly);
+        Ok(client.in_session(SESSION.clone()))
     }
 
     /// The key in the named file or in the environment, if there is one.
@@ -88,6 +98,18 @@ impl NodeArguments {
         };
         Ok(given.map(|text| text.parse()).transpose()?)
     }
+}
+
+/// Fails if a list omits damaged claims, for commands that would act on their absence.
+pub fn refuse_damaged(gaps: &[CountedGap]) -> Result<(), CommandFailure> {
+    let damaged = gaps.iter().find(|gap| gap.reason == "damaged");
+    damaged.map_or(Ok(()), |_| Err(damaged_claims()))
+}
+
+/// The failure of a command that needs claims which the node cannot read.
+pub fn damaged_claims() -> CommandFailure {
+    let why = "this change depends on claims that are damaged; see `stemedb status`";
+    CommandFailure::Failed(why.to_owned())
 }
 
 impl From<ClientError> for CommandFailure {
@@ -157,11 +179,11 @@ fn remedy(fault: CertificateFault) -> &'static str {
 
 fn warn_once(mark: AnswerMark) {
     static LOSS: Once = Once::new();
-    static CUT_OFF: Once = Once::new();
+    static STALE: Once = Once::new();
     match mark {
         AnswerMark::MayBeIncomplete => LOSS.call_once(|| tell(INCOMPLETE)),
-        AnswerMark::Stale => CUT_OFF.call_once(|| {
-            tell("Answers may be stale: this node's zone is cut off from the others.");
+        AnswerMark::Stale => STALE.call_once(|| {
+            tell("Answers may be stale: a node lags or is cut off; see `stemedb status`.");
         }),
     }
 }

@@ -39,6 +39,17 @@ fn page(subjects: &[&str], cursor: Option<&str>, is_behind: bool) -> Value {
 }
 
 #[test]
+fn a_result_says_that_it_may_be_stale() {
+    let script = |_: &str| {
+        let mut page = page(&["a://1"], None, false);
+        page["meta"]["freshness_ms"] = Value::Null;
+        page
+    };
+    let (said, _) = told("search", &json!({"words": "one"}), script);
+    assert!(said.ends_with("\nThis may be stale."), "{said}");
+}
+
+#[test]
 fn a_search_fills_its_answer_from_short_pages() {
     let script = |asked: &str| match asked.split_once("cursor=").map(|(_, it)| &it[..1]) {
         None => page(&["a://1"], Some("b"), false),

@@ -21,9 +21,14 @@ impl NodeFolder {
         std::fs::write(self.folder.path().join(name), content).unwrap();
     }
 
-    /// Runs a command line, split at `|` if it contains one and at spaces otherwise.
+    /// Runs a command line, split at `|` if it contains one and at spaces otherwise. Notices of
+    /// waits are left out, since they depend on the machine's load.
     pub fn output(&self, line: &str) -> Output {
-        self.command(line).output().unwrap()
+        let mut output = self.command(line).output().unwrap();
+        let lines = output.stderr.split_inclusive(|byte| *byte == b'\n');
+        let kept = lines.filter(|line| !line.starts_with(b"Waiting for "));
+        output.stderr = kept.flatten().copied().collect();
+        output
     }
 
     /// Runs a command that must succeed, with `input` on stdin, and returns its stdout.

@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use stemedb_client::NodeClient;
 use stemedb_client::whole_answer::whole_query;
+use terminal::connection::damaged_claims;
 use terminal::failure::CommandFailure;
 
 /// Maximum concurrent requests when fetching an agent's stored claims.
@@ -72,7 +73,7 @@ impl AgentQuestion<'_> {
             ("agent", self.agent.to_string()),
             ("valid_at", "any".to_owned()),
         ];
-        Ok(known_claims(&whole_query(client, &parameters)?))
+        Ok(known_claims(&undamaged_page(client, &parameters)?))
     }
 }
 
@@ -92,7 +93,7 @@ pub(crate) fn confirmed_claims(
             ("valid_at", "any".to_owned()),
         ];
         parameters.extend(cursor.map(|it| ("cursor", it)));
-        let page = whole_query(client, &parameters)?;
+        let page = undamaged_page(client, &parameters)?;
         for answer in &page.result.answers {
             let excluded = answer.excluded().iter().map(|it| &it.claim);
             let claims = answer.candidates().iter().chain(excluded);
@@ -103,6 +104,17 @@ pub(crate) fn confirmed_claims(
         if cursor.is_none() {
             return Ok(confirmed);
         }
+    }
+}
+
+fn undamaged_page(
+    client: &NodeClient,
+    parameters: &[(&str, String)],
+) -> Result<QueryAnswer, CommandFailure> {
+    let page = whole_query(client, parameters)?;
+    match page.meta.damaged.is_empty() {
+        true => Ok(page),
+        false => Err(damaged_claims()),
     }
 }
 

@@ -8,6 +8,7 @@ use super::lock;
 use super::report::{ImportReport, RefusedLine};
 use super::stated::{SourceQuestion, StatedClaim};
 use super::stated_questions::StatedQuestions;
+use host::clock::{NodeClock as _, SystemClock};
 use host::stop::StopRequest;
 use model::{Assertion, InputRefusal, RecordBody};
 use serde::Deserialize;
@@ -103,6 +104,14 @@ impl TakenLines {
     }
 }
 
+/// The first attempt to send a batch. If its response is lost, it may still have stored records.
+/// The next attempt finds that they exist, but they are this import's, and an undo must know them.
+struct FirstAttempt {
+    node: NodeClient,
+    wall_ms: u64,
+    is_over: bool,
+}
+
 /// The node's response for one line.
 enum LineOutcome {
     Created,
@@ -131,17 +140,38 @@ impl BatchSender<'_> {
         if pending.is_empty() {
             return Ok(());
         }
+        let mut first = FirstAttempt {
+            node: self.client.pinned(),
+            wall_ms: SystemClock::start().wall_ms(),
+            is_over: false,
+        };
         let mut is_stopped = false;
         let wait = |time| {
             is_stopped = !self.stop.wait(time);
             !is_stopped
         };
-        let sent = RETRIES.run(wait, || self.send(&mut pending));
+        let reason = |sent: &Result<(), CommandFailure>| {
+            sent.as_ref()
+                .err()
+                .map(ToString::to_string)
+                .unwrap_or_default()
+        };
+        let sent = (self.client).retrying(
+            RETRIES,
+            wait,
+            || self.send(&mut pending, &mut first),
+            reason,
+        );
         if is_stopped { Ok(()) } else { sent }
     }
 
     /// Sends the lines once, and leaves those without an outcome in `pending`.
-    fn send(&self, pending: &mut Vec<SignedLine>) -> Attempt<Result<(), CommandFailure>> {
+    fn send(
+        &self,
+        pending: &mut Vec<SignedLine>,
+        first: &mut FirstAttempt,
+    ) -> Attempt<Result<(), CommandFailure>> {
+        let is_retry = std::mem::replace(&mut first.is_over, true);
         let reply = match self.post(pending) {
             Ok(reply) if reply.is_success() => reply,
             Ok(reply) if reply.is_worth_retrying() => {
@@ -152,7 +182,9 @@ impl BatchSender<'_> {
         };
         let before = pending.len();
         let mut taken = TakenLines::default();
-        let why = self.sort_out(&reply, pending, &mut taken);
+        let has_failed_over = self.client.pinned().address() != first.node.address();
+        let own_since_ms = (is_retry || has_failed_over).then_some(first.wall_ms);
+        let why = self.sort_out(&reply, own_since_ms, pending, &mut taken);
         match self.note(taken) {
             Ok(()) if !pending.is_empty() => Attempt::Retry {
                 outcome: Err(why),
@@ -221,6 +253,7 @@ impl BatchSender<'_> {
     fn sort_out(
         &self,
         reply: &NodeReply,
+        own_since_ms: Option<u64>,
         pending: &mut Vec<SignedLine>,
         taken: &mut TakenLines,
     ) -> CommandFailure {
@@ -228,9 +261,10 @@ impl BatchSender<'_> {
         let mut answers = reply
             .body
             .split(|byte| *byte == b'\n')
-            .filter(|line| !line.is_empty());
+            .filter(|line| !line.is_empty())
+            .map(|line| read_outcome(line, own_since_ms));
         self.count(|report| {
-            pending.retain_mut(|signed| match answers.next().map(read_outcome) {
+            pending.retain_mut(|signed| match answers.next() {
                 Some(LineOutcome::Created) => {
                     report.summary.created += u64::from(signed.is_counted);
                     taken.add(signed, true);
@@ -291,14 +325,17 @@ pub(super) fn refused(line: u64, refusal: &InputRefusal) -> RefusedLine {
 }
 
 /// Parses a line of the node's response: a receipt, a final error (`refused`) or a temporary one
-/// (`failed`).
-fn read_outcome(line: &[u8]) -> LineOutcome {
+/// (`failed`). A record that was received at `own_since_ms` or later counts as created.
+fn read_outcome(line: &[u8], own_since_ms: Option<u64>) -> LineOutcome {
     #[derive(Deserialize)]
     struct LineStatus<'a> {
         status: &'a str,
     }
     match serde_json::from_slice(line).map(|it: LineStatus<'_>| it.status) {
         Ok("created" | "would_create") => return LineOutcome::Created,
+        Ok("exists") if own_since_ms.is_some() && received_ms(line) >= own_since_ms => {
+            return LineOutcome::Created;
+        }
         Ok("exists") => return LineOutcome::Exists,
         Ok(_) | Err(_) => {}
     }
@@ -320,9 +357,25 @@ fn read_outcome(line: &[u8]) -> LineOutcome {
     }
 }
 
+fn received_ms(receipt: &[u8]) -> Option<u64> {
+    let receipt: Value = serde_json::from_slice(receipt).ok()?;
+    let (ms, _counter) = receipt.get("received_at")?.as_str()?.split_once('.')?;
+    ms.parse().ok()
+}
+
+#[test]
+fn a_record_that_an_unanswered_attempt_stored_counts_as_created() {
+    let receipt = br#"{"status":"exists","received_at":"50.3"}"#;
+    let is_created = |since| matches!(read_outcome(receipt, since), LineOutcome::Created);
+    assert_eq!(
+        [None, Some(50), Some(51)].map(is_created),
+        [false, true, false]
+    );
+}
+
 #[test]
 fn an_answer_is_told_apart() {
-    let describe = |line: &str| match read_outcome(line.as_bytes()) {
+    let describe = |line: &str| match read_outcome(line.as_bytes(), None) {
         LineOutcome::Created => "created".to_owned(),
         LineOutcome::Exists => "exists".to_owned(),
         LineOutcome::Refused {

@@ -126,13 +126,14 @@ fn is_known(import: &PastImport, client: &NodeClient) -> Result<bool, CommandFai
         .own_records()
         .and_then(|mut all| all.next().transpose());
     let first = first.map_err(|error| unreadable(&error))?;
-    match first.filter(|_| import.node != client.url()) {
-        Some(first) => Ok(client
-            .get(&format!("/v1/records/{}", first.id), &[])?
-            .status
-            != 404),
-        None => Ok(true),
+    let Some(first) = first.filter(|_| import.node != client.url()) else {
+        return Ok(true);
+    };
+    let reply = client.get_in_turn(&format!("/v1/records/{}", first.id), &[])?;
+    if reply.is_worth_retrying() {
+        return Err(reply.refusal().into());
     }
+    Ok(reply.status != 404)
 }
 
 /// Finds the undone imports that may have kept claims because this import's editions confirm them.

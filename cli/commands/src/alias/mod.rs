@@ -107,6 +107,10 @@ enum AliasTask {
 }
 
 impl AliasArguments {
+    pub(crate) fn only_reads(&self) -> bool {
+        matches!(self.task, Some(AliasTask::List { .. }))
+    }
+
     pub(crate) fn run(
         self,
         client: &NodeClient,

@@ -6,6 +6,7 @@ use matching::{
     JoinedNames, KnownNames, MatchTerms, RowTable, StatedCell, StatedValue, TableMatches,
 };
 use stemedb_client::NodeClient;
+use terminal::connection::refuse_damaged;
 use terminal::console::{CommandConsole, SPINNER_TICK, tell};
 use terminal::failure::CommandFailure;
 
@@ -79,6 +80,7 @@ impl TwinSearch<'_> {
         parameters.extend(self.prefix.map(|prefix| ("prefix", prefix.to_owned())));
         for page in client.statements(&parameters) {
             let StatementList { result, meta } = page?;
+            refuse_damaged(&meta.gaps)?;
             for gap in meta.gaps {
                 tell(format_args!("{}: {}", gap.explanation, gap.count));
             }

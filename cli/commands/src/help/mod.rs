@@ -53,8 +53,10 @@ pub(super) fn parse(
     let mut command = command();
     let mut matches = command.try_get_matches_from_mut(arguments)?;
     let names_no_node = matches.value_source("node_url") == Some(ValueSource::DefaultValue);
+    let names_no_admin = matches.value_source("admin_url") == Some(ValueSource::DefaultValue);
     let parsed = CliArguments::from_arg_matches_mut(&mut matches);
     let mut parsed = parsed.map_err(|error| error.format(&mut command))?;
+    parsed.at.is_admin_unrelated = names_no_admin && !names_no_node;
     if let CliCommand::Merge(merge) = &parsed.command
         && names_no_node
     {

@@ -8,13 +8,13 @@ use model::{RecordBody, RecordId, RecordKind, Timestamp};
 use signing::key_folder::NamedKey;
 use signing::{refused, signed_line, sole_author};
 use std::time::Duration;
-use stemedb_client::retry::{self, Attempt, RetryPolicy};
+use stemedb_client::retry::RetryPolicy;
 use stemedb_client::typed::understood;
 use stemedb_client::{NodeClient, NodeReply};
 use terminal::failure::CommandFailure;
 
-/// Retry policy for sending a record while nodes are busy or unreachable.
-const RETRIES: RetryPolicy = RetryPolicy {
+/// Retry policy for requests while nodes are busy or unreachable.
+pub(super) const RETRIES: RetryPolicy = RetryPolicy {
     attempts_max: 10,
     wait_min: WAIT,
     wait_max: Duration::from_secs(30),
@@ -102,15 +102,7 @@ impl Curator<'_> {
     fn post(&self, line: &[u8]) -> Result<NodeReply, CommandFailure> {
         let effect = [("effect", "true".to_owned())];
         let path = submit_path(RecordKind::Retraction);
-        Ok(RETRIES.run(retry::sleep, || {
-            match self.client.post(path, &effect, "application/json", line) {
-                Ok(reply) if reply.is_worth_retrying() => {
-                    let wait = reply.retry_after.or(Some(WAIT));
-                    Attempt::failed(Ok(reply), wait)
-                }
-                failure @ Err(_) => Attempt::failed(failure, Some(WAIT)),
-                reply => Attempt::Final(reply),
-            }
-        })?)
+        let send = || self.client.post(path, &effect, "application/json", line);
+        Ok(self.client.persistently(RETRIES, send)?)
     }
 }

@@ -64,6 +64,10 @@ pub struct ReviewedClaims {
 }
 
 impl QuarantineCommand {
+    pub(crate) fn only_reads(&self) -> bool {
+        matches!(self, Self::List(_))
+    }
+
     /// Runs the quarantine subcommand.
     ///
     /// # Errors
@@ -72,13 +76,13 @@ impl QuarantineCommand {
     /// the node does not respond.
     pub fn run(
         &self,
-        (client, admin): (&NodeClient, &NodeClient),
+        client: &NodeClient,
         keys: &Path,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         match self {
             Self::List(list) => list.run(client, keys, console),
-            Self::Watch(watch) => watch.run((client, admin), keys, console),
+            Self::Watch(watch) => watch.run(client, keys, console),
             Self::Add(claims) => claims.each(client, keys, "set aside", console, set_aside),
             Self::Reject(claims) => claims.each(client, keys, "rejected", console, |one| {
                 one.curator.take_back(&one.mark())

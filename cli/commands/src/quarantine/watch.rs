@@ -4,7 +4,7 @@
 //! It stores no state. After a restart it rereads recent claims and produces identical marks. It
 //! skips claims that it has marked before, even if they were released since.
 
-use super::mark::{Curator, Mark};
+use super::mark::{Curator, Mark, RETRIES};
 use super::rules::{ContentRules, FedClaim, OddClaim};
 use model::{RecordId, Timestamp};
 use serde_json::{Value, json};
@@ -52,7 +52,7 @@ impl WatchCommand {
     /// node responds.
     pub(super) fn run(
         &self,
-        (client, admin): (&NodeClient, &NodeClient),
+        client: &NodeClient,
         keys: &Path,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
@@ -77,7 +77,7 @@ impl WatchCommand {
                 ("kind", "retraction".to_owned()),
                 ("agent", curator.key.agent_id().to_string()),
             ];
-            let mut feed = FeedStream::new(client, admin, own.into(), from(), false);
+            let mut feed = FeedStream::of(client, own.into(), from(), false);
             feed.read::<CommandFailure>(|event| {
                 if let FeedEvent::Line(_, line) = event {
                     marked.extend(target(line));
@@ -89,7 +89,7 @@ impl WatchCommand {
         let mut looked_at = 0_u64;
         let mut set_aside = 0_u64;
         let claims = [("kind", "assertion".to_owned())];
-        let mut feed = FeedStream::new(client, admin, claims.into(), from(), !self.once);
+        let mut feed = FeedStream::of(client, claims.into(), from(), !self.once);
         feed.read::<CommandFailure>(|event| {
             let FeedEvent::Line(_, line) = event else {
                 return Ok(());
@@ -149,9 +149,9 @@ fn stands_alone(client: &NodeClient, claim: &FedClaim) -> Result<bool, CommandFa
         ("lens", "recency".to_owned()),
         ("as_of", claim.received_at.to_string()),
     ];
-    let reply = client.get("/v1/query", &asked)?;
-    // If the query fails, the claim is not known to stand alone.
-    if !reply.is_success() {
+    let reply = client.persistently(RETRIES, || client.get("/v1/query", &asked))?;
+    // If the query is refused for good, the claim is not known to stand alone.
+    if !reply.is_success() && !reply.is_worth_retrying() {
         return Ok(false);
     }
     Ok(claim.stands_alone(&understood(whole(client, ("/v1/query", &asked), reply)?)?))

@@ -26,8 +26,7 @@ pub struct ChangesCommand {
 }
 
 impl ChangesCommand {
-    /// Prints changes up to now, or indefinitely with `--follow`. `admin` is used to discover other
-    /// nodes.
+    /// Prints changes up to now, or indefinitely with `--follow`.
     ///
     /// # Errors
     ///
@@ -36,21 +35,14 @@ impl ChangesCommand {
     pub fn run(
         &self,
         client: &NodeClient,
-        admin: &NodeClient,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let from = self
             .from
             .as_deref()
             .unwrap_or(if self.follow { "now" } else { "start" });
-        let mut stream = FeedStream::new(
-            client,
-            admin,
-            self.rows.parameters(),
-            from.to_owned(),
-            self.follow,
-        )
-        .of_table();
+        let mut stream =
+            FeedStream::of(client, self.rows.parameters(), from.to_owned(), self.follow).of_table();
         let mut expects_reset = from == "start";
         let mut told = BTreeSet::new();
         let mut count = 0;
@@ -65,8 +57,8 @@ impl ChangesCommand {
             let batch = TableChanges::deserialize(value).map_err(ClientError::NotUnderstood)?;
             if batch.reset && !std::mem::take(&mut expects_reset) {
                 tell(
-                    "Cannot continue from the cursor: records were erased, or the flags or \
-                      access rights have changed. All answers follow.",
+                    "Cannot continue from the cursor: records were erased or arrived late, or the \
+                     flags or access rights have changed. All answers follow.",
                 );
             }
             for warning in warnings(&batch).filter(|it| told.insert(it.clone())) {

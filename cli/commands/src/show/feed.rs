@@ -13,6 +13,7 @@ use stemedb_client::feed_stream::{FeedEvent, FeedStream};
 use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
 use terminal::text::{harmless, number, short};
+use terminal::waiting::tell_of_wait;
 
 /// Arguments of `show feed`: filters on the records, and where to start.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -50,8 +51,7 @@ pub struct FeedCommand {
 }
 
 impl FeedCommand {
-    /// Prints records up to now, or indefinitely with `--follow`. `admin`, if reachable, is used to
-    /// discover other nodes.
+    /// Prints records up to now, or indefinitely with `--follow`.
     ///
     /// # Errors
     ///
@@ -60,7 +60,6 @@ impl FeedCommand {
     pub fn run(
         &self,
         client: &NodeClient,
-        admin: &NodeClient,
         keys: &Path,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
@@ -69,15 +68,13 @@ impl FeedCommand {
         let shown = ShownRecords {
             names: KeyFolder::new(keys, true).names(),
         };
-        let mut feed = FeedStream::new(client, admin, self.filters(), from, self.follow);
-        let mut skip_silence_note = self.follow;
+        let mut feed = FeedStream::of(client, self.filters(), from, self.follow);
         feed.read::<CommandFailure>(|event| {
             match event {
                 FeedEvent::Line(line, value) => shown.line((line, value), console)?,
-                FeedEvent::Silence if std::mem::replace(&mut skip_silence_note, true) => {}
-                FeedEvent::Silence => console.note(
-                    "the feed has stalled: some records may have no reachable owner (see `stemedb \
-                     status`)",
+                FeedEvent::Silence if self.follow => {}
+                FeedEvent::Silence => tell_of_wait(
+                    "the feed: some records may have no reachable owner (see `stemedb status`)",
                 ),
             }
             Ok(())
@@ -90,12 +87,12 @@ impl FeedCommand {
     }
 
     fn filters(&self) -> Vec<(&'static str, String)> {
-        // Subjects are signed in NFC, but macOS may produce decomposed characters.
-        let [subject, prefix] =
-            [&self.subject, &self.prefix].map(|text| text.as_deref().map(composed));
+        // Names are signed in NFC, but macOS may produce decomposed characters.
+        let [subject, predicate, prefix] = [&self.subject, &self.predicate, &self.prefix]
+            .map(|text| text.as_deref().map(composed));
         let named = [
             ("subject", &subject),
-            ("predicate", &self.predicate),
+            ("predicate", &predicate),
             ("prefix", &prefix),
             ("agent", &self.agent),
             ("source_class", &self.source_class),
@@ -282,7 +279,7 @@ mod tests {
             names: [(key.clone(), "Ann".to_owned())].into(),
         };
         let nobody = NodeClient::new("http://127.0.0.1:1").unwrap();
-        let mut feed = FeedStream::new(&nobody, &nobody, Vec::new(), "start".to_owned(), false);
+        let mut feed = FeedStream::of(&nobody, Vec::new(), "start".to_owned(), false);
         {
             let now = Timestamp::from_ms(0).unwrap();
             let for_person = false;

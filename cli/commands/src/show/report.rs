@@ -98,7 +98,8 @@ impl ReportCommand {
         let mut parameters = vec![("subject", composed(&self.subject))];
         let others = [("predicate", &self.predicate), ("as_of", &self.as_of)];
         let given = others.into_iter();
-        parameters.extend(given.filter_map(|(name, value)| Some((name, value.clone()?))));
+        parameters
+            .extend(given.filter_map(|(name, value)| Some((name, composed(value.as_ref()?)))));
         parameters.extend(self.comparison.parameters());
         parameters.extend(self.aliases.parameter());
         let moment = self.valid_at.as_deref().filter(|time| *time != "any");

@@ -51,12 +51,15 @@ impl TraceCommand {
             fs::write(path, format!("{trace:#}\n")).map_err(write)?;
         }
         if console.is_json {
-            return Ok(console.json(&trace)?);
+            console.json(&trace)?;
         }
         let trace = understood(trace)?;
         let bundle = TraceCheck::of(&trace);
-        show(&trace, console)?;
+        if !console.is_json {
+            show(&trace, console)?;
+        }
         match bundle.problems.as_slice() {
+            [] if console.is_json => Ok(()),
             [] => Ok(console.line(console.paint(
                 TextTone::Good,
                 &format!("{} signatures verify", bundle.signatures),

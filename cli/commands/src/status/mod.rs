@@ -137,9 +137,10 @@ impl NodeAnswers {
                 Some(CommandFailure::from(why)),
             ),
         };
+        let at = at.pinned();
         let ready = at.get("/v1/ready", &[])?;
         let ask = |path: &str| match &unreached {
-            None => Ok(admin.get(path, &[])?.taken()?),
+            None => Ok(at.get(path, &[])?.taken()?),
             Some(why) => Err(CommandFailure::Failed(why.to_string())),
         };
         Ok(Self {

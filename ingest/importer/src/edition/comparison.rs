@@ -2,22 +2,20 @@
 
 use super::dropped::{DroppedCells, DroppedSummary};
 use super::early_pages::{FetchedPages, ListTerms};
-use super::held::{ClaimFate, HeldClaims};
-use super::{
-    CLAIMS_FOR_A_PAGE, ClaimOrigin, FileEdition, FileEntry, PruneScope, SourceExtent, until_zero,
-};
-use crate::stated::SAME_DATE_MS;
+use super::held::HeldClaims;
+use super::{CLAIMS_FOR_A_PAGE, FileEdition, FileEntry, PruneScope, SourceExtent, until_zero};
 use crate::stated_questions::no_temporary_file;
 use api_types::answer::{ListedCell, ListedStatement, StatementList};
 use host::stop::StopRequest;
-use model::editions::ContentDigest;
+use model::editions::{ClaimFate, ContentDigest, StoredCell};
 use model::record::{CellKey, ClaimCell, Edition, Subject};
-use model::{AgentId, RecordId, Timestamp};
+use model::{AgentId, Timestamp};
 use signing::sole_author;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use stemedb_client::{ClientError, NodeClient};
+use terminal::connection::refuse_damaged;
 use terminal::failure::CommandFailure;
 use terminal::sorter::SortedEntries;
 
@@ -79,7 +77,7 @@ enum ListingFailure {
 struct KnownCell<'a> {
     statement: &'a ListedStatement,
     cell: &'a ListedCell,
-    source: Option<RecordId>,
+    stored: StoredCell,
 }
 
 /// A subject's stored cells not yet matched in the file, keyed by author, predicate and period.
@@ -211,6 +209,9 @@ impl ComparedFile {
                 Err(ListingFailure::File(error)) => return Err(no_temporary_file(error)),
                 Ok(page) => page,
             };
+            if self.prune.is_some() {
+                refuse_damaged(&meta.gaps)?;
+            }
             self.is_current = !meta.may_be_incomplete && !meta.stale && meta.freshness_ms.is_some();
             self.takes_editions &= result.takes_editions && self.is_current && meta.gaps.is_empty();
             let statements = &result.statements;
@@ -284,15 +285,11 @@ impl ComparedFile {
             let Some(agent) = agent.filter(|it| self.sources.contains_key(it)) else {
                 continue;
             };
-            let source = statement
-                .source_hash
-                .as_deref()
-                .and_then(RecordId::from_hex);
-            known.extend(statement.cells.iter().map(|cell| {
+            known.extend(statement.stored_cells().map(|(cell, stored)| {
                 let known = KnownCell {
                     statement,
                     cell,
-                    source,
+                    stored,
                 };
                 (
                     (agent, cell.predicate.as_str(), cell.period.as_str()),
@@ -350,7 +347,9 @@ impl ComparedFile {
                 self.overruled += known.cell.overruled;
             }
             source.changes_source |= known.statement.names_other_source
-                || cell.iter().any(|it| it.origin.source != known.source);
+                || cell
+                    .iter()
+                    .any(|it| it.origin.source != known.stored.source);
         }
     }
 
@@ -413,26 +412,7 @@ fn fate_of(claims: &[FileEntry<'_>], known: KnownCell<'_>) -> ClaimFate {
     let origin = claims.first().map(|it| it.origin);
     let origin = origin.filter(|first| claims.iter().all(|it| it.origin == *first));
     let digest = ContentDigest::of_set(&mut Vec::from_iter(claims.iter().map(|it| it.digest)));
-    let listed = known
-        .cell
-        .digest
-        .as_deref()
-        .and_then(ContentDigest::from_hex);
-    let Some(ClaimOrigin { date, source }) = origin.filter(|_| listed == Some(digest)) else {
-        return ClaimFate::Changed;
-    };
-    let date = date.map(Timestamp::ms);
-    let has_date = date.is_none_or(|ms| (ms..ms + SAME_DATE_MS).contains(&known.statement.date));
-    // An edition cannot remove a source reference. A claim that a curator retracted is sent again,
-    // since it counts again with a new date.
-    let can_follow = (source.is_some() || known.source.is_none()) && known.cell.overruled == 0;
-    if has_date && source == known.source {
-        ClaimFate::Existing
-    } else if can_follow && date.is_some_and(|ms| known.statement.timestamp <= ms) {
-        ClaimFate::Confirmable
-    } else {
-        ClaimFate::Changed
-    }
+    origin.map_or(ClaimFate::Changed, |it| known.stored.fate_of(digest, it))
 }
 
 /// Whether a question's claims must be sent all together or not at all. This holds if their periods

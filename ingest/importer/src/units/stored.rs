@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use stemedb_client::NodeClient;
-use stemedb_client::retry::{self, Attempt, RetryPolicy};
+use stemedb_client::retry::RetryPolicy;
 use stemedb_client::typed::understood;
 use terminal::failure::CommandFailure;
 
@@ -104,10 +104,7 @@ pub(crate) fn ask(
     path: &str,
     terms: &[(&str, String)],
 ) -> Result<Option<Value>, CommandFailure> {
-    let reply = RETRIES.run(retry::sleep, || match client.get_in_turn(path, terms) {
-        Ok(reply) if !reply.is_worth_retrying() => Attempt::Final(Ok(reply)),
-        failed => Attempt::failed(failed, None),
-    })?;
+    let reply = client.persistently(RETRIES, || client.get_in_turn(path, terms))?;
     if !reply.is_success() && !reply.is_worth_retrying() {
         return Ok(None);
     }

@@ -8,14 +8,17 @@ use check::{AuditVerdict, ask_again};
 use comfy_table::{Cell, CellAlignment};
 use model::Timestamp;
 use serde::de::DeserializeOwned;
+use std::time::Duration;
 use stemedb_client::NodeClient;
-use terminal::console::{CommandConsole, TextTone};
+use terminal::console::{CommandConsole, TextTone, warn};
 use terminal::failure::CommandFailure;
 use terminal::text::{ago, counted, grouped, harmless};
 use terminal::time_flags;
 
 /// Maximum number of pages fetched from one node. A long audit log may yield many empty pages.
 const PAGES_MAX: usize = 64;
+/// Timeout for a page from another member, which may be paused.
+const MEMBER_DEADLINE: Duration = Duration::from_secs(15);
 
 /// Arguments of `cluster audit`: filters on the audit log.
 #[derive(Clone, Debug, clap::Args)]
@@ -54,18 +57,20 @@ impl AuditCommand {
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if a node does not respond, or refuses the request.
+    /// [`CommandFailure`] if no node responds, or one refuses the request.
     pub fn run(
         &self,
         client: &NodeClient,
         admin: &NodeClient,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
-        let others = admin
-            .members()
-            .into_iter()
-            .filter(|node| node.address() != client.address());
-        let nodes: Vec<_> = std::iter::once(client.clone()).chain(others).collect();
+        // Each node has its own log, so no request may fail over once a live node is found.
+        client.get("/v1/health", &[])?;
+        let own = client.pinned();
+        let others = (admin.members().into_iter())
+            .filter(|node| node.address() != own.address())
+            .map(|node| node.within(MEMBER_DEADLINE));
+        let nodes: Vec<_> = std::iter::once(own.clone()).chain(others).collect();
         if self.requests {
             let at = |request: &AuditedRequest| request.at;
             let open = |page: AuditedRequests| (page.requests, page.cursor);
@@ -99,8 +104,18 @@ impl AuditCommand {
         at: impl Fn(&Entry) -> u64,
     ) -> Result<Vec<Entry>, CommandFailure> {
         let mut entries = Vec::new();
+        let mut unread = 0;
         for node in nodes {
-            entries.extend(self.entries_of(node, path, open)?);
+            match self.entries_of(node, path, open) {
+                Err(CommandFailure::Failed(why)) if unread + 1 < nodes.len() => {
+                    unread += 1;
+                    warn(&format!(
+                        "the entries of {} are left out: {why}",
+                        node.url()
+                    ));
+                }
+                found => entries.extend(found?),
+            }
         }
         entries.sort_by_key(|entry| std::cmp::Reverse(at(entry)));
         entries.truncate(self.limit);

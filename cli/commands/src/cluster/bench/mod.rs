@@ -165,7 +165,8 @@ impl BenchCommand {
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let urls = if self.nodes.is_empty() {
-            vec![client.address().to_owned()]
+            client.get("/v1/health", &[])?;
+            vec![client.pinned().address().to_owned()]
         } else {
             self.nodes.clone()
         };

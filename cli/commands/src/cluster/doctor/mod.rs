@@ -89,6 +89,7 @@ impl DoctorCommand {
         admin: &NodeClient,
     ) -> Result<(Vec<CheckedSubject>, Option<SurvivedFailures>), CommandFailure> {
         let figures: StatusReport = get(admin, "/v1/admin/status")?;
+        let admin = &admin.pinned();
         let NodeReports { nodes } = get(admin, "/v1/admin/nodes")?;
         let findings = figures.findings.ok_or_else(|| {
             CommandFailure::Failed(

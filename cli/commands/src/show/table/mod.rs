@@ -14,7 +14,7 @@ use std::io;
 use std::path::PathBuf;
 use stemedb_client::NodeClient;
 use tabular::CellDetails;
-use terminal::connection::INCOMPLETE;
+use terminal::connection::{INCOMPLETE, STALE_TABLE};
 use terminal::console::{CommandConsole, tell};
 use terminal::failure::CommandFailure;
 use terminal::row_writer::{ColumnType, RowCell, RowColumn, RowFormat, RowWriter};
@@ -166,6 +166,7 @@ pub(crate) fn warnings(meta: &TableMeta) -> Vec<String> {
     let lost = meta.may_be_incomplete.then(|| INCOMPLETE.to_owned());
     meta.warnings()
         .iter()
+        .filter(|it| *it != STALE_TABLE)
         .map(|it| harmless(it))
         .chain(lost)
         .collect()
