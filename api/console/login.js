@@ -7,7 +7,12 @@ const KEY = "stemedb.key";
 const FLOW = "stemedb.flow";
 const WRITES = "stemedb.writes";
 const TIMEOUT_MS = 30_000;
+/** The wait for an answer after which the page says so. */
+const OVERDUE_MS = 4000;
 const here = () => location.origin + location.pathname;
+
+/** Emits `stale` for an answer that may be old, and `overdue` and `settled` around a long wait. */
+export const answerEvents = new EventTarget();
 
 /** An answer that is no success. */
 export class Refusal extends Error {
@@ -39,8 +44,20 @@ export function holdWriteToken(token) {
 }
 
 /** Asks the node, with the key. @param {string} path @param {RequestInit} [request] */
-export function ask(path, request = {}) {
-  return fetchJson(path, withKey(request));
+export async function ask(path, request = {}) {
+  let isOverdue = false;
+  const timer = setTimeout(() => {
+    isOverdue = true;
+    answerEvents.dispatchEvent(new Event("overdue"));
+  }, OVERDUE_MS);
+  try {
+    const reply = await fetchJson(path, withKey(request));
+    if (reply.meta?.freshness_ms === null) answerEvents.dispatchEvent(new Event("stale"));
+    return reply;
+  } finally {
+    clearTimeout(timer);
+    if (isOverdue) answerEvents.dispatchEvent(new Event("settled"));
+  }
 }
 
 /**
@@ -151,6 +168,7 @@ async function fetchAnswer(address, request) {
       : `, or does not let pages of ${location.origin} ask`;
     throw new Error(`${origin} does not answer${or}.`);
   });
+  if (answer.headers.has("stemedb-stale")) answerEvents.dispatchEvent(new Event("stale"));
   if (answer.ok) return answer;
   const body = await answer.json().catch(() => ({}));
   const why = body.detail ?? body.error_description ?? body.error ?? `status ${answer.status}`;

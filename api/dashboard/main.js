@@ -1,7 +1,8 @@
 // Starts the dashboard: the tools beside the menu, the end of a login, and the first view.
 
 import { byId, fill, h, isShortcut } from "./dom.js";
-import { endLogin, heldKey } from "./login.js";
+import { answerEvents, endLogin, heldKey } from "./login.js";
+import { notice } from "./parts/blocks.js";
 import { toastFailure } from "./parts/dialog.js";
 import { icon } from "./parts/icons.js";
 import { currentVisit, route } from "./router.js";
@@ -10,6 +11,18 @@ import { access } from "./session.js";
 const THEME = "stemedb.theme";
 const root = document.documentElement;
 const person = h("span.label", "Account");
+/** Whether an answer of this view may be old, and the number of overdue requests. */
+const caveats = { isStale: false, overdue: 0 };
+
+/** @param {Partial<typeof caveats>} changes */
+function showCaveats(changes) {
+  const { isStale, overdue } = Object.assign(caveats, changes);
+  fill(
+    byId("caveats"),
+    isStale && notice("opposes", "info", "This may be stale: a node lags or is cut off."),
+    overdue > 0 && notice("plain", "clock", `Waiting for ${location.host} to answer.`),
+  );
+}
 
 function switchTheme() {
   const preferred = matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light";
@@ -36,6 +49,7 @@ function searchOnSlash(event) {
 }
 
 async function showView() {
+  showCaveats({ isStale: false });
   await route();
   fill(person, heldKey()?.name || access().key || "Account");
 }
@@ -47,6 +61,9 @@ fill(
   h("button.tool", { onclick: switchTheme, "aria-label": "Light or dark" }, icon("theme")),
   h("button.tool", { onclick: showAccount, id: "account" }, icon("person"), person),
 );
+answerEvents.addEventListener("stale", () => showCaveats({ isStale: true }));
+answerEvents.addEventListener("overdue", () => showCaveats({ overdue: caveats.overdue + 1 }));
+answerEvents.addEventListener("settled", () => showCaveats({ overdue: caveats.overdue - 1 }));
 addEventListener("keydown", searchOnSlash);
 addEventListener("hashchange", showView);
 await endLogin().catch(toastFailure);

@@ -11,6 +11,9 @@ const REPLIES_MAX = 16;
 /** What the commands send with each query, too. */
 export const AS_COMMANDS = { aliases: "follow", names: true, statements: true };
 
+/** The header of a read that must see every write acknowledged before it. */
+export const READ_CURRENT = { "stemedb-read": "current" };
+
 export class Visit {
   #ending = new AbortController();
   /** Aborted when the visitor leaves, which ends the view's requests and listeners. */
@@ -41,6 +44,11 @@ export class Visit {
   /** Asks the node for a detail. @param {string} path @param {Terms} [terms] */
   peek(path, terms = {}) {
     return ask(withQuery(path, terms), { signal: this.signal });
+  }
+
+  /** Reads data on which a write will depend. @param {string} path @param {Terms} [terms] */
+  readCurrent(path, terms = {}) {
+    return ask(withQuery(path, terms), { signal: this.signal, headers: READ_CURRENT });
   }
 
   /** The address of this view with other parameters. @param {Terms} changes */

@@ -21,6 +21,10 @@ const PKCS8_FIRST = bytesOf("302e020100300506032b657004220420");
 const TRIES_MAX = 6;
 const FIRST_PAUSE_MS = 100;
 const DEADLINE_MS = 30_000;
+/** The silence after which a node is probed, and the timeout of a probe. */
+const PROBE_WAIT_MS = 2000;
+/** The header of a read that must see every write acknowledged before it. */
+const READ_CURRENT = { "stemedb-read": "current" };
 const TOKEN_HEADER = "stemedb-write-token";
 const TOKEN_PART = /^[A-Za-z0-9-]{1,40}\.[0-9a-f]{16}$/;
 /** So that proxies take the header. The parts of the oldest writes go. */
@@ -320,7 +324,10 @@ export class Memory {
     if (first.counts) return first;
     // A retraction must name the subject as its target does, and an answer may show an alias. The
     // claims of others are left alone: a curator's slip must not take one back.
-    const target = await this.#nodes.request(`/v1/records/${claim}`).catch(() => undefined);
+    const target = await this.#nodes.request(`/v1/records/${claim}`, undefined, READ_CURRENT)
+      .catch((error) => {
+        if (![403, 404, 410].includes(error.problem?.status)) throw error;
+      });
     const isMisnamed = target?.subject && target.subject !== subject.normalize();
     if (!isMisnamed || !target.authors?.includes(this.#key.id)) return first;
     return await this.#retraction(claim, target.subject, reason);
@@ -546,7 +553,7 @@ export class Memory {
     const named = request.values?.map((/** @type {any} */ { object }) => canonical(object));
     let before;
     do {
-      const drafts = await this.#nodes.request("/v1/acts", canonical(request));
+      const drafts = await this.#nodes.request("/v1/acts", canonical(request), READ_CURRENT);
       await checkDrafts(request, drafts);
       const retractions = drafts.retractions.map((/** @type {any} */ { record }) => record);
       const progress = JSON.stringify([drafts.cursor, retractions[0]]);
@@ -821,28 +828,36 @@ class Nodes {
     if (token) this.#headers[TOKEN_HEADER] = joinTokens(this.token, token);
   }
 
-  /** @param {string} path @param {string} [body] @returns {Promise<any>} */
-  async request(path, body) {
+  /** @param {string} path @param {string} [body] @param {Record<string, string>} [headers]
+   * @returns {Promise<any>} */
+  async request(path, body, headers) {
+    let refusal;
     for (let attempt = 0;; attempt += 1) {
-      const node = this.#urls[0];
-      let response;
+      const [node, connection] = [this.#urls[0], new AbortController()];
+      const endWatch = this.#watch(node, connection, DEADLINE_MS);
+      let response, answer;
       try {
         response = await fetch(node + path, {
           method: body === undefined ? "GET" : "POST",
           headers: {
             ...(body !== undefined && { "content-type": "application/json" }),
             ...this.#headers,
+            ...headers,
           },
           body,
-          signal: AbortSignal.timeout(DEADLINE_MS),
+          signal: connection.signal,
         });
-        if (!response.ok) throw await refusalOf(node, response);
-        const answer = await response.json();
-        this.addToken(answer.write_token);
-        return answer;
+        if (!response.ok) throw refusal = await refusalOf(node, response);
+        answer = await response.json();
       } catch (error) {
-        await this.#leave(node, attempt, error, response);
+        endWatch();
+        await this.#leave(node, attempt, { error, response, refusal });
+        continue;
       }
+      endWatch();
+      this.addToken(answer.write_token);
+      if (!answer.write_token) this.#warnOfMarks(response, answer.meta);
+      return answer;
     }
   }
 
@@ -905,9 +920,11 @@ class Nodes {
    * @param {RequestTerms} terms @param {AbortSignal} [signal] ends it
    * @returns {AsyncGenerator<any, void>} */
   async *follow(terms, signal) {
+    let refusal;
     for (let attempt = 0; !signal?.aborted; attempt += 1) {
       const [node, connection] = [this.#urls[0], new AbortController()];
       const end = () => connection.abort();
+      const watch = () => this.#watch(node, connection, FEED_SILENCE_MS);
       signal?.addEventListener("abort", end);
       let response;
       try {
@@ -916,11 +933,11 @@ class Nodes {
           headers,
           signal: connection.signal,
         });
-        response = await unlessSilent(sent, end);
-        if (!response.ok) throw await refusalOf(node, response);
-        const may_be_incomplete = response.headers.has("stemedb-may-be-incomplete");
-        for (const text of warningsOf({ may_be_incomplete })) this.#warn(text);
-        for await (const line of linesOf(response, end)) {
+        response = await sent.finally(watch());
+        if (!response.ok) throw refusal = await refusalOf(node, response).finally(watch());
+        refusal = undefined;
+        this.#warnOfMarks(response);
+        for await (const line of linesOf(response, watch)) {
           if (signal?.aborted) return;
           const item = JSON.parse(line);
           [attempt, terms.from] = [0, item.cursor ?? terms.from];
@@ -929,7 +946,7 @@ class Nodes {
         if (!terms.follow) return;
         throw new Error("it ended the feed");
       } catch (error) {
-        if (!signal?.aborted) await this.#leave(node, attempt, error, response);
+        if (!signal?.aborted) await this.#leave(node, attempt, { error, response, refusal });
       } finally {
         signal?.removeEventListener("abort", end);
         end();
@@ -937,16 +954,54 @@ class Nodes {
     }
   }
 
-  /** Goes on to the next node after a while. Throws a refusal, and the last failure.
-   * @param {string} node @param {number} attempt @param {unknown} error
-   * @param {Response} [response] */
-  async #leave(node, attempt, error, response) {
+  /**
+   * Aborts a connection after `limitMs`, or sooner if its node is not ready but another one is.
+   * Returns the function that ends the watch.
+   *
+   * @param {string} node @param {AbortController} connection @param {number} limitMs
+   */
+  #watch(node, connection, limitMs) {
+    let [isOver, isReported] = [false, false];
+    const probe = async () => {
+      if (!await isReady(node)) {
+        const others = await Promise.all(this.#urls.filter((url) => url !== node).map(isReady));
+        if (isOver) return;
+        if (others.includes(true)) return connection.abort(new Error("it is paused or not ready"));
+        if (!isReported) this.#warn(`waiting for ${node}, which is paused or not ready`);
+        isReported = true;
+      }
+      if (!isOver) next = setTimeout(probe, PROBE_WAIT_MS);
+    };
+    let next = setTimeout(probe, PROBE_WAIT_MS);
+    const limit = setTimeout(() => connection.abort(new Error("the request timed out")), limitMs);
+    return () => {
+      isOver = true;
+      clearTimeout(next);
+      clearTimeout(limit);
+    };
+  }
+
+  /** @param {Response} response @param {any} [meta] */
+  #warnOfMarks({ headers }, meta) {
+    if (headers.has("stemedb-may-be-incomplete") || meta?.may_be_incomplete === true) {
+      this.#warn("the answer may be incomplete: records are lost or unreachable");
+    }
+    if (headers.has("stemedb-stale") || meta?.stale === true || meta?.freshness_ms === null) {
+      this.#warn("the answer may be stale: a node lags or is cut off");
+    }
+  }
+
+  /** Goes on to the next node after a while. Throws a final refusal, and the last failure. An
+   * earlier `refusal` by a live node says more than the silence of a dead one.
+   * @param {string} node @param {number} attempt
+   * @param {{ error: unknown, response?: Response, refusal?: StemeError }} failure */
+  async #leave(node, attempt, { error, response, refusal }) {
     const status = response?.status ?? 0;
     if (error instanceof StemeError && status < 500 && status !== 429) throw error;
     // Another request may have moved on already.
     if (this.#urls[0] === node) this.#urls = [...this.#urls.slice(1), node];
     if (attempt + 1 >= TRIES_MAX) {
-      throw error instanceof StemeError ? error : unreachable(node, error);
+      throw error instanceof StemeError ? error : refusal ?? unreachable(node, error);
     }
     const asked = status === 429 ? Number(response?.headers.get("retry-after")) * 1000 : 0;
     const pause = Math.max(FIRST_PAUSE_MS * 2 ** attempt, asked || 0);
@@ -980,12 +1035,12 @@ function causeOf(error) {
   return cause ? causeOf(cause) : error.message;
 }
 
-/** @param {Response} response @param {() => void} end */
-async function* linesOf({ body }, end) {
+/** @param {Response} response @param {() => () => void} watch guards each read */
+async function* linesOf({ body }, watch) {
   const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
   let begun = "";
   while (reader) {
-    const { value, done } = await unlessSilent(reader.read(), end);
+    const { value, done } = await reader.read().finally(watch());
     if (done) return;
     const lines = (begun + value).split("\n");
     begun = lines.pop() ?? "";
@@ -993,10 +1048,16 @@ async function* linesOf({ body }, end) {
   }
 }
 
-/** @template T @param {Promise<T>} next @param {() => void} end is called if it takes too long */
-async function unlessSilent(next, end) {
-  const timer = setTimeout(end, FEED_SILENCE_MS);
-  return await next.finally(() => clearTimeout(timer));
+/** @param {string} node */
+async function isReady(node) {
+  try {
+    const signal = AbortSignal.timeout(PROBE_WAIT_MS);
+    const response = await fetch(`${node}/v1/ready`, { signal });
+    await response.arrayBuffer();
+    return response.status < 500;
+  } catch {
+    return false;
+  }
 }
 
 /** @param {RequestTerms} terms */
@@ -1078,8 +1139,6 @@ function hitsOf(hits, isBehind) {
 /** Why a page may lack claims.
  * @param {any} meta */
 function* warningsOf(meta) {
-  if (meta.may_be_incomplete) yield "the answer may be incomplete: records are lost or unreachable";
-  if (meta.stale) yield "the answer may be stale: the node's zone is cut off";
   for (const name of meta.too_many_names ?? []) {
     yield `the aliases of ${name} are too many to follow`;
   }

@@ -6,10 +6,9 @@ import { notice } from "./blocks.js";
 /** @import { TableMeta } from "../shapes.d.ts" */
 
 /** @param {TableMeta} meta */
-export function gapNotices({ may_be_incomplete, stale, gaps = [], absent = [] }) {
+export function gapNotices({ may_be_incomplete, gaps = [], absent = [] }) {
   return [
     may_be_incomplete && "Records are lost, so this may be incomplete.",
-    stale && "This zone is cut off from the others: their latest claims may be missing.",
     ...gaps.map((gap) => `${gap.explanation}: ${grouped(gap.count)}.`),
     ...absent.map((name) => `No value holds for ${name}.`),
   ].map((text) => text && notice("opposes", "info", text));

@@ -231,7 +231,7 @@ async function subjectsCalled(visit, text, subject) {
   /** @param {string} other */
   const hasClaims = async (other) => {
     const terms = { subject: other, aliases: "follow", valid_at: "latest", detail: "brief" };
-    return (await visit.peek("v1/query", { ...terms, limit: 1 })).result.answers.length > 0;
+    return (await visit.readCurrent("v1/query", { ...terms, limit: 1 })).result.answers.length > 0;
   };
   if (await hasClaims(text)) return [text];
   const sibling = levelsOf(subject).slice(0, -1).join("") + text;

@@ -89,7 +89,7 @@ export class Review {
     const { terms: { prefix, columns }, replies } = this.#visit;
     const questions = Math.min(this.#skipped.size + SPARE_QUESTIONS, QUESTIONS_MAX);
     const terms = { prefix, columns, questions, seed: this.seed, proposals };
-    this.reply = await this.#visit.peek("v1/review", terms);
+    this.reply = await this.#visit.readCurrent("v1/review", terms);
     replies.clear();
     replies.set(withQuery("v1/review", terms), this.reply);
   }

@@ -10,6 +10,7 @@ import { failure } from "../parts/loading.js";
 import { questionTitle } from "../parts/subjects.js";
 import { transition, value, who } from "../parts/values.js";
 import { access, covers } from "../session.js";
+import { READ_CURRENT } from "../visit.js";
 import { mayCurate } from "./forms.js";
 import { ownKey } from "./key.js";
 import { setRule } from "./records.js";
@@ -32,8 +33,8 @@ export async function prefer(visit, { subject, predicate }, claims, meta) {
   if (!await mayCurate(subject)) return undefined;
   /** @type {{ rules: Rule[] }[]} */
   const [{ rules: [before] }, { rules: all }] = await Promise.all([
-    visit.peek("v1/rules", { subject, predicate }),
-    visit.peek("v1/rules"),
+    visit.readCurrent("v1/rules", { subject, predicate }),
+    visit.readCurrent("v1/rules"),
   ]);
   const prefix = prefixFor(subject, before);
   // The rule that applies may be under another name of the predicate.
@@ -118,7 +119,7 @@ function partnersOf(names, all) {
  */
 async function showChanges(visit, terms, predicates, into, signal) {
   const rule = { kind: "predicate_rule", authors: [(await ownKey()).id], timestamp: 0, ...terms };
-  const headers = { "content-type": "application/x-ndjson" };
+  const headers = { "content-type": "application/x-ndjson", ...READ_CURRENT };
   const request = { method: "POST", headers, body: JSON.stringify(rule), signal };
   const asked = { prefix: terms.prefix, aliases: "follow", limit: 1000 };
   /** @type {HTMLElement[]} */

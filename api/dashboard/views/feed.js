@@ -18,6 +18,8 @@ const SHOWN_MAX = 12;
 /** The list is drawn at most this often, however fast records arrive. */
 const DRAW_MS = 500;
 const RETRY_MS = 2000;
+/** The silence after which the feed reconnects. A live node sends a line every ten seconds. */
+const SILENCE_MS = 15_000;
 
 /** The switch, and the panel that it shows. @param {Visit} visit */
 export function liveFeed(visit) {
@@ -52,9 +54,12 @@ function follow(visit, signal) {
   };
   const read = async () => {
     const terms = { prefix: visit.terms.prefix, format: "ndjson", from };
-    const answer = await askForStream(withQuery("v1/feed", terms), { signal });
+    const connection = new AbortController();
+    const request = { signal: AbortSignal.any([signal, connection.signal]) };
+    const opening = askForStream(withQuery("v1/feed", terms), request);
+    const answer = await unlessSilent(opening, connection);
     fill(status, h("span.progress", "Waiting for records"));
-    for await (const line of linesOf(answer)) {
+    for await (const line of linesOf(answer, connection)) {
       from = line.cursor ?? from;
       if (latest.delete(line.erased)) drawn = -1;
       if (!line.record || latest.has(line.id)) continue;
@@ -76,11 +81,17 @@ function follow(visit, signal) {
   return card("Live", status, list);
 }
 
-/** @param {Response} answer */
-async function* linesOf(answer) {
+/** @template T @param {Promise<T>} next @param {AbortController} connection */
+function unlessSilent(next, connection) {
+  const timer = setTimeout(() => connection.abort(), SILENCE_MS);
+  return next.finally(() => clearTimeout(timer));
+}
+
+/** @param {Response} answer @param {AbortController} connection */
+async function* linesOf(answer, connection) {
   const reader = answer.body?.pipeThrough(new TextDecoderStream()).getReader();
   let rest = "";
-  for (let piece; reader && !(piece = await reader.read()).done;) {
+  for (let piece; reader && !(piece = await unlessSilent(reader.read(), connection)).done;) {
     const lines = (rest + piece.value).split("\n");
     rest = lines.pop() ?? "";
     for (const line of lines) if (line.trim()) yield JSON.parse(line);

@@ -160,13 +160,9 @@ function pastNotice(visit) {
     notice("plain", "clock", `This is what the database knew on ${moment(msOf(as_of))}. `, back);
 }
 
-/**
- * @param {{ stale?: boolean, may_be_incomplete?: boolean, more_claims?: unknown[],
- *   abridged?: unknown[] }} meta
- */
+/** @param {{ may_be_incomplete?: boolean, more_claims?: unknown[], abridged?: unknown[] }} meta */
 function caveats(meta) {
   return [
-    meta.stale && "This zone is cut off from the others: their latest claims may be missing.",
     meta.may_be_incomplete && "This answer may depend on records that are lost or out of reach.",
     meta.abridged && "This question has so many claims that only the newest count.",
     meta.more_claims && `Only the ${CLAIMS_MAX} strongest claims are listed; the others count too.`,

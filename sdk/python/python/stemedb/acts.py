@@ -102,7 +102,7 @@ class Actor:
         """Carry out an act. A large one takes several rounds."""
         request, done, before = act.request, Outcome(), None
         while True:
-            drafts = await self._nodes.post("/v1/acts", request)
+            drafts = await self._nodes.get("/v1/acts", request, in_body=True, current=True)
             with refusing(request):
                 _model.check_act(json.dumps(request), json.dumps(drafts))
             if (progress := (drafts.get("cursor"), drafts["retractions"][:1])) == before:

@@ -58,7 +58,8 @@ async def follow_claims(
             if terms["follow"] == "false":
                 return
         except httpx.TransportError as error:
-            failure = unreachable(node, error)
+            # The refusal of a live node says more than the silence of a dead one.
+            failure = failure if attempt and failure.problem else unreachable(node, error)
         except UnavailableError as error:
             failure = error
         # The next node goes on from the cursor.

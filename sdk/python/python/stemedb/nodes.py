@@ -8,6 +8,7 @@ import os
 import random
 import ssl
 import warnings
+from contextlib import aclosing
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary
@@ -17,12 +18,15 @@ import httpx
 from stemedb.errors import RefusedError, StemeError, UnavailableError
 from stemedb.local import LocalNode, is_folder
 from stemedb.tokens import JoinedTokens
+from stemedb.watchdog import watched
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Mapping, MutableMapping, Sequence
 
 DEFAULT_URL = "http://127.0.0.1:18180"
 INCOMPLETE = "the answer may be incomplete: records are lost or unreachable"
+_STALE = "the answer may be stale: a node lags or is cut off"
+_READ_CURRENT = {"stemedb-read": "current"}
 _TRIES_MAX = 8
 _FIRST_PAUSE_S = 0.05
 _LONGEST_PAUSE_S = 2.0
@@ -86,9 +90,19 @@ class Nodes:
         self._turns = WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Semaphore]()
         self._is_closed = False
 
-    async def get(self, path: str, terms: Mapping[str, Any]) -> Any:
-        """Ask a question."""
-        return (await self._request("GET", path, params=dict(terms))).json()
+    async def get(
+        self, path: str, terms: Mapping[str, Any], *, in_body: bool = False, current: bool = False
+    ) -> Any:
+        """Ask a question. With `current`, the answer has every write acknowledged before."""
+        headers = _READ_CURRENT if current else {}
+        if in_body:
+            headers = headers | {"content-type": "application/json"}
+            sent = await self._request("POST", path, content=json.dumps(terms), headers=headers)
+        else:
+            sent = await self._request("GET", path, params=dict(terms), headers=headers)
+        answer = sent.json()
+        _warn_of_marks(sent, answer.get("meta", {}))
+        return answer
 
     async def post(self, path: str, body: Mapping[str, Any] | str, **terms: str) -> Any:
         """Send a JSON object."""
@@ -129,17 +143,23 @@ class Nodes:
         timeout = httpx.Timeout(_FEED_SILENCE_S, connect=5)
         url, key = await self._next()
         headers = {"accept": "application/x-ndjson", **key, **self.tokens.header()}
-        sent = self._client().stream(
+        client = self._client()
+        request = client.build_request(
             "GET", url + path, params=dict(terms), headers=headers, timeout=timeout
         )
-        async with sent as response:
+        async with watched(client, url, self._urls):
+            response = await client.send(request, stream=True)
+        async with aclosing(response):
             if not response.is_success:
                 await response.aread()
                 raise _refusal(response)
-            if "stemedb-may-be-incomplete" in response.headers:
-                warnings.warn(INCOMPLETE, stacklevel=3)
-            begun = b""
-            async for piece in response.aiter_bytes():
+            _warn_of_marks(response, {})
+            begun, pieces = b"", response.aiter_bytes()
+            while True:
+                async with watched(client, url, self._urls):
+                    piece = await anext(pieces, None)
+                if piece is None:
+                    return
                 *lines, begun = (begun + piece).split(b"\n")
                 for line in filter(None, lines):
                     yield json.loads(line)
@@ -200,11 +220,13 @@ class Nodes:
             try:
                 async with turns:
                     url, key = await self._next()
-                    response = await client.request(
-                        method, url + path, headers=headers | key, **given
-                    )
+                    async with watched(client, url, self._urls):
+                        response = await client.request(
+                            method, url + path, headers=headers | key, **given
+                        )
             except httpx.TransportError as error:
-                failure = unreachable(url, error)
+                # The refusal of a live node says more than the silence of a dead one.
+                failure = failure if failure.problem else unreachable(url, error)
             else:
                 if response.is_success:
                     return response
@@ -237,6 +259,14 @@ def told(problem: Mapping[str, Any]) -> str:
     if detail == f"{field}: {problem.get('expected')}":
         return f"{field}: expected {problem['expected']}"
     return f"{field}: {detail}" if field and field not in detail else detail
+
+
+def _warn_of_marks(response: httpx.Response, meta: Mapping[str, Any]) -> None:
+    if "stemedb-may-be-incomplete" in response.headers or meta.get("may_be_incomplete"):
+        warnings.warn(INCOMPLETE, stacklevel=4)
+    is_of_unknown_age = meta.get("freshness_ms", 0) is None
+    if "stemedb-stale" in response.headers or meta.get("stale") or is_of_unknown_age:
+        warnings.warn(_STALE, stacklevel=4)
 
 
 def _refusal(response: httpx.Response) -> StemeError:

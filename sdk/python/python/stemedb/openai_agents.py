@@ -59,7 +59,7 @@ class StemeSession(SessionABC):
         """Remove the last item, and return it."""
 
         async def pop() -> TResponseInputItem | None:
-            items = await self._items()
+            items = await self._items(current=True)
             if not items:
                 return None
             names, item = items[-1]
@@ -76,10 +76,11 @@ class StemeSession(SessionABC):
     async def _forget(self, name: str | None = None) -> None:
         await self._memory.forget(self._subject, name, aliases="ignore")
 
-    async def _items(self) -> list[tuple[list[str], Any]]:
+    async def _items(self, *, current: bool = False) -> list[tuple[list[str], Any]]:
         """Return the items of whole turns in the order of time, each with its predicates."""
         terms = {"subject": self._subject, "agent": self._memory.key.id, "lens": "recency"}
-        answers = [answer async for answer in self._memory.known(aliases="ignore", **terms)]
+        known = self._memory.known(aliases="ignore", current=current, **terms)
+        answers = [answer async for answer in known]
         names = [_PIECE.fullmatch(answer.predicate) for answer in answers]
         # A retracted piece has an empty answer, and so still counts as arrived.
         arrived = Counter(name["turn"] for name in names if name)

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any
 
 from stemedb.answers import Reader
 from stemedb.errors import UnavailableError
-from stemedb.nodes import INCOMPLETE
 from stemedb.values import nfc, to_time
 
 if TYPE_CHECKING:
@@ -35,10 +34,10 @@ class Reads:
     async def page(self, path: str, terms: dict[str, Any]) -> Any:
         """Return one page. By default aliases are followed, and agents are named."""
         wanted = {"aliases": "follow", "names": True, "statements": True} | terms
+        current = bool(wanted.pop("current", False))
         asked = {name: _term(term) for name, term in wanted.items() if term is not None}
         # A vector is too long for an address.
-        send = self._nodes.post if "vector" in asked else self._nodes.get
-        return await send(path, asked)
+        return await self._nodes.get(path, asked, in_body="vector" in asked, current=current)
 
     async def pages(self, path: str, **terms: Any) -> AsyncIterator[tuple[Reader, dict[str, Any]]]:
         """Yield all answers, each with what reads it. Fail at the end if some are missing."""
@@ -62,10 +61,6 @@ class Reads:
 
 def warn_of_parts(reply: dict[str, Any]) -> None:
     """Warn of each answer that does not count, or does not list, all claims."""
-    if reply["meta"].get("may_be_incomplete"):
-        warnings.warn(INCOMPLETE, stacklevel=3)
-    if reply["meta"].get("stale"):
-        warnings.warn("the answer may be stale: the node's zone is cut off", stacklevel=3)
     for name in reply["meta"].get("too_many_names", ()):
         warnings.warn(f"the aliases of {name} are too many to follow", stacklevel=3)
     hits = reply["result"].get("hits", ())
