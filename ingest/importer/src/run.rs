@@ -1,9 +1,7 @@
 //! An import under way: one thread reads lines, and others sign and send them in batches.
 
 use super::counts::RefusalKinds;
-use super::edition::{
-    ClaimFate, ComparedFile, DroppedSummary, HeldClaim, HeldClaims, ListingEnd, PruneScope,
-};
+use super::edition::{ComparedFile, DroppedSummary, HeldClaim, HeldClaims, ListingEnd, PruneScope};
 use super::input::{self, ImportInput, InputLine};
 use super::progress::ImportProgress;
 use super::report::RefusedLine;
@@ -12,6 +10,7 @@ use super::settle::FileSettler;
 use super::sign::{LineSigner, UnsentReason};
 use super::stated_questions::no_temporary_file;
 use super::{BATCH_LINES_MAX, lock};
+use model::editions::ClaimFate;
 use model::{AgentId, InputRefusal, RefusalCode};
 use std::collections::BTreeSet;
 use std::path::Path;

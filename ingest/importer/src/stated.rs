@@ -6,11 +6,9 @@
 //! those that the file repeats but that no longer count.
 
 use crate::known_claims::{ClaimState, KnownClaim};
+use model::editions::SAME_DATE_MS;
 use model::{AgentId, RecordId, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// A re-signed claim keeps its original date while its timestamp is less than this far past it.
-pub(super) const SAME_DATE_MS: u64 = 1000;
 
 /// The hash of a claim's content, independent of when it is imported.
 pub(super) type Saying = [u8; 32];

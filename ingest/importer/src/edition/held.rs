@@ -1,24 +1,13 @@
 //! Buffers claims in a temporary file until they have been compared with the node's.
 
 use crate::sign::ReadClaim;
-use model::editions::ClaimArchive;
+use model::editions::{ClaimArchive, ClaimFate};
 use std::io::{self, BufReader, BufWriter, Read, Seek as _, Write as _};
 use tempfile::SpooledTempFile;
 
 /// Bytes buffered in memory before spilling to a file. Most imports stay below this.
 const MEMORY_BYTES_MAX: usize = 4 << 20;
 const BUFFER_BYTES: usize = 256 << 10;
-
-/// The result of comparing a claim with the node's. Ordered by the work that remains to be done.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum ClaimFate {
-    /// The node has the claim, with the same date and source.
-    Existing,
-    /// The node has the claim, and an edition record can update its date and source.
-    Confirmable,
-    /// The claim is new or changed, and must be sent.
-    Changed,
-}
 
 /// A claim that was buffered until the comparison with the node.
 pub(crate) struct HeldClaim {

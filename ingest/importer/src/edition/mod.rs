@@ -11,12 +11,12 @@ mod held;
 
 pub(super) use comparison::{ComparedFile, ListingEnd};
 pub(super) use dropped::{DroppedCells, DroppedSummary};
-pub(super) use held::{ClaimFate, HeldClaim, HeldClaims};
+pub(super) use held::{HeldClaim, HeldClaims};
 
 use super::sign::ReadClaim;
 use super::stated_questions::no_temporary_file;
 use early_pages::{EarlyPages, ListTerms};
-use model::editions::{ClaimArchive, ContentDigest, cell_of};
+use model::editions::{ClaimArchive, ClaimOrigin, ContentDigest, cell_of};
 use model::record::{Edition, Predicate, Subject};
 use model::{AgentId, RecordId, Timestamp, ValidTime};
 use std::collections::{BTreeMap, BTreeSet};
@@ -65,13 +65,6 @@ struct SourceExtent {
     /// The origin shared by all of the source's claims; `None` if they differ or `NAMES_MAX` was
     /// reached.
     origin: Option<ClaimOrigin>,
-}
-
-/// The date that the file gives a claim, and the source that it rests on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct ClaimOrigin {
-    date: Option<Timestamp>,
-    source: Option<RecordId>,
 }
 
 /// The sort entry for one claim of the file. The first four fields are the sort key.
