@@ -452,7 +452,8 @@ impl WriteCoordinator {
     /// Returns the receipt for a dry run: the outcome that writing the record would have.
     async fn would_be(self: &Arc<Self>, record: &Record) -> Result<WriteReceipt, SubmitError> {
         use crate::read::gather::lookup::KnownRecord;
-        let outcome = match look_up(&self.gatherer, record.id(), Some(record.home())).await {
+        let gatherer = Arc::new(self.gatherer.current());
+        let outcome = match look_up(&gatherer, record.id(), Some(record.home())).await {
             KnownRecord::Absent => SubmitOutcome::WouldCreate,
             KnownRecord::Record(known) => SubmitOutcome::Exists(DurableRecord {
                 copies: 1,
