@@ -2,7 +2,7 @@
 //! key stops working within a second, even on open streams.
 
 use crate::support::cluster::{ProcessCluster, until};
-use crate::support::{NodeServer, access_key, claim, key};
+use crate::support::{NodeServer, access_key, claim, key, without_load_notices};
 use api_types::json::envelope_json;
 use ed25519_dalek::SigningKey;
 use host::clock::{NodeClock as _, SystemClock};
@@ -496,6 +496,7 @@ fn a_key_is_made_once_its_file_is_open_and_replaces_none() {
             .env("STEMEDB_DATA_DIR", folder.path())
             .current_dir(folder.path())
             .output()
+            .map(without_load_notices)
             .unwrap();
         String::from_utf8(made.stderr).unwrap()
     };

@@ -1,6 +1,6 @@
 //! Answers in ordinary use: people import and assert claims from the command line, then query them.
 
-use crate::support::NodeServer;
+use crate::support::{NodeServer, without_load_notices};
 use serde_json::Value;
 use std::fs;
 use std::process::{Command, Stdio};
@@ -31,6 +31,7 @@ impl Person {
             .arg(self.folder.path().join(keys))
             .stdin(Stdio::null())
             .output()
+            .map(without_load_notices)
             .unwrap();
         let said = [output.stdout, output.stderr].concat();
         String::from_utf8(said).unwrap()

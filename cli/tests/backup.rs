@@ -2,7 +2,9 @@
 //! in time.
 
 use crate::support::cluster::{ProcessCluster, until};
-use crate::support::{NodeServer, claim, client, get, key, post, released, vote};
+use crate::support::{
+    NodeServer, claim, client, get, key, post, released, vote, without_load_notices,
+};
 use api_types::json::{envelope_json, submit_path};
 use model::lens::Lens;
 use model::{AgentId, Stamp};
@@ -21,6 +23,7 @@ fn stemedb(arguments: &[&str], succeeds: bool) -> (Output, String) {
     let output = Command::new(env!("CARGO_BIN_EXE_stemedb"))
         .args(arguments)
         .output()
+        .map(without_load_notices)
         .unwrap();
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
     assert_eq!(output.status.success(), succeeds, "{arguments:?}: {said}");

@@ -2,7 +2,7 @@
 //! it missed.
 
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
-use crate::support::{alias, claim, key};
+use crate::support::{alias, claim, key, without_load_notices};
 use api_types::json::envelope_json;
 use model::Record;
 use serde_json::Value;
@@ -419,6 +419,7 @@ fn command(cluster: &ProcessCluster, node: usize, arguments: &[&str]) -> (bool, 
         .args(arguments)
         .env("STEMEDB_ADMIN_URL", cluster.admins[node].url())
         .output()
+        .map(without_load_notices)
         .unwrap();
     let said = [output.stdout, output.stderr].concat();
     (

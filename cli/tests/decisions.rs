@@ -1,7 +1,7 @@
 //! Curators' decisions, and gold standards imported from tables, on a real node.
 
 use crate::support::cluster::until;
-use crate::support::{NodeServer, client, get, program};
+use crate::support::{NodeServer, client, get, program, without_load_notices};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::process::{Command, Output};
@@ -46,6 +46,7 @@ impl CuratedNode {
             .env("STEMEDB_ADMIN_URL", &self.node.admin_url)
             .env("STEMEDB_KEY_DIR", self.folder.path().join("keys"))
             .output()
+            .map(without_load_notices)
             .unwrap()
     }
 

@@ -72,7 +72,8 @@ fn a_stale_answer_warns_once_and_leaves_the_output_alone() {
     office.run("assert town://1 size 2");
     let (_, page) = get(&client(), &format!("{}/v1/table", office.node.url));
     let stale = StaleNode::start(StatusCode::OK, page);
-    let output = office.output(&format!("show table --json --url {}", stale.url));
+    let line = format!("show table --json --url {}", stale.url);
+    let output = office.command(&line).output().unwrap();
     let [rows, said] = [output.stdout, output.stderr].map(|it| String::from_utf8(it).unwrap());
     assert!(
         rows.contains("town://1") && !rows.contains("stale"),

@@ -1,7 +1,7 @@
 //! The life cycle of access keys, driven by operator commands on the node's machine.
 
 use crate::support::cluster::{ProcessCluster, until};
-use crate::support::{NodeServer, client, program};
+use crate::support::{NodeServer, client, program, without_load_notices};
 use serde_json::json;
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
@@ -28,7 +28,11 @@ impl NodeShell<'_> {
 
     /// Runs a command, asserts that its status matches `succeeds`, and returns stdout and stderr.
     fn run(&self, line: &str, succeeds: bool) -> String {
-        let done = self.command(line).output().unwrap();
+        let done = self
+            .command(line)
+            .output()
+            .map(without_load_notices)
+            .unwrap();
         let printed = String::from_utf8([done.stdout, done.stderr].concat()).unwrap();
         assert_eq!(done.status.success(), succeeds, "{line}: {printed}");
         printed

@@ -2,7 +2,7 @@
 
 use crate::access::{NODES, make_key, operator};
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
-use crate::support::{NodeServer, TestRng, client, get, key, post, program};
+use crate::support::{NodeServer, TestRng, client, get, key, post, program, without_load_notices};
 use api_types::json::{envelope_json, parse_envelope};
 use model::record::{
     Authors, Brief, LearnedPart, LearnedRun, OpaqueKind, Retraction, RetractionScope,
@@ -76,7 +76,7 @@ impl LoneNode {
         command.env("STEMEDB_URL", &self.server.url);
         command.env("STEMEDB_ADMIN_URL", &self.server.admin_url);
         command.env("STEMEDB_KEY_DIR", self.folder.path().join("keys"));
-        command.output().unwrap()
+        command.output().map(without_load_notices).unwrap()
     }
 
     /// Runs a command that must succeed, and returns stdout and stderr.

@@ -1,7 +1,7 @@
 //! A key's read and write limits apply across all nodes, and survive restarts.
 
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
-use crate::support::{NodeServer, access_key, claim, key};
+use crate::support::{NodeServer, access_key, claim, key, without_load_notices};
 use api_types::json::envelope_json;
 use host::clock::{NodeClock as _, SystemClock};
 use host::stop::StopRequest;
@@ -230,6 +230,7 @@ fn a_long_answer_comes_in_parts_of_the_size_that_is_set_and_commands_join_them()
         .env("STEMEDB_ACCESS_KEY_FILE", cluster.folder().join("team.key"))
         .env("STEMEDB_KEY_DIR", cluster.folder().join("keys"))
         .output()
+        .map(without_load_notices)
         .unwrap();
     assert_eq!(String::from_utf8_lossy(&rows.stderr), "");
     let rows = String::from_utf8(rows.stdout).unwrap();

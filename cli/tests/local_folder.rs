@@ -1,7 +1,7 @@
 //! Commands that are given a database folder instead of a node's URL.
 
 use crate::support::cluster::{ProcessCluster, until};
-use crate::support::{NodeServer, client, get, program, signal};
+use crate::support::{NodeServer, client, get, program, signal, without_load_notices};
 use host::clock::{NodeClock, SystemClock};
 use node::address_file::PublishedNode;
 use node::serve::Daemon;
@@ -55,7 +55,11 @@ impl UserHome {
 
     #[track_caller]
     fn refusal(&self, line: &str) -> String {
-        let output = self.command(line).output().unwrap();
+        let output = self
+            .command(line)
+            .output()
+            .map(without_load_notices)
+            .unwrap();
         assert!(!output.status.success(), "{line}: {output:?}");
         String::from_utf8(output.stderr).unwrap()
     }
@@ -353,7 +357,9 @@ fn a_command_names_the_process_of_a_stopped_node_and_gives_up() {
     user.read();
     let pid = home.node().unwrap().urls.pid;
     signal(pid, "STOP");
-    let refusal = home.refusal("show table");
+    let output = home.command("show table").output().unwrap();
+    assert!(!output.status.success(), "{output:?}");
+    let refusal = String::from_utf8(output.stderr).unwrap();
     assert!(refusal.starts_with("Waiting for"), "{refusal}");
     assert!(refusal.contains(&format!("kill -CONT {pid}")), "{refusal}");
 }

@@ -2,7 +2,7 @@
 //! interpreter that has it installed.
 
 use crate::support::cluster::{ProcessCluster, until};
-use crate::support::program;
+use crate::support::{program, without_load_notices};
 use serde_json::Value;
 use std::io::{BufRead as _, BufReader};
 use std::net::TcpListener;
@@ -102,7 +102,7 @@ impl Person<'_> {
             log_in(&address, person);
         }
         let said = read();
-        let ended = login.wait_with_output().unwrap();
+        let ended = login.wait_with_output().map(without_load_notices).unwrap();
         if ended.status.success() {
             Ok(said)
         } else {

@@ -1,7 +1,7 @@
 //! Importing everyday tables into a real node: previews, imports and corrections.
 
 use crate::support::cluster::until;
-use crate::support::{NodeServer, program};
+use crate::support::{NodeServer, program, without_load_notices};
 use serde_json::Value;
 use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -36,7 +36,10 @@ impl TableImport {
     }
 
     fn run(&self, arguments: &[&str]) -> Output {
-        self.command(arguments).output().unwrap()
+        self.command(arguments)
+            .output()
+            .map(without_load_notices)
+            .unwrap()
     }
 
     fn import(&self, file: &Path, more: &[&str]) -> String {

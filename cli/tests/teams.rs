@@ -2,7 +2,7 @@
 //! sources.
 
 use crate::support::cluster::until;
-use crate::support::{NodeServer, access_key, program};
+use crate::support::{NodeServer, access_key, program, without_load_notices};
 use api_types::json::envelope_json;
 use model::record::{Authors, Brief, Retraction, Subject};
 use model::{Home, RecordId, Timestamp, acceptance};
@@ -49,7 +49,7 @@ impl SharedNode {
             "machine" => command.env("STEMEDB_DATA_DIR", "data"),
             _ => command.env("STEMEDB_ACCESS_KEY_FILE", format!("{who}.key")),
         };
-        let output = command.output().unwrap();
+        let output = command.output().map(without_load_notices).unwrap();
         let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         (output.status.success(), said)
     }

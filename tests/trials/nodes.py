@@ -556,6 +556,11 @@ def run(*command, settings=None, patience_s=PATIENCE_S):
     return done.stdout
 
 
+def without_load_notices(text: str) -> str:
+    """Drops the lines that depend on the machine's load: waits and stale answers."""
+    return re.sub(r"(?m)^(Waiting for |Answers may be stale: ).*\n?", "", text)
+
+
 def environment(settings):
     """This process's variables, with these settings of a node and no others."""
     return {key: value for key, value in os.environ.items() if not key.startswith("STEMEDB")} | (

@@ -4,7 +4,7 @@ mod chats;
 mod keys;
 mod scripted;
 
-use crate::support::{NodeServer, client, program};
+use crate::support::{NodeServer, client, program, without_load_notices};
 use serde_json::{Value, json};
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
@@ -92,7 +92,12 @@ fn without_a_node_one_line_says_how_to_start_one() {
     let mut command = node.command("mcp");
     let ann = node.agent("ann");
     node.0.kill();
-    let at_start = command.stdin(Stdio::null()).output().unwrap().stderr;
+    let at_start = command
+        .stdin(Stdio::null())
+        .output()
+        .map(without_load_notices)
+        .unwrap()
+        .stderr;
     let claim = json!({"subject": "a://b", "property": "is", "value": 1});
     for said in [
         String::from_utf8(at_start).unwrap(),

@@ -5,7 +5,7 @@
 //! startup is retried on other ports.
 
 use super::fabric::{self, CLIENTS, GOSSIP, NetworkFabric, OPERATORS, RPC};
-use super::program;
+use super::{program, without_load_notices};
 use commands::demo::{DemoGround, DemoNodes, NodeProcess};
 use host::clock::{NodeClock as _, SystemClock};
 use host::stop::StopRequest;
@@ -254,6 +254,7 @@ impl ProcessCluster {
             .env("STEMEDB_URL", self.clients[node].url())
             .env("STEMEDB_ADMIN_URL", self.admins[node].url())
             .output()
+            .map(without_load_notices)
             .unwrap()
     }
 

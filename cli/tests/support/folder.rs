@@ -1,6 +1,6 @@
 //! A node and a working folder, for tests that type commands as a person does.
 
-use super::{NodeServer, program};
+use super::{NodeServer, program, without_load_notices};
 use serde_json::Value;
 use std::process::{Command, Output};
 
@@ -21,14 +21,10 @@ impl NodeFolder {
         std::fs::write(self.folder.path().join(name), content).unwrap();
     }
 
-    /// Runs a command line, split at `|` if it contains one and at spaces otherwise. Notices of
-    /// waits are left out, since they depend on the machine's load.
+    /// Runs a command line, split at `|` if it contains one and at spaces otherwise. Notices that
+    /// depend on the machine's load are left out.
     pub fn output(&self, line: &str) -> Output {
-        let mut output = self.command(line).output().unwrap();
-        let lines = output.stderr.split_inclusive(|byte| *byte == b'\n');
-        let kept = lines.filter(|line| !line.starts_with(b"Waiting for "));
-        output.stderr = kept.flatten().copied().collect();
-        output
+        without_load_notices(self.command(line).output().unwrap())
     }
 
     /// Runs a command that must succeed, with `input` on stdin, and returns its stdout.

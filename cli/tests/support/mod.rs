@@ -29,7 +29,7 @@ use reqwest::blocking::Client;
 use reqwest::redirect::Policy;
 use std::io::{BufRead, BufReader, PipeReader};
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitStatus};
+use std::process::{Command, ExitStatus, Output};
 use std::time::Duration;
 
 /// Timeout of a test's HTTP requests.
@@ -48,6 +48,15 @@ pub fn released() -> Vec<PathBuf> {
         eprintln!("left out: RELEASED names no released program");
     }
     released.iter().flat_map(std::env::split_paths).collect()
+}
+
+/// Drops the lines of stderr that depend on the machine's load: waits and stale answers.
+pub fn without_load_notices(mut output: Output) -> Output {
+    const NOTICES: [&[u8]; 2] = [b"Waiting for ", b"Answers may be stale: "];
+    let lines = output.stderr.split_inclusive(|byte| *byte == b'\n');
+    let kept = lines.filter(|line| !NOTICES.iter().any(|notice| line.starts_with(notice)));
+    output.stderr = kept.flatten().copied().collect();
+    output
 }
 
 /// Copies a folder recursively.

@@ -9,7 +9,7 @@ from pathlib import Path
 from by_http import held_in
 from door import PREDICATE, UNDATED, Door, Step, User, given
 
-from nodes import PATIENCE_S, Unheld, environment
+from nodes import PATIENCE_S, Unheld, environment, without_load_notices
 
 
 class Commands(Door):
@@ -52,7 +52,7 @@ class Commands(Door):
             timeout=PATIENCE_S,
         )
         if done.returncode:
-            raise Unheld(done.stderr)
+            raise Unheld(without_load_notices(done.stderr))
         return done.stdout
 
 

@@ -32,6 +32,7 @@ from nodes import (
     halves,
     import_claims,
     question,
+    without_load_notices,
     write,
 )
 
@@ -260,7 +261,7 @@ class Trial:
         done = subprocess.run(
             command, env=environment(settings), capture_output=True, text=True, timeout=PATIENCE_S
         )
-        return done.returncode, done.stdout + done.stderr
+        return done.returncode, done.stdout + without_load_notices(done.stderr)
 
     def wait(
         self, what: str, missing: Callable[[], object], patience_s: float = WHOLE_S_MAX

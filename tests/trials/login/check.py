@@ -37,6 +37,7 @@ from nodes import (  # it is in the folder above
     say,
     until,
     url,
+    without_load_notices,
 )
 
 SCOPES = ("openid", "groups")
@@ -193,13 +194,14 @@ def log_in(cluster, flag, approve):
     command = [cluster.program, "login", flag]
     with subprocess.Popen(command, env=environment(settings), **pipes) as login:
         try:
-            first, address = login.stdout.readline(), login.stdout.readline().strip()
+            lines = filter(without_load_notices, login.stdout)
+            first, address = next(lines, ""), next(lines, "").strip()
             if address:
                 approve(address)
             login.wait(PATIENCE_S)
         finally:
             login.kill()
-        said = (first + login.stdout.read()).splitlines()[-1]
+        said = (first + "".join(lines)).splitlines()[-1]
     if login.returncode:
         return False, said
     keys = json.loads(run(cluster.program, "key", "list", "--json", settings=settings))["keys"]
