@@ -178,7 +178,13 @@ impl ClaimGatherer {
         if !self.can_spare(silent.keys().copied().collect()) {
             return Err(unavailable(&silent));
         }
-        Ok(self.apply_own_hints(target, homes).await?.latest)
+        let latest = self.apply_own_hints(target, homes).await?.latest;
+        // No read includes such stamps, so the node's copies of recent writes would be invisible.
+        if target != self.node.id && latest > self.node.ahead_of(self.now()) {
+            let why = CallError::Refused("its stamps lie in the future".to_owned());
+            return Err(unavailable(&[(target, why)].into()));
+        }
+        Ok(latest)
     }
 }
 
