@@ -17,6 +17,6 @@ mod settings;
 pub use database::{Database, HttpObservation};
 pub use places::SlotClient;
 pub use proxies::ProxyNetworks;
-pub use query::{named_subjects, relayed_table, without_words};
+pub use query::{named_subjects, relayed_table, without_cursor, without_words};
 pub use routes::{openapi, routers};
 pub use settings::{ApiSettings, StaticFile, WebPages};

@@ -88,7 +88,7 @@ pub(crate) fn named_prefix(request: &str) -> Option<String> {
 }
 
 /// Redacts a request's cursor, which contains a subject of the previous page.
-pub(crate) fn without_cursor(request: &str) -> String {
+pub fn without_cursor(request: &str) -> String {
     match request
         .split(['?', '&'])
         .find(|pair| pair.starts_with("cursor="))

@@ -2,7 +2,7 @@
 //!
 //! No entry is removed: who asked, when, and the ids in the answer stay.
 
-use api::{named_subjects, without_words};
+use api::{named_subjects, without_cursor, without_words};
 use api_types::admin::{AuditedAnswer, AuditedRequest, HIDDEN};
 use host::text_input::composed;
 use serde::Serialize;
@@ -79,7 +79,10 @@ impl ScrubbedEntry for AuditedRequest {
 /// A request about an erased subject loses all its parameters, since they also hold its predicates.
 /// It stays a valid request, for programs that replay every query.
 fn scrub_request(request: &mut String, subjects: &ErasedSubjects) -> bool {
-    let redacted = without_words(request);
+    let mut redacted = without_words(request);
+    if !subjects.is_empty() && named_subjects(&redacted).is_none() {
+        redacted = without_cursor(&redacted).into(); // it is opaque, and may hold any subject
+    }
     let is_named = !subjects.is_empty()
         && named_subjects(&redacted)
             .is_none_or(|names| names.iter().any(|name| is_among(name, subjects)));
@@ -128,7 +131,10 @@ fn stored_conditions_and_cursors_do_not_outlive_an_erasure() {
             "GET /v1/statements?cursor=04616461",
             "GET /v1/statements?cursor=*",
         ),
-        ("/v1/statements?cursor=04616461", "/v1/statements?subject=*"),
+        (
+            "/v1/statements?prefix=a&cursor=04616461",
+            "/v1/statements?prefix=a&cursor=*",
+        ),
         ("/v1/table?cursor=*&prefix=a", "/v1/table?cursor=*&prefix=a"),
     ] {
         let mut request = stored.to_owned();

@@ -57,8 +57,9 @@ pub(crate) fn ask_again(
     // An erased query has only one parameter, whose value is hidden. Every other query also has
     // `as_of` or a cursor.
     let is_erased = parameters
-        .split_once('=')
-        .is_some_and(|(_, value)| value == HIDDEN);
+        .split('&')
+        .filter_map(|pair| pair.split_once('='))
+        .any(|(name, value)| value == HIDDEN && (name == "cursor" || !parameters.contains('&')));
     if UNREPEATABLE.iter().any(|route| path.starts_with(route))
         || is_erased
         || audited.is_withheld()
