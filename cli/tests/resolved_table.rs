@@ -109,9 +109,11 @@ fn a_subject_that_exceeds_the_memory_budget_is_read_in_parts() {
         YEARS + 2
     );
     let stream = client
-        .get("/v1/table/changes", &[("follow", "false".to_owned())])
+        .get("/v1/table/changes?from=start&follow=false", &[])
         .unwrap();
-    assert!(String::from_utf8_lossy(&stream.body).contains("t://b has over 16 MiB of rows"));
+    let changes = String::from_utf8_lossy(&stream.body);
+    let shown = ["t://a", "t://b", "t://c", "too_large"].map(|it| changes.contains(it));
+    assert_eq!(shown, [true, false, true, true], "{changes}");
 
     client
         .submit(&says(2, "t://b", "is", &"x".repeat(60_000)))

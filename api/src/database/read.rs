@@ -321,7 +321,7 @@ pub struct AnswerPage {
     /// Whether a node has lost records of the partitions that were read, and has not recovered
     /// them.
     pub may_be_incomplete: bool,
-    /// Whether the answering node's zone is cut off from the others.
+    /// Whether the answering node lags behind the others, or it or its zone is cut off from them.
     pub is_stale: bool,
     /// Questions with too many claims for one answer, so that only their newest claims count.
     pub abridged: Vec<AbridgedQuestion>,

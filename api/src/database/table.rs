@@ -110,6 +110,8 @@ pub enum TableGap {
     Abridged,
     /// A question has too many aliases to follow.
     TooManyNames,
+    /// A subject has too many rows for one change.
+    TooLarge,
 }
 
 impl TablePlan {
@@ -167,6 +169,10 @@ impl TableGap {
             Self::TooManyNames => (
                 "too_many_names",
                 "Questions with too many aliases to follow",
+            ),
+            Self::TooLarge => (
+                "too_large",
+                "Subjects left out, since each has over 16 MiB of rows",
             ),
         };
         CountedGap {

@@ -131,8 +131,8 @@ pub struct TableMeta {
 /// A count of the rows or questions that a table omits for one reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct CountedGap {
-    /// The reason for the omission: `incomparable`, `undecided`, `damaged`, `abridged` or
-    /// `too_many_names`.
+    /// The reason for the omission: `incomparable`, `undecided`, `damaged`, `abridged`,
+    /// `too_many_names` or `too_large`.
     pub reason: String,
     /// The number of rows or questions affected.
     pub count: u64,

@@ -1,10 +1,10 @@
 //! Parts of a table as of a given time, to be compared with those of another time.
 
-use super::budget::{row_bytes, too_large};
+use super::budget::row_bytes;
 use super::stretch::TableStretch;
 use super::walk::TableWalk;
 use crate::read::gather::ClaimGatherer;
-use api::database::{ReadError, TablePlan, TableReading};
+use api::database::{ReadError, TableGap, TablePlan, TableReading};
 use api_types::answer::ResolvedRow;
 use model::Stamp;
 use model::record::Subject;
@@ -91,7 +91,8 @@ pub(crate) async fn table_slice(
     })
 }
 
-/// Appends the remaining rows of the subject in which `stretch` ends.
+/// Appends the remaining rows of the subject in which `stretch` ends. A subject with too many rows
+/// becomes a gap, so that it does not hold up the changes of the others.
 async fn completed(
     walk: &mut TableWalk<'_>,
     mut stretch: TableStretch,
@@ -101,13 +102,20 @@ async fn completed(
         let rest = walk.only(&subject, next_row).await?;
         stretch.rows.extend(rest.rows);
         stretch.next_row = rest.next_row;
-        let own = stretch.rows.iter().filter(|row| row.subject == *end);
-        if own.map(row_bytes).sum::<usize>() > SUBJECT_ROWS_BYTES_MAX {
-            return Err(too_large(
-                &subject,
-                "over 16 MiB of rows to send as one change",
-            ));
+        if too_large_subjects(&stretch.rows).contains(end) {
+            break;
         }
     }
+    for subject in too_large_subjects(&stretch.rows) {
+        stretch.rows.retain(|row| row.subject != subject);
+        stretch.gaps.push((subject, TableGap::TooLarge));
+    }
     Ok(stretch)
+}
+
+fn too_large_subjects(rows: &[ResolvedRow]) -> Vec<String> {
+    rows.chunk_by(|one, next| one.subject == next.subject)
+        .filter(|rows| rows.iter().map(row_bytes).sum::<usize>() > SUBJECT_ROWS_BYTES_MAX)
+        .filter_map(|rows| Some(rows.first()?.subject.clone()))
+        .collect()
 }
