@@ -11,8 +11,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// The number of first passes at once, and of pages being encoded at once.
-const TURNS_MAX: u32 = 3;
+/// The number of pages being read or encoded at once.
+const TURNS_MAX: u32 = 6;
 /// The unit of reservations. A smaller file needs none, and so never waits behind large ones.
 const UNIT_BYTES: usize = 256 << 10;
 /// The units that all downloads may reserve: 192 MiB.
@@ -22,7 +22,6 @@ const WAIT_MAX: Duration = Duration::from_secs(120);
 
 /// Makes downloads wait for their turn and their memory.
 pub(crate) struct DownloadBudget {
-    surveys: FairPool,
     pages: FairPool,
     memory: FairPool,
 }
@@ -43,7 +42,6 @@ struct FairPool {
 impl Default for DownloadBudget {
     fn default() -> Self {
         Self {
-            surveys: FairPool::new(TURNS_MAX),
             pages: FairPool::new(TURNS_MAX),
             memory: FairPool::new(UNITS_MAX),
         }
@@ -51,11 +49,6 @@ impl Default for DownloadBudget {
 }
 
 impl DownloadBudget {
-    /// Waits for a turn to find the columns of a table.
-    pub(super) async fn survey_turn(&self, key: Option<KeyId>) -> Result<PoolPermits, ReadError> {
-        self.surveys.acquire(key, 1).await
-    }
-
     /// Waits for a turn to read and encode one page.
     pub(super) async fn page_turn(&self, key: Option<KeyId>) -> Result<PoolPermits, ReadError> {
         self.pages.acquire(key, 1).await

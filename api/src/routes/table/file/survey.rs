@@ -30,7 +30,6 @@ impl TableSurvey {
         route: &'static str,
         request: &TableRequest,
     ) -> Result<Self, RequestFault> {
-        let _turn = app.downloads.survey_turn(app.client().key).await?;
         let mut plan = request.plan.clone();
         if request.parameters.text("limit").is_none() {
             plan.terms.limit = NonZeroUsize::MAX;
@@ -79,7 +78,11 @@ async fn find_columns(
     let mut found = FoundColumns::default();
     let mut meta = TableMeta::default();
     let mut on_first_page = Some(on_first_page);
-    while let Some(page) = pages.next(app).await? {
+    loop {
+        let _turn = app.downloads.page_turn(app.client().key).await?;
+        let Some(page) = pages.next(app).await? else {
+            return Ok((found, meta));
+        };
         if let Some(call) = on_first_page.take() {
             call(&page.reading);
         }
@@ -88,7 +91,6 @@ async fn find_columns(
         }
         meta.append(page.reading.into_meta(None));
     }
-    Ok((found, meta))
 }
 
 /// Refuses a condition on a column without values, since an empty file cannot show a warning.
