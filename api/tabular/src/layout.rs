@@ -142,7 +142,12 @@ impl FoundColumns {
                 let lower = name.to_ascii_lowercase();
                 name != lower && predicates.contains(&lower)
             };
-            while is_twin(&name) || !names.insert(name.to_ascii_lowercase()) {
+            // `Subject` is common, and programs expect it beside the built-in `subject`.
+            let key = |name: &str| match name.to_ascii_lowercase() {
+                lower if lower == "subject" || lower == "period" => name.to_owned(),
+                lower => lower,
+            };
+            while is_twin(&name) || !names.insert(key(&name)) {
                 name.insert(stem.len(), '_');
             }
             columns.push(RowColumn { name, ..column });
