@@ -48,7 +48,7 @@ class TableCopy:
         database.commit()
         self.database, self.query = database, query
         self.cursor: str | None = stored[0] if stored else None
-        self.is_query_new = stored is not None and stored[1] != query
+        self.is_query_new = stored is not None and stored[1] not in (None, query)
         self.is_reloading = False
         self.warnings: set[str] = set()
 
