@@ -61,7 +61,7 @@ fn a_node_reports_a_clock_a_minute_off_and_takes_no_write_until_it_is_right() {
         let advice = if skew_ms > 0 {
             "set this machine's clock"
         } else {
-            "correct it or start with"
+            "correct it, or restart the node with"
         };
         assert!(why.contains("clock: ") && why.contains(advice), "{why}");
         assert!(refusal.contains("clock: "), "{refusal}");
