@@ -168,6 +168,30 @@ fn a_current_read_shows_the_writes_of_other_clients_or_fails() {
 }
 
 #[test]
+#[ignore = "a slow variant"]
+fn a_node_that_wakes_from_a_pause_serves_no_old_rows_without_a_mark() {
+    let cluster = curated_cluster(&[]);
+    let claims = claims();
+    until("the cluster is at rest", || cluster.rested());
+    cluster.freeze(2);
+    until("the pause is noticed", || {
+        let down = cluster.metric(0, r#"stemedb_members{state="down"}"#);
+        (down > 0.0).then_some(()).ok_or("no node is down")
+    });
+    write_all(&at(&cluster, 0), &claims, "default");
+    let reader = at(&cluster, 2);
+    cluster.thaw(2);
+    until("the table is fresh", || {
+        let text = read(&reader, "/v1/table");
+        if text.contains(r#""freshness_ms":null"#) || text.contains(r#""stale":true"#) {
+            return Err(text);
+        }
+        assert_eq!(text.matches("own://").count(), claims.len(), "{text}");
+        Ok(())
+    });
+}
+
+#[test]
 fn feeds_that_end_show_the_writes_at_the_first_try_also_just_after_a_kill() {
     let mut cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
     let writer = at(&cluster, 0);

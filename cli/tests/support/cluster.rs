@@ -199,6 +199,11 @@ impl ProcessCluster {
         self.signal(node, Signal::STOP);
     }
 
+    /// Lets a frozen node continue.
+    pub fn thaw(&self, node: usize) {
+        self.signal(node, Signal::CONT);
+    }
+
     fn signal(&self, node: usize, signal: Signal) {
         let pid = self.nodes.pid(node).unwrap();
         kill_process(Pid::from_raw(i32::try_from(pid).unwrap()).unwrap(), signal).unwrap();

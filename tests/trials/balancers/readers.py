@@ -31,6 +31,8 @@ from run import BULK_S_MAX, find_programs, start_balancers
 ROWS = 300
 TEXT_BYTES = 30_000  # so that the table takes two Parquet row groups, and is streamed
 FORMATS = ("csv", "parquet")
+# polars panics if a file has become shorter than the range that it asked for.
+READ_FAILURES = (OSError, polars.exceptions.PolarsError, polars.exceptions.PanicException)
 
 Reader = Callable[[str], pandas.DataFrame]
 
@@ -127,7 +129,7 @@ class ReaderTrial:
                 with changing_table(self.cluster, before, early) as (origin, requests):
                     try:
                         table = read(f"{origin}/v1/table.{kind}?prefix=t://")
-                    except (OSError, polars.exceptions.PolarsError) as error:
+                    except READ_FAILURES as error:
                         self.check(
                             f"{what}: {error}", program == "polars" and len(requests) > early
                         )
