@@ -129,12 +129,16 @@ async fn a_task_that_panics_or_returns_has_ended_and_one_that_is_aborted_has_not
 /// Files that may spawn unmonitored tasks, each with its reason: the work ends by itself, or a
 /// caller waits for it.
 #[cfg(test)]
-const UNWATCHED: [(&str, &str); 20] = [
+const UNWATCHED: [(&str, &str); 21] = [
     ("transport/src/accept.rs", "a connection"),
     ("src/access/openness.rs", "a call"),
     (
         "src/audit/printer.rs",
         "a thread whose lost lines are counted",
+    ),
+    (
+        "src/serve/log_output.rs",
+        "a thread that starts before the node, and ends with the log",
     ),
     ("host/src/stop.rs", "the signals of a command"),
     ("src/consensus/founder.rs", "a greeting"),
