@@ -39,7 +39,7 @@ pub(super) struct CurrentRead {
 
 impl ClaimGatherer {
     /// Returns a gatherer for one request, whose reads reflect all acknowledged writes. Call
-    /// [`Self::await_own_writes`] before the first read.
+    /// [`Self::prepare_to_read`] before the first read.
     pub(crate) fn current(&self) -> Self {
         let current = Some(Arc::default());
         #[cfg(feature = "planted")]

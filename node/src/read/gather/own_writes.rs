@@ -51,7 +51,8 @@ impl ClaimGatherer {
 
     /// Waits until this node has the write token's placement table and global records, on which
     /// every answer depends. After a start or a stall, it also fetches the other global records.
-    pub(crate) async fn await_own_writes(&self) -> Result<(), ReadError> {
+    /// Fails while the node is withdrawn.
+    pub(crate) async fn prepare_to_read(&self) -> Result<(), ReadError> {
         if let Some(what) = self.node.withdrawal() {
             return Err(ReadError::NotReady { what });
         }
@@ -71,8 +72,8 @@ impl ClaimGatherer {
     }
 
     /// Waits until this node has the write token's records in all partitions that it serves.
-    pub(crate) async fn await_own_writes_here(&self) -> Result<(), ReadError> {
-        self.await_own_writes().await?;
+    pub(crate) async fn prepare_to_read_here(&self) -> Result<(), ReadError> {
+        self.prepare_to_read().await?;
         self.catch_up(self.node.id, HomeSet::all()).await
     }
 

@@ -61,6 +61,13 @@ impl GatheredAnswers {
     }
 }
 
+/// The response of a node that is not in sync with another owner of these partitions.
+struct UnsyncedAnswer {
+    node: NodeId,
+    homes: BTreeSet<Home>,
+    answer: ScanAnswer,
+}
+
 impl ClaimGatherer {
     /// Runs a scan on the nodes that `consistency` and `subject` require, and merges the results.
     pub(crate) async fn gather(
@@ -223,7 +230,7 @@ impl ClaimGatherer {
         let mut answers = Vec::new();
         // Responses of nodes that are not in sync, with their partitions. If a partition has no
         // better one, all of them are merged: any of these nodes may be the more recent.
-        let mut not_in_sync: Vec<(NodeId, BTreeSet<Home>, ScanAnswer)> = Vec::new();
+        let mut not_in_sync: Vec<UnsyncedAnswer> = Vec::new();
         let mut left: BTreeSet<Home> = homes().collect();
         let mut without_synced_owner = BTreeSet::new();
         let mut why = None;
@@ -233,18 +240,14 @@ impl ClaimGatherer {
             let eligibility = |node: NodeId, home| {
                 let can_be_asked = !failed.contains(&node)
                     && !down.contains(&node)
-                    && !(not_in_sync.iter())
-                        .any(|(by, homes, _)| *by == node && homes.contains(&home));
+                    && !(not_in_sync.iter()).any(|it| it.node == node && it.homes.contains(&home));
                 can_be_asked.then(|| self.replica.is_eligible(node, home))
             };
             let covered = cover(&table, left.iter().copied(), eligibility, |node| {
                 self.node.latency_us(node)
             });
             for home in covered.left {
-                if !not_in_sync
-                    .iter()
-                    .any(|(_, homes, _)| homes.contains(&home))
-                {
+                if !not_in_sync.iter().any(|it| it.homes.contains(&home)) {
                     return Err(self.nobody(home, why));
                 }
                 left.remove(&home);
@@ -262,7 +265,11 @@ impl ClaimGatherer {
             while let Some((node, homes, answer)) = calls.next().await {
                 match answer {
                     Ok(answer) if answer.cutoff_age_ms.is_none() => {
-                        not_in_sync.push((node, homes, answer));
+                        not_in_sync.push(UnsyncedAnswer {
+                            node,
+                            homes,
+                            answer,
+                        });
                     }
                     Ok(answer) => {
                         left.retain(|home| !homes.contains(home));
@@ -280,8 +287,8 @@ impl ClaimGatherer {
             if left.is_empty() {
                 let taken = not_in_sync
                     .into_iter()
-                    .filter(|(_, homes, _)| !homes.is_disjoint(&without_synced_owner));
-                answers.extend(taken.map(|(node, _, answer)| (node, answer)));
+                    .filter(|it| !it.homes.is_disjoint(&without_synced_owner));
+                answers.extend(taken.map(|it| (it.node, it.answer)));
                 let gathered = Self::gathered(answers, &request, 1, None);
                 return Ok(self.fresh_if_current(gathered, epoch));
             }

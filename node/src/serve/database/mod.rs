@@ -90,7 +90,7 @@ impl SharedDatabase {
 
     /// Returns the query coordinator, after waiting for the writes in the request's tokens.
     async fn queries(&self) -> Result<&Arc<QueryCoordinator>, ReadError> {
-        self.coordinator().gatherer.await_own_writes().await?;
+        self.coordinator().gatherer.prepare_to_read().await?;
         Ok(self.coordinator())
     }
 

@@ -272,7 +272,7 @@ impl DatabaseReads for SharedDatabase {
             })
         };
         Box::pin(async move {
-            self.coordinator().gatherer.await_own_writes_here().await?;
+            self.coordinator().gatherer.prepare_to_read_here().await?;
             self.read(export).await
         })
     }
