@@ -218,6 +218,47 @@ fn disputes_are_sorted_counted_and_kept_current_at_every_node_and_for_each_key()
 }
 
 #[test]
+fn a_source_that_arrives_after_its_claims_changes_who_wins() {
+    let cluster = AliasCluster::start();
+    for number in [1, 2] {
+        let id = agent(number).to_string();
+        let ruling = json!({"ruling": "grant", "agent_id": id, "tier": "regulatory"});
+        cluster.operate("/v1/admin/authorities", &ruling);
+    }
+    cluster.clients_with(&["read *"]); // waits until every node knows the rulings
+    let source = curated(|authors, timestamp| {
+        RecordBody::Source(Box::new(Source {
+            authors,
+            timestamp,
+            title: Brief::new("A forum").unwrap(),
+            url: Brief::new("").unwrap(),
+            content: Content::new("").unwrap(),
+            source_class: SourceClass::Anecdotal,
+        }))
+    });
+    let said = says(1, "firm://c", "city", "Kribi").into_envelope();
+    let (RecordBody::Assertion(mut citing), _) = said.into_parts() else {
+        panic!("it is no claim");
+    };
+    citing.source_class = SourceClass::Regulatory;
+    citing.source_hash = Some(source.id());
+    let citing = acceptance::sign(RecordBody::Assertion(citing), &[key(1)]).unwrap();
+    cluster.store(&[citing, says(2, "firm://c", "city", "Douala")]);
+    let winner = |client| {
+        let page = surveyed(client, "/v1/authors", "");
+        let mut authors = page["authors"].as_array().unwrap().iter();
+        authors.find(|it| it["wins"] == 1).unwrap()["agent_id"].clone()
+    };
+    for client in &cluster.0.clients {
+        assert_eq!(winner(client), agent(1).to_string());
+    }
+    cluster.store(&[source]);
+    for client in &cluster.0.clients {
+        assert_eq!(winner(client), agent(2).to_string());
+    }
+}
+
+#[test]
 fn the_finding_of_missing_copies_ends_when_their_count_is_zero() {
     let mut cluster = AliasCluster::start();
     let client = &cluster.0.clients[0].clone();

@@ -19,6 +19,10 @@ const DISPUTE_BYTES: usize = 320;
 const AUTHORS_MAX: usize = 20_000;
 /// Maximum number of single-author questions in a ledger.
 const LONE_ANSWERS_MAX: usize = 2_000_000;
+/// Maximum number of missing sources that a ledger remembers. Beyond it, it awaits any source.
+const MISSING_SOURCES_MAX: usize = 100_000;
+/// Estimated size of a missing source's entry.
+const MISSING_SOURCE_BYTES: usize = 56;
 /// Estimated memory use of one author's tally in a `DisputeLedger`.
 const AUTHOR_BYTES: usize = 400;
 /// Estimated size of a single-author question's entry.
@@ -39,6 +43,8 @@ pub(crate) struct DisputeLedger {
     unrated: BTreeMap<AgentId, Question>,
     /// Maps the hash of each single-author question to its author and the pass that found it.
     lone_answers: BTreeMap<u64, (AuthorNumber, u16)>,
+    /// The sources that were cited but not stored when claims were read, since the last pass began.
+    missing_sources: BTreeSet<RecordId>,
     pass: u16,
     checked: u64,
     is_truncated: bool,
@@ -134,6 +140,11 @@ impl DisputeLedger {
         overlaps
     }
 
+    /// Whether a claim may have been counted without the record of `source`, which it cites.
+    pub(super) fn awaits(&self, source: &RecordId) -> bool {
+        self.missing_sources.len() >= MISSING_SOURCES_MAX || self.missing_sources.contains(source)
+    }
+
     /// Number of questions checked since the latest pass began.
     pub(super) fn checked(&self) -> u64 {
         self.checked
@@ -149,11 +160,13 @@ impl DisputeLedger {
         self.dispute_bytes
             + self.authors.len() * AUTHOR_BYTES
             + self.lone_answers.len() * LONE_ANSWER_BYTES
+            + self.missing_sources.len() * MISSING_SOURCE_BYTES
     }
 
     pub(super) fn begin_pass(&mut self) {
         self.pass = self.pass.wrapping_add(1);
         (self.checked, self.is_truncated) = (0, false);
+        self.missing_sources.clear();
     }
 
     pub(super) fn end_pass(&mut self) {
@@ -183,6 +196,7 @@ impl DisputeLedger {
             return;
         };
         self.checked += 1;
+        periods.iter().for_each(|it| self.note_missing_sources(it));
         let mut authors = BTreeSet::new();
         for claim in periods.iter().flat_map(|answer| answer.candidates()) {
             for author in claim.assertion.authors.as_slice() {
@@ -198,6 +212,14 @@ impl DisputeLedger {
             && periods.iter().any(|it| has_a_value_of_one_author(it))
         {
             self.without_sides.insert(question.clone());
+        }
+    }
+
+    fn note_missing_sources(&mut self, answer: &ResolvedQuestion) {
+        for (claim, appraisal) in answer.claims.iter().zip(&answer.resolution.appraisals) {
+            if appraisal.source_tier.is_none() && self.missing_sources.len() < MISSING_SOURCES_MAX {
+                self.missing_sources.extend(claim.assertion.source_hash);
+            }
         }
     }
 

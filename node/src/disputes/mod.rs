@@ -135,7 +135,7 @@ impl DisputeSurvey {
         if self.began.is_none_or(is_outdated) {
             self.news.call_for_a_pass();
         }
-        self.news.read(reads, now.as_of).await
+        self.news.read(reads, now.as_of, &self.ledger).await
     }
 
     fn has_work(&self, depth: SurveyDepth) -> bool {

@@ -1,6 +1,7 @@
 //! Tracks newly accepted records that a survey has not processed yet.
 
 use super::SurveyReads;
+use super::ledger::DisputeLedger;
 use crate::feed::RecordReach;
 use api::database::{FeedItem, FeedRecord, FeedStart, ReadError};
 use api_types::access::SubjectScope;
@@ -48,6 +49,7 @@ impl SurveyNews {
         &mut self,
         reads: SurveyReads<'_>,
         now: Stamp,
+        ledger: &DisputeLedger,
     ) -> Result<bool, ReadError> {
         self.needs_pass |= self.repeat_at_ms.take_if(|at| *at <= now.ms()).is_some();
         let stable = reads.queries.gatherer.replica.all_stable_at();
@@ -70,7 +72,7 @@ impl SurveyNews {
                 for item in items {
                     has_stalled |= matches!(&item, FeedItem::Record(it)
                         if stable < Some(it.received_at) && it.received_at <= overdue);
-                    self.take(item, scope, &standing);
+                    self.take(item, scope, &standing, ledger);
                 }
                 if self.needs_pass {
                     return Some(true);
@@ -92,9 +94,15 @@ impl SurveyNews {
         self.needs_pass |= !has_read_all;
     }
 
-    fn take(&mut self, item: FeedItem, scope: &SubjectScope, standing: &AuthorStanding) {
+    fn take(
+        &mut self,
+        item: FeedItem,
+        scope: &SubjectScope,
+        standing: &AuthorStanding,
+        ledger: &DisputeLedger,
+    ) {
         match item {
-            FeedItem::Record(record) => self.take_record(&record, scope, standing),
+            FeedItem::Record(record) => self.take_record(&record, scope, standing, ledger),
             FeedItem::Cursor(cursor) => self.from = FeedStart::Cursor(cursor),
             FeedItem::Erased(id) => self.needs_pass |= self.is_new((id, true)),
             FeedItem::Missing(_) | FeedItem::Notice(_) | FeedItem::Changes(_) => {}
@@ -106,10 +114,13 @@ impl SurveyNews {
         record: &FeedRecord,
         scope: &SubjectScope,
         standing: &AuthorStanding,
+        ledger: &DisputeLedger,
     ) {
         let subject = match RecordReach::of(record.envelope.body(), scope, standing) {
             RecordReach::Subject(subject) => Some(subject),
             RecordReach::Everything => None,
+            // A source usually comes before its claims, and then changes no answer.
+            RecordReach::Citations if ledger.awaits(&record.id) => None,
             RecordReach::Nothing | RecordReach::Citations => return,
         };
         let accepted_ms = record.received_at.ms();
