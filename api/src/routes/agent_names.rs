@@ -25,8 +25,6 @@ const LOOKED_AT_MAX: usize = 1 << 20;
 const FIELD: &str = "\"authors\":[";
 /// The length of a hex id, including its quotation marks.
 const QUOTED_ID_CHARS: usize = 66;
-/// The predicate that holds an agent's name.
-const NAME: &str = "name";
 
 /// A cache of agent names.
 #[derive(Debug, Default)]
@@ -75,8 +73,8 @@ fn authors(answer: &str) -> impl Iterator<Item = AgentId> {
 /// Looks up an agent's latest claim of its own name, which must have no co-author.
 pub(super) async fn look_up(database: &dyn DatabaseReads, agent: AgentId) -> Option<String> {
     let question = Question {
-        subject: Subject::new(format!("agent://{agent}")).ok()?,
-        predicate: Predicate::new(NAME).ok()?,
+        subject: Subject::new(format!("{}{agent}", Question::AGENT_SCHEME)).ok()?,
+        predicate: Predicate::new(Question::AGENT_NAME).ok()?,
     };
     let plan = QueryPlan {
         filter: ClaimFilter {

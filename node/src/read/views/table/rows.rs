@@ -12,6 +12,8 @@ use crate::read::resolve::question::LoadedQuestion;
 use crate::read::scan::{ReadCaches, ScannedQuestion};
 use api::database::{ReadError, TableGap, TableProduct, ValidAt};
 use api_types::answer::{ChangeCounts, ResolvedRow};
+use model::Question;
+use model::lens::LensVersion;
 use model::record::Subject;
 use model::table::{ColumnCondition, TableColumn};
 use std::sync::Arc;
@@ -309,13 +311,16 @@ impl<'a> RowMaker<'a> {
 
 impl TableTask {
     /// Loads a question at the context's `as_of`, adding any problems to `gaps`. Returns `None` if
-    /// it has no claims or is damaged.
+    /// it has no claims, is damaged, or is not part of the table.
     fn load<'q>(
         &'q self,
         found: &'q ScannedQuestion,
         context: &mut ClaimContext<'_>,
         gaps: &mut Vec<TableGap>,
     ) -> Result<Option<LoadedQuestion<'q>>, StretchError> {
+        if self.hides(&found.question) {
+            return Ok(None);
+        }
         gaps.extend((found.left_out > 0).then_some(TableGap::Abridged));
         let is_unfollowed = self.aliases.is_unfollowed(&found.question.predicate);
         gaps.extend(is_unfollowed.then_some(TableGap::TooManyNames));
@@ -329,6 +334,16 @@ impl TableTask {
             }
             Err(ContextError::Read(error)) => Err(error.into()),
         }
+    }
+
+    /// Whether a question is an agent's published name, in a table that no prefix or subject
+    /// selects. Before lens version 7 such names are rows like any other.
+    fn hides(&self, question: &Question) -> bool {
+        let selection = &self.plan.terms.selection;
+        question.is_agent_name()
+            && (selection.prefix.is_none() && selection.subject.is_none())
+            && !matches!(self.plan.product, TableProduct::Statements { .. })
+            && self.standing.lenses.version >= LensVersion::V7
     }
 }
 
