@@ -4,6 +4,7 @@
 //! Finding the effect costs a read of the record's target, so it is reported only on request.
 
 use super::App;
+use super::rule_reach::why_idle;
 use crate::access::GuardedDatabase;
 use crate::database::{ListedRule, RecordTrace, SubmitError};
 use crate::problem::RequestFault;
@@ -82,11 +83,18 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
         | RecordBody::Opaque(_) => {
             let database = app.database().ok()?;
             let effect = of_curated(database, envelope.body())?;
-            match PredicateRule::of(envelope.body()).filter(|_| effect.counts) {
-                Some(rule) => among_rules(id, &rule, &database.rules(None).await.ok()?),
-                None => None,
+            let Some(rule) = PredicateRule::of(envelope.body()).filter(|_| effect.counts) else {
+                return Some(effect);
+            };
+            let all = database.rules(None).await.ok()?;
+            let effect = among_rules(id, &rule, &all).unwrap_or(effect);
+            if effect.counts
+                && rule.terms != RuleTerms::default()
+                && let Some(why) = why_idle(database, &rule, &all).await
+            {
+                return Some(WriteEffect::of(true, why));
             }
-            .or(Some(effect))
+            Some(effect)
         }
     }
 }
@@ -149,7 +157,8 @@ fn is_predicate_alias(body: &RecordBody) -> bool {
 /// is a curator.
 fn confined_to(database: GuardedDatabase<'_>, signers: &[AgentId]) -> Option<String> {
     let curators = database.curators();
-    let reaches = curators.of(signers).map(SubjectScope::prefixes);
+    let reaches = Vec::from_iter(curators.of(signers));
+    let reaches = reaches.iter().map(SubjectScope::prefixes);
     let prefixes = reaches.collect::<Option<Vec<_>>>()?.concat();
     let prefixes: Vec<_> = prefixes.iter().map(ToString::to_string).collect();
     (!prefixes.is_empty()).then(|| prefixes.join(", "))
@@ -230,6 +239,13 @@ fn of_retraction(
             Some(subject) => format!("its subject differs from its target's, which is {subject}"),
             None => "its subject differs from its target's, which has none".to_owned(),
         }));
+    }
+    let is_own_claim = is_by_author
+        && (target.assertion()).is_some_and(|claim| claim.meta.get(DECISION_META_KEY).is_none());
+    if !is_own_claim && database.curators().have_retired(signers) {
+        return Some(WriteEffect::none(
+            "you have retired as a curator, so a curator in office must do this",
+        ));
     }
     let is_entitled = is_by_author || database.curators().of(signers).any(|it| it.takes(target));
     if is_entitled && target.assertion().is_some() {
@@ -333,6 +349,7 @@ fn why_excluded(reason: ExclusionReason) -> &'static str {
         ExclusionReason::SourceWithdrawn { .. } => "the claim's source was withdrawn",
         ExclusionReason::Superseded(_) => "another claim supersedes it",
         ExclusionReason::SupersededEpoch { .. } => "the claim's epoch was superseded",
+        ExclusionReason::Lapsed => "the sources have changed since the question was drawn",
         ExclusionReason::Inactive(_) => "the claim is deprecated or rejected",
         ExclusionReason::Blocked => "an operator has blocked you",
         ExclusionReason::NotAdmitted => "no operator has admitted you",

@@ -37,6 +37,7 @@ mod read;
 mod reply;
 mod results;
 mod revocation;
+mod rule_reach;
 mod rules;
 mod search;
 mod served;
