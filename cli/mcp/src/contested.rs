@@ -6,13 +6,10 @@ use super::lists::{ClaimList, by_author};
 use super::notes::{INCOMPLETE, more, with_notes};
 use super::size::{MENTION_BYTES_MAX, page};
 use super::values::{period, values};
-use answers::contested::{ContestedCommand, ContestedCursor};
+use answers::contested::{ContestedCommand, ContestedCursor, ContestedListing};
 use answers::{AliasTerms, ComparisonTerms};
-use api_types::answer::{Conflict, ShownDecision};
-use serde::Deserialize;
+use api_types::answer::{Conflict, Contested};
 use std::collections::BTreeMap;
-use stemedb_client::typed::understood;
-use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 use terminal::text::grouped;
 
@@ -21,48 +18,29 @@ const QUESTIONS_MAX: usize = 10;
 /// Maximum number of values shown per question, and of authors per value.
 const SHOWN_MAX: usize = 4;
 
-/// The JSON output of the `contested` command.
-#[derive(Deserialize)]
-struct ContestedFindings {
-    answers: Vec<ContestedFinding>,
-    contested: u64,
-    cursor: Option<String>,
-    #[serde(default)]
-    may_be_incomplete: bool,
-}
-
-/// One contested question in the command's output.
-#[derive(Deserialize)]
-struct ContestedFinding {
-    subject: String,
-    predicate: String,
-    conflict: Conflict,
-    decision: Option<ShownDecision>,
-}
-
 pub(super) fn contested(
     call: &ToolCall<'_>,
     given: &ToolArguments,
 ) -> Result<String, CommandFailure> {
     let found = findings(call, given)?;
     let lines = found.answers.iter().map(|answer| line(call, answer));
-    let text = match found.contested {
+    let text = match found.count {
         0 => "Nothing is contested.".to_owned(),
         _ => page(lines.collect::<Result<_, _>>()?),
     };
     let notes = [
-        (found.cursor.as_ref())
-            .map(|_| format!("{} are contested in all.", grouped(found.contested))),
+        (found.cursor.as_ref()).map(|_| format!("{} are contested in all.", grouped(found.count))),
         more(found.cursor.as_deref()),
         found.may_be_incomplete.then(|| INCOMPLETE.to_owned()),
     ];
-    Ok(with_notes(text, notes.into_iter().flatten()))
+    let notes = notes.into_iter().flatten().chain(found.warnings);
+    Ok(with_notes(text, notes))
 }
 
 fn findings(
     call: &ToolCall<'_>,
     given: &ToolArguments,
-) -> Result<ContestedFindings, CommandFailure> {
+) -> Result<ContestedListing, CommandFailure> {
     let cursor = given
         .text("cursor")
         .map(|it| ContestedCursor::parse(&it))
@@ -85,32 +63,20 @@ fn findings(
         raw: false,
         cursor: cursor.map_err(|expected| CommandFailure::Usage(format!("cursor: {expected}")))?,
     };
-    let mut out = Vec::new();
-    let mut console = CommandConsole {
-        out: &mut out,
-        is_json: true,
-        for_person: false,
-        color: false,
-        columns: u16::MAX,
-        progress: false,
-        now: call.now(),
-    };
-    command.run(&call.client, &call.memory.keys, &mut console)?;
-    Ok(understood(
-        serde_json::from_slice(&out).unwrap_or_default(),
-    )?)
+    command.list(&call.client, &call.memory.keys)
 }
 
 /// Formats a question's competing statements and their authors as one line.
-fn line(call: &ToolCall<'_>, answer: &ContestedFinding) -> Result<String, CommandFailure> {
-    let ContestedFinding {
+fn line(call: &ToolCall<'_>, answer: &Contested) -> Result<String, CommandFailure> {
+    let Contested {
         subject,
         predicate,
         conflict,
         decision,
+        ..
     } = answer;
     let statements = sides(conflict);
-    // The command's output has no author names, so get them from a query.
+    // A conflict has no author names, so get them from a query.
     let mut terms = about(subject, Some(predicate));
     terms.extend([("lens", "none".to_owned()), ("valid_at", "any".to_owned())]);
     let meta = call.query(terms)?.meta;
@@ -128,9 +94,11 @@ fn line(call: &ToolCall<'_>, answer: &ContestedFinding) -> Result<String, Comman
     });
     let others = (statements.len() > SHOWN_MAX).then(|| "others".to_owned());
     let shown = shown.chain(others).collect::<Vec<_>>().join(" against ");
-    let since = decision
-        .as_ref()
-        .map_or("", |_| "; a curator's decision is challenged");
+    let since = match decision.as_ref().map(|it| it.sources_changed) {
+        Some(true) => "; the sources have changed since a curator decided",
+        Some(false) => "; a curator's decision is challenged",
+        None => "",
+    };
     Ok(format!("{subject} {predicate}: {shown}{since}"))
 }
 

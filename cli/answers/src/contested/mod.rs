@@ -87,6 +87,21 @@ pub struct ContestedCursor {
     last: QuestionRank,
 }
 
+/// One page of contested questions, for a caller that formats them itself.
+#[derive(Debug)]
+pub struct ContestedListing {
+    /// The conflicts, the most contested first.
+    pub answers: Vec<Contested>,
+    /// The number of contested questions on all pages.
+    pub count: u64,
+    /// Where the next page begins, if there is one.
+    pub cursor: Option<String>,
+    /// True if a node may have lost records.
+    pub may_be_incomplete: bool,
+    /// Sentences on the questions that could not be read in full.
+    pub warnings: Vec<String>,
+}
+
 /// A question's sort key: its conflict weight, descending, then its subject and predicate.
 type QuestionRank = (Reverse<u64>, String, String);
 
@@ -225,10 +240,7 @@ impl ContestedCommand {
             return self.export(&mut survey, ShowOptions::new(console, names));
         }
         let mut survey = self.survey(client, "questions");
-        let ContestedPage { top, count, cursor } = match self.sorted_by_node(client)? {
-            Some(sorted) => Self::page_of(sorted, &mut survey)?,
-            None => self.page(client, &mut survey, &names)?,
-        };
+        let ContestedPage { top, count, cursor } = self.worst(client, &mut survey, &names)?;
         let may_be_incomplete = std::mem::take(&mut survey.may_be_incomplete);
         survey.warnings().iter().for_each(tell);
         let QuestionSurvey {
@@ -306,6 +318,41 @@ impl ContestedCommand {
         let hint = self.total(count) + &more;
         let hint = show.console.paint(TextTone::Dim, &hint);
         Ok(show.console.line(hint)?)
+    }
+
+    /// Finds the page of questions that [`ContestedCommand::run`] prints.
+    ///
+    /// # Errors
+    ///
+    /// Returns a [`CommandFailure`] if the node rejects the query or does not respond.
+    pub fn list(
+        &self,
+        client: &NodeClient,
+        keys: &Path,
+    ) -> Result<ContestedListing, CommandFailure> {
+        let names = KeyFolder::new(keys, true).names();
+        let mut survey = self.survey(client, "questions");
+        let ContestedPage { top, count, cursor } = self.worst(client, &mut survey, &names)?;
+        Ok(ContestedListing {
+            answers: top.into_iter().map(|it| it.answer).collect(),
+            count,
+            cursor,
+            may_be_incomplete: std::mem::take(&mut survey.may_be_incomplete),
+            warnings: survey.warnings(),
+        })
+    }
+
+    /// Takes a page from the node's ranking or, if that cannot give it, from a scan.
+    fn worst(
+        &self,
+        client: &NodeClient,
+        survey: &mut QuestionSurvey<'_>,
+        names: &BTreeMap<String, String>,
+    ) -> Result<ContestedPage, CommandFailure> {
+        match self.sorted_by_node(client)? {
+            Some(sorted) => Self::page_of(sorted, survey),
+            None => self.page(client, survey, names),
+        }
     }
 
     /// Formats the sentence that says how many contested questions were found.
