@@ -63,7 +63,8 @@ async function startNode(context, settings = {}) {
       if (meta && !meta.index_behind) return;
     }
   }
-  return { url: urls.clients, folder, seed, ann, bob, alias, indexed, warnings };
+  const appoint = (id) => execFileSync(STEMEDB, ["--admin-url", urls.admin, "curator", "add", id]);
+  return { url: urls.clients, appoint, folder, seed, ann, bob, alias, indexed, warnings };
 }
 
 /** The address of a port on which nothing listens any more. */
@@ -129,6 +130,36 @@ test("conflicts of substance come first, and spellings when asked for", async (c
   ]);
   const spelt = await ann.contested("", { kind: "spelling" });
   assert.deepEqual(spelt.map(({ subject }) => subject), ["c://b"]);
+});
+
+test("the node ranks the disputes, so only the worst are read", async (context) => {
+  const { ann, bob } = await startNode(context);
+  await Promise.all(Array.from({ length: 30 }, async (_, at) => {
+    await ann.say(`c://${at}`, "is", 100);
+    await bob.say(`c://${at}`, "is", 110 + at);
+  }));
+  const scanned = await ann.contested("", { limit: 3, valid_at: "each" });
+  const { mock } = context.mock.method(globalThis, "fetch");
+  assert.deepEqual(await ann.contested("", { limit: 3 }), scanned);
+  const asked = mock.calls.map((call) => String(call.arguments[0]));
+  const read = asked.filter((url) => url.includes("/v1/skeptic"));
+  assert.deepEqual(read.map((url) => url.includes("subject=")), [true, true, true]);
+  assert.equal((await ann.contested("", { limit: 500 })).length, 30);
+});
+
+test("a decision signs what the sources stated", async (context) => {
+  const { ann, bob, seed, appoint } = await startNode(context);
+  appoint((await AgentKey.create(seed)).id);
+  await bob.say("c://a", "is", "x");
+  await ann.decide("c://a", "is", "y", { reason: "known" });
+  await bob.say("c://a", "is", "x");
+  const marks = async () => {
+    const { decision } = await bob.ask("c://a", "is");
+    return [decision.challenged, decision.sources_changed];
+  };
+  assert.deepEqual(await marks(), [false, undefined]);
+  await bob.say("c://a", "is", "z");
+  assert.deepEqual(await marks(), [true, true]);
 });
 
 test("every read follows aliases, and so do lists and forgetting", async (context) => {

@@ -259,6 +259,8 @@ export interface Cell {
   undated?: boolean;
   tie?: boolean;
   contested?: boolean;
+  /** A curator decided the value, and the sources have changed since. */
+  sources_changed?: boolean;
   sources?: string[];
   sources_left_out?: number;
 }

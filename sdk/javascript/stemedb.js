@@ -34,6 +34,8 @@ const TIME_FIELDS = ["timestamp", "valid_from", "valid_to"];
 const WRITES_MAX = 16;
 /** The most answers, and the most hits, of one request. */
 const [PAGE_MAX, HITS_MAX] = [1000, 100];
+/** How long one request lets a node continue its survey of disputes. */
+const SURVEY_WAIT_MS = 2000;
 const WORDS_BYTES_MAX = 1024;
 /** The least cosine of a claim without the words. With the nodes' 0, nearly all claims match. */
 const SIMILARITY = 0.3;
@@ -426,11 +428,15 @@ export class Memory {
    */
   async contested(prefix = "", { limit = 20, ...terms } = {}) {
     const asked = { prefix: prefix || undefined, open: "questions", valid_at: "each", ...terms };
+    const isPlain = Object.keys(terms).length === 0;
+    const ranked = isPlain ? await this.#nodes.ranked(asked.prefix, Number(limit)) : undefined;
     /** @type {Conflict[]} */
     let hottest = [];
-    for await (const { result } of this.#nodes.pages("/v1/skeptic", asked)) {
-      hottest = [...hottest, ...result.answers.map(conflictOf)]
-        .sort((one, other) => other.severity - one.severity).slice(0, Number(limit));
+    for (const question of ranked ?? [{}]) {
+      for await (const { result } of this.#nodes.pages("/v1/skeptic", { ...asked, ...question })) {
+        hottest = [...hottest, ...result.answers.map(conflictOf)]
+          .sort((one, other) => other.severity - one.severity).slice(0, Number(limit));
+      }
     }
     return hottest;
   }
@@ -560,6 +566,7 @@ export class Memory {
       if (progress === before) throw new StemeError("the node drafts the same retractions again");
       const claims = [];
       for (const { record, value } of drafts.claims) {
+        if (drafts.basis && record.meta?.decision) record.meta.basis = drafts.basis;
         claims.push(await this.#completed(record, value - (drafts.adopted?.length ?? 0), extras));
       }
       done.stored.push(...await this.#sendAll("/v1/assert", claims));
@@ -672,6 +679,8 @@ export class Memory {
 const USUAL_WEIGHT = { confidence: 0.5, source_class: "community", lifecycle: "proposed" };
 const DECISION_WEIGHT = { confidence: 1, source_class: "expert", lifecycle: "approved" };
 const ACT_TERMS = [...TIME_FIELDS, ...Object.keys(USUAL_WEIGHT), "period", "reason", "aliases"];
+/** The basis of a decision: a version, and digests of what the sources state. */
+const BASIS = /^1( [0-9a-f]{32}){0,30}( [0-9a-f]{16})?$/;
 /** How far a draft may be dated ahead, so that it follows its author's last claim. */
 const AHEAD_MS_MAX = 300_000;
 const [DAY_MS, DAYS_BEFORE_1970] = [86_400_000, 719_528];
@@ -718,6 +727,7 @@ async function checkDrafts(sent, drafts) {
   const { claims, retractions, follows } = drafts;
   /** @param {unknown} holds @param {string} field */
   const check = (holds, field) => must(holds, "unasked_draft", field, "what the act asked for");
+  check(BASIS.test(drafts.basis ?? "1"), "basis");
   const { subjects = [], predicates = [] } = request.aliases === "ignore" ? {} : drafts;
   const isOwn = (/** @type {any} */ { kind, authors, subject, predicate }) =>
     kind === "assertion" && String(authors) === agent &&
@@ -872,6 +882,30 @@ class Nodes {
       : await this.request(`${path}?${query}`);
     for (const text of warningsOf(page.meta)) this.#warn(text);
     return page;
+  }
+
+  /** The terms that select each of the most contested questions, as a node ranks them. Nothing if
+   * the node has no complete ranking: the caller must then read all disputes.
+   * @param {string | undefined} prefix @param {number} limit
+   * @returns {Promise<RequestTerms[] | undefined>} */
+  async ranked(prefix, limit) {
+    // Reading the disputes under a prefix is faster than waiting for a survey of all subjects.
+    const query = queryOf({ prefix, limit, wait_ms: prefix ? undefined : SURVEY_WAIT_MS });
+    for (let checked = 0;;) {
+      const page = await this.request(`/v1/contested?${query}`).catch((error) => {
+        // An earlier release lacks the route, and a long list exceeds its limit.
+        if (![400, 404].includes(error.problem?.status)) throw error;
+      });
+      const survey = page?.meta.survey;
+      if (!survey || survey.truncated || page.meta.may_be_incomplete) return undefined;
+      if (survey.complete) {
+        return page.result.questions.map((/** @type {any} */ { subject, predicate }) => (
+          { prefix: undefined, subject, predicate }
+        ));
+      }
+      if (prefix || survey.passes > 0 || survey.questions_checked <= checked) return undefined;
+      checked = survey.questions_checked;
+    }
   }
 
   /** All pages, or those with the first `limit` answers. Fails at the end if some are missing.

@@ -61,6 +61,20 @@ def test_its_user_decides_at_once(folder: Path, monkeypatch: pytest.MonkeyPatch)
     assert len(list(folder.glob("signing-keys/*.key"))) == 2
 
 
+@pytest.mark.usefixtures("folder")
+def test_a_decision_signs_what_the_sources_stated(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("STEMEDB_URL", "./memory")
+    with Memory("./memory") as mine, Memory("ann") as ann:
+        ann.say("a://1", "is", "said")
+        mine.decide("a://1", "is", "decided", reason="known")
+        ann.say("a://1", "is", "said")
+        assert not ann.contested()
+        ann.say("a://1", "is", "changed")
+        assert ann.table()[0].cells["is"].sources_changed
+        [conflict] = ann.contested()
+        assert "the sources have changed since" in str(conflict.decision)
+
+
 def test_two_programs_lose_nothing_when_one_is_killed(folder: Path) -> None:
     with ExitStack() as programs:
 

@@ -120,6 +120,9 @@ class Actor:
 
     async def _send(self, act: Act, drafts: Any, done: Outcome, *, signed: bool) -> Outcome:
         adopted = len(drafts.get("adopted", ()))
+        for meta in (one["record"].get("meta", {}) for one in drafts["claims"]):
+            if "basis" in drafts and "decision" in meta:
+                meta["basis"] = drafts["basis"]
         claims = [sign(await act.completed(one, adopted), self._key) for one in drafts["claims"]]
         retractions = [sign(one["record"], self._key) for one in drafts["retractions"]]
         write = self._write_signed if signed else self.writes.write

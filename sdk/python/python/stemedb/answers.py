@@ -118,11 +118,14 @@ class Decision:
     """Whether it is a gold standard."""
     challenged: bool
     """Whether a claim disagrees that came later."""
+    sources_changed: bool = False
+    """Whether a source states something else than when the curators decided."""
 
     def __str__(self) -> str:
         """Return who decided, and why."""
         why = f": {self.reason}" if self.reason else ""
-        since = "; a later claim disagrees" if self.challenged else ""
+        since = "; the sources have changed since" if self.sources_changed else ""
+        since += "; a later claim disagrees" if self.challenged else ""
         return _line(f"decided by {' and '.join(self.curators)}{why}{since}")
 
 
@@ -466,6 +469,7 @@ class Reader:
             curators=tuple(map(self._name, decision["curators"])),
             is_gold=decision["kind"] == "gold_standard",
             challenged=decision["challenged"],
+            sources_changed=decision.get("sources_changed", False),
         )
 
     def _with_names(self, explanation: str, claims: list[Any]) -> str:

@@ -220,12 +220,14 @@ class AsyncMemory:
 
         `terms` are others of `GET /v1/skeptic`, such as `kind="spelling"` and `tolerance`.
         """
+        ranked = None if terms else await self._reads.ranked(prefix, limit)
         terms = {"prefix": prefix or None, "valid_at": "each", "open": "questions"} | terms
         worst: list[tuple[int, Conflict]] = []
-        async for reader, answer in self._reads.pages("/v1/skeptic", **terms):
-            entry = (-answer["conflict"]["severity"], reader.conflict(answer))
-            insort(worst, entry, key=lambda one: one[0])
-            del worst[limit:]
+        for question in [{}] if ranked is None else ranked:
+            async for reader, answer in self._reads.pages("/v1/skeptic", **terms | question):
+                entry = (-answer["conflict"]["severity"], reader.conflict(answer))
+                insort(worst, entry, key=lambda one: one[0])
+                del worst[limit:]
         return Answers(conflict for _, conflict in worst)
 
     async def forget(

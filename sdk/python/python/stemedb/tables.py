@@ -34,6 +34,8 @@ class Cell:
     """Only with `marks=True`."""
     sources: tuple[str, ...] = ()
     """Only with `sources=True`."""
+    sources_changed: bool = False
+    """Whether a curator decided the value, and the sources have changed since."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -142,6 +144,7 @@ def _cell(told: dict[str, Any]) -> Cell:
         tie=told.get("tie", False),
         contested=told.get("contested", False),
         sources=(*told.get("sources", ()), *more),
+        sources_changed=told.get("sources_changed", False),
     )
 
 
