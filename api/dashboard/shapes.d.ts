@@ -93,7 +93,7 @@ export interface Answer extends Dated {
   supporting?: number;
   opposing?: number;
   values?: ValueRow[];
-  decision?: { id: string; reason: string; challenged: boolean };
+  decision?: { id: string; reason: string; challenged: boolean; sources_changed?: boolean };
 }
 
 export interface RuleTerms {
@@ -331,6 +331,7 @@ export interface TableCell {
   tie?: boolean;
   contested?: boolean;
   decided_at?: number;
+  sources_changed?: boolean;
 }
 
 export interface TableMeta {
@@ -349,13 +350,20 @@ export interface Retractable {
 
 export interface Decision extends Dated {
   holds: Held;
-  decision: { kind: string; reason: string; curators: string[]; challenged: boolean };
+  decision: {
+    kind: string;
+    reason: string;
+    curators: string[];
+    challenged: boolean;
+    sources_changed?: boolean;
+  };
   decided_at: number;
   records: Retractable[];
 }
 
 export interface ReviewQuestion extends Dated {
   sample: string;
+  basis?: string;
   list?: boolean;
   about?: Record<string, TableCell>;
   choices: Stated[][];
@@ -390,6 +398,7 @@ export interface ReviewReply {
       decided: number;
       decided_left_out: number;
       earlier_judgements: number;
+      lapsed_judgements: number;
     };
     advice: string;
     explanation: string;

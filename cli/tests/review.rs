@@ -1,6 +1,7 @@
 //! `stemedb review`, on real nodes.
 
 use crate::aliased_reads::{AliasCluster, get, gold, says};
+use crate::disputes::{held, rows};
 use crate::support::folder::NodeFolder;
 use expect_test::expect;
 use serde_json::{Value, json};
@@ -362,4 +363,148 @@ fn lists_that_merge_get_a_strict_order_which_covers_the_reviewed_subjects() {
         "{shown}"
     );
     assert!(!node.prints("show table --csv").contains("false"));
+}
+
+/// Merges two files that agree on the stock of four items, and returns what `merge` printed.
+fn merge_stock(node: &NodeFolder, first: usize) -> String {
+    let rows = (0..4).map(|item| format!("item-{item},{}\n", first + item));
+    let table = format!("sku,stock\n{}", String::from_iter(rows));
+    node.write("shop.csv", &table);
+    node.write("depot.csv", &table);
+    node.run("merge shop.csv depot.csv --on sku --out merged.csv")
+}
+
+/// Each row's subject and its cell `stock`, with marks.
+fn stock_cells(client: &NodeClient) -> Vec<(String, Value)> {
+    let table = get(client, "/v1/table", "columns=stock&marks=true");
+    let cell = |row: &Value| {
+        let subject = row["subject"].as_str().unwrap().to_owned();
+        (subject, row["cells"]["stock"].clone())
+    };
+    Vec::from_iter(table["result"]["rows"].as_array().unwrap().iter().map(cell))
+}
+
+#[test]
+fn a_judgement_lapses_when_its_sources_change_and_a_decision_is_pointed_out() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    let client = NodeClient::new(&node.node.url).unwrap();
+    let shown = |field: &str| {
+        let cells = stock_cells(&client).into_iter();
+        json!(Vec::from_iter(cells.map(|(_, cell)| cell[field].clone())))
+    };
+    merge_stock(&node, 100);
+    let subjects = Vec::from_iter(stock_cells(&client).into_iter().map(|(name, _)| name));
+    let (decided, judged) = (&subjects[0], &subjects[1]);
+    node.run(&format!("decide {decided} stock 7 --reason counted"));
+    node.given("review --columns stock", &"t\n9\n".repeat(3));
+    assert!(!merge_stock(&node, 100).contains("sources have changed"));
+    assert_eq!(shown("value"), json!([7, 9, 9, 9]));
+    let judgements = |word| json!([null, word, word, word]);
+    assert_eq!(shown("judgement"), judgements("review"));
+
+    let merged = merge_stock(&node, 500);
+    let remark = format!("The sources have changed since a curator decided 1 cell: {decided}");
+    assert!(merged.contains(&remark), "{merged}");
+    assert_eq!(shown("value"), json!([7, 501, 502, 503]));
+    assert_eq!(shown("judgement"), judgements("lapsed"));
+    assert_eq!(shown("sources_changed"), json!([true, null, null, null]));
+    let question = format!("subject={judged}&predicate=stock");
+    let curator = get(&client, "/v1/decisions", "")["result"]["decisions"].clone();
+    assert_eq!(curator.as_array().unwrap().len(), 1);
+    assert_eq!(curator[0]["decision"]["sources_changed"], true);
+    let curator = curator[0]["decision"]["curators"][0].as_str().unwrap();
+    for terms in [
+        "aliases=follow",
+        "aliases=ignore",
+        &format!("agent={curator}"),
+    ] {
+        let page = get(&client, "/v1/query", &format!("{question}&{terms}"));
+        let excluded = page["result"]["answers"][0]["excluded"].as_array().unwrap();
+        assert!(excluded.iter().any(|it| it["reason"] == "lapsed"), "{page}");
+    }
+    let history = get(
+        &client,
+        "/v1/history",
+        &format!("{question}&aliases=follow"),
+    );
+    let held = rows(&history["result"]["steps"], |it| held(&it["holds"]));
+    assert_eq!(held.iter().filter(|it| *it == "9").count(), 1, "{history}");
+    assert_eq!((&*held[0], &*held[held.len() - 1]), ("501", "101"));
+    let told = node.prints(&format!("query {decided} stock"));
+    assert!(told.contains("The sources have changed since"), "{told}");
+    let estimate = node.json("review --columns stock")["result"]["estimate"].clone();
+    let counted = ["lapsed_judgements", "decided"].map(|it| estimate[it].clone());
+    assert_eq!(counted, [3, 1]);
+    assert_eq!(estimate["uncontested"]["judged"], 0);
+    assert_eq!(node.json("learn --dry-run")["gold_questions"], 0);
+
+    node.run(&format!("decide {decided} stock 7 --reason recounted"));
+    assert_eq!(shown("sources_changed"), json!([null, null, null, null]));
+}
+
+#[test]
+fn a_spreadsheet_judges_the_values_that_it_was_written_with() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    import(&node, "erp", "id,name\na,Acme\nb,Bolt\n");
+    node.run("review --out questions.csv");
+    import(&node, "erp", "id,name\na,Acme\nb,Brace\n");
+    fill_in(&node, "questions.csv");
+    let said = node.run("review --in questions.csv");
+    assert!(said.contains("1 judgement lapsed"), "{said}");
+    let table = node.prints("show table --predicate name --csv");
+    assert_eq!(table, "subject,name\nco://a,Acme\nco://b,Brace\n");
+}
+
+#[test]
+fn a_published_name_is_neither_a_row_nor_a_question_of_a_review() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    import(&node, "erp", "id,city\na,Lima\n");
+    node.run("identity publish cat");
+    let table = node.prints("show table --csv");
+    assert!(
+        !table.contains("agent://") && !table.contains("name"),
+        "{table}"
+    );
+    assert!(
+        !node
+            .json("review --count 9")
+            .to_string()
+            .contains("agent://")
+    );
+    assert!(
+        node.prints("show table --prefix agent:// --csv")
+            .contains(",cat")
+    );
+}
+
+#[test]
+fn a_rule_that_changes_no_answer_says_why() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    import(&node, "erp", "id,city\na,Lima\nb,Quito\n");
+    let set = |words: &str| node.run(&format!("predicate rule set {words} --prefer erp"));
+    let said = set("citty");
+    assert!(said.contains("no claim has the predicate citty"), "{said}");
+    assert!(set("city --prefix co://a").contains("It counts"));
+    assert!(set("city").contains("It counts, except where a narrower rule"));
+    assert!(set("city --prefix co://").contains("It counts"));
+    let said = set("city --strict");
+    assert!(said.contains("again with `--prefix co://`"), "{said}");
+}
+
+#[test]
+fn a_lapsed_judgement_does_not_return_into_the_list_of_a_later_decision() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    node.run("predicate set tags --many");
+    import(&node, "erp", "id,tags\na,old\n");
+    node.given("review --columns tags", "t\njudged\n");
+    import(&node, "erp", "id,tags\na,new\n");
+    node.run("decide co://a tags decided --reason checked");
+    import(&node, "erp", "id,tags\na,old\n");
+    let table = node.prints("show table --predicate tags --csv");
+    assert_eq!(table, "subject,tags\nco://a,decided\n");
 }

@@ -6,9 +6,11 @@
 
 pub mod acceptance;
 pub mod acts;
+pub mod basis;
 pub mod canonical;
 pub mod clock;
 pub mod comparison;
+mod curators;
 pub mod editions;
 pub mod hex;
 pub mod home;
@@ -26,6 +28,7 @@ mod replica;
 pub mod review;
 pub mod search;
 pub mod set;
+pub mod shared_map;
 pub mod sketch;
 pub mod table;
 pub mod time;
@@ -33,6 +36,7 @@ pub mod timeline;
 pub mod tree;
 pub mod units;
 
+pub use curators::CuratorSet;
 pub use home::{Home, HomeRange};
 pub use id::{AgentId, RecordId, Signature};
 pub use prefix::SubjectPrefix;
@@ -41,4 +45,5 @@ pub use receipt::StorageProof;
 pub use record::{Alias, Assertion, Envelope, Record, RecordBody, RecordKind, Vote};
 pub use refusal::{InputRefusal, RefusalCode};
 pub use replica::{ErasedRecord, StoreRole};
+pub use shared_map::{SharedMap, SharedSet};
 pub use time::{Stamp, Timestamp, ValidTime};

@@ -102,6 +102,7 @@ export function transition(before, after) {
 /** "4 agree", "contested" or "decided". @param {Answer} answer */
 export function standing(answer) {
   const { winner, decision, opposing, conflict_kind, values, supporting = 0 } = answer;
+  if (decision?.sources_changed) return badge("opposes", icon("seal"), "decided, sources changed");
   if (decision?.challenged) return badge("opposes", icon("seal"), "decided, challenged");
   if (decision) return badge("decided", icon("seal"), "decided");
   if (winner === undefined) return badge("plain", "no single winner");

@@ -60,8 +60,8 @@ export class Review {
 
   /** @param {ReviewQuestion} question @param {Stated[]} values */
   async judge(question, values) {
-    const { period = "all", sample } = question;
-    const fields = { reason: REASON, period, meta: { sample } };
+    const { period = "all", sample, basis } = question;
+    const fields = { reason: REASON, period, meta: { sample, ...basis ? { basis } : {} } };
     this.judgements.push({ question, values, ids: await decide(question, values, fields) });
   }
 

@@ -77,6 +77,7 @@ function row(visit, listed) {
       joined([
         decision.reason && h("bdi", decision.reason),
         decision.kind === "gold_standard" && badge("plain", "gold standard"),
+        decision.sources_changed && badge("opposes", "sources changed"),
         decision.challenged && badge("opposes", "challenged"),
       ], " "),
     ),

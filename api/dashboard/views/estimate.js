@@ -17,7 +17,8 @@ export function estimate({ result, meta }) {
   /** @type {[number, string, string][]} */
   const omissions = [
     [result.questions_left_out, "drawn question", "cannot be judged here."],
-    [left.decided_left_out, "decided answer", "went unread: the rest is a random sample."],
+    [left.decided_left_out, "judgement", "went unread: the rest are the newest, or a sample."],
+    [left.lapsed_judgements, "judgement", "lapsed, because the sources have changed since."],
     [left.earlier_judgements, "earlier judgement", "shaped the rules, or sampled other cells."],
   ];
   return card(

@@ -121,10 +121,11 @@ function header(visit, label, column) {
 /** @param {Visit} visit @param {TableRow} row @param {string} predicate */
 function cell({ terms: { as_of, valid_at } }, { subject, period, cells }, predicate) {
   if (!Object.hasOwn(cells, predicate)) return h("td");
-  const { tie, contested, decided_at } = cells[predicate];
+  const { tie, contested, decided_at, sources_changed } = cells[predicate];
   const href = questionAddress({ subject, predicate, period, valid_at }, { as_of });
   // A decision that a later claim challenges is contested again.
-  const mark = decided_at && !contested ? "decided" : tie ? "tie" : contested && "contested";
+  const standing = decided_at && !contested ? "decided" : tie ? "tie" : contested && "contested";
+  const mark = sources_changed ? "sources changed" : standing;
   const tone = mark === "decided" ? mark : "opposes";
   return h(
     "td",

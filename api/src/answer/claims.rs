@@ -15,7 +15,7 @@ use model::{AgentId, RecordId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of excluded claims that a brief answer lists for each of the reasons
-/// `outdated` and `not_valid`.
+/// `outdated`, `not_valid` and `lapsed`.
 const BRIEF_EXCLUDED_MAX: usize = 10;
 /// The most values that a competing statement shows.
 const STATED_VALUES_MAX: usize = 1_000;
@@ -337,9 +337,13 @@ impl<'a> NumberedClaims<'a> {
             && all.len() > BRIEF_EXCLUDED_MAX;
         let is_outdated = |reason| matches!(reason, lens::ExclusionReason::Outdated(_));
         let is_not_valid = |reason| matches!(reason, lens::ExclusionReason::NotValid);
+        let is_lapsed = |reason| matches!(reason, lens::ExclusionReason::Lapsed);
         let mut hidden = BTreeSet::new();
         let mut older_left_out = BTreeMap::new();
-        for is_meant in [is_outdated, is_not_valid].iter().filter(|_| is_cut) {
+        for is_meant in [is_outdated, is_not_valid, is_lapsed]
+            .iter()
+            .filter(|_| is_cut)
+        {
             let mut claims = Vec::from_iter(all.iter().filter(|one| is_meant(one.reason)));
             claims.sort_unstable_by_key(|one| {
                 (self.views.get(one.claim)).map(|view| (view.assertion.timestamp, view.id))

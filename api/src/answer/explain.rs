@@ -295,6 +295,10 @@ fn evidence(
     }
     let rival = opponent(decision, claims);
     let sentence = match (values::decision(claims), support.spread, rival) {
+        (Some(decided), ..) if decided.sources_changed => format!(
+            "The sources have changed since a curator decided on {value}: {}",
+            decided.reason
+        ),
         (Some(decided), ..) => format!("A curator decided on {value}: {}", decided.reason),
         (None, Some(spread), _) => format!(
             "{value} is the weighted median; half of the weight lies from {} to {}",
@@ -548,6 +552,10 @@ pub(super) fn exclusion(
                 ..excuse("superseded_epoch", explanation)
             }
         }
+        ExclusionReason::Lapsed => excuse(
+            "lapsed",
+            "It was judged in a review, and the sources have changed since.".into(),
+        ),
         ExclusionReason::Inactive(lifecycle) => {
             let state = match lifecycle {
                 Lifecycle::Deprecated => "no longer to be used",

@@ -42,6 +42,7 @@ pub(super) fn decision(claims: NumberedClaims<'_>) -> Option<ShownDecision> {
         is_gold,
         curators,
         is_challenged,
+        have_sources_changed,
     } = claims.summary()?.decision.as_ref()?;
     let meta = claims
         .with_id(id)
@@ -58,6 +59,7 @@ pub(super) fn decision(claims: NumberedClaims<'_>) -> Option<ShownDecision> {
         reason: reason.map_or_else(|| "a gold standard".to_owned(), |(_, why)| why.clone()),
         curators: curators.iter().map(ToString::to_string).collect(),
         challenged: *is_challenged,
+        sources_changed: *have_sources_changed,
     })
 }
 

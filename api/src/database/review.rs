@@ -28,11 +28,13 @@ pub struct ReviewState {
     pub questions_left_out: u64,
     /// The table's cell counts, and the judgements used to estimate its accuracy.
     pub tally: ReviewTally,
-    /// How many cells with a curator's decision the review skipped, because there are too many.
+    /// How many judged cells the review skipped, because there are too many.
     pub decided_left_out: u64,
     /// How many curator judgements the accuracy estimate ignores, because they predate the current
     /// rules or weights, or were sampled from other cells.
     pub earlier_judgements: u64,
+    /// How many cells are open again, because their sources have changed since a review.
+    pub lapsed_judgements: u64,
     /// The proposed rules, ordered by predicate.
     pub rules: Vec<ProposedRule>,
     /// The proposed tolerances, ordered by predicate.

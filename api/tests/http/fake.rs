@@ -264,6 +264,7 @@ impl DatabaseReads for FakeDatabase {
                 tally: model::review::ReviewTally::default(),
                 decided_left_out: 0,
                 earlier_judgements: 0,
+                lapsed_judgements: 0,
                 rules: Vec::new(),
                 tolerances: Vec::new(),
                 reading: reading(),
@@ -663,6 +664,7 @@ impl DatabaseControl for FakeDatabase {
             agents_open: true,
             agents: Vec::new(),
             curators: Vec::new(),
+            retired: Vec::new(),
             tiers: Vec::new(),
             history: rulings.iter().map(ruled).collect(),
         }
@@ -689,7 +691,9 @@ impl DatabaseKeys for FakeDatabase {
     fn key_ring(&self) -> Arc<KeyRing> {
         let machine = Some(MachineToken::new(&MACHINE));
         let ring = KeyRing::new(self.keys.lock().unwrap().iter(), machine);
-        Arc::new(ring.with_enrolled(self.enrolled.lock().unwrap().clone()))
+        let enrolled = self.enrolled.lock().unwrap();
+        let enrolled = enrolled.iter().map(|(agent, key)| (*agent, key.0));
+        Arc::new(ring.with_enrolled(enrolled.collect()))
     }
 
     fn meter(&self) -> Arc<QuotaMeter> {

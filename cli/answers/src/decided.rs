@@ -256,7 +256,12 @@ pub(crate) fn ruling(
         true => " A later claim disagrees.",
         false => "",
     };
-    format!("{how} {}{reason}.{since}", curators.join(", "))
+    // An explanation, if there is one, already says that the sources have changed.
+    let changed = match decision.sources_changed && told.is_empty() {
+        true => " The sources have changed since.",
+        false => "",
+    };
+    format!("{how} {}{reason}.{changed}{since}", curators.join(", "))
 }
 
 fn spread(spread: &ShownSpread) -> String {

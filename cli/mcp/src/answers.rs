@@ -95,7 +95,10 @@ impl AgentReply<'_> {
                 )),
                 false => count(&ranked.overruled, "overruled"),
             },
-            answer.decision().map(|_| "decided by a curator".to_owned()),
+            answer.decision().map(|it| match it.sources_changed {
+                true => "decided by a curator, and the sources have changed since".to_owned(),
+                false => "decided by a curator".to_owned(),
+            }),
         ];
         let parts: Vec<_> = held.chain(remarks.into_iter().flatten()).collect();
         format!("{}: {}", heading(answer), parts.join("; "))

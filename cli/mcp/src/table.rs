@@ -93,9 +93,12 @@ fn cell(call: &ToolCall<'_>, cell: &ResolvedCell) -> String {
     } else {
         cell.units.join(", ")
     };
-    let marks = [(cell.contested, "contested"), (cell.tie, "a tie")]
-        .into_iter()
-        .filter(|(applies, _)| *applies);
+    let marks = [
+        (cell.contested, "contested"),
+        (cell.tie, "a tie"),
+        (cell.sources_changed, "decided before the sources changed"),
+    ];
+    let marks = marks.into_iter().filter(|(applies, _)| *applies);
     let mut remarks = Vec::from_iter(marks.map(|(_, mark)| mark.to_owned()));
     remarks.extend(
         cell.sources

@@ -1,6 +1,7 @@
 //! The result of drafting an act: unsigned records and their effect.
 
 use super::{ActValue, NamedPeriod};
+use crate::basis::DecisionBasis;
 use crate::canonical::canonical_bytes;
 use crate::record::Retraction;
 use crate::{Assertion, Envelope, RecordId, Stamp};
@@ -19,6 +20,9 @@ pub struct ActDraft {
     /// The agent's signed claim from which the new claims inherit fields: the last item of the list
     /// that they extend, or the decision that they correct.
     pub follows: Option<Envelope>,
+    /// For a decision, what the sources state. The client adds it to each claim's `meta`, because
+    /// released clients refuse a drafted claim with a key that they do not know.
+    pub basis: Option<DecisionBasis>,
     /// The validity period that the act applies to.
     pub period: NamedPeriod,
     /// The changes that storing these records will cause.

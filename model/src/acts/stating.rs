@@ -14,6 +14,7 @@ use super::{
     Act, ActDraft, ActKind, ActPeriod, ActRefusal, ActValue, DraftedClaim, NamedPeriod,
     PeriodChoices,
 };
+use crate::basis::{ArchivedClaim, QuestionSources};
 use crate::comparison::{comparison_key, unit_key, unit_of_truth};
 use crate::lens::{ClaimValue, StoredClaim, TIMESTAMP_LEAD_MS_MAX};
 use crate::record::{ArchivedStoredBody, Lifecycle, StoredBody, Validity};
@@ -22,7 +23,12 @@ use rkyv::rancor::{Panic, ResultExt as _};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefusal> {
-    let is_curator = view.question.context.standing.curators.contains(&act.agent);
+    let is_curator = view
+        .question
+        .context
+        .standing
+        .curators
+        .is_in_office(&act.agent);
     if act.kind == ActKind::Decide && !is_curator {
         return Err(ActRefusal::NotCurator(act.agent));
     }
@@ -86,12 +92,23 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
         claims,
         adopted: adopted.values,
         follows,
+        basis: decides.then(|| sources(view).basis(period.validity)),
         period,
         ..ActDraft::default()
     };
     replace(act, view, &before, &mut draft)?;
     draft.effect.decides = decides;
     Ok(draft)
+}
+
+fn sources<'a>(view: &AgentView<'a>) -> QuestionSources<'a> {
+    let question = view.question;
+    let claims = question.claims.iter().zip(question.archives);
+    let claims = claims.map(|(&claim, &stored)| ArchivedClaim {
+        claim,
+        archive: &stored.body,
+    });
+    QuestionSources::new(claims, question.context)
 }
 
 /// The default period of an `Add`: that of the agent's currently valid list, if it has one.
@@ -157,13 +174,20 @@ fn decisions(view: &AgentView<'_>, claims: &ClaimSet) -> ClaimSet {
     })
 }
 
+/// The agent's judgements that have lapsed. They count again if the sources return to their basis.
+fn lapsed(view: &AgentView<'_>) -> ClaimSet {
+    let changes = &view.question.context.source_changes;
+    view.those(&view.own, |claim| changes.lapse(&claim.id).is_some())
+}
+
 /// Picks a timestamp after all of the agent's claims, even those made in the same millisecond or
 /// with a fast clock. A decision also goes after other curators' decisions, as the newest wins.
 fn next_timestamp(act: &Act, view: &AgentView<'_>, decides: bool) -> Timestamp {
     let mut earlier = view.signed.clone();
     if decides {
         let standing = &view.question.context.standing;
-        let is_by_curator = |claim: &StoredClaim<'_>| standing.has_curator(claim.authors);
+        let is_by_curator =
+            |claim: &StoredClaim<'_>| standing.has_curator(claim.authors, claim.received_at);
         earlier.extend(view.those(&decisions(view, &view.upheld), is_by_curator));
     }
     let later = view
@@ -229,10 +253,22 @@ fn replace(
         )
     });
     let mut archives: BTreeMap<_, _> = archives.collect();
-    // An act with a timestamp may have been carried out before.
-    let mut stated = view.those(&view.signed, |claim| archives.contains_key(&claim.id));
+    // An act with a timestamp may have been carried out before, with or without its basis.
+    let mut drafted_ids = BTreeMap::from_iter(archives.keys().map(|id| (*id, *id)));
+    if let Some(basis) = &draft.basis {
+        for DraftedClaim { claim, .. } in &draft.claims {
+            let with_basis = Assertion {
+                meta: basis.added_to(&claim.meta)?,
+                ..claim.clone()
+            };
+            drafted_ids.insert(claim_id(&with_basis), claim_id(claim));
+        }
+    }
+    let mut stated = view.those(&view.signed, |claim| drafted_ids.contains_key(&claim.id));
     for (_, claim) in view.each(&stated) {
-        archives.remove(&claim.id);
+        if let Some(id) = drafted_ids.get(&claim.id) {
+            archives.remove(id);
+        }
     }
     stated.extend((view.question.claims.len()..).take(archives.len()));
     let drafts = archives.iter().map(|(id, bytes)| {
@@ -243,7 +279,7 @@ fn replace(
 
     let mut after = view.after(period, &drafts, &ClaimSet::new());
     let earlier = &unreplaced(act, view) - &stated;
-    if !earlier.is_disjoint(&after) {
+    if !earlier.is_disjoint(&(&after | &lapsed(view))) {
         let retracted = view.those(&earlier, |claim| covers(period, claim.validity));
         let in_the_way = &retracted & &after;
         after = view.after(period, &drafts, &retracted);
@@ -299,7 +335,7 @@ fn retract(
 fn unreplaced(act: &Act, view: &AgentView<'_>) -> ClaimSet {
     let is_earlier =
         |claim: &StoredClaim<'_>| act.timestamp.is_none_or(|time| claim.timestamp < time);
-    let earlier = || view.those(&(&view.own & &view.upheld), is_earlier);
+    let earlier = || view.those(&(&view.own & &(&view.upheld | &lapsed(view))), is_earlier);
     match act.kind {
         _ if !view.has_many_values() => ClaimSet::new(),
         ActKind::Correct => earlier(),

@@ -59,7 +59,9 @@ struct CuratorStatement<'s> {
 /// Whether a claim is marked as a decision and was signed by a curator.
 pub(super) fn is_decision(candidate: &OrderedClaim<'_, '_>, context: &LensContext) -> bool {
     context.decisions.contains(&candidate.claim.id)
-        && context.standing.has_curator(candidate.claim.authors)
+        && context
+            .standing
+            .has_curator(candidate.claim.authors, candidate.claim.received_at)
 }
 
 /// Infers the unit of each curator's decision that states a bare number: the unit shared by the
@@ -173,14 +175,20 @@ pub(super) fn find(
         }
     }
     let decided_at = counting.iter().map(|one| one.received_at).max()?;
+    let change = context.source_changes.since(&newest.id);
     let challenges = |candidate: &OrderedClaim<'_, '_>| {
-        candidate.claim.received_at > decided_at && !groups.contains(&candidate.group)
+        let is_unseen = match change.and_then(|it| it.unseen_claims.as_ref()) {
+            Some(unseen) => unseen.contains(&candidate.claim.id),
+            None => candidate.claim.received_at > decided_at,
+        };
+        is_unseen && !groups.contains(&candidate.group)
     };
     let decision = CuratorDecision {
         id: newest.id,
         is_gold: matches!(newest.stated_by, DecidedValue::Unclaimed(_)),
         curators: newest.authors.clone(),
         is_challenged: candidates.iter().any(challenges),
+        have_sources_changed: change.is_some_and(|it| it.has_changed),
     };
     Some(DecidedQuestion { decision, values })
 }

@@ -107,6 +107,8 @@ pub enum ExclusionReason {
         /// An epoch that supersedes the claim's.
         by: RecordId,
     },
+    /// The claim is a review's judgement, and the sources that it judged have changed.
+    Lapsed,
     /// The claim's lifecycle is `deprecated` or `rejected`.
     Inactive(Lifecycle),
     /// The claim is not valid at `valid_at`.

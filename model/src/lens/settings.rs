@@ -19,6 +19,7 @@ pub enum LensVersion {
     /// disagree. Claims in a weaker tier never affect which values agree in a stronger tier.
     V6,
     /// A rule that takes several predicates from one source yields to tiers and to strict rules.
+    /// A review's judgement lapses when its sources change, and other decisions are then marked.
     V7,
 }
 

@@ -138,8 +138,12 @@ pub struct CuratorDecision {
     pub is_gold: bool,
     /// The agents that signed the decision.
     pub curators: Vec<AgentId>,
-    /// Whether a disagreeing claim was accepted after the decision.
+    /// Whether a claim disagrees that the curator did not see: one that is not in the decision's
+    /// [basis](crate::basis) or, without a basis, one that was accepted later.
     pub is_challenged: bool,
+    /// Whether a source states something else than when the curator decided. Always false for a
+    /// gold standard, and before lens version 7.
+    pub have_sources_changed: bool,
 }
 
 /// Builds one row per value, and maps each of the `claims` claims to its row. `voices` and

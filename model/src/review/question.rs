@@ -4,11 +4,11 @@ use super::Stratum;
 use super::draw::lot;
 use crate::id::{AgentId, ArchivedAgentId, RecordId};
 use crate::lens::{
-    Cardinality, ConflictVerdict, KnownRule, Lens, LensContext, LensOutcome, Resolution, Rule,
-    StoredClaim,
+    Cardinality, ConflictVerdict, CuratorDecision, KnownRule, Lens, LensContext, LensOutcome,
+    LensVersion, Resolution, Rule, StoredClaim,
 };
 use crate::record::{PredicateRule, RuleTerms, Validity};
-use crate::time::Stamp;
+use crate::time::{Stamp, ValidTime};
 use crate::timeline::TimelineTerms;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,6 +24,17 @@ pub struct ReviewedQuestion<'q> {
     how: TimelineTerms<'q>,
     /// The `evidence` resolution, including decisions. Its rows show which values agree.
     decided: Resolution,
+}
+
+/// The part that a table cell has in reviews.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CellJudgement {
+    /// A review's judgement decides the cell.
+    Review,
+    /// The cell has a gold standard.
+    GoldStandard,
+    /// The cell is open again, because its sources have changed since a review.
+    Lapsed,
 }
 
 /// How an answer and its sources compare with a judgement.
@@ -58,6 +69,46 @@ pub struct SourceVerdict {
 struct StatedRows {
     rows: Vec<usize>,
     is_ordered: bool,
+}
+
+impl CellJudgement {
+    /// Classifies a cell by its `decision`, and by the `claims` of its question that are valid at
+    /// `moment` or, without one, always. `None` if nobody judged it, and before lens version 7.
+    pub fn of(
+        decision: Option<&CuratorDecision>,
+        claims: &[StoredClaim<'_>],
+        context: &LensContext,
+        moment: Option<ValidTime>,
+    ) -> Option<Self> {
+        let has_lapsed = |claim: &StoredClaim<'_>| {
+            context.source_changes.lapse(&claim.id).is_some()
+                && moment.map_or(!claim.validity.is_bounded(), |at| {
+                    claim.validity.contains(at)
+                })
+                && context.retractions.iter().all(|it| it.target != claim.id)
+        };
+        match decision {
+            _ if context.standing.lenses.version < LensVersion::V7 => None,
+            Some(decision) if context.sampled.contains(&decision.id) => Some(Self::Review),
+            Some(_) => (!context.gold.is_empty()).then_some(Self::GoldStandard),
+            None => claims.iter().any(has_lapsed).then_some(Self::Lapsed),
+        }
+    }
+
+    /// The judgement's name in tables.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Review => "review",
+            Self::GoldStandard => "gold_standard",
+            Self::Lapsed => "lapsed",
+        }
+    }
+
+    /// Parses a name from [`CellJudgement::as_str`]; `None` if unknown.
+    pub fn from_word(word: &str) -> Option<Self> {
+        let all = [Self::Review, Self::GoldStandard, Self::Lapsed];
+        all.into_iter().find(|it| it.as_str() == word)
+    }
 }
 
 impl<'q> ReviewedQuestion<'q> {

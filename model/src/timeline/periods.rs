@@ -41,6 +41,12 @@ impl QuestionTimeline<'_> {
         (self.all_time_from(first.from())).filter(move |it| Some(&it.claims) != undated.as_ref())
     }
 
+    /// Yields the contiguous periods that have a moment in `span`, including empty ones.
+    pub fn periods_within(&self, span: Validity) -> impl Iterator<Item = TimelinePeriod> {
+        (self.all_time_from(span.from()))
+            .take_while(move |it| span.to().is_none() || it.validity.from() < span.to())
+    }
+
     /// The period to show if a query gives no time: the latest started period with a counting
     /// claim, or else the first future one.
     pub fn latest_period(&self, now: ValidTime) -> Option<TimelinePeriod> {

@@ -49,6 +49,7 @@ pub(super) async fn review(
         estimate: ReviewEstimate {
             decided_left_out: state.decided_left_out,
             earlier_judgements: state.earlier_judgements,
+            lapsed_judgements: state.lapsed_judgements,
             ..ReviewEstimate::of(state.tally)
         },
         advice: state.tally.advice().as_str().into(),

@@ -5,7 +5,9 @@ use crate::answer::ShownPeriod;
 use crate::json::{envelope_json, parse_body, parse_envelope};
 use crate::time::valid_time_text;
 use model::acts::{Act, ActDraft, DraftedClaim, DraftedRetraction, OtherNames};
+use model::basis::DecisionBasis;
 use model::canonical::canonical_bytes;
+use model::lens::DECISION_META_KEY;
 use model::{Assertion, InputRefusal, RecordBody, RecordKind, RefusalCode};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -17,6 +19,11 @@ use utoipa::ToSchema;
 pub struct ActDrafts {
     /// The unsigned claims for the agent to sign and send first.
     pub claims: Vec<ClaimDraft>,
+    /// For a decision, digests of what the sources state. Add it to each claim's `meta`, under
+    /// `basis`, so that answers can tell when the sources have changed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub basis: Option<String>,
     /// With `adopt`, the currently winning values, which are stated before the act's own values.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub adopted: Vec<RequestedValue>,
@@ -91,6 +98,7 @@ impl ActDrafts {
         });
         Self {
             claims: claims.collect(),
+            basis: draft.basis.as_ref().map(ToString::to_string),
             adopted: draft.adopted.iter().map(RequestedValue::of).collect(),
             valid_at: (moment != now).then(|| valid_time_text(moment)),
             retractions: retractions.collect(),
@@ -103,7 +111,8 @@ impl ActDrafts {
         }
     }
 
-    /// Parses the drafted records and checks that they match the act: see [`Act::verify`].
+    /// Parses the drafted records and checks that they match the act: see [`Act::verify`]. The
+    /// claims of a decision are returned with their basis in `meta`.
     ///
     /// # Errors
     ///
@@ -141,6 +150,14 @@ impl ActDrafts {
             predicates: self.predicates.clone(),
         };
         act.verify(&draft, &aliases)?;
+        if let Some(text) = &self.basis {
+            let basis = DecisionBasis::parse(text)?;
+            for DraftedClaim { claim, .. } in &mut draft.claims {
+                if claim.meta.get(DECISION_META_KEY).is_some() {
+                    claim.meta = basis.added_to(&claim.meta)?;
+                }
+            }
+        }
         Ok(draft)
     }
 }

@@ -39,7 +39,7 @@ pub struct ReviewResult {
 }
 
 /// A randomly sampled question. To judge it, perform the act `decide` for its period, and copy
-/// `sample` into each claim's `meta`.
+/// `sample` and `basis` into each claim's `meta`.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ReviewQuestion {
     /// The subject, under its preferred name.
@@ -53,6 +53,11 @@ pub struct ReviewQuestion {
     /// Identifies the set of cells that the question was sampled from; `review` means all cells.
     #[schema(examples("review"))]
     pub sample: String,
+    /// Digests of what the sources stated when the question was drawn. The judgement lapses when
+    /// they state something else.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub basis: Option<String>,
     /// True if the predicate has many values, or a source states a list.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub list: bool,
@@ -77,12 +82,15 @@ pub struct ReviewEstimate {
     pub uncontested: ShownStratum,
     /// How many table cells curators have decided. The accuracy estimate counts them as correct.
     pub decided: u64,
-    /// How many decided cells were not read because there are too many. The rest are a random
-    /// sample.
+    /// How many judged cells were not read because there are too many. The rest are the newest
+    /// judgements of reviews, and a random sample of the gold standards.
     pub decided_left_out: u64,
     /// How many curator judgements the accuracy estimate ignores, because they may have shaped the
     /// current rules or weights, or were sampled from other cells.
     pub earlier_judgements: u64,
+    /// How many cells are open again, because their sources have changed since a review.
+    #[serde(default)]
+    pub lapsed_judgements: u64,
 }
 
 /// A stratum of cells (contested or uncontested), and the results of its sample.
@@ -143,6 +151,7 @@ impl ReviewEstimate {
             decided: tally.decided,
             decided_left_out: 0,
             earlier_judgements: 0,
+            lapsed_judgements: 0,
         }
     }
 }

@@ -575,7 +575,7 @@ pub struct Position {
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Excluded {
     /// `blocked`, `not_admitted`, `retracted`, `quarantined`, `source_withdrawn`, `superseded`,
-    /// `superseded_epoch`, `inactive`, `not_valid` or `outdated`: the first that applies.
+    /// `superseded_epoch`, `lapsed`, `inactive`, `not_valid` or `outdated`: the first that applies.
     #[schema(value_type = String, examples("superseded"))]
     pub reason: Word,
     /// A human-readable explanation of why the claim was excluded.
@@ -597,8 +597,8 @@ pub struct Excluded {
     #[schema(nullable = false)]
     pub outdated_by: Option<String>,
     /// How many older claims with this reason were omitted; set on the oldest one listed for each
-    /// reason. With `detail=brief` and without `claims`, only the ten newest `outdated` and ten
-    /// newest `not_valid` claims are listed.
+    /// reason. With `detail=brief` and without `claims`, only the ten newest claims are listed for
+    /// each of `outdated`, `not_valid` and `lapsed`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub older_left_out: Option<usize>,

@@ -1,6 +1,6 @@
 //! The resolved table: a row for each subject and period, and a cell for each predicate.
 
-use super::{Decimal, ShownPeriod};
+use super::{Decimal, ShownPeriod, Word};
 use model::comparison::Quantity;
 use model::lens::ClaimValue;
 use model::table::{CellView, TableColumn};
@@ -72,6 +72,14 @@ pub struct ResolvedCell {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub decided_at: Option<u64>,
+    /// True if the value is a curator's decision, and the sources have changed since.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub sources_changed: bool,
+    /// With `marks=true`: `review` or `gold_standard` if such a judgement is in force, and `lapsed`
+    /// if the cell is open again because the sources have changed since a review.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, nullable = false, examples("review"))]
+    pub judgement: Option<Word>,
     /// With `sources=true`, the first twenty sources that support the value, by title or else by
     /// agent id.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

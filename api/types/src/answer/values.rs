@@ -92,8 +92,11 @@ pub struct ShownDecision {
     pub reason: String,
     /// The curators who signed the decision.
     pub curators: Vec<String>,
-    /// Whether a conflicting claim arrived after the decision.
+    /// Whether a claim disagrees that the curator had not seen.
     pub challenged: bool,
+    /// True if a source states something else than when the curator decided, or nothing any more.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub sources_changed: bool,
 }
 
 /// The spread of the numbers claimed for a question.

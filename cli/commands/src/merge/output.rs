@@ -40,6 +40,7 @@ pub(super) fn write_table(
     spinner.finish_and_clear();
     warnings(&spool.meta)
         .into_iter()
+        .chain(spool.overtaken_decisions())
         .chain(spool.mixed_units())
         .for_each(tell);
     if let Some((rows, first)) = &spool.only_decided {
@@ -58,7 +59,7 @@ pub(super) fn write_table(
         rows: spool.rows,
         columns: 0,
         contested: spool.contested.clone(),
-        ties: spool.ties,
+        ties: spool.ties.count,
     };
     let TypedRows { columns, mut rows } = spool.finish(&order, CellDetails::default())?;
     written.columns = columns.len() as u64;

@@ -5,6 +5,7 @@ use api_types::acts::{ActRequest, RequestedValue};
 use api_types::answer::{Answer, Claim, QueryAnswer, ReviewQuestion};
 use host::clock::{NodeClock as _, SystemClock};
 use model::acts::ActKind;
+use model::basis::BASIS_META_KEY;
 use model::record::{Brief, Meta, Retraction, RetractionScope, Subject};
 use model::review::SAMPLE_META_KEY;
 use model::{RecordId, RecordKind, Timestamp};
@@ -61,13 +62,16 @@ impl<'a> ReviewJudge<'a> {
             timestamp: self.signing.timestamp.map(Timestamp::ms),
             ..ActRequest::new(ActKind::Decide, key.agent_id(), now(), &question.subject)
         };
-        let mark = (SAMPLE_META_KEY.to_owned(), question.sample.clone());
-        Meta::new(vec![mark.clone()]).map_err(|why| refused(&why))?;
+        let mut marks = vec![(SAMPLE_META_KEY.to_owned(), question.sample.clone())];
+        // The curator saw the sources as they were when the question was drawn, maybe days ago.
+        marks.extend((question.basis.clone()).map(|it| (BASIS_META_KEY.to_owned(), it)));
+        Meta::new(marks.clone()).map_err(|why| refused(&why))?;
         let done = self.client.act_with(&request, &key.secret, |claims, _| {
             for drafted in claims {
                 let mut meta = drafted.claim.meta.as_slice().to_vec();
-                meta.push(mark.clone());
-                drafted.claim.meta = Meta::new(meta).expect("a draft has room for one more key");
+                meta.retain(|(key, _)| marks.iter().all(|(marked, _)| marked != key));
+                meta.extend(marks.iter().cloned());
+                drafted.claim.meta = Meta::new(meta).expect("a draft has room for two more keys");
             }
         });
         let done = match done {

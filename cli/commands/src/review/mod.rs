@@ -7,7 +7,6 @@ mod prompt;
 mod table;
 mod typed;
 
-use crate::learn::shell_word;
 use api_types::answer::{Receipt, ReviewAnswer, ReviewProposal, ReviewResult};
 use api_types::json::parse_body;
 use host::text_input::composed;
@@ -24,7 +23,7 @@ use stemedb_client::NodeClient;
 use stemedb_client::typed::understood;
 use terminal::console::{CommandConsole, TextTone, tell, warn};
 use terminal::failure::CommandFailure;
-use terminal::text::{counted, grouped, harmless};
+use terminal::text::{counted, grouped, harmless, shell_word};
 
 /// Default number of questions that `--out` writes.
 const TABLE_QUESTIONS: u16 = 40;
@@ -335,10 +334,16 @@ fn summarise(
     }
     console.line(table.trim_fmt())?;
     if estimate.decided_left_out > 0 {
-        let left_out = counted(estimate.decided_left_out, "decided answer");
+        let left_out = counted(estimate.decided_left_out, "judgement");
         warn(&format!(
-            "{left_out} not read: the estimate uses a random sample"
+            "{left_out} not read: the estimate uses the newest, and a sample of the gold standards"
         ));
+    }
+    if estimate.lapsed_judgements > 0 {
+        console.line(format_args!(
+            "{} lapsed, because the sources have changed since.",
+            counted(estimate.lapsed_judgements, "judgement")
+        ))?;
     }
     if result.proposals.is_empty() {
         return Ok(());

@@ -87,8 +87,8 @@ fn context() -> impl Strategy<Value = LensContext> {
             version,
             ..LensSettings::FOUNDED
         },
-        curators,
-        tiers,
+        curators: curators.into_iter().collect(),
+        tiers: tiers.into_iter().collect(),
         tiers_open,
         ..AuthorStanding::default()
     });
@@ -98,6 +98,7 @@ fn context() -> impl Strategy<Value = LensContext> {
         target,
         by,
         signers: vec![signer],
+        received_at: Stamp::ZERO,
         is_quarantine,
     });
     let source = (
@@ -535,6 +536,7 @@ proptest! {
             ExclusionReason::NotValid => 6,
             ExclusionReason::Outdated(_) => 7,
             ExclusionReason::Blocked | ExclusionReason::NotAdmitted => 8,
+            ExclusionReason::Lapsed => unreachable!("a scene has no judgements"),
         };
         let reasons = |owned: &OwnedClaim| reasons(owned, &scene, &terms, lens.epoch_aware);
         let speaks = |owned: &&OwnedClaim| {

@@ -191,6 +191,7 @@ impl LensScene {
                     target: named(target),
                     by: named(by),
                     signers: vec![agent(signer)],
+                    received_at: Stamp::ZERO,
                     is_quarantine: what == "quarantine",
                 });
             }
@@ -333,6 +334,7 @@ pub(super) fn show(resolution: &Resolution, owned: &[OwnedClaim]) -> String {
             ExclusionReason::Inactive(lifecycle) => lifecycle.as_str().to_owned(),
             ExclusionReason::Blocked => "blocked".to_owned(),
             ExclusionReason::NotAdmitted => "not admitted".to_owned(),
+            ExclusionReason::Lapsed => "lapsed".to_owned(),
             ExclusionReason::NotValid => "not valid".to_owned(),
             ExclusionReason::Outdated(by) => format!("outdated by {}", name(by)),
         };

@@ -2,6 +2,7 @@
 
 pub(crate) mod aliases;
 pub(crate) mod curated;
+pub(crate) mod decisions;
 pub(crate) mod editions;
 pub(crate) mod events;
 pub(crate) mod gold;

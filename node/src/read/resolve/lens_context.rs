@@ -6,6 +6,7 @@
 
 use crate::read::curation::aliases::FollowedAliases;
 use crate::read::curation::curated::{said_by, withdrawals};
+use crate::read::curation::decisions::{is_decision, is_sampled};
 use crate::read::curation::editions::{EditionLookup, EditionView};
 use crate::read::curation::gold::gold_on;
 use crate::read::curation::judgements::under_their_targets;
@@ -14,14 +15,14 @@ use crate::read::curation::predicates::{DefinedTerms, defined};
 use crate::read::curation::rules::{QuestionRules, RuleLookup, RuleView};
 use crate::read::error::ContextError;
 use crate::read::scan::{ReadCaches, ScannedQuestion, take};
+use model::basis::{ArchivedClaim, SourceChanges};
 use model::editions::{ConfirmableClaim, Confirmation, KnownEdition};
 use model::lens::{
-    AuthorStanding, ClaimRetraction, DECISION_META_KEY, JointRule, KnownSource, LensContext,
-    LensVersion, Millionths, SourceIdentity, StoredClaim, VoteCount, VotePoll,
+    AuthorStanding, ClaimRetraction, JointRule, KnownSource, LensContext, LensVersion, Millionths,
+    SourceIdentity, StoredClaim, VoteCount, VotePoll,
 };
 use model::record::{Predicate, PredicateRule, SourceClass};
-use model::review::SAMPLE_META_KEY;
-use model::{AgentId, Home, Question, RecordId, Stamp};
+use model::{AgentId, Home, Question, RecordId, Stamp, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::slice::from_ref;
 use std::sync::Arc;
@@ -117,21 +118,19 @@ impl<'a> ClaimContext<'a> {
             claim.source = confirmation.and_then(|it| it.source).or(claim.source);
         }
         let claims = &*claims;
-        let records = found
-            .claims
-            .iter()
-            .map(|held| &held.record)
-            .filter(|record| record.stamp() <= self.as_of);
+        let as_of = self.as_of;
+        let records = found.claims.iter().map(|held| &held.record);
+        let records = records.filter(|record| record.stamp() <= as_of);
         let admission = &self.standing.admission;
         let counts =
             |record: &&StoredRecord| admission.bar(&record.agents(), record.stamp()).is_none();
         let decisions = records
             .clone()
             .filter(|record| is_decision(record, &self.standing));
-        let sampled = decisions.clone().filter(|it| has_meta(it, SAMPLE_META_KEY));
+        let sampled = decisions.clone().filter(|it| is_sampled(it));
         let sampled = sampled.map(StoredRecord::id).collect();
         let decisions = decisions.map(StoredRecord::id).collect();
-        let mut judgements = under_their_targets(records, &self.standing);
+        let mut judgements = under_their_targets(records.clone(), &self.standing);
         judgements.retain(counts);
         let retractions = judgements.iter().copied().filter_map(retracted).collect();
         let mut sources = BTreeMap::new();
@@ -157,7 +156,7 @@ impl<'a> ClaimContext<'a> {
         let referents = self
             .aliases
             .map(|aliases| aliases.referents(&found.question.subject, claims));
-        Ok(LensContext {
+        let mut context = LensContext {
             predicate: predicate.to_string(),
             policy,
             unit,
@@ -168,6 +167,7 @@ impl<'a> ClaimContext<'a> {
             }),
             decisions,
             sampled,
+            source_changes: SourceChanges::default(),
             gold: Vec::new(),
             reliability: None,
             cardinality,
@@ -180,7 +180,17 @@ impl<'a> ClaimContext<'a> {
             superseded_epochs,
             trust,
             polls,
-        })
+        };
+        if !context.decisions.is_empty() {
+            let retracted_at = judgements.iter().filter_map(|record| {
+                let signed = record.retraction()?;
+                Some((record.id(), Timestamp::from(&signed.body.timestamp)))
+            });
+            let archived = Vec::from_iter(archived(claims, records));
+            context.source_changes =
+                SourceChanges::of(&archived, &context, &retracted_at.collect());
+        }
+        Ok(context)
     }
 
     /// The curators' rules for a question.
@@ -499,19 +509,23 @@ impl<'a> ClaimContext<'a> {
         )?;
         match said.damaged.first() {
             Some(position) => Err(ContextError::Damaged(position.to_string())),
-            None => Ok(said.records.first().map(StoredRecord::id)),
+            None => {
+                let counts = |it: &&StoredRecord| {
+                    (self.standing).may_judge::<AgentId, AgentId>(&it.agents(), it.stamp(), authors)
+                };
+                Ok(said.records.iter().find(counts).map(StoredRecord::id))
+            }
         }
     }
 }
 
-/// Whether this is a curator's claim that gives the reason for a decision.
-fn is_decision(record: &StoredRecord, standing: &AuthorStanding) -> bool {
-    (record.assertion()).is_some_and(|it| standing.has_curator(it.body.authors.as_slice()))
-        && has_meta(record, DECISION_META_KEY)
-}
-
-fn has_meta(record: &StoredRecord, key: &str) -> bool {
-    (record.assertion()).is_some_and(|it| it.body.meta.pairs().any(|(name, _)| name == key))
+/// Pairs each claim with its archive. The claims among `records` must be in the order of `claims`.
+pub(super) fn archived<'c>(
+    claims: &[StoredClaim<'c>],
+    records: impl Iterator<Item = &'c StoredRecord>,
+) -> impl Iterator<Item = ArchivedClaim<'c>> {
+    let archives = records.filter_map(|record| Some(&record.assertion()?.body));
+    (claims.iter().zip(archives)).map(|(&claim, archive)| ArchivedClaim { claim, archive })
 }
 
 /// Converts a retraction record to the form that lenses use. `None` for other kinds of record.
@@ -522,5 +536,6 @@ fn retracted(record: &StoredRecord) -> Option<ClaimRetraction> {
         is_quarantine: retraction.is_quarantine(),
         by: record.id(),
         signers: record.agents(),
+        received_at: record.stamp(),
     })
 }

@@ -5,11 +5,12 @@
 use crate::read::curation::gold;
 use crate::read::error::ContextError;
 use crate::read::plan::votes;
-use crate::read::resolve::lens_context::ClaimContext;
+use crate::read::resolve::lens_context::{ClaimContext, archived};
 use crate::read::scan::ScannedQuestion;
 use crate::read::scan::selection::{alike, passes};
 use api::database::{ClaimFilter, ClaimView, PrintedAnswer, QueryPlan, ResolvedQuestion};
 use api_types::answer::ShownConfirmation;
+use model::basis::QuestionSources;
 use model::editions::{CellStatement, cell_statements};
 use model::lens::{
     ExclusionReason, Lens, LensContext, LensOutcome, LensTerms, Resolution, Rule, StoredClaim,
@@ -157,6 +158,12 @@ impl<'a> LoadedQuestion<'a> {
     pub(crate) fn meta(&self, at: usize, key: &str) -> Option<&'a str> {
         let mut pairs = self.records.get(at)?.assertion()?.body.meta.pairs();
         pairs.find_map(|(name, text)| (name == key).then_some(text))
+    }
+
+    /// Returns the claims that are not decisions, from which the basis of a decision is computed.
+    pub(crate) fn sources(&self) -> QuestionSources<'a> {
+        let claims = archived(&self.claims, self.records.iter().copied());
+        QuestionSources::new(claims, &self.context)
     }
 
     /// Returns each author's latest statement in each cell.

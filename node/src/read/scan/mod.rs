@@ -12,7 +12,8 @@ pub(crate) mod sweep;
 pub(crate) mod vote_counts;
 
 use crate::read::curation::aliases::set::AliasCache;
-use crate::read::curation::curated::{CuratedOutcomes, RETRACTIONS_MAX, said_by};
+use crate::read::curation::curated::{CuratedOutcomes, RETRACTIONS_MAX, last_said_by, said_by};
+use crate::read::curation::decisions::depends_on_sources;
 use crate::read::curation::editions::EditionCache;
 use crate::read::curation::judgements::is_under;
 use crate::read::curation::learned::LearnedCache;
@@ -391,14 +392,18 @@ fn needed(
     };
     if let Some(agent) = request.agent {
         let limits = (QUESTION_CLAIMS_MAX, bytes_max);
+        let is_independent = |claim: &StoredRecord| {
+            claim.agents().len() == 1 && !depends_on_sources(claim, standing)
+        };
         match reader.claims_by(question, &agent, as_of, limits) {
-            Ok(claims) if claims.records.iter().all(|claim| claim.agents().len() == 1) => {
+            Ok(claims) if claims.records.iter().all(is_independent) => {
                 let about = (question, as_of);
                 let is_missed = |judge: &&AgentId| **judge != agent;
                 let found = with_successors((reader, standing), about, claims, is_missed)?;
                 return Ok((found, 0));
             }
-            // A co-signed claim depends on its other authors' newer claims, so read those too.
+            // A co-signed claim depends on its other authors' newer claims, and a decision on the
+            // claims of the sources, so read those too.
             Ok(_) | Err(store::ReadError::TooLarge(_) | store::ReadError::TooMany(_)) => {}
             Err(error) => return Err(error),
         }
@@ -557,8 +562,7 @@ fn with_judgements(
     let retractions_of = |id: &RecordId, signers: &[AgentId]| {
         let judges = standing.curators.iter().chain(signers);
         let about = (id.into(), ReferenceKind::Retraction);
-        let times = (Stamp::ZERO, as_of);
-        said_by((reader, standing), about, judges, times, RETRACTIONS_MAX)
+        last_said_by((reader, standing), about, judges, as_of, RETRACTIONS_MAX)
     };
     for (id, authors) in &claims {
         let retractions = retractions_of(id, authors)?;

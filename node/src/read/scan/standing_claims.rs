@@ -5,6 +5,7 @@
 //! not.
 
 use crate::read::curation::curated::said_by;
+use crate::read::curation::decisions::may_lapse;
 use model::lens::{AuthorStanding, StoredClaim};
 use model::record::Lifecycle;
 use model::{AgentId, RecordId, Stamp};
@@ -50,7 +51,7 @@ impl<'a> StandingClaims<'a> {
             };
             let claim = StoredClaim::of(record.id(), record.stamp(), signed);
             let holds = self.holds(&claim);
-            if holds.adds_to(covered) && self.counts(&claim)? {
+            if holds.adds_to(covered) && !may_lapse(record, self.standing) && self.counts(&claim)? {
                 covered = covered.and(holds);
             }
         }
@@ -79,6 +80,10 @@ impl<'a> StandingClaims<'a> {
         };
         // A claim dated too far in the future is treated as older than its timestamp.
         if !is_active || claim.clamped_timestamp() != claim.timestamp {
+            return Ok(false);
+        }
+        // A retired curator's claim does not replace her earlier decisions.
+        if self.standing.has_left(claim.authors, claim.received_at) {
             return Ok(false);
         }
         let admission = &self.standing.admission;

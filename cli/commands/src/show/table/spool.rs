@@ -1,6 +1,6 @@
 //! The pages of a resolved table, kept in a temporary file until its columns are known.
 
-use api_types::answer::{ResolvedRow, TableAnswer, TableMeta};
+use api_types::answer::{ResolvedCell, ResolvedRow, TableAnswer, TableMeta};
 use std::collections::BTreeMap;
 use std::io::{self, Read as _, Seek as _, Write as _};
 use std::sync::mpsc::sync_channel;
@@ -12,8 +12,8 @@ use terminal::text::{counted, harmless};
 
 /// Maximum bytes of pages kept in memory before they spill to a temporary file.
 const MEMORY_BYTES_MAX: usize = 4 << 20;
-/// Maximum number of tied cells named in the remark on ties.
-const TIES_NAMED_MAX: usize = 3;
+/// Maximum number of cells that one remark names.
+const CELLS_NAMED_MAX: usize = 3;
 
 /// Typed columns, and the rows that go with them.
 pub(crate) struct TypedRows {
@@ -28,13 +28,21 @@ pub(crate) struct RowSpool {
     pub(crate) columns: FoundColumns,
     pub(crate) meta: TableMeta,
     pub(crate) rows: u64,
-    pub(crate) ties: u64,
+    pub(crate) ties: MarkedCells,
+    /// The decided cells whose sources have changed since.
+    overtaken: MarkedCells,
     /// How many cells of each predicate are marked as contested.
     pub(crate) contested: BTreeMap<String, u64>,
-    first_ties: Vec<String>,
     /// Number of rows in which every value comes from a curator's decision, and the first such
     /// row's subject. `None` if there is no such row.
     pub(crate) only_decided: Option<(u64, String)>,
+}
+
+/// The number of cells that have some mark, and the names of the first few.
+#[derive(Default)]
+pub(crate) struct MarkedCells {
+    pub(crate) count: u64,
+    first: Vec<String>,
 }
 
 impl RowSpool {
@@ -48,9 +56,9 @@ impl RowSpool {
             columns: FoundColumns::default(),
             meta: TableMeta::default(),
             rows: 0,
-            ties: 0,
+            ties: MarkedCells::default(),
+            overtaken: MarkedCells::default(),
             contested: BTreeMap::new(),
-            first_ties: Vec::new(),
             only_decided: None,
         };
         std::thread::scope(|scope| {
@@ -63,24 +71,31 @@ impl RowSpool {
         Ok(spool)
     }
 
-    /// Notes on ties and mixed units, which the cells do not show. One sentence each.
+    /// Notes on ties, decisions and mixed units, which the cells do not show. One sentence each.
     pub(crate) fn remarks(&self) -> Vec<String> {
         let mut remarks = Vec::new();
-        if self.ties > 0 {
-            let more = if self.ties > TIES_NAMED_MAX as u64 {
-                ", …"
-            } else {
-                ""
-            };
+        if self.ties.count > 0 {
             remarks.push(format!(
-                "Ties in {}, where another value has as much support: {}{more}. See \
-                 `stemedb contested`.",
-                counted(self.ties, "cell"),
-                self.first_ties.join(", ")
+                "Ties in {}, where another value has as much support: {}. See `stemedb contested`.",
+                counted(self.ties.count, "cell"),
+                self.ties.names()
             ));
         }
+        remarks.extend(self.overtaken_decisions());
         remarks.extend(self.mixed_units());
         remarks
+    }
+
+    /// A note on the decisions whose sources have changed since, if there are any.
+    pub(crate) fn overtaken_decisions(&self) -> Option<String> {
+        (self.overtaken.count > 0).then(|| {
+            format!(
+                "The sources have changed since a curator decided {}: {}. A decision stays until \
+                 it is retracted or made again.",
+                counted(self.overtaken.count, "cell"),
+                self.overtaken.names()
+            )
+        })
     }
 
     /// A note for each predicate that is split into several columns because its units differ.
@@ -125,7 +140,8 @@ impl RowSpool {
             self.columns.take(row).map_err(|error| {
                 CommandFailure::Refused(format!("{error}: choose some with --predicate"))
             })?;
-            self.note_ties(row);
+            self.ties.note(row, |cell| cell.tie);
+            self.overtaken.note(row, |cell| cell.sources_changed);
             if row.cells.values().all(|cell| cell.decided_at.is_some()) {
                 self.only_decided
                     .get_or_insert_with(|| (0, row.subject.clone()))
@@ -142,15 +158,22 @@ impl RowSpool {
             .write_all(&reply.body)
             .map_err(|error| CommandFailure::of("cannot write a temporary file", &error))
     }
+}
 
-    fn note_ties(&mut self, row: &ResolvedRow) {
-        for (predicate, _) in row.cells.iter().filter(|(_, cell)| cell.tie) {
-            self.ties += 1;
-            if self.first_ties.len() < TIES_NAMED_MAX {
+impl MarkedCells {
+    fn note(&mut self, row: &ResolvedRow, is_marked: fn(&ResolvedCell) -> bool) {
+        for (predicate, _) in row.cells.iter().filter(|(_, cell)| is_marked(cell)) {
+            self.count += 1;
+            if self.first.len() < CELLS_NAMED_MAX {
                 let period = row.period.as_ref().map_or("", |it| &it.label);
                 let place = format!("{} {predicate} {period}", row.subject);
-                self.first_ties.push(harmless(place.trim_end()));
+                self.first.push(harmless(place.trim_end()));
             }
         }
+    }
+
+    fn names(&self) -> String {
+        let has_more = self.count > self.first.len() as u64;
+        self.first.join(", ") + if has_more { ", …" } else { "" }
     }
 }

@@ -73,6 +73,9 @@ impl HistorySpan {
                     events.reweighed.extend(records().map(StoredRecord::stamp));
                 }
                 past.add(&mut events, &self.question, &all.claims)?;
+                let changes = &all.context.source_changes;
+                let changed_at = changes.valid_since(&all.claims, &events.retractions);
+                events.since = events.since.max(changed_at.unwrap_or(Stamp::ZERO));
                 events.reweighed.sort_unstable();
                 let mut answers = SpanAnswers {
                     all: &all,

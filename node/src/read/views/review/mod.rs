@@ -32,8 +32,9 @@ pub(crate) async fn review(
     let mut walk = TableWalk::begin(gatherer, table.clone()).await?;
     table.terms.as_of = Some(walk.as_of());
     let terms = &table.terms;
-    let census = Box::pin(CellCensus::take(&mut walk, plan.seed)).await?;
-    let decided = Vec::from_iter(census.decided.drawn());
+    let version = gatherer.node.standing(walk.as_of()).lenses.version;
+    let census = Box::pin(CellCensus::take(&mut walk, plan.seed, version)).await?;
+    let decided = census.judged();
     let judged = Box::pin(read_judgements(gatherer, terms, &decided)).await?;
     let rules = rules_on(gatherer, terms).await?;
     let counting = held_out(gatherer, &table, judged.clone(), &rules).await?;
@@ -44,8 +45,9 @@ pub(crate) async fn review(
         questions: drawn.questions,
         questions_left_out: drawn.left_out as u64,
         tally,
-        decided_left_out: tally.decided - decided.len() as u64,
+        decided_left_out: census.judged_left_out(),
         earlier_judgements: (judged.len() - counting.len()) as u64,
+        lapsed_judgements: census.lapsed,
         rules: Vec::new(),
         tolerances: Vec::new(),
         reading: walk.end(),
@@ -60,7 +62,7 @@ pub(crate) async fn review(
 
 fn tally(census: &CellCensus, judged: &[JudgedCell]) -> ReviewTally {
     let mut tally = ReviewTally {
-        decided: census.decided.offered(),
+        decided: census.decided,
         ..ReviewTally::default()
     };
     for stratum in [Stratum::Contested, Stratum::Uncontested] {

@@ -130,6 +130,7 @@ impl CellObserver for DrawnQuestions {
             predicate: cell.predicate.clone(),
             period: cell.period.clone(),
             sample: self.sample.clone(),
+            basis: Some(question.sources().basis(period).to_string()),
             list: context.cardinality == Cardinality::Many || choices.iter().any(|it| it.len() > 1),
             about: BTreeMap::new(),
             choices: (choices.iter().map(|it| it.iter().map(value).collect())).collect(),

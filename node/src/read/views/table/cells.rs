@@ -10,6 +10,7 @@ use model::lens::{
     WinnerSupport, WinningClaim,
 };
 use model::record::Validity;
+use model::review::CellJudgement;
 use model::timeline::{
     HeldInPeriod, PERIOD_META_KEY, QuestionTimeline, TimelinePeriod, TimelineTerms,
 };
@@ -43,6 +44,8 @@ pub(super) struct PeriodAnswer<'a> {
     is_tie: bool,
     is_contested: bool,
     decided_at: Option<Stamp>,
+    have_sources_changed: bool,
+    judgement: Option<CellJudgement>,
     sources: Vec<String>,
     sources_left_out: usize,
 }
@@ -141,6 +144,8 @@ impl<'a> CellResolver<'a, '_> {
             is_tie: false,
             is_contested: false,
             decided_at: None,
+            have_sources_changed: false,
+            judgement: None,
             sources: Vec::new(),
             sources_left_out: 0,
         })
@@ -169,6 +174,9 @@ impl<'a> CellResolver<'a, '_> {
             })
         };
         let summary = resolution.summary.as_ref();
+        let decided = summary.and_then(|it| it.decision.as_ref());
+        let moment = period.map_or(question.terms.valid_at, |it| it.validity.moment());
+        let judgement = || CellJudgement::of(decided, &question.claims, &question.context, moment);
         let held = resolution.held().into_iter();
         let may_be_contested =
             self.plan.details.marks && summary.is_none_or(|it| it.kind.is_some());
@@ -185,9 +193,11 @@ impl<'a> CellResolver<'a, '_> {
             is_exact: question.context.comparison(&question.terms).exact,
             is_tie: resolution.support().is_some_and(WinnerSupport::is_tie),
             is_contested: may_be_contested && has_verdict(&skeptic(), ConflictVerdict::Contested),
-            decided_at: (summary.and_then(|it| it.decision.as_ref()))
+            decided_at: decided
                 .filter(|_| self.plan.details.marks)
                 .and_then(|it| self.received_at(it.id)),
+            have_sources_changed: decided.is_some_and(|it| it.have_sources_changed),
+            judgement: self.plan.details.marks.then(judgement).flatten(),
             sources_left_out: sources.len().saturating_sub(SOURCES_MAX),
             sources: sources.into_iter().take(SOURCES_MAX).collect(),
         })
@@ -333,6 +343,8 @@ impl PeriodAnswer<'_> {
             tie: self.is_tie,
             contested: self.is_contested,
             decided_at: self.decided_at.map(Stamp::ms),
+            sources_changed: self.have_sources_changed,
+            judgement: self.judgement.map(|it| it.as_str().into()),
             sources: self.sources.clone(),
             sources_left_out: Some(self.sources_left_out).filter(|left| *left > 0),
         })

@@ -1,0 +1,31 @@
+//! Recognises curators' decisions, and reviews' judgements among them.
+
+use model::lens::{AuthorStanding, DECISION_META_KEY, LensVersion};
+use model::review::SAMPLE_META_KEY;
+use storage::stored::StoredRecord;
+
+/// Whether this is a curator's claim that gives the reason for a decision.
+pub(crate) fn is_decision(record: &StoredRecord, standing: &AuthorStanding) -> bool {
+    let authors = record.assertion().map(|it| it.body.authors.as_slice());
+    authors.is_some_and(|authors| standing.has_curator(authors, record.stamp()))
+        && has_meta(record, DECISION_META_KEY)
+}
+
+/// Whether a decision is marked as part of a review's sample.
+pub(crate) fn is_sampled(record: &StoredRecord) -> bool {
+    has_meta(record, SAMPLE_META_KEY)
+}
+
+/// Whether this is a decision that lenses compare with the claims of other authors.
+pub(crate) fn depends_on_sources(record: &StoredRecord, standing: &AuthorStanding) -> bool {
+    standing.lenses.version >= LensVersion::V7 && is_decision(record, standing)
+}
+
+/// Whether this is a judgement that stops counting when other authors change their claims.
+pub(crate) fn may_lapse(record: &StoredRecord, standing: &AuthorStanding) -> bool {
+    depends_on_sources(record, standing) && is_sampled(record)
+}
+
+fn has_meta(record: &StoredRecord, key: &str) -> bool {
+    (record.assertion()).is_some_and(|it| it.body.meta.pairs().any(|(name, _)| name == key))
+}
