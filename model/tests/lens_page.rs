@@ -312,6 +312,7 @@ impl HardCase {
             target: id(2),
             by: id(9),
             signers: vec![signer],
+            received_at: Stamp::ZERO,
             is_quarantine: false,
         });
     }

@@ -152,6 +152,7 @@ fn a_cell_has_a_digest_only_if_its_latest_statement_is_all_that_counts() {
             target: RecordId([*number; 32]),
             by: RecordId([number + 50; 32]),
             signers: vec![AgentId([1; 32])],
+            received_at: Stamp::ZERO,
             is_quarantine: false,
         };
         let context = LensContext {

@@ -5,18 +5,18 @@
 
 use super::ExclusionReason;
 use crate::id::AgentId;
+use crate::shared_map::{SharedMap, SharedSet};
 use crate::time::Stamp;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// Which agents' records count. By default all do.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AgentAdmission {
     /// For each blocked agent, the stamp after which its records no longer count.
-    pub blocked: BTreeMap<AgentId, Stamp>,
+    pub blocked: SharedMap<AgentId, Stamp>,
     /// Whether only the admitted agents count.
     pub is_closed: bool,
     /// The agents that operators have allowed to count when admission is closed.
-    pub admitted: BTreeSet<AgentId>,
+    pub admitted: SharedSet<AgentId>,
     /// Number of admission decisions so far. It serves as a version of this state within a cluster.
     pub decisions: u32,
 }

@@ -3,13 +3,17 @@
 //! A claim accepted after `as_of` is invisible. A claim by a blocked or unadmitted agent is
 //! excluded and has no effect on others. Any other claim is excluded for the first reason that
 //! applies: it is retracted, quarantined, from a withdrawn source, superseded, in a superseded
-//! epoch (if the lens is epoch-aware), inactive (unless requested), not valid at `valid_at`, or
-//! replaced by its authors' newer statement ([`super::statements`]). Nothing here weighs a claim.
+//! epoch (if the lens is epoch-aware), a lapsed judgement, inactive (unless requested), not valid
+//! at `valid_at`, or replaced by its authors' newer statement ([`super::statements`]). Nothing here
+//! weighs a claim.
 //!
 //! A claim stays superseded even if its successor is retracted, `rejected` or valid at another
 //! time; the successor only has to exist at `as_of`. Otherwise retracting a claim would bring back
 //! the one that it superseded. For the same reason, all claims in a chain are superseded except the
 //! last.
+//!
+//! A decision outlasts its curator's term: what she signs after retiring does not retract,
+//! supersede or replace it.
 
 use super::context::signed_by_any;
 use super::order::{OrderedClaim, newest_first};
@@ -20,8 +24,9 @@ use super::{
     StoredClaim,
 };
 use crate::comparison::{unit_in_force, unit_key};
-use crate::id::RecordId;
+use crate::id::{AgentId, RecordId};
 use crate::record::Lifecycle;
+use crate::time::Stamp;
 
 /// The claims on one question, split into candidates and exclusions.
 #[derive(Debug)]
@@ -80,7 +85,7 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
             }
         }
         remaining.sort_unstable_by(newest_first);
-        let replaced = replacements(&remaining, self.context.cardinality);
+        let replaced = self.replacements(&remaining);
         let mut candidates = Vec::with_capacity(remaining.len());
         for (claim, replaced) in remaining.into_iter().zip(replaced) {
             match replaced.map(ExclusionReason::Outdated) {
@@ -102,6 +107,31 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
             candidates,
             excluded: excluded.into_iter().map(|(_, excluded)| excluded).collect(),
         }
+    }
+
+    /// For each of the `claims`, which are sorted newest first, finds the claim that replaces it.
+    fn replacements(&self, claims: &[OrderedClaim<'c, 'a>]) -> Vec<Option<RecordId>> {
+        let mut replaced = replacements(claims, self.context.cardinality);
+        let is_late = |it: &OrderedClaim<'_, '_>| {
+            (self.context.standing).has_left(it.claim.authors, it.claim.received_at)
+        };
+        if self.context.decisions.is_empty() || !claims.iter().any(is_late) {
+            return replaced;
+        }
+        let timely = Vec::from_iter(claims.iter().filter(|it| !is_late(it)).copied());
+        let by_timely = replacements(&timely, self.context.cardinality);
+        let places = claims.iter().zip(&mut replaced);
+        for ((claim, replaced), by) in places.filter(|(it, _)| !is_late(it)).zip(by_timely) {
+            if self.is_decision(claim.claim) {
+                *replaced = by;
+            }
+        }
+        replaced
+    }
+
+    fn is_decision(&self, claim: &StoredClaim<'_>) -> bool {
+        self.context.decisions.contains(&claim.id)
+            && (self.context.standing).has_curator(claim.authors, claim.received_at)
     }
 
     /// The claims accepted by `as_of`, except those of blocked or unadmitted agents.
@@ -145,16 +175,21 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
         claim: &StoredClaim<'_>,
         overruled: &OverrulingRecords<'c, 'a>,
     ) -> Option<ExclusionReason> {
-        let standing = &self.context.standing;
+        let judged = JudgedClaim {
+            claim,
+            is_decision: self.is_decision(claim),
+            standing: &self.context.standing,
+        };
         overruled
-            .retraction_of(claim, standing)
+            .retraction_of(judged)
             .or_else(|| self.withdrawal(claim))
             .or_else(|| {
                 overruled
-                    .successor_of(claim, standing)
+                    .successor_of(judged)
                     .map(ExclusionReason::Superseded)
             })
             .or_else(|| self.past_epoch(claim))
+            .or_else(|| self.context.source_changes.lapse(&claim.id))
             .or_else(|| self.inactivity(claim))
             .or_else(|| (!self.is_valid(claim)).then_some(ExclusionReason::NotValid))
     }
@@ -181,6 +216,25 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
         let is_inactive = matches!(claim.lifecycle, Lifecycle::Deprecated | Lifecycle::Rejected);
         (is_inactive && !self.terms.include_inactive)
             .then_some(ExclusionReason::Inactive(claim.lifecycle))
+    }
+}
+
+/// A claim, and what decides who may retract or supersede it.
+#[derive(Clone, Copy)]
+struct JudgedClaim<'j, 'a> {
+    claim: &'j StoredClaim<'a>,
+    is_decision: bool,
+    standing: &'j AuthorStanding,
+}
+
+impl JudgedClaim<'_, '_> {
+    /// Whether a record comes too late to affect the claim: this is a decision, and the record's
+    /// signer had retired.
+    fn outlasts<Signer>(self, signers: &[Signer], received_at: Stamp) -> bool
+    where
+        for<'s> AgentId: From<&'s Signer>,
+    {
+        self.is_decision && self.standing.has_left(signers, received_at)
     }
 }
 
@@ -220,17 +274,20 @@ impl<'c, 'a> OverrulingRecords<'c, 'a> {
 
     /// Finds the claim's effective retraction with the smallest id or, failing that, its first
     /// quarantine.
-    fn retraction_of(
-        &self,
-        claim: &StoredClaim<'_>,
-        standing: &AuthorStanding,
-    ) -> Option<ExclusionReason> {
+    fn retraction_of(&self, judged: JudgedClaim<'_, '_>) -> Option<ExclusionReason> {
+        let JudgedClaim {
+            claim, standing, ..
+        } = judged;
+        let is_timely =
+            |it: &ClaimRetraction| !judged.outlasts::<AgentId>(&it.signers, it.received_at);
         let counts = |retraction: &&&ClaimRetraction| {
             let signers = &retraction.signers;
             let is_undone = |other: &&ClaimRetraction| {
-                standing.may_undo(&other.signers, signers, claim.authors)
+                standing.may_undo(&other.signers, other.received_at, signers, claim.authors)
+                    && is_timely(other)
             };
-            standing.may_judge(signers, claim.authors)
+            standing.may_judge(signers, retraction.received_at, claim.authors)
+                && is_timely(retraction)
                 && !about(retraction.by, &self.retractions).any(is_undone)
         };
         let mut quarantine = None;
@@ -244,12 +301,16 @@ impl<'c, 'a> OverrulingRecords<'c, 'a> {
     }
 
     /// The newest claim that supersedes `claim`.
-    fn successor_of(&self, claim: &StoredClaim<'_>, standing: &AuthorStanding) -> Option<RecordId> {
+    fn successor_of(&self, judged: JudgedClaim<'_, '_>) -> Option<RecordId> {
+        let JudgedClaim {
+            claim, standing, ..
+        } = judged;
         let mut others = about(claim.id, &self.successors)
             .map(|other| other.claim)
-            .filter(|other| other.id != claim.id);
+            .filter(|other| other.id != claim.id)
+            .filter(|other| !judged.outlasts(other.authors, other.received_at));
         others
-            .find(|other| standing.may_judge(other.authors, claim.authors))
+            .find(|other| standing.may_judge(other.authors, other.received_at, claim.authors))
             .map(|other| other.id)
     }
 }

@@ -8,12 +8,16 @@ use super::{
     AgentAdmission, ClaimValue, JointRule, KnownGold, KnownRule, LensSettings, LensTerms,
     LensVersion, Millionths, PredicatePolicy,
 };
+use crate::basis::SourceChanges;
 use crate::comparison::{Quantity, ValueComparison};
+use crate::curators::CuratorSet;
 use crate::editions::Confirmation;
 use crate::id::{AgentId, RecordId};
 use crate::learning::ReliabilityModel;
 use crate::prefix::SubjectPrefix;
 use crate::record::{RuleTerms, SourceClass};
+use crate::shared_map::SharedMap;
+use crate::time::Stamp;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -36,6 +40,8 @@ pub struct LensContext {
     pub decisions: BTreeSet<RecordId>,
     /// The decisions that are marked as part of a random review sample.
     pub sampled: BTreeSet<RecordId>,
+    /// For each decision, whether its sources have changed since. Empty before version 7.
+    pub source_changes: SourceChanges,
     /// The curators' gold standards on the question. A resolution numbers them after the claims.
     pub gold: Vec<KnownGold>,
     /// The reliability of authors, as it was last learned for the subject.
@@ -124,15 +130,17 @@ impl Cardinality {
 }
 
 /// The operators' rulings that lenses apply: curators, tier grants, admission and lens settings.
+/// Cloning it takes constant time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AuthorStanding {
-    /// The agents that may retract and judge the claims of others.
-    pub curators: BTreeSet<AgentId>,
-    /// The curators that are limited to subject prefixes. They have no effect until
-    /// [`AuthorStanding::on`] adds them to `curators`.
-    pub prefix_curators: BTreeMap<AgentId, BTreeSet<SubjectPrefix>>,
+    /// The agents that may retract and judge the claims of others, or that could until they
+    /// retired.
+    pub curators: CuratorSet,
+    /// The curators that are limited to subject prefixes, with the end of the term for each prefix.
+    /// They have no effect until [`AuthorStanding::on`] adds them to `curators`.
+    pub prefix_curators: SharedMap<AgentId, BTreeMap<SubjectPrefix, Stamp>>,
     /// The strongest tier that an agent's claims can have.
-    pub tiers: BTreeMap<AgentId, SourceClass>,
+    pub tiers: SharedMap<AgentId, SourceClass>,
     /// Whether agents without a grant have the tier that they claim; else they are anecdotal.
     pub tiers_open: bool,
     /// Which agents' records count at all.
@@ -144,9 +152,9 @@ pub struct AuthorStanding {
 impl Default for AuthorStanding {
     fn default() -> Self {
         Self {
-            curators: BTreeSet::new(),
-            prefix_curators: BTreeMap::new(),
-            tiers: BTreeMap::new(),
+            curators: CuratorSet::default(),
+            prefix_curators: SharedMap::default(),
+            tiers: SharedMap::default(),
             tiers_open: true,
             admission: AgentAdmission::default(),
             lenses: LensSettings::FOUNDED,
@@ -155,62 +163,94 @@ impl Default for AuthorStanding {
 }
 
 impl AuthorStanding {
-    /// Returns the standing for these subjects: a prefix curator becomes a full curator if its
-    /// prefixes cover all of them.
+    /// Returns the standing for these subjects: a prefix curator becomes a full curator, for as
+    /// long as its prefixes cover all of them.
     pub fn on(&self, subjects: &[&str]) -> Cow<'_, Self> {
-        let covers = |prefixes: &BTreeSet<SubjectPrefix>| {
-            let is_covered = |subject: &&str| prefixes.iter().any(|one| one.covers(subject));
-            !subjects.is_empty() && subjects.iter().all(is_covered)
-        };
         let mut standing = Cow::Borrowed(self);
-        for (agent, prefixes) in &self.prefix_curators {
-            if covers(prefixes) {
-                standing.to_mut().curators.insert(*agent);
+        for (agent, terms) in self.prefix_curators.iter() {
+            let end_on = |subject: &&str| {
+                let covering = terms.iter().filter(|(prefix, _)| prefix.covers(subject));
+                covering.map(|(_, end)| *end).max()
+            };
+            let end = subjects.iter().map(end_on).min().flatten();
+            if end.is_some() && end > self.curators.term_end(agent) {
+                standing.to_mut().curators.set_term(*agent, end);
             }
         }
         standing
     }
 
-    /// All curators, including those limited to prefixes.
+    /// All curators, including those who have retired or are limited to prefixes.
     pub fn all_curators(&self) -> impl Iterator<Item = &AgentId> + Clone {
         self.curators.iter().chain(self.prefix_curators.keys())
     }
 
-    /// Whether `signers` may retract or supersede a record: one must be its author or a curator.
-    pub fn may_judge<Signer, Author>(&self, signers: &[Signer], authors: &[Author]) -> bool
+    /// Whether a record that was accepted at `received_at` may retract or supersede another: one of
+    /// its `signers` must be the other's author, or a curator.
+    pub fn may_judge<Signer, Author>(
+        &self,
+        signers: &[Signer],
+        received_at: Stamp,
+        authors: &[Author],
+    ) -> bool
     where
         for<'a> AgentId: From<&'a Signer> + From<&'a Author>,
     {
         let is_author =
             |signer: AgentId| authors.iter().any(|author| AgentId::from(author) == signer);
-        self.has_curator(signers) || signers.iter().map(AgentId::from).any(is_author)
+        self.has_curator(signers, received_at) || signers.iter().map(AgentId::from).any(is_author)
     }
 
-    /// Whether `signers` may undo a retraction. Any of its signers may. A curator may too, unless
-    /// an author of the claim signed it, because only authors can say that they stand by their
-    /// claim.
+    /// Whether a record by `signers` that was accepted at `received_at` may undo a retraction.
+    ///
+    /// If an author of the claim signed the retraction, only its signers may, because only authors
+    /// can say that they stand by their claim. Otherwise it is a curator's work: curators may undo
+    /// it, and so may its signers until they retire.
     pub fn may_undo<Author>(
         &self,
         signers: &[AgentId],
+        received_at: Stamp,
         retraction: &[AgentId],
         authors: &[Author],
     ) -> bool
     where
         for<'a> AgentId: From<&'a Author>,
     {
-        signers.iter().any(|signer| retraction.contains(signer))
-            || (self.has_curator::<AgentId>(signers) && !signed_by_any(retraction, authors))
+        let is_own = signers.iter().any(|signer| retraction.contains(signer));
+        if signed_by_any(retraction, authors) {
+            return is_own;
+        }
+        self.has_curator::<AgentId>(signers, received_at)
+            || (is_own && !self.has_left::<AgentId>(signers, received_at))
     }
 
-    /// Whether one of `signers` is a curator.
-    pub fn has_curator<Signer>(&self, signers: &[Signer]) -> bool
+    /// Whether a record that was accepted at `received_at` is a curator's: one of its `signers` is
+    /// in office, or retired no earlier than that.
+    pub fn has_curator<Signer>(&self, signers: &[Signer], received_at: Stamp) -> bool
     where
         for<'a> AgentId: From<&'a Signer>,
     {
-        !self.curators.is_empty()
-            && signers
-                .iter()
-                .any(|signer| self.curators.contains(&AgentId::from(signer)))
+        self.last_term_end(signers) >= Some(received_at)
+    }
+
+    /// Whether a record was accepted after the last curator among its `signers` had retired. It
+    /// then counts like any agent's record, but cannot undo the work that the curator left behind.
+    pub fn has_left<Signer>(&self, signers: &[Signer], received_at: Stamp) -> bool
+    where
+        for<'a> AgentId: From<&'a Signer>,
+    {
+        (self.last_term_end(signers)).is_some_and(|end| end < received_at)
+    }
+
+    fn last_term_end<Signer>(&self, signers: &[Signer]) -> Option<Stamp>
+    where
+        for<'a> AgentId: From<&'a Signer>,
+    {
+        if self.curators.is_empty() {
+            return None;
+        }
+        let signers = signers.iter().map(AgentId::from);
+        (signers.filter_map(|signer| self.curators.term_end(&signer))).max()
     }
 
     /// The strongest tier that a claim of `agent` can have; `None` if there is no limit.
@@ -240,6 +280,8 @@ pub struct ClaimRetraction {
     pub by: RecordId,
     /// The agents that signed the retraction.
     pub signers: Vec<AgentId>,
+    /// When the retraction was accepted.
+    pub received_at: Stamp,
     /// True for a quarantine. If an author of the claim signs one, it acts as a plain retraction.
     pub is_quarantine: bool,
 }

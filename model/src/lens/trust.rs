@@ -146,7 +146,7 @@ pub fn trust<'a>(
     let mut agents = BTreeMap::<AgentId, AgentFindings>::new();
     for outcome in outcomes
         .into_iter()
-        .filter(|outcome| standing.has_curator(outcome.signers))
+        .filter(|outcome| standing.has_curator(outcome.signers, outcome.received_at))
     {
         agents.entry(outcome.agent).or_default().take(&outcome);
     }

@@ -198,7 +198,7 @@ impl<'t> AcceptanceSweep<'t> {
         let mut moments = vec![stated(claim.received_at, StepCause::Claim, Some(mark))];
         for (retraction, times) in self.retractions_of(claim.id) {
             let signers = retraction.signers.clone();
-            if self.context.standing.may_judge(&signers, claim.authors) {
+            if (self.context.standing).may_judge(&signers, times.received_at, claim.authors) {
                 let mark = StatementMark {
                     signers,
                     timestamp: times.timestamp,

@@ -70,6 +70,7 @@ fn retracted(json: &Json) -> ClaimRetraction {
         target: id(json, "target"),
         by: id(json, "id"),
         signers: authors(json).as_slice().to_vec(),
+        received_at: Stamp::ZERO,
         is_quarantine: json["quarantine"].as_bool().unwrap_or(false),
     }
 }

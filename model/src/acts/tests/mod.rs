@@ -176,6 +176,7 @@ impl ActScene {
                 target: retraction.target,
                 by: RecordId(retraction.target.0.map(|byte| !byte)),
                 signers: retraction.authors.as_slice().to_vec(),
+                received_at: Stamp::ZERO,
                 is_quarantine: false,
             });
         }

@@ -168,6 +168,7 @@ fn ten_times_the_candidates_take_little_more_than_ten_times_as_long() {
                 target: claim.id,
                 by: claim.id,
                 signers: vec![stranger],
+                received_at: claim.received_at,
             })
             .collect(),
         trust: claims
