@@ -1,13 +1,12 @@
 //! Derives the effective acknowledgement policy from the chosen one and the cluster's zones.
 
-use super::{ChosenSettings, ControlState};
+use super::ControlState;
 use crate::id::NodeId;
 use crate::zones::{AckPolicy, Durability};
-use model::Stamp;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl ControlState {
-    /// The acknowledgement policy in force. Costs one pass over the rulings.
+    /// The acknowledgement policy in force.
     pub fn ack_policy(&self) -> AckPolicy {
         let mut policy = self.chosen_ack_policy();
         let sizes = self.zone_sizes(|_| true);
@@ -21,7 +20,7 @@ impl ControlState {
     /// The policy that operators chose, with [`Durability::PreferZones`] if they chose no
     /// durability.
     pub fn chosen_ack_policy(&self) -> AckPolicy {
-        ChosenSettings::after(self.rulings(Stamp::MAX)).ack_policy
+        self.chosen().ack_policy
     }
 
     /// Whether these members can go on taking writes without the others.
@@ -48,13 +47,12 @@ impl ControlState {
 #[test]
 fn an_upgraded_cluster_counts_nodes_until_an_operator_chooses() {
     let upgraded = super::TimedRuling {
-        at: Stamp::from_bits(7),
+        at: model::Stamp::from_bits(7),
         ..super::legacy::founded()
     };
-    assert_eq!(
-        ChosenSettings::after(&[upgraded]).ack_policy,
-        AckPolicy::INHERITED
-    );
+    let mut effects = super::effects::RulingEffects::default();
+    effects.apply(&upgraded);
+    assert_eq!(effects.chosen().ack_policy, AckPolicy::INHERITED);
 }
 
 #[test]
@@ -67,7 +65,7 @@ fn no_write_depends_on_one_node_unless_an_operator_chooses_so() {
     let first_zone = [1, 2].map(NodeId).into();
     assert_eq!(state.ack_policy().durability, Durability::PreferZones);
     assert!(state.takes_writes_with(&first_zone));
-    let asked = Stamp::from_bits(7);
+    let asked = model::Stamp::from_bits(7);
     let policy = AckPolicy {
         zone_lag_max_s: 60,
         ..state.chosen_ack_policy()

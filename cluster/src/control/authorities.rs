@@ -1,29 +1,24 @@
-//! Rulings on authority: which agents are curators, which tiers were granted, whether tiers are
-//! open, and since when.
-//!
-//! The list of **rulings** only grows. Each ruling counts from its own time, strictly after the
-//! ruling before it and after every **time mark** that was applied before it. So the standing as of
-//! a time at or before a mark never changes again, and a node that has applied the mark may promise
-//! that.
-//!
-//! A ruling carries the time of the operator's request, a mark a time of the leader. This module
-//! decides from when a ruling counts, by the order of the log. So the result is the same on every
-//! node, whatever the clocks said.
+//! Rulings on authority: which agents are curators, which tiers were granted, which agents count,
+//! and since when. [`super::authority_log`] keeps them.
 
-use super::state::CommandRefusal;
 use super::{
-    ChosenSettings, ENTRIES_SINCE, FormatVersion, PrefixAppointment, RuledSetting, TYPED_SINCE,
-    forms, legacy, ruled_settings,
+    ENTRIES_SINCE, FormatVersion, KeyFamily, LIFELONG_SINCE, RuledSetting, TYPED_SINCE, forms,
+    legacy,
 };
 use crate::wire::{self, WireError};
-use model::lens::{AuthorStanding, LensSettings, LensVersion};
 use model::record::SourceClass;
 use model::{AgentId, Stamp};
 use serde::{Deserialize, Serialize};
 
-/// Once there are this many rulings, no further right is granted. Rights can still be revoked, so
-/// the list can grow to twice this size. A ruling with a prefix counts as several.
-pub const RULINGS_MAX: usize = 8_192;
+/// Once there are this many rulings, no further right is granted, since every node keeps all of
+/// them in memory. Rights can still be revoked, and agents blocked. A ruling with a prefix counts
+/// as several.
+pub const RULINGS_MAX: usize = 1_000_000;
+/// The limit before format version 4, when the control state had to fit in one message. It also
+/// applies to blocks. Revocations can double the length of the list.
+pub const EARLY_RULINGS_MAX: usize = 8_192;
+/// The weight at which a batch of rulings is full. It then takes about 200 KiB.
+const BATCH_WEIGHT_FULL: usize = 4_096;
 
 /// The first byte of encoded rulings.
 const VERSION: u8 = 1;
@@ -62,6 +57,33 @@ pub enum AuthorityRuling {
     // Version 3 added the variant below.
     /// Changes a lens setting, the write policy or the curators of a prefix.
     Set(RuledSetting),
+    // Version 4 added the variants below.
+    /// Notes that a format version is active, so that a restored cluster has it too.
+    Activated(FormatVersion),
+    /// Ends all of a curator's appointments. Her records go on counting as a curator's if nodes
+    /// accepted them by this time.
+    Retire(
+        #[serde(with = "forms::agent")] AgentId,
+        #[serde(with = "forms::stamp")] Stamp,
+    ),
+    /// Makes the work of a retired curator stop counting.
+    WithdrawWork(#[serde(with = "forms::agent")] AgentId),
+    /// Lets the access keys of this family, and of no other, send an agent's records.
+    Enrol(#[serde(with = "forms::agent")] AgentId, KeyFamily),
+    /// Ends all enrolments of a key family. Its agents stay admitted.
+    Release(KeyFamily),
+}
+
+/// The thing that a ruling decides. A later ruling on the same matter overrides it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum RulingMatter {
+    Curator(AgentId),
+    Tier(AgentId),
+    Admission(AgentId),
+    Block(AgentId),
+    OpenTiers,
+    OpenAgents,
+    Format,
 }
 
 /// A ruling, and the time from which it counts.
@@ -88,137 +110,48 @@ impl TimedRuling {
     pub fn decode_all(bytes: &[u8]) -> Result<Vec<Self>, WireError> {
         wire::decode(VERSION, bytes)
     }
-}
 
-/// All rulings, and the last time mark.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct AuthorityLog {
-    /// All rulings, strictly ascending by time.
-    rulings: Vec<TimedRuling>,
-    #[serde(with = "forms::stamp")]
-    marked: Stamp,
-}
-
-impl AuthorityLog {
-    /// Starts a log with the given rulings, as after a restore. Fails if they are out of order.
-    pub(super) fn inherited(rulings: &[TimedRuling]) -> Result<Self, CommandRefusal> {
-        let inherited = Self {
-            rulings: rulings.to_vec(),
-            marked: Stamp::ZERO,
-        };
-        if inherited.is_sound() {
-            Ok(inherited)
-        } else {
-            Err(CommandRefusal::Time)
+    /// Takes as many of the next rulings as fit in a message; none only if there are no more.
+    pub fn next_batch<'a>(rulings: &mut impl Iterator<Item = &'a Self>) -> Vec<Self> {
+        let mut batch = Vec::new();
+        let mut weight = 0;
+        while weight < BATCH_WEIGHT_FULL
+            && let Some(ruled) = rulings.next()
+        {
+            weight += ruled.ruling.weight();
+            batch.push(ruled.clone());
         }
-    }
-
-    /// Adds a ruling that was requested at `asked`, unless it is in force already.
-    pub(super) fn rule(
-        &mut self,
-        ruling: AuthorityRuling,
-        asked: Stamp,
-    ) -> Result<(), CommandRefusal> {
-        if self.is_in_force(&ruling) {
-            return Ok(());
-        }
-        let weights = self.rulings.iter().map(|ruled| ruled.ruling.weight());
-        if ruling.gives() && weights.sum::<usize>() >= RULINGS_MAX {
-            return Err(CommandRefusal::Rulings);
-        }
-        let last = self
-            .rulings
-            .last()
-            .map_or(self.marked, |ruled| self.marked.max(ruled.at));
-        let at = asked.max(last.next().ok_or(CommandRefusal::Time)?);
-        #[cfg(feature = "planted")]
-        let at = if planted::is(planted::PlantedBug::RulingOnThePast) {
-            asked
-        } else {
-            at
-        };
-        self.rulings.push(TimedRuling { at, ruling });
-        Ok(())
-    }
-
-    fn is_in_force(&self, ruling: &AuthorityRuling) -> bool {
-        if let AuthorityRuling::Set(change) = ruling {
-            return ruled_settings::is_repeated(change, &self.rulings);
-        }
-        let mut earlier = self.rulings.iter().rev().map(|ruled| &ruled.ruling);
-        let before = earlier.find(|before| before.is_on_the_matter_of(ruling));
-        before.map_or(ruling.holds_unruled(), |before| before.implies(ruling))
-    }
-
-    /// Sets a time mark: no later ruling counts at or before `time`.
-    pub(super) fn mark(&mut self, time: Stamp) {
-        self.marked = self.marked.max(time);
-    }
-
-    /// The last time mark; `None` before the first one.
-    pub(super) fn marked(&self) -> Option<Stamp> {
-        Some(self.marked).filter(|marked| *marked > Stamp::ZERO)
-    }
-
-    /// The rulings that count as of a time, in their order.
-    pub(super) fn until(&self, as_of: Stamp) -> &[TimedRuling] {
-        let count = self.rulings.partition_point(|ruled| ruled.at <= as_of);
-        self.rulings.get(..count).unwrap_or_default()
-    }
-
-    /// Whether the times of the rulings are strictly ascending.
-    pub(super) fn is_sound(&self) -> bool {
-        self.rulings.is_sorted_by(|one, next| one.at < next.at)
+        batch
     }
 }
 
-/// Computes the curators, tiers, admissions and lens settings that result from `rulings`.
-pub(super) fn standing(rulings: &[TimedRuling]) -> AuthorStanding {
-    let mut standing = AuthorStanding {
-        lenses: LensSettings::INHERITED,
-        ..AuthorStanding::default()
-    };
-    let chosen = ChosenSettings::after(rulings);
-    // Releases with lens version 4 do not know these settings, and all nodes must give the same
-    // answers.
-    if chosen.lenses.version > LensVersion::V4 {
-        standing.lenses = chosen.lenses;
-        for PrefixAppointment { agent, prefix } in chosen.appointments {
-            let prefixes = standing.prefix_curators.entry(agent).or_default();
-            prefixes.insert(prefix);
-        }
+/// The limit on the total weight of the rulings under a format version.
+pub(super) fn rulings_max(active: FormatVersion) -> usize {
+    match active < LIFELONG_SINCE {
+        true => EARLY_RULINGS_MAX,
+        false => RULINGS_MAX,
     }
-    let rulings = rulings.iter().map(|ruled| &ruled.ruling);
-    for ruling in rulings.filter(|ruling| !ruling.is_reserved()) {
-        match *ruling {
-            AuthorityRuling::Appoint(agent) => drop(standing.curators.insert(agent)),
-            AuthorityRuling::Dismiss(agent) => drop(standing.curators.remove(&agent)),
-            AuthorityRuling::Grant(agent, tier) => drop(standing.tiers.insert(agent, tier)),
-            AuthorityRuling::Revoke(agent) => drop(standing.tiers.remove(&agent)),
-            AuthorityRuling::OpenTiers(are_open) => standing.tiers_open = are_open,
-            AuthorityRuling::Admit(agent) => drop(standing.admission.admitted.insert(agent)),
-            AuthorityRuling::Expel(agent) => drop(standing.admission.admitted.remove(&agent)),
-            AuthorityRuling::Block(agent, until) => {
-                standing.admission.blocked.insert(agent, until);
-            }
-            AuthorityRuling::Unblock(agent) => drop(standing.admission.blocked.remove(&agent)),
-            AuthorityRuling::OpenAgents(are_open) => standing.admission.is_closed = !are_open,
-            AuthorityRuling::Set(_) => {}
-        }
-        standing.admission.decisions += u32::from(ruling.is_on_admission());
-    }
-    standing
 }
 
 impl AuthorityRuling {
     /// The oldest format version that supports this ruling.
     pub fn since(&self) -> FormatVersion {
-        if matches!(self, Self::Set(_)) {
-            TYPED_SINCE
-        } else if self.is_on_admission() {
-            ENTRIES_SINCE
-        } else {
-            FormatVersion(1)
+        match self {
+            Self::Appoint(_)
+            | Self::Dismiss(_)
+            | Self::Grant(..)
+            | Self::Revoke(_)
+            | Self::OpenTiers(_) => FormatVersion(1),
+            Self::Admit(_)
+            | Self::Expel(_)
+            | Self::Block(..)
+            | Self::Unblock(_)
+            | Self::OpenAgents(_) => ENTRIES_SINCE,
+            Self::Set(_) => TYPED_SINCE,
+            Self::Retire(..) | Self::WithdrawWork(_) | Self::Enrol(..) | Self::Release(_) => {
+                LIFELONG_SINCE
+            }
+            Self::Activated(version) => LIFELONG_SINCE.max(*version),
         }
     }
 
@@ -233,14 +166,29 @@ impl AuthorityRuling {
             | Self::Admit(id)
             | Self::Expel(id)
             | Self::Block(id, _)
-            | Self::Unblock(id) => legacy::is_reserved(id),
-            Self::OpenTiers(_) | Self::OpenAgents(_) | Self::Set(_) => false,
+            | Self::Unblock(id)
+            | Self::Retire(id, _)
+            | Self::WithdrawWork(id)
+            | Self::Enrol(id, _) => legacy::is_reserved(id),
+            Self::OpenTiers(_)
+            | Self::OpenAgents(_)
+            | Self::Set(_)
+            | Self::Activated(_)
+            | Self::Release(_) => false,
         }
     }
 
-    /// How much this ruling counts towards [`RULINGS_MAX`]. Larger rulings weigh more, so that the
-    /// control state fits in one message.
-    fn weight(&self) -> usize {
+    /// Whether the ruling only notes a format version or an enrolment, which no answer depends on.
+    pub fn is_bookkeeping(&self) -> bool {
+        matches!(
+            self,
+            Self::Activated(_) | Self::Enrol(..) | Self::Release(_)
+        )
+    }
+
+    /// How much this ruling counts towards [`RULINGS_MAX`]. Larger rulings weigh more: a unit
+    /// stands for at most 53 bytes.
+    pub(super) fn weight(&self) -> usize {
         if let Self::Set(RuledSetting::AppointFor(one) | RuledSetting::DismissFrom(one)) = self {
             1 + one.prefix.as_str().len().div_ceil(size_of::<AgentId>())
         } else {
@@ -248,56 +196,36 @@ impl AuthorityRuling {
         }
     }
 
-    /// Whether both rulings decide the same thing, so that the later one overrides the earlier.
-    fn is_on_the_matter_of(&self, other: &Self) -> bool {
-        match (self, other) {
-            (Self::Appoint(a) | Self::Dismiss(a), Self::Appoint(b) | Self::Dismiss(b))
-            | (Self::Grant(a, _) | Self::Revoke(a), Self::Grant(b, _) | Self::Revoke(b)) => a == b,
-            (Self::Admit(one) | Self::Expel(one), Self::Admit(two) | Self::Expel(two))
-            | (
-                Self::Block(one, _) | Self::Unblock(one),
-                Self::Block(two, _) | Self::Unblock(two),
-            ) => one == two,
-            (Self::OpenTiers(_), Self::OpenTiers(_))
-            | (Self::OpenAgents(_), Self::OpenAgents(_)) => true,
-            (
-                Self::Appoint(_)
-                | Self::Dismiss(_)
-                | Self::Grant(..)
-                | Self::Revoke(_)
-                | Self::OpenTiers(_)
-                | Self::Admit(_)
-                | Self::Expel(_)
-                | Self::Block(..)
-                | Self::Unblock(_)
-                | Self::OpenAgents(_)
-                | Self::Set(_),
-                _,
-            ) => false,
-        }
+    /// The thing that the ruling decides; `None` unless the last ruling on it tells whether another
+    /// one is redundant.
+    pub(super) fn matter(&self) -> Option<RulingMatter> {
+        Some(match *self {
+            Self::Appoint(agent) | Self::Dismiss(agent) | Self::Retire(agent, _) => {
+                RulingMatter::Curator(agent)
+            }
+            Self::Grant(agent, _) | Self::Revoke(agent) => RulingMatter::Tier(agent),
+            Self::Admit(agent) | Self::Expel(agent) => RulingMatter::Admission(agent),
+            Self::Block(agent, _) | Self::Unblock(agent) => RulingMatter::Block(agent),
+            Self::OpenTiers(_) => RulingMatter::OpenTiers,
+            Self::OpenAgents(_) => RulingMatter::OpenAgents,
+            Self::Activated(_) => RulingMatter::Format,
+            Self::Set(_) | Self::WithdrawWork(_) | Self::Enrol(..) | Self::Release(_) => {
+                return None;
+            }
+        })
     }
 
-    /// Whether the ruling is about admitting or blocking agents. Format version 2 added these
-    /// rulings.
-    fn is_on_admission(&self) -> bool {
-        match self {
-            Self::Admit(_)
-            | Self::Expel(_)
-            | Self::Block(..)
-            | Self::Unblock(_)
-            | Self::OpenAgents(_) => true,
-            Self::Appoint(_)
-            | Self::Dismiss(_)
-            | Self::Grant(..)
-            | Self::Revoke(_)
-            | Self::OpenTiers(_)
-            | Self::Set(_) => false,
-        }
+    /// Whether the ruling is about admitting or blocking agents.
+    pub(super) fn is_on_admission(&self) -> bool {
+        matches!(
+            self.matter(),
+            Some(RulingMatter::Admission(_) | RulingMatter::Block(_) | RulingMatter::OpenAgents)
+        )
     }
 
     /// Whether this ruling makes `later` redundant. Both must decide the same thing. An agent that
     /// is blocked twice stays blocked from the earlier time.
-    fn implies(&self, later: &Self) -> bool {
+    pub(super) fn implies(&self, later: &Self) -> bool {
         match (self, later) {
             (Self::Block(_, since), Self::Block(_, again)) => since <= again,
             _ => self == later,
@@ -305,7 +233,7 @@ impl AuthorityRuling {
     }
 
     /// Whether the ruling only restates the default.
-    fn holds_unruled(&self) -> bool {
+    pub(super) fn holds_unruled(&self) -> bool {
         matches!(
             self,
             Self::Dismiss(_)
@@ -317,202 +245,23 @@ impl AuthorityRuling {
         )
     }
 
-    /// Whether the ruling is subject to `RULINGS_MAX`: it grants a right, or can grow the list
-    /// without undoing an earlier ruling.
-    fn gives(&self) -> bool {
-        matches!(
+    /// Whether a full list refuses the ruling: it grants a right, or can grow the list without
+    /// undoing an earlier ruling. Before format version 4, that includes blocks.
+    pub(super) fn is_limited(&self, active: FormatVersion) -> bool {
+        let gives = matches!(
             self,
             Self::Appoint(_)
                 | Self::Grant(..)
                 | Self::OpenTiers(true)
                 | Self::Admit(_)
-                | Self::Block(..)
                 | Self::OpenAgents(true)
+                | Self::Enrol(..)
                 | Self::Set(
                     RuledSetting::DefaultLens(_)
                         | RuledSetting::AckPolicy(_)
                         | RuledSetting::AppointFor(_)
                 )
-        )
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use proptest::prelude::*;
-
-    fn at(time: u64) -> Stamp {
-        Stamp::from_bits(time)
-    }
-
-    #[derive(Clone, Debug)]
-    enum AuthorityCommand {
-        Rule(AuthorityRuling, u64),
-        Mark(u64),
-    }
-
-    fn ruling() -> impl Strategy<Value = AuthorityRuling> {
-        let agent = || (0_u8..3).prop_map(|agent| AgentId([agent; 32]));
-        prop_oneof![
-            agent().prop_map(AuthorityRuling::Appoint),
-            agent().prop_map(AuthorityRuling::Dismiss),
-            (agent(), prop::sample::select(SourceClass::ALL))
-                .prop_map(|(agent, tier)| AuthorityRuling::Grant(agent, tier)),
-            agent().prop_map(AuthorityRuling::Revoke),
-            any::<bool>().prop_map(AuthorityRuling::OpenTiers),
-            agent().prop_map(AuthorityRuling::Admit),
-            agent().prop_map(AuthorityRuling::Expel),
-            (agent(), 0_u64..60)
-                .prop_map(|(agent, until)| AuthorityRuling::Block(agent, at(until))),
-            agent().prop_map(AuthorityRuling::Unblock),
-            any::<bool>().prop_map(AuthorityRuling::OpenAgents),
-        ]
-    }
-
-    fn command() -> impl Strategy<Value = AuthorityCommand> {
-        prop_oneof![
-            3 => (ruling(), 0_u64..60)
-                .prop_map(|(ruling, asked)| AuthorityCommand::Rule(ruling, asked)),
-            1 => (0_u64..60).prop_map(AuthorityCommand::Mark),
-        ]
-    }
-
-    proptest! {
-        #[test]
-        fn the_standing_as_of_a_marked_time_never_changes(
-            commands in prop::collection::vec(command(), 1..80),
-        ) {
-            let mut authorities = AuthorityLog::default();
-            let mut promised = Vec::new();
-            for command in commands {
-                match command {
-                    AuthorityCommand::Rule(ruling, asked) => {
-                        authorities.rule(ruling, at(asked)).unwrap()
-                    }
-                    AuthorityCommand::Mark(time) => authorities.mark(at(time)),
-                }
-                let marked = authorities.marked().map_or(0, Stamp::to_bits);
-                promised.extend(
-                    (0..=marked).map(|time| (at(time), standing(authorities.until(at(time))))),
-                );
-                prop_assert!(authorities.is_sound());
-            }
-            for (time, before) in promised {
-                prop_assert_eq!(
-                    standing(authorities.until(time)),
-                    before,
-                    "as of {:?}",
-                    time
-                );
-            }
-        }
-
-        #[test]
-        fn the_last_ruling_on_a_matter_counts(
-            rulings in prop::collection::vec((ruling(), 0_u64..60), 1..40),
-        ) {
-            let mut authorities = AuthorityLog::default();
-            for (ruling, asked) in rulings {
-                let before = standing(authorities.until(Stamp::MAX));
-                authorities.rule(ruling.clone(), at(asked)).unwrap();
-                let now = standing(authorities.until(Stamp::MAX));
-                let holds = match ruling {
-                    AuthorityRuling::Appoint(agent) => now.curators.contains(&agent),
-                    AuthorityRuling::Dismiss(agent) => !now.curators.contains(&agent),
-                    AuthorityRuling::Grant(agent, tier) => now.tiers.get(&agent) == Some(&tier),
-                    AuthorityRuling::Revoke(agent) => !now.tiers.contains_key(&agent),
-                    AuthorityRuling::OpenTiers(are_open) => now.tiers_open == are_open,
-                    AuthorityRuling::Admit(agent) => now.admission.admitted.contains(&agent),
-                    AuthorityRuling::Expel(agent) => !now.admission.admitted.contains(&agent),
-                    AuthorityRuling::Block(agent, until) => now
-                        .admission
-                        .blocked
-                        .get(&agent)
-                        .is_some_and(|since| *since <= until),
-                    AuthorityRuling::Unblock(agent) => !now.admission.blocked.contains_key(&agent),
-                    AuthorityRuling::OpenAgents(are_open) => now.admission.is_closed != are_open,
-                    AuthorityRuling::Set(_) => false,
-                };
-                prop_assert!(holds, "{:?}", ruling);
-                if before == now {
-                    let count = authorities.rulings.len();
-                    authorities.rule(ruling, at(60)).unwrap();
-                    prop_assert_eq!(
-                        authorities.rulings.len(),
-                        count,
-                        "repeated, it adds nothing"
-                    );
-                }
-            }
-        }
-    }
-
-    #[test]
-    fn a_ruling_counts_from_its_request_but_only_after_rulings_and_marks_before_it() {
-        let mut authorities = AuthorityLog::default();
-        let times = |authorities: &AuthorityLog| {
-            authorities
-                .rulings
-                .iter()
-                .map(|ruled| ruled.at.to_bits())
-                .collect::<Vec<_>>()
-        };
-        let appoint = |agent| AuthorityRuling::Appoint(AgentId([agent; 32]));
-        authorities.rule(appoint(1), at(10)).unwrap();
-        authorities.rule(appoint(2), at(5)).unwrap();
-        authorities.mark(at(20));
-        authorities.mark(at(15));
-        authorities.rule(appoint(3), at(12)).unwrap();
-        authorities.rule(appoint(4), at(30)).unwrap();
-        assert_eq!(times(&authorities), [10, 11, 21, 30]);
-        authorities.mark(Stamp::MAX);
-        assert_eq!(
-            authorities.rule(appoint(5), at(40)),
-            Err(CommandRefusal::Time)
         );
-    }
-
-    #[test]
-    fn rights_can_be_revoked_even_if_the_limit_of_rulings_is_reached() {
-        let mut authorities = AuthorityLog::default();
-        let agent = |number: usize| {
-            let mut agent = AgentId([7; 32]);
-            agent.0[..8].copy_from_slice(&number.to_le_bytes());
-            agent
-        };
-        for number in 0..RULINGS_MAX {
-            authorities
-                .rule(
-                    AuthorityRuling::Grant(agent(number), SourceClass::Clinical),
-                    at(u64::MAX >> 4),
-                )
-                .unwrap();
-        }
-        let one_more = agent(RULINGS_MAX);
-        for given in [
-            AuthorityRuling::Appoint(one_more),
-            AuthorityRuling::Grant(one_more, SourceClass::Expert),
-        ] {
-            assert_eq!(authorities.rule(given, at(1)), Err(CommandRefusal::Rulings));
-        }
-        authorities
-            .rule(AuthorityRuling::OpenTiers(false), at(1))
-            .unwrap();
-        for number in 0..RULINGS_MAX {
-            authorities
-                .rule(AuthorityRuling::Revoke(agent(number)), at(1))
-                .unwrap();
-        }
-        assert_eq!(
-            authorities.rule(AuthorityRuling::OpenTiers(true), at(1)),
-            Err(CommandRefusal::Rulings)
-        );
-        assert!(standing(authorities.until(Stamp::MAX)).tiers.is_empty());
-        let bytes = wire::encode(1, &authorities).len();
-        assert!(
-            bytes < 768 << 10,
-            "{bytes} bytes: a state must fit in a message between nodes"
-        );
+        gives || (active < LIFELONG_SINCE && matches!(self, Self::Block(..)))
     }
 }

@@ -1,10 +1,12 @@
 //! The commands in the control plane's log. Each is one change to the state.
 
-use super::{AuthorityRuling, ClusterMember, ClusterSettings, FormatVersion, TimedRuling, forms};
+use super::{
+    AuthorityRuling, ClusterMember, ClusterSettings, FormatVersion, KeyFamily, TimedRuling, forms,
+};
 use crate::id::NodeId;
 use crate::placement::{self, PlacementTable, PlanError, plan};
 use crate::wire::{self, WireError};
-use model::Stamp;
+use model::{AgentId, Stamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::num::NonZeroU8;
@@ -98,6 +100,26 @@ pub enum ControlCommand {
         /// The new value; `None` deletes the entry.
         value: Option<Vec<u8>>,
     },
+    // Format version 4 added the commands below.
+    /// Admits an agent and enrols it in a key family, by compare-and-swap. The command is refused
+    /// as overtaken if the agent's family is no longer `before`, or `family` has `max` agents.
+    Enrol {
+        /// The agent to enrol.
+        #[serde(with = "forms::agent")]
+        agent: AgentId,
+        /// The family of the access key that sends the agent's first record.
+        family: KeyFamily,
+        /// The family that the agent is expected to be in; its keys have all ended.
+        before: Option<KeyFamily>,
+        /// The most agents that `family` may have.
+        max: u32,
+        /// When the record arrived; see [`ControlCommand::Rule`].
+        #[serde(with = "forms::stamp")]
+        asked: Stamp,
+    },
+    /// Appends rulings of the cluster that this one was restored from, which did not fit in
+    /// [`ControlCommand::Found`]. It is refused after the first time mark.
+    Inherit(Vec<TimedRuling>),
 }
 
 /// A setting and its new value.

@@ -8,9 +8,12 @@ use std::ops::Bound;
 
 /// The format version that introduced named entries.
 pub const ENTRIES_SINCE: FormatVersion = FormatVersion(2);
-/// Maximum total size of all entry names and values. Even with the maximum number of rulings, the
-/// control state then fits in one message between nodes.
+/// Maximum total size of all entry names and values. They travel in one message between nodes,
+/// together with rulings.
 pub const ENTRIES_BYTES_MAX: usize = 192 << 10;
+/// The total size up to which entries can be added. The rest is kept for changing existing ones,
+/// such as revoking an access key.
+pub const NEW_ENTRIES_BYTES_MAX: usize = ENTRIES_BYTES_MAX / 8 * 7;
 
 /// Key-value pairs that the control plane replicates without interpreting them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,7 +57,7 @@ impl Entries {
         // A removal always fits. New names leave room, so that a full list can still change.
         let bytes_max = match before {
             Some(_) => ENTRIES_BYTES_MAX,
-            None => ENTRIES_BYTES_MAX / 8 * 7,
+            None => NEW_ENTRIES_BYTES_MAX,
         };
         if value.is_none() || self.bytes() <= bytes_max {
             Ok(())
@@ -68,7 +71,12 @@ impl Entries {
         self.bytes() <= ENTRIES_BYTES_MAX
     }
 
-    fn bytes(&self) -> usize {
+    /// Removes the entries whose names start with `beginning`.
+    pub(super) fn remove_all(&mut self, beginning: &str) {
+        self.0.retain(|name, _| !name.starts_with(beginning));
+    }
+
+    pub(super) fn bytes(&self) -> usize {
         let bytes = self.0.iter().map(|(name, value)| name.len() + value.len());
         bytes.sum()
     }

@@ -9,8 +9,7 @@ use super::{AuthorityRuling, PrefixAppointment, RuledSetting, TimedRuling};
 use crate::zones::{AckPolicy, Durability};
 use model::lens::{Lens, LensVersion, Rule};
 use model::record::SourceClass;
-use model::{AgentId, Stamp, SubjectPrefix};
-use std::collections::BTreeSet;
+use model::{AgentId, SharedSet, Stamp, SubjectPrefix};
 
 const LENSES: &[u8] = b"stemedb lens setting";
 const POLICY: &[u8] = b"stemedb write policy";
@@ -89,16 +88,19 @@ pub(super) fn write(change: &RuledSetting, asked: Stamp) -> Option<Vec<Authority
     Some(vec![ruling])
 }
 
-/// Decodes setting changes from legacy rulings, which must be fed in order.
-#[derive(Debug, Default)]
+/// Decodes setting changes from rulings of any format version, which must be fed in order.
+#[derive(Clone, Debug, Default)]
 pub(super) struct GrantReader {
     /// The reserved agent ids read so far that each encode a fragment of a curator appointment.
-    pieces: BTreeSet<AgentId>,
+    pieces: SharedSet<AgentId>,
 }
 
 impl GrantReader {
     /// Returns the setting changes that the next ruling encodes; empty for a ruling on an agent.
     pub(super) fn read(&mut self, ruled: &TimedRuling) -> Vec<RuledSetting> {
+        if let AuthorityRuling::Set(setting) = &ruled.ruling {
+            return vec![setting.clone()];
+        }
         if *ruled == founded() {
             return RuledSetting::founded(LensVersion::V5).into();
         }
@@ -142,7 +144,7 @@ impl GrantReader {
         let (name, [0, ..]) = piece.0.split_at(NUMBER_AT) else {
             return None;
         };
-        let ids = self.pieces.range(piece..).copied();
+        let ids = self.pieces.iter_from(&piece).copied();
         let ids: Vec<_> = ids.take_while(|id| id.0.starts_with(name)).collect();
         let text: Vec<_> = ids
             .iter()

@@ -1,5 +1,5 @@
 //! The cluster state that needs consensus and so cannot be stored as claims: members, placement,
-//! settings, curators and granted tiers. It is small, and the same on every node.
+//! settings, curators and granted tiers. It is the same on every node.
 //!
 //! [`ControlState::apply`] is the whole state machine of the control plane. It knows no log, no
 //! leader and no time, and never calls the planner: a [`ControlCommand`] brings the planned table.
@@ -15,7 +15,8 @@
 //!
 //! Operators also decide which agents are curators and which tiers agents may use. Each ruling is
 //! kept with the time from which it counts ([`ControlState::standing`]). A [`RuledSetting`], such
-//! as the default lens, is a ruling too.
+//! as the default lens, is a ruling too, and so is the enrolment of an agent. Rulings are never
+//! deleted, so no command and no query may take time in proportion to their number.
 //!
 //! Invariants:
 //!
@@ -30,14 +31,19 @@
 
 mod ack_policy;
 mod authorities;
+mod authority_log;
 pub mod automatic;
 mod command;
+mod effects;
+mod enrolments;
 mod entries;
 #[cfg(test)]
 pub(crate) mod fixture;
 mod forms;
 mod high_water;
 mod legacy;
+#[cfg(test)]
+mod lifetime_tests;
 mod liveness;
 mod openness;
 mod redundancy;
@@ -45,19 +51,24 @@ mod ruled_settings;
 mod state;
 pub mod steps;
 pub mod stopping;
+mod transfer;
 mod version;
 mod voters;
 
-pub use authorities::{AuthorityRuling, RULINGS_MAX, TimedRuling};
+pub use authorities::{AuthorityRuling, EARLY_RULINGS_MAX, RULINGS_MAX, TimedRuling};
+pub use authority_log::PastRulings;
 pub use command::{ClusterSetting, ControlCommand};
-pub use entries::{ENTRIES_BYTES_MAX, ENTRIES_SINCE};
+pub use effects::CuratorTenure;
+pub use enrolments::{ENROLMENT_ENTRIES, Enrolments, KeyFamily};
+pub use entries::{ENTRIES_BYTES_MAX, ENTRIES_SINCE, NEW_ENTRIES_BYTES_MAX};
 pub use high_water::{HighWater, HighWaters, SealedHighWater};
 pub use liveness::{CommitSample, CommitWatch};
 pub use openness::{OpennessLease, witness_all_decisions};
 pub use redundancy::CopyWait;
 pub use ruled_settings::{ChosenSettings, PrefixAppointment, RuledSetting};
 pub use state::{CommandHistory, CommandOutcome, CommandRefusal, ControlState};
-pub use version::{FormatVersion, TYPED_SINCE, VersionRange};
+pub use transfer::{StateTransfer, TransferProgress};
+pub use version::{FormatVersion, LIFELONG_SINCE, TYPED_SINCE, VersionRange};
 pub use voters::{VOTERS_MAX, voters};
 
 use crate::id::NodeKey;

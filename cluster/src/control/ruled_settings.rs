@@ -2,13 +2,13 @@
 //!
 //! Each change is a ruling, so it takes effect after the last time mark and is included in backups.
 
-use super::{AuthorityRuling, FormatVersion, TYPED_SINCE, TimedRuling, forms, legacy};
+use super::{
+    AuthorityRuling, FormatVersion, LIFELONG_SINCE, TYPED_SINCE, TimedRuling, forms, legacy,
+};
 use crate::zones::{AckPolicy, Durability};
 use model::lens::{Lens, LensSettings, LensVersion};
 use model::{AgentId, Stamp, SubjectPrefix};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
-use std::mem::discriminant;
 use std::ops::RangeInclusive;
 
 /// A change of a setting. Variants are added at the end, each with a new format version.
@@ -39,27 +39,23 @@ pub struct PrefixAppointment {
 }
 
 /// The settings that result from rulings.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ChosenSettings {
     /// The lens version and default lens. Under lens version 4, a chosen default has no effect yet.
     pub lenses: LensSettings,
     /// The write policy: with [`Durability::PreferZones`] if operators chose no durability.
     pub ack_policy: AckPolicy,
-    /// The curators of prefixes.
-    pub appointments: BTreeSet<PrefixAppointment>,
 }
 
 impl RuledSetting {
     /// Extracts the setting changes from rulings of any format version, each with its time.
-    pub fn history(rulings: &[TimedRuling]) -> impl Iterator<Item = (Stamp, Self)> {
+    pub fn history<'a>(
+        rulings: impl IntoIterator<Item = &'a TimedRuling>,
+    ) -> impl Iterator<Item = (Stamp, Self)> {
         let mut reader = legacy::GrantReader::default();
-        rulings.iter().flat_map(move |ruled| {
-            let changes = if let AuthorityRuling::Set(setting) = &ruled.ruling {
-                vec![setting.clone()]
-            } else {
-                reader.read(ruled)
-            };
-            changes.into_iter().map(|change| (ruled.at, change))
+        rulings.into_iter().flat_map(move |ruled| {
+            let changes = reader.read(ruled).into_iter();
+            changes.map(|change| (ruled.at, change))
         })
     }
 
@@ -94,9 +90,10 @@ impl TimedRuling {
             return vec![legacy::founded()];
         }
         let rulings = RuledSetting::founded(lenses).map(AuthorityRuling::Set);
+        let activated = (format >= LIFELONG_SINCE).then_some(AuthorityRuling::Activated(format));
         let times = (0..).map(Stamp::from_bits);
         times
-            .zip(rulings)
+            .zip(rulings.into_iter().chain(activated))
             .map(|(at, ruling)| Self { at, ruling })
             .collect()
     }
@@ -139,43 +136,19 @@ impl FormatVersion {
     }
 }
 
-impl ChosenSettings {
-    /// The settings after these rulings. Cost: one pass.
-    pub fn after(rulings: &[TimedRuling]) -> Self {
-        let mut chosen = Self {
+impl Default for ChosenSettings {
+    /// The settings of a cluster without rulings.
+    fn default() -> Self {
+        Self {
             lenses: LensSettings::INHERITED,
             ack_policy: AckPolicy::INHERITED,
-            appointments: BTreeSet::new(),
-        };
-        for (_, change) in RuledSetting::history(rulings) {
-            match change {
-                RuledSetting::LensVersion(number) => chosen.lenses.version = lens_version(number),
-                RuledSetting::DefaultLens(lens) => chosen.lenses.default_lens = lens,
-                RuledSetting::AckPolicy(policy) => chosen.ack_policy = policy,
-                RuledSetting::AppointFor(begun) => drop(chosen.appointments.insert(begun)),
-                RuledSetting::DismissFrom(ended) => drop(chosen.appointments.remove(&ended)),
-            }
         }
-        chosen
     }
 }
 
-/// Whether a change would add nothing to these rulings. It compares changes and not their results,
-/// so that releases with different lens versions decide alike.
-pub(super) fn is_repeated(change: &RuledSetting, rulings: &[TimedRuling]) -> bool {
-    let is_appointed = |one| ChosenSettings::after(rulings).appointments.contains(one);
-    match change {
-        RuledSetting::AppointFor(begun) => is_appointed(begun),
-        RuledSetting::DismissFrom(ended) => !is_appointed(ended),
-        RuledSetting::LensVersion(_)
-        | RuledSetting::DefaultLens(_)
-        | RuledSetting::AckPolicy(_) => {
-            let changes = RuledSetting::history(rulings).map(|(_, earlier)| earlier);
-            let last = changes
-                .filter(|earlier| discriminant(earlier) == discriminant(change))
-                .last();
-            last.as_ref() == Some(change)
-        }
+impl ChosenSettings {
+    pub(super) fn set_lens_version(&mut self, number: u32) {
+        self.lenses.version = lens_version(number);
     }
 }
 
@@ -192,7 +165,7 @@ fn lens_version(number: u32) -> LensVersion {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::authorities::{AuthorityLog, standing};
+    use crate::control::authority_log::AuthorityLog;
     use crate::control::fixture::founded;
     use crate::control::{
         CommandOutcome, CommandRefusal, ControlCommand, ControlState, ENTRIES_SINCE,
@@ -215,7 +188,7 @@ mod tests {
     fn decide(log: &mut AuthorityLog, change: &RuledSetting, active: FormatVersion, ms: u64) {
         let asked = Stamp::new(ms, 0).unwrap();
         for ruling in change.clone().rulings(active, asked).unwrap() {
-            log.rule(ruling, asked).unwrap();
+            log.rule(ruling, asked, active).unwrap();
         }
     }
 
@@ -258,13 +231,13 @@ mod tests {
                 let active = if ms < activated_ms { ENTRIES_SINCE } else { TYPED_SINCE };
                 decide(&mut typed, change, TYPED_SINCE, ms);
                 decide(&mut upgraded, change, active, ms);
-                let [one, other] = [&typed, &upgraded].map(|log| log.until(Stamp::MAX));
-                prop_assert_eq!(ChosenSettings::after(one), ChosenSettings::after(other));
-                prop_assert_eq!(standing(one), standing(other));
-                prop_assert!(is_repeated(change, one));
+                let [one, other] = [&typed, &upgraded].map(|log| log.effects(Stamp::MAX));
+                prop_assert_eq!(one.chosen(), other.chosen());
+                prop_assert_eq!(one.standing(), other.standing());
+                prop_assert!(typed.is_in_force(&AuthorityRuling::Set(change.clone())));
             }
-            let rulings = upgraded.until(Stamp::MAX);
-            let read = TimedRuling::decode_all(&TimedRuling::encode_all(rulings));
+            let rulings = upgraded.all().to_vec();
+            let read = TimedRuling::decode_all(&TimedRuling::encode_all(&rulings));
             prop_assert_eq!(read.unwrap(), rulings);
         }
     }
@@ -290,7 +263,7 @@ mod tests {
             decide(&mut log, change, ENTRIES_SINCE, ms);
         }
         for (ms, (_, expected)) in (1..).zip(changes) {
-            let standing = standing(log.until(Stamp::end_of_ms(ms)));
+            let standing = log.effects(Stamp::end_of_ms(ms)).standing();
             let lenses = standing.lenses;
             let curates = standing.on(&["a://x"]).curators.contains(&AGENT);
             assert_eq!(
@@ -359,8 +332,9 @@ mod tests {
         let mut log = AuthorityLog::default();
         let refusal = (0..400).find_map(|number| {
             let change = RuledSetting::AppointFor(appointment(&format!("{number:01024}")));
-            log.rule(AuthorityRuling::Set(change), Stamp::ZERO).err()
+            log.rule(AuthorityRuling::Set(change), Stamp::ZERO, TYPED_SINCE)
+                .err()
         });
-        assert_eq!(refusal, Some(CommandRefusal::Rulings));
+        assert_eq!(refusal, Some(CommandRefusal::EarlyRulings));
     }
 }

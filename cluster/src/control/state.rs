@@ -1,16 +1,19 @@
 //! The state that every node of a cluster shares, and the one way to change it.
 
-use super::authorities::{self, AuthorityLog, TimedRuling};
+use super::authorities::rulings_max;
+use super::authority_log::AuthorityLog;
 use super::entries::{ENTRIES_SINCE, Entries};
 use super::{
-    ClusterMember, ClusterSetting, ClusterSettings, ControlCommand, FormatVersion, RULINGS_MAX,
-    TYPED_SINCE, ZONE_BYTES_MAX, steps,
+    AuthorityRuling, ChosenSettings, ClusterMember, ClusterSetting, ClusterSettings,
+    ControlCommand, CuratorTenure, EARLY_RULINGS_MAX, ENROLMENT_ENTRIES, Enrolments, FormatVersion,
+    KeyFamily, LIFELONG_SINCE, PastRulings, RULINGS_MAX, TYPED_SINCE, TimedRuling, ZONE_BYTES_MAX,
+    steps,
 };
 use crate::id::{ClusterId, NodeId, TableEpoch};
 use crate::placement::{self, COPIES_MAX, NODES_MAX, PlacementTable, PlanError, homes, plan};
 use crate::wire::{self, WireError};
 use model::lens::AuthorStanding;
-use model::{Home, Stamp};
+use model::{AgentId, Home, SharedMap, Stamp};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU8;
@@ -143,18 +146,19 @@ pub enum CommandRefusal {
         next = .1
     )]
     Order(FormatVersion, FormatVersion),
-    /// The list of rulings is permanently full, since rulings are never deleted. Rights can still
-    /// be revoked.
+    /// The list of rulings is as long as formats 1 to 3 allow. Activate version 4. Rights can
+    /// still be revoked.
     #[error(
-        "there are {RULINGS_MAX} rulings on curators and tiers, so no further right can be granted"
+        "there are {EARLY_RULINGS_MAX} rulings on curators, tiers and agents, the most that this \
+         format version can hold: run `stemedb node activate {LIFELONG_SINCE}`, then try again"
     )]
-    Rulings,
+    EarlyRulings,
     /// Rulings must have increasing times, but the maximum time is already marked, or a new
     /// cluster's initial rulings are out of order.
     #[error("the ruling cannot be given a later time than the previous rulings")]
     Time,
     /// The command needs this format version. Activate it first.
-    #[error("version {0} must be active first")]
+    #[error("this needs format version {0}: run `stemedb node activate {0}`, then try again")]
     Early(FormatVersion),
     /// A concurrent change came first. Read the current state and retry.
     #[error("the command conflicts with a concurrent change")]
@@ -162,6 +166,13 @@ pub enum CommandRefusal {
     /// The named entries would exceed their size limit. Remove those that are no longer needed.
     #[error("the control plane has no room for this entry")]
     Room,
+    /// The list of rulings is full, and rulings are never deleted. Rights can still be revoked,
+    /// and agents blocked.
+    #[error(
+        "there are {RULINGS_MAX} rulings on curators, tiers and agents, so no further right can be \
+         granted: docs/limits.md"
+    )]
+    Rulings,
 }
 
 impl CommandOutcome {
@@ -220,18 +231,69 @@ impl ControlState {
     /// The curators, tiers and lens settings that count as of a time. They never change again if
     /// that time is at or before [`ControlState::marked`].
     ///
-    /// Cost: one pass over all rulings up to then.
+    /// Cost: constant for a time after the last ruling; otherwise it replays the rulings since a
+    /// checkpoint.
     pub fn standing(&self, as_of: Stamp) -> AuthorStanding {
-        authorities::standing(self.rulings(as_of))
+        let effects = self.authorities().map(|log| log.effects(as_of));
+        effects.unwrap_or_default().standing()
     }
 
-    /// The rulings that count as of a time, ascending by time. An equal number of rulings means an
-    /// equal standing.
-    pub fn rulings(&self, as_of: Stamp) -> &[TimedRuling] {
-        self.founded
-            .as_ref()
-            .map(|founded| founded.authorities.until(as_of))
-            .unwrap_or_default()
+    /// The rulings that count as of a time. An equal number of rulings means an equal standing.
+    pub fn rulings(&self, as_of: Stamp) -> PastRulings<'_> {
+        let rulings = self.authorities().map(|log| log.until(as_of));
+        rulings.unwrap_or_default()
+    }
+
+    /// The time of the last ruling up to `as_of` that may have changed an answer.
+    pub fn answers_ruled_at(&self, as_of: Stamp) -> Option<Stamp> {
+        self.authorities()?.effects(as_of).changed_at()
+    }
+
+    /// The last ruling that decides the same thing as `ruling`, such as one agent's tier.
+    pub fn last_ruling_on(&self, ruling: &AuthorityRuling) -> Option<&TimedRuling> {
+        self.authorities()?.last_on(ruling)
+    }
+
+    /// The total weight of the rulings, and the weight at which no further right is granted.
+    pub fn rulings_used(&self) -> Option<(usize, usize)> {
+        let founded = self.founded.as_ref()?;
+        Some((founded.authorities.weight(), rulings_max(founded.active)))
+    }
+
+    /// The settings that operators have chosen by rulings.
+    pub fn chosen(&self) -> ChosenSettings {
+        let effects = self.authorities().map(|log| log.effects(Stamp::MAX));
+        effects.unwrap_or_default().chosen()
+    }
+
+    /// The curators who are in office or have retired.
+    pub fn tenures(&self) -> SharedMap<AgentId, CuratorTenure> {
+        let effects = self.authorities().map(|log| log.effects(Stamp::MAX));
+        effects.unwrap_or_default().tenures().clone()
+    }
+
+    /// The agents that access keys have enrolled. Before format version 4, this reads all their
+    /// entries.
+    pub fn enrolments(&self) -> Enrolments {
+        match &self.founded {
+            Some(it) if it.active >= LIFELONG_SINCE => it.authorities.enrolments().clone(),
+            Some(it) => Enrolments::of_entries(&it.entries),
+            None => Enrolments::default(),
+        }
+    }
+
+    pub(super) fn authorities(&self) -> Option<&AuthorityLog> {
+        Some(&self.founded.as_ref()?.authorities)
+    }
+
+    /// Returns this state with the rulings of `log`, and its own time mark.
+    pub(super) fn with_rulings_of(&self, mut log: AuthorityLog) -> Self {
+        log.set_mark(self.marked().unwrap_or(Stamp::ZERO));
+        let mut state = self.clone();
+        if let Some(founded) = &mut state.founded {
+            founded.authorities = log;
+        }
+        state
     }
 
     /// The last time mark: no later ruling counts at or before it. `None` before the first mark.
@@ -249,6 +311,11 @@ impl ControlState {
         self.founded
             .iter()
             .flat_map(move |founded| founded.entries.beginning(beginning))
+    }
+
+    /// The total size of all entries' names and values.
+    pub fn entries_bytes(&self) -> usize {
+        (self.founded.as_ref()).map_or(0, |founded| founded.entries.bytes())
     }
 
     /// The members that are being drained.
@@ -429,15 +496,13 @@ impl ControlState {
             ControlCommand::Pause(paused) => next.paused = *paused,
             ControlCommand::Activate(version) => next.activate(*version)?,
             ControlCommand::Rule { ruling, asked } => {
-                if next.active < ruling.since() {
-                    return Err(CommandRefusal::Early(ruling.since()));
-                }
+                next.must_have(ruling.since())?;
                 // This legacy ruling was encoded before the activation, and could be mistaken for a
                 // duplicate.
                 if next.active >= TYPED_SINCE && ruling.is_reserved() {
                     return Err(CommandRefusal::Overtaken);
                 }
-                next.authorities.rule(ruling.clone(), *asked)?;
+                next.authorities.rule(ruling.clone(), *asked, next.active)?;
             }
             ControlCommand::Mark(time) => next.authorities.mark(*time),
             ControlCommand::SetEntry {
@@ -445,11 +510,37 @@ impl ControlState {
                 before,
                 value,
             } => {
-                if next.active < ENTRIES_SINCE {
-                    return Err(CommandRefusal::Early(ENTRIES_SINCE));
+                next.must_have(ENTRIES_SINCE)?;
+                // This enrolment was proposed before the activation that made it a ruling.
+                if next.active >= LIFELONG_SINCE && name.starts_with(ENROLMENT_ENTRIES) {
+                    return Err(CommandRefusal::Overtaken);
                 }
                 next.entries
                     .set(name, (before.as_deref(), value.as_deref()))?;
+            }
+            ControlCommand::Enrol {
+                agent,
+                family,
+                before,
+                max,
+                asked,
+            } => {
+                next.must_have(LIFELONG_SINCE)?;
+                let enrolments = next.authorities.enrolments();
+                let present = enrolments.family_of(agent);
+                if present != Some(*family) {
+                    if present != *before || enrolments.count(*family) >= *max {
+                        return Err(CommandRefusal::Overtaken);
+                    }
+                    next.enrol(*agent, *family, *asked)?;
+                }
+            }
+            ControlCommand::Inherit(rulings) => {
+                next.must_have(LIFELONG_SINCE)?;
+                if next.authorities.marked().is_some() {
+                    return Err(CommandRefusal::Time);
+                }
+                next.authorities.inherit(rulings)?;
             }
         }
         check_settings(next.settings)?;
@@ -497,9 +588,10 @@ impl ControlState {
                 .chain(needed.filter(|version| *version >= TYPED_SINCE))
                 .max()
                 .unwrap_or(FormatVersion(1)),
-            authorities: AuthorityLog::inherited(rulings)?,
+            authorities: AuthorityLog::default(),
             entries: Entries::default(),
         };
+        founded.authorities.inherit(rulings)?;
         founded.planned_for = founded.basis();
         founded.check()?;
         Ok(founded)
@@ -533,9 +625,7 @@ impl ControlState {
         } else {
             state = wire::decode(VERSION, bytes)?;
         }
-        let is_sound = |founded: &FoundedCluster| {
-            founded.check().is_ok() && founded.authorities.is_sound() && founded.entries.fit()
-        };
+        let is_sound = |founded: &FoundedCluster| founded.check().is_ok() && founded.entries.fit();
         let sound = state.founded.as_ref().is_none_or(is_sound);
         if sound {
             Ok(state)
@@ -696,7 +786,37 @@ impl FoundedCluster {
         self.active = version;
         self.members
             .iter()
-            .try_for_each(|(node, member)| self.must_speak(*node, member))
+            .try_for_each(|(node, member)| self.must_speak(*node, member))?;
+        if version < LIFELONG_SINCE {
+            return Ok(());
+        }
+        let enrolled = Enrolments::of_entries(&self.entries);
+        self.entries.remove_all(ENROLMENT_ENTRIES);
+        let enrolled = enrolled.by_agent().iter();
+        let enrolled = enrolled.map(|(agent, id)| AuthorityRuling::Enrol(*agent, KeyFamily(*id)));
+        let mut rulings = std::iter::once(AuthorityRuling::Activated(version)).chain(enrolled);
+        rulings.try_for_each(|ruling| self.authorities.rule(ruling, Stamp::ZERO, version))
+    }
+
+    fn enrol(
+        &mut self,
+        agent: AgentId,
+        family: KeyFamily,
+        asked: Stamp,
+    ) -> Result<(), CommandRefusal> {
+        let rulings = [
+            AuthorityRuling::Admit(agent),
+            AuthorityRuling::Enrol(agent, family),
+        ];
+        (rulings.into_iter()).try_for_each(|it| self.authorities.rule(it, asked, self.active))
+    }
+
+    fn must_have(&self, version: FormatVersion) -> Result<(), CommandRefusal> {
+        if self.active >= version {
+            Ok(())
+        } else {
+            Err(CommandRefusal::Early(version))
+        }
     }
 
     fn must_speak(&self, node: NodeId, member: &ClusterMember) -> Result<(), CommandRefusal> {

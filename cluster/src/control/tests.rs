@@ -454,7 +454,13 @@ fn a_curator_counts_only_after_the_last_time_mark() {
     );
     assert_eq!(state.apply(&appoint(2, 6)), CommandOutcome::Changed);
     assert!(state.has_done(&appoint(2, 30)) && !state.has_done(&appoint(3, 30)));
-    let curators = |as_of| state.standing(Stamp::from_bits(as_of)).curators.len();
+    let curators = |as_of| {
+        state
+            .standing(Stamp::from_bits(as_of))
+            .curators
+            .iter()
+            .count()
+    };
     assert_eq!([4, 5, 20, 21].map(curators), [0, 1, 1, 2]);
     assert_eq!(state.marked(), Some(Stamp::from_bits(20)));
     assert_eq!(state.history().applied(), 6);
@@ -469,8 +475,10 @@ fn a_curator_counts_only_after_the_last_time_mark() {
     else {
         unreachable!("a founding")
     };
-    let mut rulings =
-        TimedRuling::decode_all(&TimedRuling::encode_all(state.rulings(Stamp::MAX))).unwrap();
+    let mut rulings = TimedRuling::decode_all(&TimedRuling::encode_all(
+        &state.rulings(Stamp::MAX).to_vec(),
+    ))
+    .unwrap();
     let restored = |rulings| {
         let mut restored = ControlState::default();
         let members = members.clone();

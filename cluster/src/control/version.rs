@@ -10,6 +10,10 @@ use std::fmt;
 /// times.
 pub const TYPED_SINCE: FormatVersion = FormatVersion(model::legacy::TYPED_SINCE);
 
+/// The format version that lets curators retire, keeps enrolments as rulings, and sends the control
+/// state in parts, so that it can grow over the life of a cluster.
+pub const LIFELONG_SINCE: FormatVersion = FormatVersion(4);
+
 /// A version of formats and protocol, from 1. Nodes write and send only what the active version
 /// defines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -34,7 +38,7 @@ impl VersionRange {
     /// The format versions that this release supports.
     pub const SHIPPED: Self = Self {
         min: FormatVersion(1),
-        max: TYPED_SINCE,
+        max: LIFELONG_SINCE,
     };
 
     /// The smallest range that a build with the newest version `max` supports: `max` and the

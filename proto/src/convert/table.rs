@@ -11,6 +11,9 @@ use crate::{Bytes, Message, MessageHeader, wire};
 pub struct TableRequest {
     /// The epoch of the newest table that the sender has; 0 if it has none.
     pub newer_than: u64,
+    /// The number of rulings that the sender has, which the reply leaves out; 0 before format
+    /// version 4.
+    pub known_rulings: u64,
 }
 
 /// The control state, if it is newer.
@@ -18,7 +21,8 @@ pub struct TableRequest {
 pub struct TableReply {
     /// The epoch of the receiver's newest table; 0 if it has none.
     pub epoch: u64,
-    /// The control state, at most [`STATE_BYTES_MAX`] bytes; none if its table is not newer.
+    /// The control state or its next part, at most [`STATE_BYTES_MAX`] bytes; none if its table is
+    /// not newer.
     pub state: Option<Bytes>,
 }
 
@@ -29,12 +33,14 @@ impl Message for TableRequest {
         wire::TableRequest {
             header: header.into_wire(),
             newer_than: self.newer_than,
+            known_rulings: self.known_rulings,
         }
     }
 
     fn open(wire: Self::Wire) -> Result<Self, MalformedMessage> {
         Ok(Self {
             newer_than: wire.newer_than,
+            known_rulings: wire.known_rulings,
         })
     }
 }
@@ -77,7 +83,12 @@ mod tests {
 
     #[test]
     fn the_laws_hold() {
-        laws::holds(any::<u64>().prop_map(|newer_than| TableRequest { newer_than }));
+        laws::holds(
+            any::<(u64, u64)>().prop_map(|(newer_than, known_rulings)| TableRequest {
+                newer_than,
+                known_rulings,
+            }),
+        );
         let states = laws::payloads(STATE_BYTES_MAX)
             .prop_filter("a state is not empty", |state| !state.is_empty());
         let replies = (any::<u64>(), prop::option::of(states));

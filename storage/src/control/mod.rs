@@ -39,7 +39,7 @@ use std::sync::Arc;
 /// The longest entry, vote or id, in bytes.
 pub const ENTRY_BYTES_MAX: usize = 4 << 20;
 /// Maximum size of a snapshot in bytes, including its metadata.
-pub const SNAPSHOT_BYTES_MAX: usize = 64 << 20;
+pub const SNAPSHOT_BYTES_MAX: usize = 1 << 30;
 /// Minimum free space in a rewritten log file, in bytes. The free space is the larger of this and
 /// the size of the live data, which bounds the garbage in the file.
 pub const ROOM_BYTES_MIN: usize = 256 << 10;
