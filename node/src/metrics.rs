@@ -80,6 +80,8 @@ pub struct NodeMetrics {
     pub ready: IntGauge,
     /// Findings, by code, severity and the node that they are about.
     findings: IntGaugeVec,
+    /// The used share of each limit that can fill up.
+    capacity_used: GaugeVec,
     /// Other nodes as gossip sees them, by state: `alive` and `down`.
     pub members: IntGaugeVec,
     /// Gossip packets that were dropped, by reason.
@@ -420,6 +422,13 @@ impl NodeMetrics {
                 "1 for each finding, by code, severity and the node that it is about.",
                 &["code", "severity", "node"],
             )?,
+            capacity_used: GaugeVec::new(
+                Opts::new(
+                    "stemedb_capacity_used_ratio",
+                    "Used share of each limit that can fill up, from 0 to 1.",
+                ),
+                &["limit"],
+            )?,
             members: gauges(
                 "stemedb_members",
                 "Other nodes as this one sees them, by state.",
@@ -503,6 +512,7 @@ impl NodeMetrics {
             Box::new(self.disk_full.clone()),
             Box::new(self.ready.clone()),
             Box::new(self.findings.clone()),
+            Box::new(self.capacity_used.clone()),
             Box::new(self.members.clone()),
             Box::new(self.gossip_refused.clone()),
             Box::new(self.connections_refused.clone()),
@@ -705,6 +715,13 @@ impl NodeMetrics {
             self.findings
                 .with_label_values(&[code, severity.as_str(), node])
                 .set(1);
+        }
+    }
+
+    /// Sets the used share of each limit, given by its name.
+    pub fn set_capacity(&self, ratios: &[(&str, f64)]) {
+        for (limit, ratio) in ratios {
+            self.capacity_used.with_label_values(&[limit]).set(*ratio);
         }
     }
 

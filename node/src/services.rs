@@ -83,6 +83,7 @@ impl NodeServices {
                 consensus: Arc::clone(&consensus),
                 access: Arc::clone(&access),
                 copy_wait: Default::default(),
+                aliases_in_force: queries.gatherer.caches.aliases.in_force(),
             }),
             access,
             erasures: Arc::new(Erasures::new(

@@ -348,6 +348,10 @@ codes! {
     NoRootKey: "no_root_key", Cluster, Note,
         "all other keys, and logins",
         "`stemedb key add NAME --root` on the machine of a node: docs/access.md";
+    /// At least 80 % of a limit is used that fills up over time.
+    CapacityLow: "capacity_low", Cluster, NeedsAttention,
+        "everything, until the limit is reached",
+        "take the way out that the finding names: docs/limits.md";
     /// There are fewer nodes than the replication factor.
     TooFewNodes: "too_few_nodes", Cluster, Note,
         "reads and writes; one lost disk loses records",

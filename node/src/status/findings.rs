@@ -146,6 +146,7 @@ impl StatusReporter {
         let (mut findings, works) = findings::of_cluster(facts);
         let keys = self.access.client_keys();
         findings.extend(key_findings::of_keys(&keys, self.node.clock.wall_ms()));
+        findings.extend(self.capacity_findings());
         findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
         let works = ServedHomes {
             homes: works.homes,

@@ -3,6 +3,7 @@
 //! The rules are those of [`cluster::findings`]. The reports also drive other services:
 //! [`polling`] passes them on to failure detection, transfers, drains and quotas.
 
+mod capacity;
 mod disk_watch;
 pub(crate) mod findings;
 mod members;
@@ -20,6 +21,7 @@ use crate::replica::LocalReplica;
 use ::cluster::NodeId;
 use ::cluster::control::CopyWait;
 use proto::NodeReport;
+use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex};
 
 /// Reports on this node and its cluster, to other members and to operators.
@@ -30,6 +32,8 @@ pub(crate) struct StatusReporter {
     pub(crate) consensus: Arc<ConsensusMember>,
     pub(crate) access: Arc<ClientAccess>,
     pub(crate) copy_wait: Mutex<CopyWait>,
+    /// The number of aliases in force, which queries update.
+    pub(crate) aliases_in_force: Arc<AtomicUsize>,
 }
 
 /// Counts partitions, as the `u16` that reports use.

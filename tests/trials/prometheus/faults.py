@@ -17,12 +17,14 @@ node that is built already can be named with STEMEDB.
 
 import argparse
 import contextlib
+import http.client
 import itertools
 import json
 import os
 import re
 import shutil
 import signal
+import ssl
 import sys
 import tempfile
 import threading
@@ -377,6 +379,27 @@ def a_certificate_of_a_node_that_expires(world):
     world.https_node.renew(days=3)
     yield
     world.https_node.renew(days=90)
+
+
+@fault("StemeDBCapacityLow", "a node of format version 1 gets 6,600 rulings")
+def many_rulings(world):
+    agent = "3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29"
+    trusted = ssl.create_default_context(cafile=world.https_node.renew(days=90)[0])
+
+    def post(path, **body):
+        node = http.client.HTTPSConnection(HOST, world.https_node.port, context=trusted)
+        node.request("POST", path, json.dumps(body), {"content-type": "application/json"})
+        return node.getresponse().status == 200
+
+    def grant(tier):
+        with contextlib.suppress(ssl.SSLError):  # the node may not have loaded its new certificate
+            return post("/v1/admin/authorities", ruling="grant", agent_id=agent, tier=tier)
+
+    wait(lambda: grant("anecdotal"), FIRES_S_MAX)
+    if not all(grant(tier) for tier in ["expert", "clinical"] * 3_300):
+        fail("a ruling was refused")
+    yield
+    post("/v1/admin/changes", change="activate", version=4)
 
 
 @fault(

@@ -200,12 +200,13 @@ class Balancer:
 
 class HttpsNode:
     """A node beside the cluster that speaks HTTPS. Prometheus keeps nothing of it but the end of
-    its certificate."""
+    its certificate and the use of its limits, which are those of format version 1."""
 
     def __init__(self, program, processes):
         self.work = processes.work
         certificate, key = self.renew(days=90)
         settings = {
+            "STEMEDB_BOOTSTRAP_COMPATIBLE": "true",
             "STEMEDB_HTTP_TLS_CERT_FILE": str(certificate),
             "STEMEDB_HTTP_TLS_KEY_FILE": str(key),
         }
@@ -217,7 +218,8 @@ class HttpsNode:
 
     def job(self):
         """Its entry in `scrape_configs`. Each of its certificates vouches only for itself."""
-        keep = {"source_labels": ["__name__"], "regex": "stemedb_certificate_.*", "action": "keep"}
+        kept = "stemedb_(certificate|capacity)_.*"
+        keep = {"source_labels": ["__name__"], "regex": kept, "action": "keep"}
         job = {
             "job_name": "https-node",
             "scheme": "https",

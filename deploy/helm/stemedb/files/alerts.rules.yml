@@ -140,7 +140,8 @@ groups:
             max_over_time(
               stemedb_findings{
                 severity!="note",
-                code!~"node_down|node_unheard|records_damaged|records_lost|control_stalled"
+                code!~"node_down|node_unheard|records_damaged|records_lost|control_stalled",
+                code!="capacity_low"
               }[2m]
             )
           )
@@ -367,6 +368,17 @@ groups:
         annotations:
           summary: A disk of {{ $labels.instance }} is {{ $value | humanizePercentage }} full
           impact: None yet. Compaction needs room, and a node that is full refuses writes.
+          runbook: '{{ $externalLabels.runbooks }}/disk-full.md'
+
+      # docs/limits.md lists the limits, each with its way out.
+      - alert: StemeDBCapacityLow
+        expr: max by (limit) (last_over_time(stemedb_capacity_used_ratio[2m])) >= 0.8
+        for: 15m
+        labels:
+          severity: ticket
+        annotations:
+          summary: The limit {{ $labels.limit }} is {{ $value | humanizePercentage }} used
+          impact: None yet. docs/limits.md says what happens at the limit, and what helps.
           runbook: '{{ $externalLabels.runbooks }}/disk-full.md'
 
       # Fires until the records are restored or an operator accepts the loss.

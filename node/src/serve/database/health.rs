@@ -89,6 +89,8 @@ impl DatabaseHealth for SharedDatabase {
             .state
             .metrics
             .set_findings(&self.0.services.status.judged_for_metrics().findings);
+        let capacity = self.0.services.status.capacity_ratios();
+        self.0.state.metrics.set_capacity(&capacity);
         self.0.state.metrics.set_repair(&self.repair());
         self.0
             .state

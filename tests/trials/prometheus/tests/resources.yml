@@ -1,4 +1,4 @@
-# CPU, memory and the answer cache.
+# CPU, memory, limits that fill up, and the answer cache.
 
 rule_files:
   - ../../../../deploy/prometheus/recording.rules.yml
@@ -59,6 +59,32 @@ tests:
               runbook: docs/runbooks/high-query-latency.md
       - alertname: StemeDBMemoryHigh
         eval_time: 11m
+        exp_alerts: []
+
+  - name: one node's index is 85 % full until its engine is changed, and the rulings are 79 % full
+    interval: 15s
+    external_labels: { runbooks: docs/runbooks }
+    input_series:
+      - series: 'stemedb_capacity_used_ratio{instance="node-1", limit="index_records"}'
+        values: 0.85x79
+      - series: 'stemedb_capacity_used_ratio{instance="node-2", limit="index_records"}'
+        values: 0.5x120
+      - series: 'stemedb_capacity_used_ratio{instance="node-1", limit="rulings"}'
+        values: 0.79x120
+    alert_rule_test:
+      - alertname: StemeDBCapacityLow
+        eval_time: 14m45s
+        exp_alerts: []
+      - alertname: StemeDBCapacityLow
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { limit: index_records, severity: ticket }
+            exp_annotations:
+              summary: The limit index_records is 85% used
+              impact: None yet. docs/limits.md says what happens at the limit, and what helps.
+              runbook: docs/runbooks/disk-full.md
+      - alertname: StemeDBCapacityLow
+        eval_time: 25m
         exp_alerts: []
 
   - name: three of four queries hit the cache, and an idle node has no hit rate
