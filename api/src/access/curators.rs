@@ -8,41 +8,56 @@ use super::guard::GuardedDatabase;
 use crate::database::{DefinedPredicate, GoldPage, ListedRule, RecordError, RulePlan, SubmitError};
 use crate::problem::RequestFault;
 use api_types::access::SubjectScope;
-use api_types::admin::{DatedRuling, LearningMode, LearningOrder};
+use api_types::admin::{LearningMode, LearningOrder};
+use model::lens::{AuthorStanding, ExclusionReason};
 use model::record::Subject;
-use model::{AgentId, Envelope, Question, RecordBody, RecordId, Stamp, SubjectPrefix};
-use std::collections::BTreeMap;
+use model::{AgentId, Envelope, Question, RecordBody, RecordId, Stamp};
+use std::sync::Arc;
 
 /// The subjects that each curator may curate.
 #[derive(Debug)]
-pub(crate) struct CuratorReaches(BTreeMap<AgentId, SubjectScope>);
+pub(crate) struct CuratorReaches(Arc<AuthorStanding>);
 
 impl CuratorReaches {
-    /// Returns the scope of each curator among `agents`.
-    pub(crate) fn of<'a>(
-        &'a self,
-        agents: &'a [AgentId],
-    ) -> impl Iterator<Item = &'a SubjectScope> {
-        agents.iter().filter_map(|agent| self.0.get(agent))
+    /// Returns the scope of each curator in office among `agents`.
+    pub(crate) fn of(&self, agents: &[AgentId]) -> impl Iterator<Item = SubjectScope> {
+        self.when(agents, Stamp::MAX)
+    }
+
+    /// Whether one of `agents` was a curator and has retired, and none is in office.
+    pub(crate) fn have_retired(&self, agents: &[AgentId]) -> bool {
+        self.when(agents, Stamp::ZERO).next().is_some() && self.of(agents).next().is_none()
+    }
+
+    /// Returns the scope of each of the `signers` in which a record that was accepted at
+    /// `received_at` counts as a curator's.
+    fn when(&self, signers: &[AgentId], received_at: Stamp) -> impl Iterator<Item = SubjectScope> {
+        signers.iter().filter_map(move |agent| {
+            if self.0.curators.term_end(agent) >= Some(received_at) {
+                return Some(SubjectScope::Every);
+            }
+            let terms = self.0.prefix_curators.get(agent)?.iter();
+            let terms = terms.filter(|(_, end)| **end >= received_at);
+            Some(SubjectScope::of(terms.map(|(prefix, _)| prefix))).filter(|it| !it.is_empty())
+        })
     }
 }
 
 impl GuardedDatabase<'_> {
     /// Returns each curator with the subjects that it may curate.
     pub(crate) fn curators(self) -> CuratorReaches {
-        let reach = |curator: &DatedRuling| {
-            let prefixes = curator.prefixes.iter();
-            let prefixes: Vec<_> = prefixes
-                .filter_map(|one| SubjectPrefix::parse(one))
-                .collect();
-            let reach = match curator.prefixes.is_empty() {
-                true => SubjectScope::Every,
-                false => SubjectScope::of(&prefixes),
-            };
-            Some((AgentId::from_hex(curator.agent_id.as_ref()?)?, reach))
-        };
-        let curators = self.database.authorities().curators;
-        CuratorReaches(curators.iter().filter_map(reach).collect())
+        CuratorReaches(self.database.standing())
+    }
+
+    /// Returns why records that these agents sign together now would not count, or `None` if they
+    /// would.
+    pub(crate) fn why_barred(self, agents: &[AgentId]) -> Option<&'static str> {
+        let standing = self.database.standing();
+        let bar = standing.admission.bar(agents, Stamp::MAX)?;
+        Some(match bar == ExclusionReason::Blocked {
+            true => "an operator has blocked you",
+            false => "no operator has admitted you",
+        })
     }
 
     /// The subjects that the key may write on.
@@ -87,11 +102,12 @@ impl GuardedDatabase<'_> {
         let scope = self.reads()?;
         let mut page = self.database.gold_standards(after, limit).await?;
         let curators = self.curators();
-        let judged = judge.and_then(|judge| curators.0.get(&judge));
+        let judged = judge.and_then(|judge| curators.of(&[judge]).next());
         page.gold_standards.retain(|gold| {
             let body = gold.envelope.body();
-            let mut reaches = curators.of(body.authors().as_slice());
-            scope.lists(body) && judged.is_none_or(|all| reaches.any(|reach| reach.includes(all)))
+            let mut reaches = curators.when(body.authors().as_slice(), gold.received_at);
+            scope.lists(body)
+                && (judged.as_ref()).is_none_or(|all| reaches.any(|reach| reach.includes(all)))
         });
         Ok(page)
     }
@@ -139,7 +155,7 @@ impl GuardedDatabase<'_> {
             }
             let curators = curators.get_or_insert_with(|| self.curators());
             let signers = body.authors().as_slice();
-            if curators.of(signers).all(|reach| writes.includes(reach)) {
+            if curators.of(signers).all(|reach| writes.includes(&reach)) {
                 continue;
             }
             let why = "the record's signer is a curator of subjects on which the key may not \

@@ -34,7 +34,8 @@ impl GuardedDatabase<'_> {
         let nothing = SubjectScope::of([]);
         let reads = self.reads().unwrap_or(&nothing);
         let curators = self.curators();
-        let reach = curators.of(agent.as_slice()).next().unwrap_or(&nothing);
+        let reach = curators.of(agent.as_slice()).next();
+        let reach = reach.as_ref().unwrap_or(&nothing);
         let curated = [reads, self.writes()].into_iter().flat_map(|own| {
             let within = |outer: &SubjectScope, inner: &SubjectScope| match inner.prefixes() {
                 Some(all) => (all.iter())

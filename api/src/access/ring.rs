@@ -3,7 +3,7 @@
 use api_types::access::{
     AccessToken, ClientKey, KeyId, KeyLimits, KeyScope, MachineToken, SubjectScope,
 };
-use model::AgentId;
+use model::{AgentId, SharedMap};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -14,8 +14,8 @@ const MACHINE: &str = "(this machine)";
 #[derive(Clone, Debug, Default)]
 pub struct KeyRing {
     keys: BTreeMap<KeyId, HeldKey>,
-    /// The key family that each enrolled agent belongs to.
-    enrolled: BTreeMap<AgentId, KeyId>,
+    /// The id of the key family that each enrolled agent belongs to.
+    enrolled: SharedMap<AgentId, [u8; 8]>,
     machine: Option<MachineToken>,
 }
 
@@ -121,21 +121,21 @@ impl KeyRing {
         };
         Self {
             keys: keys.into_iter().filter_map(held).collect(),
-            enrolled: BTreeMap::new(),
+            enrolled: SharedMap::default(),
             machine,
         }
     }
 
     /// Sets the enrolled agents, each with its key family.
     #[must_use]
-    pub fn with_enrolled(self, enrolled: BTreeMap<AgentId, KeyId>) -> Self {
+    pub fn with_enrolled(self, enrolled: SharedMap<AgentId, [u8; 8]>) -> Self {
         Self { enrolled, ..self }
     }
 
     /// Returns the key family that an agent is enrolled in, if that family is still active.
     pub fn key_of(&self, agent: &AgentId, now_ms: u64) -> Option<KeyId> {
-        let family = self.enrolled.get(agent)?;
-        self.has(*family, now_ms).then_some(*family)
+        let family = KeyId(*self.enrolled.get(agent)?);
+        self.has(family, now_ms).then_some(family)
     }
 
     /// Whether a family has a valid key. Expired login keys count too, so that people keep their

@@ -238,7 +238,7 @@ pub(crate) async fn authorities(app: App) -> Result<Json<CurrentAuthorities>, Re
     Ok(Json(database.authorities()))
 }
 
-/// Appoint or dismiss a curator, grant an agent a tier, admit or block an agent, or undo that.
+/// Appoint, retire or dismiss a curator, grant a tier, admit or block an agent, or undo that.
 ///
 /// Curators may retract and judge the claims of others, on all subjects or under their `prefixes`.
 /// An agent's claims never have a stronger tier than it was granted. A ruling applies from now on:

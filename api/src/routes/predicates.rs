@@ -49,7 +49,7 @@ pub(crate) async fn predicates(
     let prefix = prefix.and_then(|prefix| SubjectPrefix::parse(prefix.as_str()));
     let curator = query::curator(&parameters)?;
     let database = app.database()?;
-    let of_curator = || database.curators().of(&[curator?]).next().cloned();
+    let of_curator = || database.curators().of(&[curator?]).next();
     let asked = prefix.map(|prefix| SubjectScope::of([&prefix]));
     let defined = database.predicates(asked.or_else(of_curator)).await?;
     Ok(Json(Predicates {

@@ -175,6 +175,7 @@ fn disputed() -> (Vec<ClaimView>, LensContext) {
         target: RecordId([4; 32]),
         by: RecordId([0xa0; 32]),
         signers: vec![AgentId([4; 32])],
+        received_at: Stamp::ZERO,
         is_quarantine: false,
     };
     context.retractions.push(retracted);

@@ -4,25 +4,25 @@ use crate::access::ClientAccess;
 use crate::access::key_files::not_added;
 use crate::consensus::entries::EntryChange;
 use ::cluster::Millis;
-use ::cluster::control::ControlState;
+use ::cluster::control::{ControlState, ENROLMENT_ENTRIES, NEW_ENTRIES_BYTES_MAX};
 use api::access::KeyRing;
 use api::database::ChangeError;
 use api_types::access::{ClientKey, IssuedKey, JOB_NAME, KeyId, KeyScope, MachineToken, NewKey};
 use api_types::admin::OperatorRuling;
 use host::lock;
-use model::{AgentId, Stamp};
-use std::collections::{BTreeMap, BTreeSet};
+use model::Stamp;
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 /// Name prefix of the control-plane entries that hold access keys.
 pub(crate) const ENTRIES: &str = "key/";
-/// Name prefix of the entries that map an enrolled agent to its key family.
-const AGENTS: &str = "agent/";
 /// After this long without contact with a leader, a node may have missed key revocations.
 const SILENCE_MAX: Millis = Millis(60_000);
 /// How long an expired or revoked key is kept. One key always remains, since a cluster without keys
 /// is open.
 const FORGOTTEN_AFTER_MS: u64 = 30 * 24 * 3_600_000;
+/// Once the control plane's entries are this large, ended keys are not kept, except for logins.
+const SHORT_OF_ROOM_BYTES: usize = NEW_ENTRIES_BYTES_MAX / 5 * 4;
 /// Maximum login keys per person, one for each machine. The oldest are deleted first.
 const LOGINS_MAX: usize = 8;
 /// Maximum login keys per job. A job's runs share one token subject and may overlap.
@@ -41,6 +41,8 @@ pub(super) struct ClientKeys {
 struct KnownKeys {
     /// The control-plane entries from which the key ring was last built, to detect changes.
     entries: Vec<(String, Vec<u8>)>,
+    /// The number of rulings when the ring's enrolments were last set.
+    rulings: usize,
     ring: Arc<KeyRing>,
 }
 
@@ -52,6 +54,7 @@ impl ClientKeys {
             of_files,
             known: Mutex::new(KnownKeys {
                 entries: Vec::new(),
+                rulings: 0,
                 ring: Arc::new(ring),
             }),
         }
@@ -60,21 +63,24 @@ impl ClientKeys {
     /// Rebuilds the key ring if the keys or enrolments in `state` have changed.
     pub(super) fn learn(&self, state: &ControlState) {
         let mut known = lock(&self.known);
-        let entries = || state.entries(ENTRIES).chain(state.entries(AGENTS));
+        let entries = || (state.entries(ENTRIES)).chain(state.entries(ENROLMENT_ENTRIES));
         let owned = |(name, value): (&str, &[u8])| (name.to_owned(), value.to_vec());
         let seen = known.entries.iter();
-        if seen
-            .map(|(name, value)| (name.as_str(), value.as_slice()))
-            .eq(entries())
-        {
+        let seen = seen.map(|(name, value)| (name.as_str(), value.as_slice()));
+        let rulings = state.rulings(Stamp::MAX).len();
+        let ring = if !seen.eq(entries()) {
+            known.entries = entries().map(owned).collect();
+            let mut keys = keys(state);
+            let coming = not_added(&self.of_files, state);
+            keys.extend((coming.filter(|key| state.entry(&entry(&key.id)).is_none())).cloned());
+            KeyRing::new(&keys, Some(self.machine.clone()))
+        } else if rulings != known.rulings {
+            KeyRing::clone(&known.ring)
+        } else {
             return;
-        }
-        known.entries = entries().map(owned).collect();
-        let mut keys = keys(state);
-        let coming = not_added(&self.of_files, state);
-        keys.extend((coming.filter(|key| state.entry(&entry(&key.id)).is_none())).cloned());
-        let ring = KeyRing::new(&keys, Some(self.machine.clone()));
-        known.ring = Arc::new(ring.with_enrolled(enrolled(state)));
+        };
+        known.rulings = rulings;
+        known.ring = Arc::new(ring.with_enrolled(state.enrolments().by_agent().clone()));
     }
 }
 
@@ -99,15 +105,6 @@ fn keys(state: &ControlState) -> Vec<ClientKey> {
         key.ok()
     };
     state.entries(ENTRIES).filter_map(read).collect()
-}
-
-/// Maps each enrolled agent to its key family.
-fn enrolled(state: &ControlState) -> BTreeMap<AgentId, KeyId> {
-    let read = |(name, value): (&str, &[u8])| {
-        let agent = AgentId::from_hex(name.strip_prefix(AGENTS)?)?;
-        Some((agent, KeyId(value.try_into().ok()?)))
-    };
-    state.entries(AGENTS).filter_map(read).collect()
 }
 
 fn entry(id: &str) -> String {
@@ -216,66 +213,13 @@ impl ClientAccess {
         }
     }
 
-    /// Enrols an agent in a key family and admits the agent. Returns `false` if the family already
-    /// has `max` other agents, or the agent belongs to another family that is still valid.
-    ///
-    /// # Errors
-    ///
-    /// [`ChangeError`] if the control plane does not commit the change.
-    pub(crate) async fn enrol(
-        &self,
-        family: KeyId,
-        agent: AgentId,
-        max: u32,
-    ) -> Result<bool, ChangeError> {
-        // Serialise enrolments, so that concurrent ones cannot exceed `max`.
-        let _turn = self.enrolling.lock().await;
-        let state = self.node.control_state();
-        let enrolled = enrolled(&state);
-        match enrolled.get(&agent) {
-            Some(known) if *known == family => return Ok(true),
-            Some(known) if self.key_ring().has(*known, self.node.clock.wall_ms()) => {
-                return Ok(false);
-            }
-            Some(_) | None => {}
-        }
-        let count = |enrolled: &BTreeMap<AgentId, KeyId>| {
-            let count = enrolled.values().filter(|other| **other == family).count();
-            u32::try_from(count).unwrap_or(u32::MAX)
-        };
-        if count(&enrolled) >= max {
-            return Ok(false);
-        }
-        if !self
-            .node
-            .standing(Stamp::MAX)
-            .admission
-            .admitted
-            .contains(&agent)
-        {
-            self.consensus.rule(OperatorRuling::Admit(agent)).await?;
-        }
-        let name = format!("{AGENTS}{agent}");
-        let before = state.entry(&name).map(<[u8]>::to_vec);
-        let ours = Some(family.0.to_vec());
-        let changed = self.consensus.set_entry(name.clone(), before, ours.clone());
-        if changed.await? == EntryChange::Overtaken {
-            return Ok(self.node.control_state().entry(&name) == Some(&family.0));
-        }
-        // Another node may have enrolled an agent meanwhile.
-        if count(&self::enrolled(&self.node.control_state())) > max {
-            self.consensus.set_entry(name, ours, None).await?;
-            return Ok(false);
-        }
-        Ok(true)
-    }
-
     /// Deletes obsolete keys with their enrolments and storage counts. `person` is the key family
     /// that is about to get a new login key, if any.
     async fn forget_old_keys(&self, person: Option<KeyId>) -> Result<(), ChangeError> {
         let state = self.node.control_state();
         let now = self.node.clock.wall_ms();
-        for key in needless(&keys(&state), person, now) {
+        let is_short = state.entries_bytes() >= SHORT_OF_ROOM_BYTES;
+        for key in needless(&keys(&state), person, now, is_short) {
             let name = entry(&key.id);
             let before = state.entry(&name).map(<[u8]>::to_vec);
             self.consensus.set_entry(name, before, None).await?;
@@ -283,21 +227,18 @@ impl ClientAccess {
         let state = self.node.control_state();
         let families: BTreeSet<_> = keys(&state).iter().map(ClientKey::family).collect();
         self.forget_storage(&families).await;
-        for (agent, family) in enrolled(&state) {
-            if !families.contains(&Some(family)) {
-                let before = Some(family.0.to_vec());
-                self.consensus
-                    .set_entry(format!("{AGENTS}{agent}"), before, None)
-                    .await?;
-            }
-        }
-        Ok(())
+        self.forget_enrolments(&state, &families).await
     }
 }
 
 /// Returns the keys that can be deleted. `person` is the key family that is about to get a new
-/// login key, if any.
-fn needless(keys: &[ClientKey], person: Option<KeyId>, now: u64) -> Vec<&ClientKey> {
+/// login key, if any. `is_short` says that room is short.
+fn needless(
+    keys: &[ClientKey],
+    person: Option<KeyId>,
+    now: u64,
+    is_short: bool,
+) -> Vec<&ClientKey> {
     // All nodes spare the same key, so concurrent deletions leave one: the first that is not a
     // login key, if there is such a key.
     let stays = keys.iter().min_by_key(|key| key.person.is_some());
@@ -315,6 +256,7 @@ fn needless(keys: &[ClientKey], person: Option<KeyId>, now: u64) -> Vec<&ClientK
         // Each branch of a job may have its own token subject: too many keys to keep for a month.
         let leaves_nothing = newer > 0 || (is_jobs && !has_lasting_counts(key));
         end.is_some_and(|end| end.saturating_add(FORGOTTEN_AFTER_MS) < now)
+            || (is_short && key.person.is_none() && !key.lasts(now))
             || (leaves_nothing && !key.lasts(now))
             || (key.family() == person && newer >= logins_max - 1)
     };
@@ -349,13 +291,23 @@ fn oldest_logins_are_forgotten_first_and_one_key_stays() {
     };
     let ann = |id| key(id, Some("ann"), u64::from(id));
     let gone = |keys: &[ClientKey], person, now| {
-        let gone = needless(keys, person, now).into_iter();
+        let gone = needless(keys, person, now, false).into_iter();
         gone.map(|key| key.created_at).collect::<Vec<_>>()
     };
     let mut keys: Vec<_> = (1..=8).map(ann).collect();
     keys.push(key(50, None, 50));
     assert_eq!(gone(&keys, Some(KeyId([99; 8])), 60), [1]);
     assert_eq!(gone(&keys, None, 60), [0; 0]);
+    // If room is short, an ended key goes at once, unless it is a login or the one that stays.
+    let crowded = [keys.as_slice(), &[key(51, None, 51)]].concat();
+    assert!(needless(&crowded, None, 999, true).is_empty());
+    let last = |is_short| {
+        needless(&crowded, None, 1_000, is_short)
+            .pop()
+            .unwrap()
+            .created_at
+    };
+    assert_eq!([last(true), last(false)], [51, 7]);
     // Long after all keys have expired, the non-login key remains, or else one login key.
     let late = 2_000 + FORGOTTEN_AFTER_MS;
     assert_eq!(gone(&keys, None, late), [1, 2, 3, 4, 5, 6, 7, 8]);

@@ -4,6 +4,7 @@
 //! sync across the cluster.
 
 pub(crate) mod client_keys;
+mod enrolments;
 pub(crate) mod key_files;
 pub(crate) mod key_findings;
 pub(crate) mod openness;
@@ -29,7 +30,7 @@ pub(crate) struct ClientAccess {
     node: Arc<LocalNode>,
     consensus: Arc<ConsensusMember>,
     state: Arc<AccessState>,
-    /// A lock that makes this node enrol one agent at a time.
+    /// A lock that makes this node enrol one agent at a time, before format version 4.
     enrolling: tokio::sync::Mutex<()>,
     openness: Mutex<OpennessLease>,
     /// Whether this node has obtained a control state from a majority or from its own disk.

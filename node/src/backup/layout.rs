@@ -21,6 +21,8 @@ use std::collections::BTreeMap;
 pub(super) const LAYOUT: u16 = 2;
 /// The number of items per list in a backup snapshot's Merkle tree.
 const FAN_OUT: usize = 8;
+/// The number of rulings in a full list of them. Such a list never changes, so it can be large.
+const LIST_RULINGS: usize = 512;
 
 /// An item of a list or of a root.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -217,7 +219,11 @@ impl TreeBuilder<'_> {
     fn control(&mut self, control: &ControlCopy) -> ListItem {
         let cluster = control.cluster.clone().map(ListItem::Cluster);
         let ancestors = control.ancestors.iter().cloned().map(ListItem::Ancestor);
-        let rulings = control.rulings.iter().cloned().map(ListItem::Ruling);
+        let (full, rest) = control.rulings.as_chunks::<LIST_RULINGS>();
+        let full = full.iter().map(|it| self.list(&ruling_items(it)));
+        let full = Vec::from_iter(full);
+        let mut rulings = self.fold(full);
+        rulings.extend(ruling_items(rest));
         let mut kinds: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (name, value) in &control.entries {
             let mut digits = Vec::new();
@@ -226,10 +232,7 @@ impl TreeBuilder<'_> {
             let kind = kinds.entry(name.split('/').next()).or_default();
             kind.push(ListItem::Entry(name.clone(), digits));
         }
-        let groups: [Vec<_>; 2] = [
-            cluster.into_iter().chain(ancestors).collect(),
-            rulings.collect(),
-        ];
+        let groups: [Vec<_>; 2] = [cluster.into_iter().chain(ancestors).collect(), rulings];
         let mut items = Vec::new();
         for group in groups.into_iter().chain(kinds.into_values()) {
             let folded = self.fold(group);
@@ -264,6 +267,10 @@ impl TreeBuilder<'_> {
         self.lists.push((list.clone(), bytes));
         ListItem::List(list)
     }
+}
+
+fn ruling_items(rulings: &[TimedRuling]) -> Vec<ListItem> {
+    rulings.iter().cloned().map(ListItem::Ruling).collect()
 }
 
 fn must_match(root: &str, rest: &impl Serialize, key: Option<&BackupKey>) -> Result<(), String> {

@@ -84,7 +84,7 @@ impl ConsensusMember {
         tokio::time::timeout(DECISION_KNOWN_DEADLINE, known)
             .await
             .ok();
-        if command == ControlCommand::Activate(TYPED_SINCE) {
+        if matches!(command, ControlCommand::Activate(version) if version >= TYPED_SINCE) {
             Box::pin(self.adapt_lens_version()).await?;
             self.node.reach_rulings().await;
         }

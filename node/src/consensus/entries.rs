@@ -2,7 +2,10 @@
 //! rulings. See [`cluster::control`].
 
 use crate::consensus::ConsensusMember;
-use ::cluster::control::{CommandOutcome, CommandRefusal, ControlCommand, ENTRIES_SINCE};
+use ::cluster::control::{
+    CommandOutcome, CommandRefusal, ControlCommand, ENROLMENT_ENTRIES, ENTRIES_SINCE,
+    LIFELONG_SINCE,
+};
 use ::cluster::timing::DECISION_KNOWN_DEADLINE;
 use api::database::ChangeError;
 use api_types::admin::MembershipChange;
@@ -63,6 +66,18 @@ impl ConsensusMember {
         Ok(())
     }
 
+    /// Says how an operator can make room for entries.
+    pub(crate) fn room_remedy(&self) -> String {
+        let state = self.node.control_state();
+        match state.entries(ENROLMENT_ENTRIES).next() {
+            Some(_) => format!(
+                "run `stemedb node activate {LIFELONG_SINCE}`, after which enrolled agents take \
+                 none of it"
+            ),
+            None => "revoke the access keys that are no longer needed".to_owned(),
+        }
+    }
+
     /// Atomically changes an entry from `before` to `value`. `None` means that the entry is absent.
     ///
     /// The first call activates the format version that introduced entries, if all members support
@@ -92,6 +107,10 @@ impl ConsensusMember {
             CommandOutcome::Changed | CommandOutcome::Unchanged => {}
             CommandOutcome::Refused(CommandRefusal::Overtaken) => {
                 return Ok(EntryChange::Overtaken);
+            }
+            CommandOutcome::Refused(refusal @ CommandRefusal::Room) => {
+                let remedy = self.room_remedy();
+                return Err(ChangeError::Refused(format!("{refusal}: {remedy}")));
             }
             CommandOutcome::Refused(refusal) => {
                 return Err(ChangeError::Refused(refusal.to_string()));

@@ -5,8 +5,11 @@
 //! after it takes it into account.
 
 use crate::consensus::ConsensusMember;
-use crate::consensus::curators::curator_rulings;
-use ::cluster::control::{self, CommandOutcome, ControlCommand, ENTRIES_SINCE, RuledSetting};
+use crate::consensus::curators::{curator_rulings, retired_curators};
+use ::cluster::control::{
+    self, CommandOutcome, CommandRefusal, ControlCommand, ENTRIES_SINCE, LIFELONG_SINCE,
+    RuledSetting,
+};
 use ::cluster::membership::disk_watch::DiskCondition;
 use ::cluster::timing::DECISION_KNOWN_DEADLINE;
 use api::database::{ChangeError, ReadError};
@@ -37,6 +40,7 @@ impl ConsensusMember {
             match ruling {
                 OperatorRuling::Appoint(_)
                 | OperatorRuling::AppointFor(..)
+                | OperatorRuling::Retire(..)
                 | OperatorRuling::Dismiss(_) => continue,
                 OperatorRuling::Grant(agent, _) => drop(tiers.insert(agent, ruled.clone())),
                 OperatorRuling::Revoke(agent) => drop(tiers.remove(&agent)),
@@ -57,6 +61,7 @@ impl ConsensusMember {
             agents_open: !standing.admission.is_closed,
             agents: agents.into_values().collect(),
             curators: curators.into_values().collect(),
+            retired: retired_curators(&state),
             tiers: tiers.into_values().collect(),
             history: history.into_iter().map(|(_, ruled)| ruled).collect(),
         }
@@ -76,6 +81,10 @@ impl ConsensusMember {
             let why = "a block cannot start in the future: leave out the time to block from now on";
             return Err(ChangeError::Refused(why.to_owned()));
         }
+        if matches!(ruling, OperatorRuling::Retire(_, Some(since)) if since > asked) {
+            let why = "a curator cannot retire in the future: leave out the time to retire her now";
+            return Err(ChangeError::Refused(why.to_owned()));
+        }
         let decided = asked_for(&ruling, asked);
         if decided.is_reserved() {
             let why = "this is not an agent's id: the id is reserved for storing a lens setting \
@@ -85,25 +94,27 @@ impl ConsensusMember {
         if let OperatorRuling::AppointFor(agent, prefixes) = &ruling {
             return Box::pin(self.appoint_for(*agent, prefixes, asked)).await;
         }
+        if let OperatorRuling::Dismiss(agent) = ruling {
+            return Box::pin(self.dismiss(agent, asked)).await;
+        }
+        if let control::AuthorityRuling::Retire(agent, after) = decided {
+            return Box::pin(self.retire(agent, after, asked)).await;
+        }
         if decided.since() == ENTRIES_SINCE {
             self.activate_entries().await?;
         }
         self.decide_ruling(decided.clone(), asked).await?;
-        if let OperatorRuling::Appoint(agent) | OperatorRuling::Dismiss(agent) = ruling {
+        if let OperatorRuling::Appoint(agent) = ruling {
             Box::pin(self.end_appointments(agent, &[], asked)).await?;
         }
         let state = self.node.control_state();
-        let since = state
-            .rulings(Stamp::MAX)
-            .iter()
-            .rev()
-            .find(|ruled| ruled.ruling == decided)
-            .map(|ruled| ruled.at);
+        let last = state.last_ruling_on(&decided);
+        let since = last.filter(|it| it.ruling == decided).map(|it| it.at);
         Ok(DatedRuling::new(since, ruling))
     }
 
     /// Issues the stamp under which a ruling is requested.
-    pub(super) async fn stamp_request(&self) -> Result<Stamp, ChangeError> {
+    pub(crate) async fn stamp_request(&self) -> Result<Stamp, ChangeError> {
         let not_ready = |what: String| ChangeError::Read(ReadError::NotReady { what });
         self.node.must_coordinate().map_err(not_ready)?;
         let asked = self
@@ -141,21 +152,42 @@ impl ConsensusMember {
     }
 
     /// Commits a ruling, and waits until it applies to this node's queries.
-    pub(super) async fn decide_ruling(
+    pub(crate) async fn decide_ruling(
         &self,
         ruling: control::AuthorityRuling,
         asked: Stamp,
     ) -> Result<(), ChangeError> {
-        let command = ControlCommand::Rule { ruling, asked };
-        match self
-            .carry_out_in_time(&command)
-            .await
-            .map_err(ChangeError::Read)?
-        {
-            CommandOutcome::Changed | CommandOutcome::Unchanged => {}
-            CommandOutcome::Refused(refusal) => {
-                return Err(ChangeError::Refused(refusal.to_string()));
-            }
+        if ruling.since() >= LIFELONG_SINCE {
+            self.must_have_version(ruling.since()).await?;
+        }
+        let decided = self.decide(ControlCommand::Rule { ruling, asked }).await?;
+        decided.map_err(|refusal| ChangeError::Refused(refusal.to_string()))
+    }
+
+    /// Fails unless a format version is active. A command of that version must not be proposed
+    /// before, even to be refused: nodes of earlier releases could not read their log.
+    async fn must_have_version(&self, version: control::FormatVersion) -> Result<(), ChangeError> {
+        let is_active = || self.node.control_state().active_version() >= Some(version);
+        if !is_active() {
+            self.until_current().await?;
+        }
+        match is_active() {
+            true => Ok(()),
+            false => Err(ChangeError::Refused(
+                CommandRefusal::Early(version).to_string(),
+            )),
+        }
+    }
+
+    /// Commits a command that adds rulings, and waits until they apply to this node's queries. The
+    /// inner error is the control plane's refusal.
+    pub(crate) async fn decide(
+        &self,
+        command: ControlCommand,
+    ) -> Result<Result<(), CommandRefusal>, ChangeError> {
+        let outcome = self.carry_out_in_time(&command).await;
+        if let CommandOutcome::Refused(refusal) = outcome.map_err(ChangeError::Read)? {
+            return Ok(Err(refusal));
         }
         let counts = async {
             while !self.node.control_state().has_done(&command) || !self.node.reach_rulings().await
@@ -166,7 +198,7 @@ impl ConsensusMember {
         tokio::time::timeout(DECISION_KNOWN_DEADLINE, counts)
             .await
             .ok(); // the ruling is committed even on timeout
-        Ok(())
+        Ok(Ok(()))
     }
 
     /// Returns the command that makes rulings final up to this node's closed time, if this node
@@ -194,6 +226,9 @@ fn asked_for(ruling: &OperatorRuling, asked: Stamp) -> control::AuthorityRuling 
         OperatorRuling::AppointFor(agent, _) | OperatorRuling::Dismiss(agent) => {
             control::AuthorityRuling::Dismiss(agent)
         }
+        OperatorRuling::Retire(agent, after) => {
+            control::AuthorityRuling::Retire(agent, after.unwrap_or(asked))
+        }
         OperatorRuling::Grant(agent, tier) => control::AuthorityRuling::Grant(agent, tier),
         OperatorRuling::Revoke(agent) => control::AuthorityRuling::Revoke(agent),
         OperatorRuling::OpenTiers(are_open) => control::AuthorityRuling::OpenTiers(are_open),
@@ -207,7 +242,7 @@ fn asked_for(ruling: &OperatorRuling, asked: Stamp) -> control::AuthorityRuling 
     }
 }
 
-/// The inverse of [`asked_for`]. Returns `None` for a setting.
+/// The inverse of [`asked_for`]. Returns `None` for a ruling that operators do not request as such.
 fn operator_ruling(ruling: &control::AuthorityRuling) -> Option<OperatorRuling> {
     Some(match *ruling {
         control::AuthorityRuling::Appoint(agent) => OperatorRuling::Appoint(agent),
@@ -220,6 +255,13 @@ fn operator_ruling(ruling: &control::AuthorityRuling) -> Option<OperatorRuling> 
         control::AuthorityRuling::Block(agent, since) => OperatorRuling::Block(agent, Some(since)),
         control::AuthorityRuling::Unblock(agent) => OperatorRuling::Unblock(agent),
         control::AuthorityRuling::OpenAgents(are_open) => OperatorRuling::OpenAgents(are_open),
-        control::AuthorityRuling::Set(_) => return None,
+        control::AuthorityRuling::Retire(agent, after) => {
+            OperatorRuling::Retire(agent, Some(after))
+        }
+        control::AuthorityRuling::Set(_)
+        | control::AuthorityRuling::Activated(_)
+        | control::AuthorityRuling::WithdrawWork(_)
+        | control::AuthorityRuling::Enrol(..)
+        | control::AuthorityRuling::Release(_) => return None,
     })
 }

@@ -69,7 +69,7 @@ impl LearningService {
         if admission.is_closed && !admission.admitted.contains(&agent) {
             self.consensus.rule(OperatorRuling::Admit(agent)).await?;
         }
-        if !standing.curators.contains(&agent) {
+        if !standing.curators.is_in_office(&agent) {
             self.consensus.rule(OperatorRuling::Appoint(agent)).await?;
         }
         Ok(())

@@ -4,34 +4,46 @@ use crate::membership::LocalNode;
 use host::lock;
 use model::Stamp;
 use model::lens::{AuthorStanding, LensVersion};
+use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 /// Polling interval while waiting for the newest lens version to take effect.
 const LOOK_EVERY: Duration = Duration::from_millis(5);
 
-/// Caches the last computed `AuthorStanding`, keyed by its number of rulings. Most queries need the
-/// same one.
+/// Number of cached standings: the present one, and those of past times that clients are reading.
+const STANDINGS_MAX: usize = 8;
+
+/// Caches standings by their number of rulings, the most recently used first. Other caches
+/// recognise an unchanged standing by its address.
 #[derive(Debug, Default)]
-pub(crate) struct CachedStandings(Mutex<Option<(usize, Arc<AuthorStanding>)>>);
+pub(crate) struct CachedStandings(Mutex<VecDeque<(usize, Arc<AuthorStanding>)>>);
+
+impl CachedStandings {
+    /// Returns the cached standing after `count` rulings. If there is none, caches `computed`.
+    fn get(&self, count: usize, computed: Option<AuthorStanding>) -> Option<Arc<AuthorStanding>> {
+        let mut cached = lock(&self.0);
+        let place = cached.iter().position(|(known, _)| *known == count);
+        let standing = match place.and_then(|place| cached.remove(place)) {
+            Some((_, standing)) => standing,
+            None => Arc::new(computed?),
+        };
+        cached.push_front((count, Arc::clone(&standing)));
+        cached.truncate(STANDINGS_MAX);
+        Some(standing)
+    }
+}
 
 impl LocalNode {
     /// The curators and tiers as of a time. The result is final if `as_of` is at or before
     /// [`crate::replica::LocalReplica::global_stable_at`], read beforehand.
-    ///
-    /// Takes only a lock if the previous call covered the same rulings; otherwise replays them.
     pub(crate) fn standing(&self, as_of: Stamp) -> Arc<AuthorStanding> {
         let state = self.control_state();
         let count = state.rulings(as_of).len();
-        let mut last = lock(&self.standings.0);
-        match last.as_ref() {
-            Some((known, standing)) if *known == count => Arc::clone(standing),
-            Some(_) | None => {
-                let standing = Arc::new(state.standing(as_of));
-                *last = Some((count, Arc::clone(&standing)));
-                standing
-            }
-        }
+        // The lock is not held while rulings are replayed, which would delay all other queries.
+        (self.standings.get(count, None))
+            .or_else(|| self.standings.get(count, Some(state.standing(as_of))))
+            .unwrap_or_default()
     }
 
     /// Waits until this node's queries use the newest lens version that needs no format activation.

@@ -2,7 +2,7 @@
 
 use super::LocalNode;
 use crate::store::state::ClockReport;
-use ::cluster::control::ControlState;
+use ::cluster::control::{ControlState, StateTransfer, TransferProgress};
 use ::cluster::placement::PlacementTable;
 use ::cluster::timing::FETCH_TABLE_EVERY;
 use ::cluster::{NodeId, TableEpoch};
@@ -219,23 +219,35 @@ impl LocalNode {
     }
 
     /// Fetches a node's control state, and adopts it if it is newer. Returns whether the node sent
-    /// one in time.
+    /// one in time. A state with many rulings comes in parts, and `deadline` applies to each.
     pub(crate) async fn learn_from(&self, node: NodeId, deadline: Duration) -> bool {
         self.fetch_state(node, TableEpoch(0), deadline).await
     }
 
     async fn fetch_state(&self, node: NodeId, newer_than: TableEpoch, deadline: Duration) -> bool {
-        let request = TableRequest {
-            newer_than: newer_than.0,
-        };
-        let reply = self.peers.table(node, request, deadline).await;
-        let Some(bytes) = reply.ok().and_then(|reply| reply.state) else {
-            return false;
-        };
-        let state = ControlState::decode(&bytes).inspect_err(|error| {
-            tracing::warn!(%node, error = error as &dyn Error, "unreadable control state");
-        });
-        state.map(|state| self.learn(Arc::new(state))).is_ok()
+        let mut transfer = Box::new(StateTransfer::to(&self.control_state()));
+        loop {
+            let request = TableRequest {
+                newer_than: newer_than.0,
+                known_rulings: transfer.known_rulings(),
+            };
+            let reply = self.peers.table(node, request, deadline).await;
+            let Some(bytes) = reply.ok().and_then(|reply| reply.state) else {
+                return false;
+            };
+            match transfer.take(&bytes) {
+                Ok(TransferProgress::Partial) => {}
+                Ok(TransferProgress::Older) => return true,
+                Ok(TransferProgress::Complete(state)) => {
+                    self.learn(Arc::from(state));
+                    return true;
+                }
+                Err(error) => {
+                    tracing::warn!(%node, error = &error as &dyn Error, "unreadable control state");
+                    return false;
+                }
+            }
+        }
     }
 }
 

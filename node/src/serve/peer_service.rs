@@ -95,7 +95,7 @@ impl RpcService for PeerService {
         let newer = epoch > request.newer_than;
         Ok(TableReply {
             epoch,
-            state: newer.then(|| state.encode().into()),
+            state: newer.then(|| state.encode_for(request.known_rulings).into()),
         })
     }
 

@@ -14,7 +14,7 @@ use crate::serve::opening::{set_key, setup};
 use crate::settings::Settings;
 use crate::store::state::NodeState;
 use ::cluster::NodeId;
-use ::cluster::control::{ControlState, RuledSetting, TYPED_SINCE, TimedRuling};
+use ::cluster::control::{AuthorityRuling, ControlState, RuledSetting, TYPED_SINCE, TimedRuling};
 use ::cluster::founding::FoundingPromise;
 use host::chain;
 use model::Stamp;
@@ -116,7 +116,7 @@ fn what_would_be_lost(
         return Some("the cluster of this node has, or had, other members".to_owned());
     }
     let rulings = decided.rulings(Stamp::MAX);
-    let on_lenses = RuledSetting::history(rulings).filter(|(_, change)| {
+    let on_lenses = RuledSetting::history(rulings.iter()).filter(|(_, change)| {
         matches!(
             change,
             RuledSetting::LensVersion(_) | RuledSetting::DefaultLens(_)
@@ -126,6 +126,7 @@ fn what_would_be_lost(
     let founded = TimedRuling::founded(TYPED_SINCE, LensVersion::NEWEST);
     let rulings = rulings
         .iter()
+        .filter(|ruled| !matches!(ruled.ruling, AuthorityRuling::Activated(_)))
         .filter(|ruled| !on_lenses.contains(&ruled.at) && !founded.contains(ruled))
         .count();
     if rulings > 0 {

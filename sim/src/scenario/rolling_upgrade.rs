@@ -5,7 +5,8 @@
 //! Before the activation a node that goes back starts and serves: its disk holds only formats of
 //! the former version, and no node accepts or sends anything new. As soon as that node is back,
 //! every node refuses to activate the next version. After the activation the old build does not
-//! start, and changes nothing on the disk.
+//! start, and changes nothing on the disk. At the end, the nodes get the newest build and activate
+//! its version.
 
 use super::change::ask_for;
 use super::upgrade::{
@@ -17,6 +18,7 @@ use super::{LIVENESS_MAX, Scenario, three_nodes};
 use crate::cluster::{ClusterShape, ProcessState};
 use crate::invariants::of_a_cluster;
 use crate::run::{RunFailure, SimRun};
+use cluster::control::VersionRange;
 use serde_json::json;
 
 pub(super) const SCENARIO: Scenario = Scenario {
@@ -72,7 +74,20 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     early_claims_everywhere(run, &nodes)?;
     run.fault();
     the_old_build_does_not_start(run, away)?;
-    run.until_ready(SCENARIO.liveness_max)
+    run.until_ready(SCENARIO.liveness_max)?;
+    go_on_to_the_newest(run, &nodes)
+}
+
+/// Upgrades all nodes to the newest build, and activates its version.
+fn go_on_to_the_newest(run: &mut SimRun, nodes: &[usize]) -> Result<(), RunFailure> {
+    let newest = VersionRange::SHIPPED.max.0;
+    for node in nodes {
+        replace_and_count(run, *node, newest)?;
+        run.until_ready(SCENARIO.liveness_max)?;
+    }
+    let activate = json!({"change": "activate", "version": newest});
+    ask_for(run, nodes, &activate)?;
+    until_all_go_by(run, nodes, newest)
 }
 
 /// Gives a node the old build. As soon as it is up, and before the control plane can know, every

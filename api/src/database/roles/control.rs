@@ -5,8 +5,9 @@ use api_types::admin::{
     AcceptedLoss, AckChange, ChangeReceipt, Cluster, CurrentAuthorities, DatedRuling,
     MembershipChange, NodeView, OperatorRuling, StopAdvice,
 };
-use model::lens::Lens;
+use model::lens::{AuthorStanding, Lens};
 use std::num::NonZeroU8;
+use std::sync::Arc;
 
 /// Reads and changes the members, settings and authorities of the cluster.
 pub trait DatabaseControl: Send + Sync {
@@ -37,8 +38,14 @@ pub trait DatabaseControl: Send + Sync {
     ) -> DatabaseFuture<'_, Result<ChangeReceipt, ChangeError>>;
 
     /// Returns the curators, granted tiers and other rulings that this node knows, without asking
-    /// other nodes.
+    /// other nodes. It lists every ruling ever made, so other requests use [`Self::standing`].
     fn authorities(&self) -> CurrentAuthorities;
+
+    /// Returns the result of all rulings that this node knows, in constant time. The default is a
+    /// database without rulings.
+    fn standing(&self) -> Arc<AuthorStanding> {
+        Arc::default()
+    }
 
     /// Commits an operator's ruling. It applies on this node when this returns, and on others soon
     /// after.

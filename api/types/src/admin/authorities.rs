@@ -12,8 +12,12 @@ pub enum OperatorRuling {
     Appoint(AgentId),
     /// Makes an agent a curator of only the subjects under these prefixes (at least one).
     AppointFor(AgentId, Vec<SubjectPrefix>),
-    /// Removes an agent's curator role for all subjects.
+    /// Removes an agent's curator role for all subjects. Its work as a curator stops counting, even
+    /// if it has retired.
     Dismiss(AgentId),
+    /// Removes an agent's curator role for all subjects, and keeps the work that nodes accepted up
+    /// to this time. `None` means now.
+    Retire(AgentId, Option<Stamp>),
     /// Sets the strongest tier that an agent's claims may have.
     Grant(AgentId, SourceClass),
     /// Revokes an agent's tier grant.
@@ -40,8 +44,13 @@ pub struct CurrentAuthorities {
     /// Whether claims of agents without a grant have the tier that they declare; otherwise they are
     /// anecdotal.
     pub tiers_open: bool,
-    /// The curators, ascending by agent.
+    /// The curators in office, ascending by agent.
     pub curators: Vec<DatedRuling>,
+    /// The retired curators whose work counts, ascending by agent. Here `since` is the time up to
+    /// which it counts. An agent that retired from several prefixes at different times has an item
+    /// for each time.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub retired: Vec<DatedRuling>,
     /// The granted tiers, ascending by agent.
     pub tiers: Vec<DatedRuling>,
     /// Whether all agents' records count; otherwise only those of admitted agents do.
@@ -70,10 +79,12 @@ pub struct DatedRuling {
     /// ruling has changed.
     #[schema(examples("1785000000000.0"))]
     pub since: Option<String>,
-    /// `appoint`, `dismiss`, `grant`, `revoke`, `open_tiers`, `close_tiers`, `admit`, `expel`,
-    /// `block`, `unblock`, `open_agents` or `close_agents`.
-    #[schema(pattern = "^(appoint|dismiss|grant|revoke|open_tiers|close_tiers|\
-                        admit|expel|block|unblock|open_agents|close_agents)$")]
+    /// `appoint`, `retire`, `dismiss`, `grant`, `revoke`, `open_tiers`, `close_tiers`, `admit`,
+    /// `expel`, `block`, `unblock`, `open_agents` or `close_agents`.
+    #[schema(
+        pattern = "^(appoint|retire|dismiss|grant|revoke|open_tiers|close_tiers|\
+                        admit|expel|block|unblock|open_agents|close_agents)$"
+    )]
     pub ruling: String,
     /// The agent concerned; omitted if the ruling concerns all agents.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -90,6 +101,11 @@ pub struct DatedRuling {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub blocked_after: Option<String>,
+    /// For a retired curator: records accepted after this time do not count as a curator's,
+    /// `<ms>.<counter>`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub retired_after: Option<String>,
 }
 
 impl DatedRuling {
@@ -103,6 +119,7 @@ impl DatedRuling {
             }
             OperatorRuling::Appoint(agent) => ("appoint", Some(agent), None),
             OperatorRuling::Dismiss(agent) => ("dismiss", Some(agent), None),
+            OperatorRuling::Retire(agent, _) => ("retire", Some(agent), None),
             OperatorRuling::Grant(agent, tier) => ("grant", Some(agent), Some(tier.as_str())),
             OperatorRuling::Revoke(agent) => ("revoke", Some(agent), None),
             OperatorRuling::OpenTiers(true) => ("open_tiers", None, None),
@@ -114,19 +131,14 @@ impl DatedRuling {
             OperatorRuling::OpenAgents(true) => ("open_agents", None, None),
             OperatorRuling::OpenAgents(false) => ("close_agents", None, None),
         };
-        let blocked_after = match ruling {
-            OperatorRuling::Block(_, after) => after.or(since).map(|after| after.to_string()),
-            OperatorRuling::Appoint(_)
-            | OperatorRuling::AppointFor(..)
-            | OperatorRuling::Dismiss(_)
-            | OperatorRuling::Grant(..)
-            | OperatorRuling::Revoke(_)
-            | OperatorRuling::OpenTiers(_)
-            | OperatorRuling::Admit(_)
-            | OperatorRuling::Expel(_)
-            | OperatorRuling::Unblock(_)
-            | OperatorRuling::OpenAgents(_) => None,
-        };
+        let start = |after: Option<Stamp>| after.or(since).map(|after| after.to_string());
+        let mut blocked_after = None;
+        let mut retired_after = None;
+        if let OperatorRuling::Block(_, after) = ruling {
+            blocked_after = start(after);
+        } else if let OperatorRuling::Retire(_, after) = ruling {
+            retired_after = start(after);
+        }
         Self {
             since: since.map(|since| since.to_string()),
             ruling: word.to_owned(),
@@ -134,6 +146,7 @@ impl DatedRuling {
             prefixes,
             tier: tier.map(str::to_owned),
             blocked_after,
+            retired_after,
         }
     }
 }

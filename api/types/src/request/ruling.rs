@@ -21,12 +21,13 @@ const PREFIXES_MAX: usize = 16;
 #[serde(deny_unknown_fields)]
 #[schema(as = RulingShape)]
 pub struct RulingRequest {
-    /// `appoint` makes the agent a curator, and `dismiss` undoes that; `grant` allows its claims
-    /// tiers up to `tier`, and `revoke` undoes that; `admit` makes its records count in a cluster
-    /// that requires admission, and `expel` undoes that; `block` excludes everything that it sends
-    /// after `since`, and `unblock` undoes that.
+    /// `appoint` makes the agent a curator; `retire` ends that and keeps its work up to `since`,
+    /// and `dismiss` ends it and withdraws its work; `grant` allows its claims tiers up to `tier`,
+    /// and `revoke` undoes that; `admit` makes its records count in a cluster that requires
+    /// admission, and `expel` undoes that; `block` excludes everything that it sends after `since`,
+    /// and `unblock` undoes that.
     #[schema(value_type = String)]
-    #[schema(pattern = "^(appoint|dismiss|grant|revoke|admit|expel|block|unblock)$")]
+    #[schema(pattern = "^(appoint|retire|dismiss|grant|revoke|admit|expel|block|unblock)$")]
     pub ruling: RulingKind,
     /// The public key of the agent to which the ruling applies.
     #[schema(value_type = Hex64)]
@@ -41,8 +42,8 @@ pub struct RulingRequest {
     #[schema(nullable = false)]
     #[schema(pattern = "^(regulatory|clinical|observational|expert|community|anecdotal)$")]
     pub tier: Option<String>,
-    /// The time from which a blocked agent does not count, `<ms>.<counter>` or RFC 3339; now by
-    /// default. Only for `block`.
+    /// The time after which the agent's records do not count, or not as a curator's:
+    /// `<ms>.<counter>` or RFC 3339, now by default. Only for `block` and `retire`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub since: Option<String>,
@@ -54,6 +55,7 @@ pub struct RulingRequest {
 #[expect(missing_docs, reason = "the field describes them")]
 pub enum RulingKind {
     Appoint,
+    Retire,
     Dismiss,
     Grant,
     Revoke,
@@ -82,7 +84,8 @@ impl RequestBody for RulingRequest {
     const EXPECTED: &[(&str, &str)] = &[
         (
             "ruling",
-            "`appoint`, `dismiss`, `grant`, `revoke`, `admit`, `expel`, `block` or `unblock`",
+            "`appoint`, `retire`, `dismiss`, `grant`, `revoke`, `admit`, `expel`, `block` or \
+             `unblock`",
         ),
         (
             "agent_id",
@@ -111,6 +114,7 @@ impl RequestBody for RulingRequest {
                 Some(prefixes) => OperatorRuling::AppointFor(agent, prefixes.to_vec()),
                 None => OperatorRuling::Appoint(agent),
             },
+            RulingKind::Retire => OperatorRuling::Retire(agent, since.take()),
             RulingKind::Dismiss => OperatorRuling::Dismiss(agent),
             RulingKind::Grant => {
                 let tier = tier

@@ -6,7 +6,7 @@
 use crate::read::curation::incremental_cache::{IncrementalCache, IncrementalValue};
 use crate::read::curation::judgements::is_global;
 use crate::read::error::to_client_error;
-use model::lens::{AgentFindings, AuthorStanding, Millionths, StoredOutcome};
+use model::lens::{AgentFindings, AuthorStanding, LensVersion, Millionths, StoredOutcome};
 use model::{AgentId, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use storage::log::LogPosition;
@@ -89,7 +89,7 @@ impl CuratedOutcomes {
                 found.damaged.extend(visited.damaged);
                 Ok(())
             };
-            let until = standing.admission.blocked.get(curator).copied();
+            let until = Some(counts_until(standing, curator)).filter(|it| *it < Stamp::MAX);
             let say = |found: &CuratorFinding| {
                 let findings = match until {
                     Some(until) => found.findings.until(until),
@@ -127,6 +127,59 @@ pub(crate) fn said_by<'a>(
     (after, as_of): (Stamp, Stamp),
     limit: usize,
 ) -> Result<PostedRecords, ReadError> {
+    let windows = |_: &AgentId| [Some((PostingsEnd::OldestAfter(after), as_of)), None];
+    read_by((reader, standing), (to, relation), signers, windows, limit)
+}
+
+/// Like [`said_by`] from the beginning of time, but from lens version 7 on takes each signer's last
+/// `limit` records. So no signer uses the limit up. Records that a signer sent after retiring or
+/// being blocked do not displace its earlier ones.
+pub(crate) fn last_said_by<'a>(
+    (reader, standing): (&StoreReader, &AuthorStanding),
+    about: (ReferenceAnchor, ReferenceKind),
+    signers: impl IntoIterator<Item = &'a AgentId> + Clone,
+    as_of: Stamp,
+    limit: usize,
+) -> Result<PostedRecords, ReadError> {
+    if standing.lenses.version < LensVersion::V7 {
+        let times = (Stamp::ZERO, as_of);
+        return said_by((reader, standing), about, signers, times, limit);
+    }
+    let windows = |signer: &AgentId| {
+        let earlier = Some(counts_until(standing, signer)).filter(|end| *end < as_of);
+        [Some(as_of), earlier].map(|end| Some((PostingsEnd::Newest, end?)))
+    };
+    read_by((reader, standing), about, signers, windows, limit)
+}
+
+/// Reads the records about something that curators of all subjects signed while in office; see
+/// [`last_said_by`].
+pub(crate) fn curated(
+    (reader, standing): (&StoreReader, &AuthorStanding),
+    about: (ReferenceAnchor, ReferenceKind),
+    as_of: Stamp,
+    limit: usize,
+) -> Result<PostedRecords, ReadError> {
+    let mut said = last_said_by((reader, standing), about, &standing.curators, as_of, limit)?;
+    (said.records).retain(|it| standing.has_curator::<AgentId>(&it.agents(), it.stamp()));
+    Ok(said)
+}
+
+/// The time at which an agent retired or was blocked; `Stamp::MAX` if neither.
+fn counts_until(standing: &AuthorStanding, agent: &AgentId) -> Stamp {
+    let blocked = standing.admission.blocked.get(agent).copied();
+    let ends = blocked.into_iter().chain(standing.curators.term_end(agent));
+    ends.min().unwrap_or(Stamp::MAX)
+}
+
+/// Reads up to `limit` records in each of a signer's `windows`: from which end, and up to when.
+fn read_by<'a>(
+    (reader, standing): (&StoreReader, &AuthorStanding),
+    (to, relation): (ReferenceAnchor, ReferenceKind),
+    signers: impl IntoIterator<Item = &'a AgentId> + Clone,
+    windows: impl Fn(&AgentId) -> [Option<(PostingsEnd, Stamp)>; 2],
+    limit: usize,
+) -> Result<PostedRecords, ReadError> {
     let mut said = PostedRecords::default();
     if !reader.may_be_referred_to(to, relation, signers.clone())? {
         return Ok(said);
@@ -140,17 +193,12 @@ pub(crate) fn said_by<'a>(
     let counts = |record: &StoredRecord| admission.bar(&record.agents(), record.stamp()).is_none();
     let mut records = BTreeMap::new();
     for signer in signers {
-        let to = to.by_agent(signer);
-        let found =
-            reader.some_referring(to, relation, PostingsEnd::OldestAfter(after), as_of, limit)?;
-        said.damaged.extend(found.damaged);
-        records.extend(
-            found
-                .records
-                .into_iter()
-                .filter(counts)
-                .map(|record| ((record.stamp(), record.id()), record)),
-        );
+        for (end, as_of) in windows(signer).into_iter().flatten() {
+            let found = reader.some_referring(to.by_agent(signer), relation, end, as_of, limit)?;
+            said.damaged.extend(found.damaged);
+            let found = found.records.into_iter().filter(counts);
+            records.extend(found.map(|record| ((record.stamp(), record.id()), record)));
+        }
     }
     said.records = records.into_values().collect();
     Ok(said)
@@ -171,7 +219,7 @@ pub(crate) fn whole(
     Err(api::database::ReadError::NotReady { what })
 }
 
-/// Maximum number of retractions read per record and agent.
+/// Maximum number of retractions read per record and agent; see [`last_said_by`].
 pub(crate) const RETRACTIONS_MAX: usize = 100;
 
 /// Returns the retractions of a global record that are in force at `as_of`: those by its `authors`
@@ -186,6 +234,21 @@ pub(crate) fn withdrawals(
     retractions((reader, standing), (id, authors), as_of, &counts)
 }
 
+/// Like [`withdrawals`], for a record that counts only as a curator's, such as an alias or a rule.
+/// Its author cannot retract or restore it after retiring.
+pub(crate) fn curation_withdrawals(
+    reader: &StoreReader,
+    (id, authors): (RecordId, &[AgentId]),
+    standing: &AuthorStanding,
+    as_of: Stamp,
+) -> Result<PostedRecords, ReadError> {
+    let counts = |record: &StoredRecord| {
+        is_global(record, standing)
+            && !standing.has_left::<AgentId>(&record.agents(), record.stamp())
+    };
+    retractions((reader, standing), (id, authors), as_of, &counts)
+}
+
 /// Returns the retractions of any record that are in force at `as_of`. `is_in_place` checks that a
 /// retraction is stored under the same subject or partition as its target.
 pub(crate) fn retractions(
@@ -197,8 +260,7 @@ pub(crate) fn retractions(
     let retractions_of = |id: RecordId, judges: &[AgentId]| {
         let about = (ReferenceAnchor::from(&id), ReferenceKind::Retraction);
         let judges = standing.curators.iter().chain(judges);
-        let times = (Stamp::ZERO, as_of);
-        let mut said = said_by((reader, standing), about, judges, times, RETRACTIONS_MAX)?;
+        let mut said = last_said_by((reader, standing), about, judges, as_of, RETRACTIONS_MAX)?;
         said.records.retain(is_in_place);
         Ok::<_, ReadError>(said)
     };
@@ -206,9 +268,14 @@ pub(crate) fn retractions(
     let mut records = Vec::new();
     for retraction in std::mem::take(&mut counting.records) {
         let signers = retraction.agents();
+        if !standing.may_judge::<AgentId, AgentId>(&signers, retraction.stamp(), authors) {
+            continue;
+        }
         let others = retractions_of(retraction.id(), &signers)?;
         counting.damaged.extend(others.damaged);
-        let undoes = |other: &StoredRecord| standing.may_undo(&other.agents(), &signers, authors);
+        let undoes = |other: &StoredRecord| {
+            standing.may_undo(&other.agents(), other.stamp(), &signers, authors)
+        };
         if !others.records.iter().any(undoes) {
             records.push(retraction);
         }
@@ -219,7 +286,7 @@ pub(crate) fn retractions(
     })
 }
 
-/// Filters out the records that their authors or a curator had retracted by `as_of`.
+/// Filters out the curators' records that their authors or a curator had retracted by `as_of`.
 pub(crate) fn upheld(
     reader: &StoreReader,
     said: Vec<StoredRecord>,
@@ -230,7 +297,7 @@ pub(crate) fn upheld(
     for record in said {
         let authors = record.agents();
         let about = (record.id(), authors.as_slice());
-        if whole(withdrawals(reader, about, standing, as_of))?.is_empty() {
+        if whole(curation_withdrawals(reader, about, standing, as_of))?.is_empty() {
             upheld.push(record);
         }
     }
@@ -307,5 +374,31 @@ mod tests {
                 .collect::<Vec<_>>(),
             [[agent(curator)]]
         );
+    }
+
+    #[test]
+    fn a_curators_newest_records_are_read_up_to_her_retirement_from_version_7_on() {
+        let (mut appender, reader) = open();
+        let outcome = WrittenChange::Outcome {
+            author: 1,
+            agent: 2,
+        };
+        let stamps = [0, 1, 2, 3].map(|number| {
+            let record = record(outcome, number, &[]).unwrap();
+            appender.append(vec![record], WALL_MS).unwrap();
+            reader.last_stamp()
+        });
+        let read = |version, term_end| {
+            let mut standing = AuthorStanding::default();
+            standing.lenses.version = version;
+            standing.curators.set_term(agent(1), Some(term_end));
+            let about = (ReferenceAnchor::from(&agent(2)), ReferenceKind::Outcome);
+            let said = curated((&reader, &standing), about, Stamp::MAX, 2).unwrap();
+            Vec::from_iter(said.records.iter().map(StoredRecord::stamp))
+        };
+        assert_eq!(read(LensVersion::V6, Stamp::MAX), stamps[..2]);
+        assert_eq!(read(LensVersion::V6, stamps[0]), stamps[..1]);
+        assert_eq!(read(LensVersion::V7, Stamp::MAX), stamps[2..]);
+        assert_eq!(read(LensVersion::V7, stamps[1]), stamps[..2]);
     }
 }

@@ -1,6 +1,6 @@
 //! Reads the curators' gold standards on a question, and converts them to claims for display.
 
-use crate::read::curation::curated::{said_by, withdrawals};
+use crate::read::curation::curated::{curated, curation_withdrawals};
 use crate::read::error::ContextError;
 use api::database::ClaimView;
 use model::lens::{AuthorStanding, KnownGold};
@@ -10,7 +10,7 @@ use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{PostedRecords, StoreReader};
 use storage::stored::StoredRecord;
 
-/// Maximum number of gold standards read per curator and question.
+/// Maximum number of gold standards read per curator and question; see [`curated`].
 const GOLD_MAX: usize = 1_000;
 
 /// Returns the gold standards on a question that are in force at `as_of`, in order of acceptance.
@@ -23,17 +23,12 @@ pub(crate) fn gold_on(
         return Ok(Vec::new());
     }
     let anchor = ReferenceAnchor::question(&question.subject, &question.predicate);
-    let said = said_by(
-        (reader, standing),
-        (anchor, ReferenceKind::GoldStandard),
-        &standing.curators,
-        (Stamp::ZERO, as_of),
-        GOLD_MAX,
-    )?;
+    let about = (anchor, ReferenceKind::GoldStandard);
+    let said = curated((reader, standing), about, as_of, GOLD_MAX)?;
     let mut gold = Vec::new();
     for record in intact(said)? {
         let authors = record.agents();
-        let withdrawn = withdrawals(reader, (record.id(), &authors), standing, as_of)?;
+        let withdrawn = curation_withdrawals(reader, (record.id(), &authors), standing, as_of)?;
         if intact(withdrawn)?.is_empty()
             && let Some(envelope) = record.to_envelope()
             && let (RecordBody::GoldStandard(standard), _) = envelope.into_parts()

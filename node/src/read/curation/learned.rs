@@ -7,7 +7,7 @@
 //! Each curator's runs and the decoded models are cached until the store reports a change to their
 //! records. A typical look-up therefore reads no run and no part, however many runs exist.
 
-use crate::read::curation::curated::withdrawals;
+use crate::read::curation::curated::curation_withdrawals;
 use crate::read::error::ContextError;
 use host::lock;
 use lru::LruCache;
@@ -166,10 +166,12 @@ impl LearnedView<'_> {
     ) -> Result<Option<Arc<ReliabilityModel>>, ContextError> {
         let authors = listed.run.authors.as_slice();
         let barred = self.standing.admission.bar(authors, listed.received_at);
-        if listed.received_at > self.as_of || barred.is_some() {
+        let is_curators = (self.standing).has_curator::<AgentId>(authors, listed.received_at);
+        if listed.received_at > self.as_of || barred.is_some() || !is_curators {
             return Ok(None);
         }
-        let withdrawn = withdrawals(self.reader, (listed.id, authors), self.standing, self.as_of)?;
+        let withdrawn =
+            curation_withdrawals(self.reader, (listed.id, authors), self.standing, self.as_of)?;
         if let Some(position) = withdrawn.damaged.first() {
             return Err(ContextError::Damaged(position.to_string()));
         }

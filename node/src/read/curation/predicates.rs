@@ -1,7 +1,7 @@
 //! Reads curators' definitions of predicates: cardinality, description, type and unit.
 
 use crate::read::curation::aliases::set::AliasCache;
-use crate::read::curation::curated::{said_by, upheld, whole, withdrawals};
+use crate::read::curation::curated::{curated, curation_withdrawals, upheld, whole};
 use api::database::{DefinedPredicate, ReadError};
 use model::lens::{AuthorStanding, Cardinality, LensVersion, PredicatePolicy, clamped};
 use model::record::{OpaqueKind as _, Predicate, PredicateDefinition};
@@ -13,7 +13,7 @@ use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{self, StoreReader};
 use storage::stored::StoredRecord;
 
-/// Maximum number of predicate definitions read per curator.
+/// Maximum number of definitions read per curator and predicate; see [`curated`].
 const DEFINITIONS_MAX: usize = 10_000;
 const ALL_DEFINITIONS: ReferenceAnchor = ReferenceAnchor::list(PredicateDefinition::LIST.unwrap());
 
@@ -70,14 +70,7 @@ fn newest_terms(
     as_of: Stamp,
 ) -> Result<Option<DefinedTerms>, store::ReadError> {
     let about = (ReferenceAnchor::predicate(predicate), ReferenceKind::Opaque);
-    let times = (Stamp::ZERO, as_of);
-    let said = said_by(
-        (reader, standing),
-        about,
-        &standing.curators,
-        times,
-        DEFINITIONS_MAX,
-    )?;
+    let said = curated((reader, standing), about, as_of, DEFINITIONS_MAX)?;
     let mut newest: Option<(Rank, DefinedTerms)> = None;
     for record in &said.records {
         let Some(definition) = record.view::<PredicateDefinition>() else {
@@ -122,7 +115,7 @@ fn is_taken_back(
 ) -> Result<bool, store::ReadError> {
     let authors = record.agents();
     let about = (record.id(), authors.as_slice());
-    let said = withdrawals(reader, about, standing, as_of)?;
+    let said = curation_withdrawals(reader, about, standing, as_of)?;
     Ok(!said.records.is_empty())
 }
 
@@ -132,14 +125,7 @@ pub(crate) fn definitions(
     standing: &AuthorStanding,
 ) -> Result<Vec<DefinedPredicate>, ReadError> {
     let all = (ALL_DEFINITIONS, ReferenceKind::Opaque);
-    let times = (Stamp::ZERO, Stamp::MAX);
-    let said = whole(said_by(
-        (reader, standing),
-        all,
-        &standing.curators,
-        times,
-        DEFINITIONS_MAX,
-    ))?;
+    let said = whole(curated((reader, standing), all, Stamp::MAX, usize::MAX))?;
     let mut newest = BTreeMap::<Predicate, (Rank, DefinedPredicate)>::new();
     for record in upheld(reader, said, standing, Stamp::MAX)? {
         let Some(definition) = record.view::<PredicateDefinition>() else {

@@ -1,7 +1,7 @@
 //! Finds the curators' rules for predicates in this node's copy of the global partition.
 
 use crate::read::curation::aliases::FollowedAliases;
-use crate::read::curation::curated::withdrawals;
+use crate::read::curation::curated::curation_withdrawals;
 use crate::read::curation::predicates::{Rank, rank};
 use crate::read::curation::signer_cache::{ParsedList, SignerCache};
 use crate::read::error::ContextError;
@@ -208,13 +208,13 @@ impl<'a> RuleView<'a> {
         let on_prefix = self.standing.on(prefix.as_slice());
         let standing = on_subject.unwrap_or(&on_prefix);
         let authors = rule.authors.as_slice();
-        if !on_prefix.has_curator::<AgentId>(authors)
-            || !standing.has_curator::<AgentId>(authors)
+        if !on_prefix.has_curator::<AgentId>(authors, signed.received_at)
+            || !standing.has_curator::<AgentId>(authors, signed.received_at)
             || (standing.admission.bar(authors, signed.received_at)).is_some()
         {
             return Ok(false);
         }
-        let withdrawn = withdrawals(self.reader, (*id, authors), standing, self.as_of)?;
+        let withdrawn = curation_withdrawals(self.reader, (*id, authors), standing, self.as_of)?;
         match withdrawn.damaged.first() {
             Some(position) => Err(ContextError::Damaged(position.to_string())),
             None => Ok(withdrawn.records.is_empty()),
@@ -224,7 +224,8 @@ impl<'a> RuleView<'a> {
 
 impl ParsedList for CuratorRules {
     const LIST: ReferenceAnchor = ALL_RULES;
-    const RECORDS_MAX: usize = 100_000;
+    /// A rule stays in force however many others follow it.
+    const RECORDS_MAX: usize = usize::MAX;
 
     fn parse(records: &[StoredRecord]) -> Self {
         let mut all = Self::default();

@@ -11,7 +11,7 @@ use ::cluster::replication::read::cover;
 use api::database::ReadError;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use model::lens::AuthorStanding;
+use model::lens::{AuthorStanding, DECISION_META_KEY};
 use model::record::Subject;
 use model::{Home, RecordId, Stamp};
 use node_transport::rpc::CallError;
@@ -183,7 +183,15 @@ fn is_retracted(
     };
     let subject = Subject::new(claim.assertion()?.body.subject.as_str()).ok()?;
     let standing = standing.on(&[subject.as_str()]);
-    let counts = |record: &StoredRecord| is_under(record, &subject, &standing);
+    // A retired curator cannot retract the decisions that she made in office.
+    let mut meta = claim.assertion()?.body.meta.pairs();
+    let is_decision = meta.any(|(name, _)| name == DECISION_META_KEY)
+        && standing.has_curator::<model::AgentId>(&claim.agents(), claim.stamp());
+    let counts = |record: &StoredRecord| {
+        is_under(record, &subject, &standing)
+            && !(is_decision
+                && standing.has_left::<model::AgentId>(&record.agents(), record.stamp()))
+    };
     let said = retractions((reader, &standing), (*id, &claim.agents()), as_of, &counts);
     Some(!said.ok()?.records.is_empty())
 }

@@ -229,10 +229,15 @@ fn show_one(
     claim_context.add_gold_and_learning(&mut context, &found.question)?;
     if context.standing.curators != teachers.curators {
         let gold = &mut context.gold;
-        gold.retain(|gold| teachers.has_curator::<AgentId>(gold.standard.authors.as_slice()));
-        (context.rule).take_if(|it| !teachers.has_curator::<AgentId>(it.rule.authors.as_slice()));
+        gold.retain(|gold| {
+            teachers.has_curator::<AgentId>(gold.standard.authors.as_slice(), gold.received_at)
+        });
+        // The rule is in force, so it was signed in time.
+        (context.rule).take_if(|it| {
+            !teachers.has_curator::<AgentId>(it.rule.authors.as_slice(), Stamp::ZERO)
+        });
         for claim in &claims {
-            if !teachers.has_curator(claim.authors) {
+            if !teachers.has_curator(claim.authors, claim.received_at) {
                 context.decisions.remove(&claim.id);
             }
         }

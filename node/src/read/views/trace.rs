@@ -3,7 +3,7 @@
 //!
 //! No lens is applied: a trace only marks which judgements are in force.
 
-use crate::read::curation::curated::{said_by, upheld, whole, withdrawals};
+use crate::read::curation::curated::{curation_withdrawals, said_by, upheld, whole, withdrawals};
 use crate::read::error::to_client_error;
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::lookup::find_record;
@@ -12,9 +12,11 @@ use api::database::{
     GoldPage, HiddenAncestors, JudgingRecord, NamedEvidence, QueryPlan, ReadError, RecordError,
     RecordTrace, StoredEnvelope,
 };
-use model::lens::{AuthorStanding, Rule};
+use model::lens::{AuthorStanding, DECISION_META_KEY, Rule};
 use model::record::{Retraction, Subject};
-use model::{AgentId, Assertion, Home, Question, RecordBody, RecordId, Stamp};
+use model::{
+    AgentId, Assertion, CuratorSet, Home, Question, RecordBody, RecordId, RecordKind, Stamp,
+};
 use proto::VoteForm;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -79,16 +81,20 @@ pub(crate) async fn trace(
         .map(stored)
         .collect::<Result<_, _>>()?;
     let authors = record.envelope.body().authors().as_slice();
+    let is_timely = |it: &StoredRecord| !outlasts(&record, it, &standing);
     let retractions = about.iter().filter(|record| is_retraction_of(record, id));
     let retractions = retractions
         .map(|retraction| {
             let signers = retraction.agents();
             let undoes = |other: &StoredRecord| {
                 is_retraction_of(other, retraction.id())
-                    && standing.may_undo(&other.agents(), &signers, authors)
+                    && standing.may_undo(&other.agents(), other.stamp(), &signers, authors)
+                    && is_timely(other)
                     && is_admitted(other, &standing)
             };
-            let counts = judges(retraction, authors, &standing) && !about.iter().any(undoes);
+            let counts = judges(retraction, authors, &standing)
+                && is_timely(retraction)
+                && !about.iter().any(undoes);
             judged(retraction, counts)
         })
         .collect::<Result<_, _>>()?;
@@ -133,7 +139,12 @@ async fn undoing(
     let signers = retraction.authors.as_slice();
     let said = about.iter().filter(|record| is_retraction_of(record, id));
     let said = said.map(|record| {
-        let may = standing.may_undo(&record.agents(), signers, claim.authors.as_slice());
+        let may = standing.may_undo(
+            &record.agents(),
+            record.stamp(),
+            signers,
+            claim.authors.as_slice(),
+        ) && !outlasts(&target, record, standing);
         judged(record, may && is_admitted(record, standing))
     });
     Ok(said.collect::<Result<_, _>>()?)
@@ -230,7 +241,7 @@ pub(crate) async fn gold_standards(
         for record in said {
             let gold = stored(&record)?;
             let standing = standing.on(&subjects(gold.envelope.body()));
-            if standing.has_curator::<AgentId>(&record.agents())
+            if standing.has_curator::<AgentId>(&record.agents(), record.stamp())
                 && !upheld(reader, vec![record], &standing, Stamp::MAX)?.is_empty()
             {
                 gold_standards.push(gold);
@@ -261,7 +272,7 @@ async fn evidence_of(
             .as_ref()
             .map(|record| record.envelope.body().authors().as_slice())
             .unwrap_or_default();
-        let judgements = judgements(reader, id, relation, authors, &standing)?;
+        let judgements = judgements(reader, id, relation, JudgedWork::By(authors), &standing)?;
         Ok(Some(NamedEvidence {
             id,
             record,
@@ -277,13 +288,26 @@ async fn global(
     id: RecordId,
     record: &StoredEnvelope,
     relation: ReferenceKind,
-    standing: Arc<AuthorStanding>,
+    mut standing: Arc<AuthorStanding>,
 ) -> Result<Vec<JudgingRecord>, ReadError> {
     let authors = record.envelope.body().authors().as_slice().to_vec();
-    let read = gatherer
-        .node
-        .store
-        .read(move |reader| judgements(reader, id, relation, &authors, &standing));
+    let is_curation = is_curation(record.envelope.body());
+    // A rule or a definition names no subject, so the standing is not narrowed to the prefixes of
+    // an author who has retired from them.
+    for author in authors.iter().filter(|_| is_curation) {
+        let terms = standing.prefix_curators.get(author);
+        let end = terms.and_then(|terms| terms.values().max().copied());
+        if end < Some(CuratorSet::IN_OFFICE) && end > standing.curators.term_end(author) {
+            Arc::make_mut(&mut standing).curators.set_term(*author, end);
+        }
+    }
+    let read = gatherer.node.store.read(move |reader| {
+        let work = match is_curation {
+            true => JudgedWork::CuratedBy(&authors),
+            false => JudgedWork::By(&authors),
+        };
+        judgements(reader, id, relation, work, &standing)
+    });
     read.await.or(Err(ReadError::Fault))?
 }
 
@@ -293,13 +317,40 @@ fn subjects(body: &RecordBody) -> Vec<&str> {
     subjects.map(Subject::as_str).collect()
 }
 
+/// The authors of a global record, and whether it counts only as a curator's.
+#[derive(Clone, Copy)]
+enum JudgedWork<'a> {
+    By(&'a [AgentId]),
+    CuratedBy(&'a [AgentId]),
+}
+
+/// Whether a global record counts only if a curator signed it.
+fn is_curation(body: &RecordBody) -> bool {
+    let is_edition = body.kind_word() == Some(RecordKind::Edition.as_str());
+    let is_for_curators = matches!(
+        body,
+        RecordBody::Alias(_) | RecordBody::GoldStandard(_) | RecordBody::Opaque(_)
+    );
+    is_for_curators && !is_edition
+}
+
+/// Whether `claim` is a decision, and `judgement` was signed by a curator who had retired.
+fn outlasts(claim: &StoredEnvelope, judgement: &StoredRecord, standing: &AuthorStanding) -> bool {
+    let is_decision = claim.envelope.body().assertion().is_some_and(|it| {
+        it.meta.get(DECISION_META_KEY).is_some()
+            && standing.has_curator::<AgentId>(it.authors.as_slice(), claim.received_at)
+    });
+    is_decision && standing.has_left::<AgentId>(&judgement.agents(), judgement.stamp())
+}
+
 fn judgements(
     reader: &StoreReader,
     id: RecordId,
     relation: ReferenceKind,
-    authors: &[AgentId],
+    work: JudgedWork<'_>,
     standing: &AuthorStanding,
 ) -> Result<Vec<JudgingRecord>, ReadError> {
+    let (JudgedWork::By(authors) | JudgedWork::CuratedBy(authors)) = work;
     let to = ReferenceAnchor::from(&id);
     let always = (Stamp::ZERO, Stamp::MAX);
     let counting = standing.curators.iter().chain(authors);
@@ -326,7 +377,11 @@ fn judgements(
     // A retraction may itself have been retracted.
     let standing_still: Option<BTreeSet<_>> = match relation {
         ReferenceKind::Retraction => {
-            let counting = withdrawals(reader, (id, authors), standing, Stamp::MAX);
+            let read = match work {
+                JudgedWork::By(_) => withdrawals,
+                JudgedWork::CuratedBy(_) => curation_withdrawals,
+            };
+            let counting = read(reader, (id, authors), standing, Stamp::MAX);
             let counting = counting.map_err(|error| to_client_error(&error))?;
             Some(counting.records.iter().map(StoredRecord::id).collect())
         }
@@ -369,7 +424,7 @@ fn is_admitted(record: &StoredRecord, standing: &AuthorStanding) -> bool {
 /// Whether the signers of `record` are admitted, and authorised to judge (for example, retract) a
 /// record signed by `authors`.
 fn judges(record: &StoredRecord, authors: &[AgentId], standing: &AuthorStanding) -> bool {
-    standing.may_judge(&record.agents(), authors) && is_admitted(record, standing)
+    standing.may_judge(&record.agents(), record.stamp(), authors) && is_admitted(record, standing)
 }
 
 fn judged(record: &StoredRecord, counts: bool) -> Result<JudgingRecord, ReadError> {

@@ -6,8 +6,10 @@ use api_types::admin::{
     AcceptedLoss, AckChange, ChangeReceipt, CurrentAuthorities, DatedRuling, MembershipChange,
     NodeView, OperatorRuling, StopAdvice,
 };
-use model::lens::Lens;
+use model::Stamp;
+use model::lens::{AuthorStanding, Lens};
 use std::num::NonZeroU8;
+use std::sync::Arc;
 
 #[deny(clippy::missing_trait_methods)]
 impl DatabaseControl for SharedDatabase {
@@ -40,6 +42,10 @@ impl DatabaseControl for SharedDatabase {
 
     fn authorities(&self) -> CurrentAuthorities {
         self.0.services.consensus.authorities()
+    }
+
+    fn standing(&self) -> Arc<AuthorStanding> {
+        self.0.services.node.standing(Stamp::MAX)
     }
 
     fn rule(&self, ruling: OperatorRuling) -> DatabaseFuture<'_, Result<DatedRuling, ChangeError>> {

@@ -9,7 +9,7 @@ use crate::consensus::log_folder::{FOLDER, last_decided};
 use crate::erasure;
 use ::cluster::control::{
     ClusterMember, ClusterSettings, CommandOutcome, ControlCommand, ControlState, ENTRIES_SINCE,
-    VersionRange,
+    LIFELONG_SINCE, TimedRuling, VersionRange,
 };
 use ::cluster::{NodeId, NodeKey};
 use model::ErasedRecord;
@@ -101,10 +101,19 @@ fn commands(
         replication_factor: cluster.map_or(NonZeroU8::MIN, |cluster| cluster.replication_factor),
     };
     let mut found = ControlCommand::found([(key.node(), member)].into(), settings)?;
+    // The founding takes the rulings up to the one that activates version 4. They fit in a command,
+    // since earlier formats limit their number.
+    let all = &inherited.rulings;
+    let activation = (all.iter()).position(|it| it.ruling.since() >= LIFELONG_SINCE);
+    let mut rest = all.iter();
     if let ControlCommand::Found { rulings, .. } = &mut found {
-        rulings.clone_from(&inherited.rulings);
+        let first = activation.map_or(all.len(), |place| place + 1);
+        rulings.extend(rest.by_ref().take(first).cloned());
     }
     let mut commands = vec![found];
+    while rest.len() > 0 {
+        commands.push(ControlCommand::Inherit(TimedRuling::next_batch(&mut rest)));
+    }
     // Rulings of a later version than 2 activate it by the founding itself.
     let needed = inherited.rulings.iter().map(|it| it.ruling.since());
     let needed = needed.chain((!inherited.entries.is_empty()).then_some(ENTRIES_SINCE));
@@ -137,11 +146,12 @@ impl RaftPeers for NoPeers {
 }
 
 #[test]
-fn entries_of_any_kind_are_inherited_also_when_they_fill_the_control_plane() {
-    use ::cluster::control::{ENTRIES_BYTES_MAX, TYPED_SINCE, TimedRuling};
+fn entries_and_rulings_are_inherited_also_when_they_fill_the_control_plane() {
+    use ::cluster::control::{AuthorityRuling, ENTRIES_BYTES_MAX, TYPED_SINCE};
     let founded = |inherited: &ControlCopy| {
         let mut state = ControlState::default();
         for command in commands(NodeKey([1; 32]), VersionRange::SHIPPED, inherited).unwrap() {
+            assert!(command.encode().len() <= node_raft::COMMAND_BYTES_MAX);
             assert!(!matches!(state.apply(&command), CommandOutcome::Refused(_)));
         }
         state
@@ -155,4 +165,20 @@ fn entries_of_any_kind_are_inherited_also_when_they_fill_the_control_plane() {
     assert_eq!(names.map(|name| state.entry(name)), [Some(&value[..]); 2]);
     inherited.rulings = TimedRuling::founded(TYPED_SINCE, model::lens::LensVersion::V6);
     assert_eq!(founded(&inherited).active_version(), Some(TYPED_SINCE));
+
+    inherited.rulings = TimedRuling::founded(LIFELONG_SINCE, model::lens::LensVersion::V7);
+    inherited
+        .rulings
+        .extend((10..30_000).map(|time| TimedRuling {
+            at: model::Stamp::from_bits(time),
+            ruling: AuthorityRuling::Admit(model::AgentId([7; 32])),
+        }));
+    let state = founded(&inherited);
+    assert_eq!(state.active_version(), Some(LIFELONG_SINCE));
+    assert!(
+        state
+            .rulings(model::Stamp::MAX)
+            .iter()
+            .eq(&inherited.rulings)
+    );
 }

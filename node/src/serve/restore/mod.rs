@@ -163,9 +163,10 @@ fn restore_if(
 
     progress("founding the cluster");
     let mut control = chosen.control;
-    control
-        .rulings
-        .retain(|ruled| order.until.is_none_or(|until| ruled.at <= until));
+    // Enrolments belong with the access keys, which are not set back to the restore point.
+    control.rulings.retain(|ruled| {
+        ruled.ruling.is_bookkeeping() || order.until.is_none_or(|until| ruled.at <= until)
+    });
     let founded = founding::found(&world, &folder, key, &control);
     runtime
         .block_on(founded)

@@ -475,7 +475,7 @@ mod tests {
                     protocol_max: 9,
                     ..header
                 },
-                CallRefusal::WrongProtocol(1, 3),
+                CallRefusal::WrongProtocol(1, 4),
             ),
             (neighbour.header(Some(B)), CallRefusal::WrongCluster(HERE.0)),
             (fresh(A).header(Some(B)), CallRefusal::WrongCluster(HERE.0)),

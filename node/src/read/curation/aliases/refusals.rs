@@ -3,7 +3,7 @@
 //!
 //! No answer depends on refusals, so they are read only for listing, and are not cached.
 
-use crate::read::curation::curated::{said_by, whole, withdrawals};
+use crate::read::curation::curated::{curation_withdrawals, said_by, whole};
 use api::database::{AliasPlan, AliasedNames, CountingAlias, ReadError};
 use model::lens::AuthorStanding;
 use model::record::{DistinctPredicates, DistinctSubjects, OpaqueKind as _};
@@ -12,8 +12,6 @@ use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::StoreReader;
 use storage::stored::StoredRecord;
 
-/// Maximum number of alias refusals, counted separately for subjects and predicates.
-const REFUSALS_MAX: usize = 250_000;
 pub(crate) const DISTINCT_SUBJECTS: ReferenceAnchor =
     ReferenceAnchor::list(DistinctSubjects::LIST.unwrap());
 const DISTINCT_PREDICATES: ReferenceAnchor =
@@ -32,12 +30,8 @@ pub(crate) fn refused_aliases(
             (list, ReferenceKind::Opaque),
             standing.all_curators(),
             (Stamp::ZERO, Stamp::MAX),
-            REFUSALS_MAX + 1,
+            usize::MAX,
         ))?;
-        if records.len() > REFUSALS_MAX {
-            let what = format!("curators have refused more than {REFUSALS_MAX} aliases");
-            return Err(ReadError::NotReady { what });
-        }
         said.extend(records.into_iter().filter(|it| Some(it.id()) > plan.after));
     }
     said.sort_by_key(StoredRecord::id);
@@ -54,8 +48,14 @@ pub(crate) fn refused_aliases(
             AliasedNames::Predicates(..) => standing.on(&[]),
         };
         let (id, authors) = (record.id(), record.agents());
-        if standing.has_curator::<AgentId>(&authors)
-            && whole(withdrawals(reader, (id, &authors), &standing, Stamp::MAX))?.is_empty()
+        if standing.has_curator::<AgentId>(&authors, record.stamp())
+            && whole(curation_withdrawals(
+                reader,
+                (id, &authors),
+                &standing,
+                Stamp::MAX,
+            ))?
+            .is_empty()
         {
             page.push(CountingAlias { id, names });
         }

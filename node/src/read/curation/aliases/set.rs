@@ -3,7 +3,7 @@
 //! The result is cached until a curator's alias or opaque record arrives, or a retraction of one.
 
 use crate::read::curation::aliases::graph::{AliasReach, NameGraph};
-use crate::read::curation::curated::{said_by, upheld, whole, withdrawals};
+use crate::read::curation::curated::{curated, curation_withdrawals, upheld, whole};
 use crate::read::error::to_client_error;
 use api::database::{AliasedNames, ReadError};
 use api_types::ALIASES_MAX;
@@ -11,7 +11,8 @@ use host::lock;
 use model::lens::AuthorStanding;
 use model::record::{OpaqueKind as _, Predicate, PredicateAlias, Subject};
 use model::{AgentId, RecordId, Stamp, SubjectPrefix};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use storage::log::ArchiveKind;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
@@ -46,7 +47,11 @@ struct KeptAliasSet {
 
 /// A cache of the most recently used alias sets.
 #[derive(Debug, Default)]
-pub(crate) struct AliasCache(Mutex<KeptAliases>);
+pub(crate) struct AliasCache {
+    kept: Mutex<KeptAliases>,
+    /// The number of aliases in the present set, when that was last loaded.
+    in_force: Arc<AtomicUsize>,
+}
 
 #[derive(Debug, Default)]
 struct KeptAliases {
@@ -68,7 +73,7 @@ impl AliasCache {
         if has_none(reader, &standing).map_err(|error| to_client_error(&error))? {
             return Ok(Arc::default());
         }
-        let mut kept = lock(&self.0);
+        let mut kept = lock(&self.kept);
         kept.catch_up(reader)
             .map_err(|error| to_client_error(&error))?;
         let holds = |it: &KeptAliasSet| {
@@ -78,7 +83,7 @@ impl AliasCache {
         let used = match place.and_then(|place| kept.sets.remove(place)) {
             Some(known) => known,
             None => KeptAliasSet {
-                set: Arc::new(kept.make_set(reader, &standing, as_of)?),
+                set: Arc::new(self.load(&kept, reader, &standing, as_of)?),
                 until: if as_of < kept.settled_at {
                     as_of
                 } else {
@@ -91,6 +96,30 @@ impl AliasCache {
         kept.sets.push_front(used);
         kept.sets.truncate(SETS_KEPT_MAX);
         Ok(set)
+    }
+
+    /// The number of aliases in force when a query last followed them, for metrics.
+    pub(crate) fn in_force(&self) -> Arc<AtomicUsize> {
+        Arc::clone(&self.in_force)
+    }
+
+    /// Builds a set that is not cached, and notes its size if it is the present one.
+    fn load(
+        &self,
+        kept: &KeptAliases,
+        reader: &StoreReader,
+        standing: &Arc<AuthorStanding>,
+        as_of: Stamp,
+    ) -> Result<AliasSet, ReadError> {
+        let made = kept.make_set(reader, standing, as_of);
+        let size = match &made {
+            Ok(set) => Some(set.by_id.len()),
+            Err(error) => (*error == too_many()).then_some(ALIASES_MAX),
+        };
+        if let Some(size) = size.filter(|_| as_of >= kept.settled_at) {
+            self.in_force.store(size, Ordering::Relaxed);
+        }
+        made
     }
 }
 
@@ -231,16 +260,12 @@ impl AliasSet {
         (reader, standing): (&StoreReader, &AuthorStanding),
         as_of: Stamp,
     ) -> Result<(), ReadError> {
-        let said = whole(said_by(
-            (reader, standing),
-            (PREDICATE_ALIASES, ReferenceKind::Opaque),
-            &standing.curators,
-            (Stamp::ZERO, as_of),
-            ALIASES_MAX + 1,
-        ))?;
-        within_limit(said.len())?;
+        let all = (PREDICATE_ALIASES, ReferenceKind::Opaque);
+        let said = whole(curated((reader, standing), all, as_of, usize::MAX))?;
+        let in_force = upheld(reader, said, standing, as_of)?;
+        within_limit(in_force.len())?;
         let mut graph = NameGraph::default();
-        for record in upheld(reader, said, standing, as_of)? {
+        for record in in_force {
             if let Some(PredicateAlias { from, to, .. }) = record.view() {
                 graph.link(record.id(), &from, &to, &AliasReach::EVERYWHERE);
                 let names = AliasedNames::Predicates(from, to);
@@ -267,19 +292,26 @@ fn reach_of(
 ) -> Result<AliasReach, ReadError> {
     let authors = alias.agents();
     let counts = |standing: &AuthorStanding| {
-        let is_stated = standing.has_curator::<AgentId>(&authors)
+        let is_stated = standing.has_curator::<AgentId>(&authors, alias.stamp())
             && standing.admission.bar(&authors, alias.stamp()).is_none();
-        let withdrawn = || whole(withdrawals(reader, (alias.id(), &authors), standing, as_of));
+        let withdrawn = || {
+            whole(curation_withdrawals(
+                reader,
+                (alias.id(), &authors),
+                standing,
+                as_of,
+            ))
+        };
         Ok::<_, ReadError>(is_stated && withdrawn()?.is_empty())
     };
     let [from, to] = names.map(Subject::as_str);
-    let covers_both = |prefixes: &&BTreeSet<SubjectPrefix>| {
-        let covers = |name| prefixes.iter().any(|prefix| prefix.covers(name));
+    let covers_both = |terms: &&BTreeMap<SubjectPrefix, Stamp>| {
+        let covers = |name| terms.keys().any(|prefix| prefix.covers(name));
         covers(from) && covers(to)
     };
     let mut under = BTreeMap::new();
     let concerned = standing.prefix_curators.values().filter(covers_both);
-    for prefix in concerned.flatten() {
+    for prefix in concerned.flat_map(BTreeMap::keys) {
         let standing = standing.on(&[from, to, prefix.as_str()]);
         under.insert(prefix.clone(), counts(&standing)?);
     }
@@ -340,12 +372,16 @@ fn subjects_of(alias: &StoredRecord) -> Option<(Subject, Subject)> {
 }
 
 fn within_limit(aliases: usize) -> Result<(), ReadError> {
-    if aliases <= ALIASES_MAX {
-        return Ok(());
+    match aliases <= ALIASES_MAX {
+        true => Ok(()),
+        false => Err(too_many()),
     }
+}
+
+fn too_many() -> ReadError {
     let what = format!(
         "curators have stated more than {ALIASES_MAX} aliases; retract some, or ask without \
          following aliases"
     );
-    Err(ReadError::NotReady { what })
+    ReadError::NotReady { what }
 }

@@ -48,12 +48,7 @@ pub(crate) async fn history(
         };
         let as_of = gathered.page.as_of;
         walk.page.as_of = walk.page.as_of.max(as_of);
-        let ruled_at = gatherer
-            .node
-            .control_state()
-            .rulings(as_of)
-            .last()
-            .map(|last| last.at);
+        let ruled_at = gatherer.node.control_state().answers_ruled_at(as_of);
         let span = HistorySpan {
             question: question.clone(),
             plan: plan.clone(),

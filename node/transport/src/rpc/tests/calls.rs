@@ -32,7 +32,14 @@ async fn every_call_arrives_and_is_answered() {
         assert_eq!(peers.raft(to, raft, SOON).await.unwrap().payload, payload);
         assert_eq!(
             peers
-                .table(to, TableRequest { newer_than: 4 }, SOON)
+                .table(
+                    to,
+                    TableRequest {
+                        newer_than: 4,
+                        known_rulings: 0
+                    },
+                    SOON
+                )
                 .await
                 .unwrap()
                 .epoch,
