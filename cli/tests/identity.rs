@@ -116,9 +116,14 @@ impl ForeignCaller {
             .runtime
             .block_on(self.peers.report(self.called, SOON))
             .unwrap_err();
-        let table = self
-            .peers
-            .table(self.called, TableRequest { newer_than: 0 }, SOON);
+        let table = self.peers.table(
+            self.called,
+            TableRequest {
+                newer_than: 0,
+                known_rulings: 0,
+            },
+            SOON,
+        );
         [report, self.runtime.block_on(table).unwrap_err()]
     }
 }

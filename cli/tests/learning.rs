@@ -275,7 +275,8 @@ fn a_run_counts_only_while_all_its_parts_are_there() {
         data: data.to_vec(),
     });
     let parts: Vec<_> = parts.map(|part| sign(1, part)).collect();
-    first.done(&["curator", "remove", &run.authors.as_slice()[0].to_string()]);
+    let learner = run.authors.as_slice()[0].to_string();
+    first.done(&["curator", "remove", &learner, "--withdraw"]);
     first.done(&["curator", "add", &agent(1).to_string()]);
     let run = LearnedRun {
         authors,

@@ -202,7 +202,7 @@ fn a_curator_changes_the_answers_under_its_prefixes_and_a_key_those_under_its_ow
             .contains("office")
     );
 
-    node.done("root", &format!("curator remove {curator}"));
+    node.done("root", &format!("curator remove {curator} --withdraw"));
     assert!(!node.done("root", "curator list").contains(&curator));
     assert_eq!(node.answers(ADA)[0]["answers"][0], plain[0]["answers"][0]);
 }

@@ -1,4 +1,4 @@
-//! A cluster is upgraded and activates format version 3. Its settings, curators, quarantines and
+//! A cluster is upgraded and activates a format version. Its settings, curators, quarantines and
 //! dates before 1970 keep their meaning, and answers as of earlier times stay byte-identical.
 //!
 //! A client writes throughout without retries, skipping the restarting node as a load balancer
@@ -63,6 +63,64 @@ fn a_released_cluster_means_the_same_after_it_activates_version_3_under_writes()
         cluster.install(0, program());
         cluster.run(0);
         until("the cluster is whole again", || cluster.whole());
+        cluster.stop();
+    }
+}
+
+#[test]
+#[ignore = "needs earlier releases"]
+fn a_released_cluster_means_the_same_after_it_activates_version_4_under_writes() {
+    let speaks_3 = |release: &Path| {
+        let version = Command::new(release).arg("--version").output().unwrap();
+        String::from_utf8_lossy(&version.stdout).contains("formats 1 to 3")
+    };
+    for release in released().iter().filter(|release| speaks_3(release)) {
+        let mut cluster = ProcessCluster::prepare(NODES);
+        for node in 0..NODES {
+            cluster.install(node, release);
+            cluster.run(node);
+        }
+        until("the released nodes are one cluster", || cluster.whole());
+        run(&cluster, release, "identity add --name cora");
+        run(&cluster, release, "agent curator add cora --prefix town://");
+        import_years(&cluster, release, "Aldmere");
+        quarantine_a_rumour(&cluster, release, "Aldmere");
+        let past = stable_time(&cluster);
+        let answers = results(&cluster, 0, past);
+        let meant = meaning(&cluster, 0);
+        let table = run(&cluster, release, "show table --prefix town://");
+        let cora = meant["authorities"]["curators"][0]["agent_id"].as_str();
+        let retire = ["agent", "curator", "remove", cora.unwrap()];
+
+        let written = write_during(&mut cluster, |cluster, away| {
+            for node in 0..NODES {
+                replace(cluster, node, program().to_str().unwrap(), away);
+                let said = cluster.refused(node, &retire);
+                assert!(said.contains("`stemedb node activate 4`"), "{said}");
+            }
+            // Nothing new has been written, so a node can still go back.
+            replace(cluster, 0, release.to_str().unwrap(), away);
+            let said = cluster.refused(1, &["node", "activate", "4"]);
+            assert!(said.contains("speaks 1 to 3"), "{said}");
+            replace(cluster, 0, program().to_str().unwrap(), away);
+            until("version 4 is activated", || {
+                let done = cluster.command(2, &["node", "activate", "4"]);
+                (done.status.success().then_some(())).ok_or(format!("{done:?}"))
+            });
+            until_all_go_by(cluster, 4);
+        });
+        for record in &written {
+            fetch(&cluster, &record.id().to_string());
+        }
+        for node in 0..NODES {
+            assert_eq!(meaning(&cluster, node), meant, "at node {node}");
+        }
+        cluster.done(1, &retire);
+        stable_time(&cluster);
+        assert_eq!(run(&cluster, release, "show table --prefix town://"), table);
+        for node in 0..NODES {
+            assert_eq!(results(&cluster, node, past), answers, "at node {node}");
+        }
         cluster.stop();
     }
 }
@@ -165,7 +223,7 @@ fn check_both_spellings(cluster: &ProcessCluster, former: &Path, rumour: &str) {
     }
     stable_time(cluster);
     assert!(exclusion(cluster, 1, "Aldmere").is_null() && exclusion(cluster, 1, "Cray").is_null());
-    run(cluster, &present, "agent curator remove cora");
+    run(cluster, &present, "agent curator remove cora --withdraw");
     run(
         cluster,
         &present,

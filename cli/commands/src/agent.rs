@@ -4,6 +4,7 @@
 //! An agent is named by its id, by a file with its key, or by the name of its key in the key
 //! folder.
 
+use crate::withdrawal::CuratedWork;
 use api_types::admin::{CurrentAuthorities, DatedRuling};
 use api_types::request::{RulingKind, RulingRequest};
 use comfy_table::ColumnConstraint;
@@ -16,7 +17,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use stemedb_client::NodeClient;
 use stemedb_client::typed::{post, understood};
-use terminal::console::{CommandConsole, TextTone};
+use terminal::console::{CommandConsole, TextTone, warn};
 use terminal::failure::CommandFailure;
 use terminal::text::harmless;
 use terminal::time_flags;
@@ -28,9 +29,12 @@ pub(crate) const AUTHORITIES: &str = "/v1/admin/authorities";
 pub enum CuratorCommand {
     /// Makes an agent a curator, of all subjects or of some, from now on
     Add(CuratorAppointment),
-    /// Ends an agent's role as curator; its earlier actions keep their effect as of their time
-    Remove(AgentArgument),
-    /// Lists the curators
+    /// Ends an agent's role as curator; its work so far goes on counting
+    ///
+    /// Its aliases, rules, decisions and retractions stay until another curator undoes them. What
+    /// it signs from now on counts like any other agent's records.
+    Remove(CuratorRemoval),
+    /// Lists the curators, and the retired ones whose work counts
     List(HistoryArguments),
 }
 
@@ -104,6 +108,27 @@ pub struct CuratorAppointment {
     pub prefixes: Vec<String>,
 }
 
+/// Arguments of `agent curator remove`: the curator, and what becomes of its work.
+#[derive(Clone, Debug, clap::Args)]
+pub struct CuratorRemoval {
+    /// The curator to remove.
+    #[command(flatten)]
+    pub agent: AgentArgument,
+    /// Also withdraws all its work, even if it was removed before, and says how much stops
+    /// counting; answers as of an earlier time do not change
+    #[arg(long)]
+    pub withdraw: bool,
+    /// Keeps only the work that nodes accepted by this time, like 2027-01-15T12:00:00Z
+    /// [default: now]
+    #[arg(
+        long,
+        value_name = "TIME",
+        value_parser = time_flags::for_stamp_parameter,
+        conflicts_with = "withdraw"
+    )]
+    pub since: Option<String>,
+}
+
 /// Arguments of `agent tier set`: the agent and the tier to grant.
 #[derive(Clone, Debug, clap::Args)]
 pub struct TierGrant {
@@ -125,7 +150,8 @@ pub struct HistoryArguments {
 }
 
 impl CuratorCommand {
-    /// Appoints, dismisses or lists curators, through the admin listener of any node.
+    /// Appoints, removes or lists curators, through the admin listener of any node. `reader`
+    /// connects to the client listener, to count withdrawn work.
     ///
     /// # Errors
     ///
@@ -134,11 +160,12 @@ impl CuratorCommand {
     pub fn run(
         &self,
         admin: &NodeClient,
+        reader: &dyn Fn() -> Result<NodeClient, CommandFailure>,
         keys: &Path,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let keys = KeyFolder::new(keys, true);
-        let (request, is) = match self {
+        match self {
             Self::Add(CuratorAppointment { agent, prefixes }) => {
                 let mut request = agent.ruling(RulingKind::Appoint, &keys)?;
                 let mut is = "is a curator".to_owned();
@@ -147,18 +174,23 @@ impl CuratorCommand {
                     is = format!("{is} of {}", harmless(&prefixes.join(", ")));
                     request.prefixes = Some(prefixes);
                 }
-                (request, is)
+                rule(admin, &request, &is, console)
             }
-            Self::Remove(agent) => (
-                agent.ruling(RulingKind::Dismiss, &keys)?,
-                "is not a curator".to_owned(),
-            ),
+            Self::Remove(removal) if removal.withdraw => {
+                let request = removal.agent.ruling(RulingKind::Dismiss, &keys)?;
+                withdraw(admin, reader, &request, console)
+            }
+            Self::Remove(CuratorRemoval { agent, since, .. }) => {
+                let mut request = agent.ruling(RulingKind::Retire, &keys)?;
+                request.since.clone_from(since);
+                retire(admin, &request, console)
+            }
             Self::List(shown) => {
-                let rulings = ShownRulings(&["appoint", "dismiss"], |all| all.curators);
-                return shown.list(admin, &rulings, &keys, console);
+                let present = |all: CurrentAuthorities| [all.curators, all.retired].concat();
+                let rulings = ShownRulings(&["appoint", "retire", "dismiss"], present);
+                shown.list(admin, &rulings, &keys, console)
             }
-        };
-        rule(admin, &request, &is, console)
+        }
     }
 }
 
@@ -280,9 +312,69 @@ fn rule(
     if console.is_json {
         return Ok(console.json(&answer)?);
     }
-    let since = start(&understood(answer)?).map(moment);
+    Ok(console.line(status(request, is, &understood(answer)?))?)
+}
+
+/// Retires a curator, and says that its work stays.
+fn retire(
+    admin: &NodeClient,
+    request: &RulingRequest,
+    console: &mut CommandConsole<'_>,
+) -> Result<(), CommandFailure> {
+    let answer = post(admin, AUTHORITIES, request).inspect_err(|error| {
+        if error.to_string().contains("node activate") {
+            console.note("to remove the curator together with its work, add --withdraw");
+        }
+    })?;
+    if console.is_json {
+        return Ok(console.json(&answer)?);
+    }
+    let ruled: DatedRuling = understood(answer)?;
+    console.line(status(request, "is not a curator", &ruled))?;
+    if ruled.retired_after.is_some() {
+        console.line("its work so far goes on counting; --withdraw ends that")?;
+    }
+    Ok(())
+}
+
+/// Dismisses a curator, and says how much stops counting. The curator is dismissed even if that
+/// cannot be counted, as with an access key that may not read.
+fn withdraw(
+    admin: &NodeClient,
+    reader: &dyn Fn() -> Result<NodeClient, CommandFailure>,
+    request: &RulingRequest,
+    console: &mut CommandConsole<'_>,
+) -> Result<(), CommandFailure> {
+    let before = reader().and_then(|client| Ok((CuratedWork::fetch(&client)?, client)));
+    let mut answer = post(admin, AUTHORITIES, request)?;
+    let ruled: DatedRuling = understood(answer.clone())?;
+    if !console.is_json {
+        console.line(status(request, "is not a curator", &ruled))?;
+    }
+    let ruled_at = ruled.since.and_then(|since| since.parse().ok());
+    let withdrawn = ruled_at.map(|at| before.and_then(|(work, client)| work.ended_by(&client, at)));
+    match (withdrawn, answer.as_object_mut()) {
+        (Some(Ok(withdrawn)), Some(fields)) if console.is_json => {
+            fields.insert("withdrawn".to_owned(), serde_json::json!(withdrawn));
+        }
+        (Some(Ok(withdrawn)), _) => console.line(withdrawn)?,
+        (Some(Err(why)), _) => warn(&format!(
+            "its aliases, rules, decisions and retractions no longer count, but their number is \
+             unknown: {why}"
+        )),
+        (None, _) => {}
+    }
+    if console.is_json {
+        console.json(&answer)?;
+    }
+    Ok(())
+}
+
+/// Says what the agent of a request now `is`, and since when.
+fn status(request: &RulingRequest, is: &str, ruled: &DatedRuling) -> String {
+    let since = start(ruled).map(moment);
     let since = since.map_or_else(String::new, |since| format!(" since {since}"));
-    Ok(console.line(format_args!("{} {is}{since}", request.agent_id))?)
+    format!("{} {is}{since}", request.agent_id)
 }
 
 /// The kinds of ruling that a list shows, and a function that selects the rulings now in force.
@@ -347,13 +439,18 @@ fn print(
 
 /// The time at which a ruling on an agent, such as a block or an appointment, takes effect.
 fn start(ruled: &DatedRuling) -> Option<&str> {
-    ruled.blocked_after.as_deref().or(ruled.since.as_deref())
+    let after = ruled
+        .blocked_after
+        .as_ref()
+        .or(ruled.retired_after.as_ref());
+    after.or(ruled.since.as_ref()).map(String::as_str)
 }
 
 /// Describes the status that a ruling gives its agent, such as "curator" or "blocked".
 fn effect(ruled: &DatedRuling) -> &str {
     match (ruled.ruling.as_str(), &ruled.tier) {
         ("appoint", _) => "curator",
+        ("retire", _) => "retired curator",
         ("dismiss", _) => "no curator",
         ("revoke", _) => "granted no tier",
         ("open_tiers", _) => "as they claim",

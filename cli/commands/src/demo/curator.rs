@@ -56,7 +56,7 @@ impl DemoStage<'_, '_> {
                 it.run(|| Ok(client.clone()), &keys, quiet)
             }
             (CliCommand::Agent(AgentRoleCommand::Curator(it)), Some(admin)) => {
-                it.run(admin, &keys, quiet)
+                it.run(admin, &|| Ok(client.clone()), &keys, quiet)
             }
             (CliCommand::Predicate(it), _) => it.run(&client, &keys, quiet),
             (CliCommand::Decide(it), _) => it.run(&client, &keys, quiet),

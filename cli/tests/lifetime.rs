@@ -1,0 +1,188 @@
+//! A cluster over the years: curators leave, and rulings and enrolled agents add up.
+
+use crate::support::cluster::{ProcessCluster, until};
+use crate::support::{NodeServer, client, get, key, program, without_load_notices};
+use model::AgentId;
+use serde_json::{Value, json};
+use std::process::Command;
+
+/// A node with a shop's and a rival's prices, on which the curator `ann` has worked.
+struct CuratedNode {
+    server: NodeServer,
+    folder: tempfile::TempDir,
+}
+
+impl CuratedNode {
+    /// `reach` is what follows `agent curator add ann`, and the rule's prefix.
+    fn start(reach: &str) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let server = NodeServer::start(&folder.path().join("data"), &[]);
+        let node = Self { server, folder };
+        node.run("identity add --name ann");
+        node.run("identity add --name bob --out keys/bob.key");
+        node.run(&format!("agent curator add ann {reach}"));
+        for (source, date, rows) in [
+            ("Shop", "2025-01-01", "decided,10\nruled,20\njoined,30"),
+            (
+                "Rival",
+                "2025-02-01",
+                "decided,10\nruled,21\ntwin,30\nspam,666",
+            ),
+        ] {
+            let file = node.folder.path().join("p.csv");
+            std::fs::write(file, format!("sku,price\n{rows}\n")).unwrap();
+            node.run(&format!(
+                "import p.csv --subject p://{{sku}} --source {source} --date {date}"
+            ));
+        }
+        node
+    }
+
+    fn output(&self, words: &str) -> (bool, String) {
+        let output = Command::new(program())
+            .args(words.split_whitespace())
+            .current_dir(self.folder.path())
+            .env("STEMEDB_URL", &self.server.url)
+            .env("STEMEDB_ADMIN_URL", &self.server.admin_url)
+            .env("STEMEDB_KEY_DIR", "keys")
+            .output();
+        let output = output.map(without_load_notices).unwrap();
+        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        (output.status.success(), said)
+    }
+
+    #[track_caller]
+    fn run(&self, words: &str) -> String {
+        let (succeeded, said) = self.output(words);
+        assert!(succeeded, "{words}: {said}");
+        said
+    }
+
+    /// Runs a command that signs a record as `ann`, and returns the record's id.
+    #[track_caller]
+    fn sign(&self, words: &str) -> String {
+        let said = self.run(&format!("{words} --key ann --json"));
+        let (_, rest) = said.split_once("\"id\"").expect(&said);
+        rest.split('"').nth(1).unwrap().to_owned()
+    }
+
+    fn get(&self, path: &str) -> Value {
+        let (status, text) = get(&client(), &format!("{}{path}", self.server.url));
+        assert_eq!(status, 200, "{text}");
+        serde_json::from_str(&text).unwrap()
+    }
+
+    /// The winning price of each subject, like `ruled=20`.
+    fn prices(&self, terms: &str) -> String {
+        let page = self.get(&format!("/v1/query?prefix=p://&aliases=follow{terms}"));
+        let answers = page["result"]["answers"].as_array().unwrap().iter();
+        let prices = answers.filter_map(|answer| {
+            let price = answer["winner"]["object"]["value"].as_f64()?;
+            Some(format!("{}={price}", &answer["subject"].as_str()?[4..]))
+        });
+        Vec::from_iter(prices).join(" ")
+    }
+
+    fn winner_id(&self, sku: &str) -> String {
+        let page = self.get(&format!("/v1/query?subject=p://{sku}&predicate=price"));
+        let id = page["result"]["answers"][0]["winner"]["id"].as_str();
+        id.unwrap().to_owned()
+    }
+}
+
+#[test]
+fn a_curators_work_stays_when_she_leaves_until_it_is_undone_or_withdrawn() {
+    const CURATED: &str = "decided=12 joined=30 ruled=20";
+    for reach in ["", "--prefix p://"] {
+        let node = CuratedNode::start(reach);
+        let uncurated = node.prices("");
+        assert_eq!(uncurated, "decided=10 joined=30 ruled=21 spam=666 twin=30");
+        node.run("decide p://decided price 12 --reason checked --key ann");
+        node.run("alias add p://twin p://joined --key ann");
+        let aliases = node.get("/v1/aliases");
+        let work = [
+            node.winner_id("decided"),
+            node.sign(&format!("predicate rule set price --prefer Shop {reach}")),
+            aliases["aliases"][0]["id"].as_str().unwrap().to_owned(),
+            node.sign(&format!("retract {}", node.winner_id("spam"))),
+        ];
+        assert_eq!(node.prices(""), CURATED);
+
+        let said = node.run("agent curator remove ann");
+        assert!(said.contains("work so far goes on counting"), "{said}");
+        assert!(node.run("agent curator list").contains("retired"));
+        assert_eq!(node.prices(""), CURATED);
+
+        // Nothing that she signs now is a curator's, or undoes what she did as one.
+        for id in work.iter().chain([&node.winner_id("ruled")]) {
+            let (_, said) = node.output(&format!("retract {id} --key ann"));
+            assert!(said.contains("you have retired"), "{said}");
+        }
+        node.output("alias add p://ruled p://joined --key ann");
+        node.output(&format!(
+            "predicate rule set price --prefer Rival {reach} --key ann"
+        ));
+        node.run("assert p://decided price 99 --key ann");
+        assert!(
+            !node
+                .output("decide p://ruled price 5 --reason late --key ann")
+                .0
+        );
+        assert_eq!(node.prices(""), CURATED);
+
+        node.run("agent curator add bob");
+        node.run(&format!("retract {} --key bob", work[1]));
+        let undone = "decided=12 joined=30 ruled=21";
+        assert_eq!(node.prices(""), undone);
+
+        let then = node.get("/v1/query?prefix=p://")["meta"]["as_of"].clone();
+        let said = node.run("agent curator remove ann --withdraw");
+        assert!(said.contains("1 alias, 0 rules, 0 definitions"), "{said}");
+        assert!(said.contains("1 changed, 1 new, 0 gone"), "{said}");
+        assert_eq!(node.prices(""), uncurated);
+        assert_eq!(node.run("agent curator list").matches("ann").count(), 0);
+        let then = format!("&as_of={}", then.as_str().unwrap());
+        assert_eq!(node.prices(&then), undone);
+    }
+}
+
+#[test]
+fn a_full_list_of_rulings_is_reported_and_names_the_command_that_makes_room() {
+    let compatible = [("STEMEDB_BOOTSTRAP_COMPATIBLE", "true")];
+    let cluster = ProcessCluster::start_with(3, &compatible);
+    cluster.done(0, &["node", "activate", "3"]);
+    let agent = |number| AgentId(key(number).verifying_key().to_bytes()).to_string();
+    let appoint = |number: u8| {
+        let prefixes = Vec::from_iter((0..16).map(|it| format!("{it:01000}")));
+        let body = json!({"ruling": "appoint", "agent_id": agent(number), "prefixes": prefixes});
+        let body = body.to_string().into_bytes();
+        let reply = cluster.admins[0].post("/v1/admin/authorities", &[], "application/json", &body);
+        reply.unwrap().status == 200
+    };
+    assert_eq!((1..30).find(|number| !appoint(*number)), Some(16));
+    let way_out = "`stemedb node activate 4`";
+    for words in [
+        ["agent", "block", &agent(99)],
+        ["curator", "remove", &agent(1)],
+    ] {
+        let said = cluster.refused(0, &words);
+        assert!(said.contains(way_out), "{said}");
+    }
+    let status = || String::from_utf8(cluster.command(0, &["status", "--json"]).stdout).unwrap();
+    assert!(status().contains("capacity_low") && status().contains(way_out));
+    let (_, metrics) = get(&client(), &format!("{}/metrics", cluster.admins[0].url()));
+    let full = "stemedb_capacity_used_ratio{limit=\"rulings\"} 1";
+    assert!(metrics.contains(full), "{metrics}");
+
+    cluster.done(1, &["node", "activate", "4"]);
+    cluster.done(2, &["agent", "block", &agent(99)]);
+    cluster.done(2, &["curator", "remove", &agent(1)]);
+    assert!(appoint(16));
+    assert!(!status().contains("capacity_low"));
+    let list = |node| cluster.done(node, &["curator", "list", "--json"]);
+    until("all nodes have the same rulings", || {
+        let is_same = list(1) == list(0) && list(2) == list(0);
+        is_same.then_some(()).ok_or("they differ")
+    });
+    cluster.stop();
+}
