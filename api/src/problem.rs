@@ -559,6 +559,12 @@ impl From<SubmitError> for Problem {
                 "The record was erased",
                 "an erased record cannot be read or stored again",
             ),
+            SubmitError::ErasedSubject(subject) => Self::new(
+                StatusCode::GONE,
+                api_types::ERASED_SUBJECT_CODE,
+                "The subject was erased",
+                subject.to_string(),
+            ),
             SubmitError::Quota(exceeded) => Self::over_quota(exceeded),
             SubmitError::StorageExceeded { max } => Self::new(
                 StatusCode::INSUFFICIENT_STORAGE,

@@ -417,6 +417,6 @@ fn a_rule_under_a_former_name_says_that_it_does_not_apply_and_an_export_has_its_
     };
     assert_eq!(
         (rules("--prefix co://acme"), rules("--predicate country")),
-        (1, 0)
+        (2, 0) // the rule under the predicate's other name applies once the first is removed
     );
 }

@@ -317,6 +317,19 @@ fn a_question_with_a_damaged_claim_is_not_answered_without_it_and_the_claim_can_
     whole.expect_err("an export that lacks a record does not end as if it were whole");
     let (status, body) = ask("/v1/records?damaged=skip");
     assert_eq!((status, body.lines().count()), (200, 2), "{body}");
+    // HTTP/1.0 cannot signal that a response was aborted, so the body must.
+    for scope in ["node", "cluster"] {
+        let mut old = TcpStream::connect(server.url.trim_start_matches("http://")).unwrap();
+        let request = format!("GET /v1/records?scope={scope} HTTP/1.0\r\nHost: localhost\r\n\r\n");
+        old.write_all(request.as_bytes()).unwrap();
+        let mut response = String::new();
+        old.read_to_string(&mut response).unwrap();
+        let last = response.lines().last().unwrap();
+        assert!(last.starts_with("the export is incomplete: "), "{response}");
+    }
+    let (_, body) = ask("/v1/records?scope=cluster&damaged=skip");
+    let counts = r#"{"records":2,"rulings":0,"damaged":1}"#;
+    assert!(body.lines().last().unwrap().contains(counts), "{body}");
 
     let again = envelope_json(newer.envelope());
     let (status, body) = post(&client(), &format!("{}/v1/assert", server.url), &again).unwrap();

@@ -91,3 +91,14 @@ fixed_bytes! {
     /// A perceptual hash of an image, 16 hex digits.
     VisualHash, ArchivedVisualHash, 8
 }
+
+impl RecordId {
+    /// The id of the tombstone that notes the erasure of a subject. No record has this id, since
+    /// the hash has a domain of its own.
+    pub fn of_erased_subject(subject: &str) -> Self {
+        Self(blake3::derive_key(
+            "stemedb erased subject",
+            subject.as_bytes(),
+        ))
+    }
+}

@@ -9,9 +9,10 @@ use super::audit;
 use super::ring::{Access, AccessDenied, KeyGrant, KeySigners};
 use super::write_limits::{in_order, unrefused};
 use crate::database::{
-    AnswerPage, AuditPage, AuditPlan, CountPage, CountPlan, Database, DatabaseKeys, ExportPage,
-    ExportPosition, Feed, FeedPlan, HiddenAncestors, HitPage, QueryPlan, ReadError, RecordTrace,
-    SearchPlan, StoredEnvelope, SubmitError, SubmitTerms, WriteReceipt,
+    AnswerPage, AuditPage, AuditPlan, ChangeError, ClusterExport, CountPage, CountPlan, Database,
+    DatabaseKeys, ExportPage, ExportPosition, Feed, FeedPlan, HiddenAncestors, HitPage, QueryPlan,
+    ReadError, RecordTrace, SearchPlan, SnapshotPage, StoredEnvelope, SubmitError, SubmitTerms,
+    WriteReceipt,
 };
 use crate::problem::RequestFault;
 use api_types::access::{ClientKey, KeyScope, SubjectScope};
@@ -19,7 +20,7 @@ use model::acceptance::accept;
 use model::record::Subject;
 use model::search::{ClaimSearch, SubjectPart};
 use model::{AgentId, Envelope, Home, RecordBody, RecordId, StorageProof};
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -164,11 +165,23 @@ impl<'a> GuardedDatabase<'a> {
         let strangers = self.strangers(grant, &batch, terms).await;
         let why =
             "the key may not write on this subject, or not for this agent (`--sign`, `--enrol`)";
+        let forbidden = || SubmitError::Forbidden(why.to_owned());
         let refusal = |envelope: &Envelope| {
+            if !grant.write.takes(envelope.body()) {
+                return Some(forbidden());
+            }
             let authors = envelope.body().authors().as_slice();
-            let is_known = !authors.iter().any(|author| strangers.contains(author));
-            let is_taken = is_known && grant.write.takes(envelope.body());
-            (!is_taken).then(|| SubmitError::Forbidden(why.to_owned()))
+            let failure = authors.iter().find_map(|author| strangers.get(author))?;
+            Some(match failure {
+                Some(ChangeError::Refused(why)) => {
+                    SubmitError::Forbidden(format!("the agent cannot be enrolled: {why}"))
+                }
+                Some(failure @ (ChangeError::Read(_) | ChangeError::UnknownNode(_))) => {
+                    let what = format!("the agent cannot be enrolled now: {failure}");
+                    SubmitError::NotReady { what }
+                }
+                None => forbidden(),
+            })
         };
         let mut refusals: Vec<_> = batch.iter().map(refusal).collect();
         self.refuse_overreach(&batch, &mut refusals).await;
@@ -180,25 +193,27 @@ impl<'a> GuardedDatabase<'a> {
     }
 
     /// Returns the authors in a batch whose records the key may not send. A new author is enrolled
-    /// on its first valid, permitted record, while the key may enrol more.
+    /// on its first valid, permitted record, while the key may enrol more. If that fails, the
+    /// author comes with the error.
     async fn strangers(
         self,
         grant: &KeyGrant,
         batch: &[Envelope],
         terms: SubmitTerms,
-    ) -> BTreeSet<AgentId> {
+    ) -> BTreeMap<AgentId, Option<ChangeError>> {
         let Some(KeySigners { named, enrols }) = &grant.signers else {
-            return BTreeSet::new();
+            return BTreeMap::new();
         };
         let ring = self.database.key_ring();
         let now = self.database.wall_ms();
         let mut ours = named.clone();
-        let mut strangers = BTreeSet::new();
+        let mut strangers = BTreeMap::new();
         for envelope in batch {
             for agent in envelope.body().authors().as_slice() {
-                if ours.contains(agent) || strangers.contains(agent) {
+                if ours.contains(agent) || strangers.contains_key(agent) {
                     continue;
                 }
+                let mut failure = None;
                 let is_ours = match ring.key_of(agent, now) {
                     Some(key) => key == grant.family,
                     None if *enrols == 0 => false,
@@ -208,13 +223,14 @@ impl<'a> GuardedDatabase<'a> {
                     None if accept(envelope.clone()).is_err() => continue,
                     None => {
                         let enrolled = self.database.enrol(grant.family, *agent, *enrols);
-                        enrolled.await.unwrap_or(false)
+                        let enrolled = enrolled.await.map_err(|error| failure = Some(error));
+                        enrolled.unwrap_or(false)
                     }
                 };
                 if is_ours {
                     ours.insert(*agent);
                 } else {
-                    strangers.insert(*agent);
+                    strangers.insert(*agent, failure);
                 }
             }
         }
@@ -410,23 +426,6 @@ impl<'a> GuardedDatabase<'a> {
         self.reads().is_ok_and(|scope| scope.takes(body))
     }
 
-    /// Returns why records that these agents sign together now would not count, or `None` if they
-    /// would.
-    pub(crate) fn why_barred(self, agents: &[AgentId]) -> Option<&'static str> {
-        let authorities = self.database.authorities();
-        let is_ruled = |agent: &AgentId, word: &str| {
-            let id = Some(agent.to_string());
-            let mut rulings = authorities.agents.iter();
-            rulings.any(|ruled| ruled.ruling == word && ruled.agent_id == id)
-        };
-        if agents.iter().any(|agent| is_ruled(agent, "block")) {
-            return Some("an operator has blocked you");
-        }
-        let is_admitted = |agent| is_ruled(agent, "admit");
-        let may_speak = authorities.agents_open || agents.iter().all(is_admitted);
-        (!may_speak).then_some("no operator has admitted you")
-    }
-
     /// Calls [`crate::database::DatabaseReads::feed`] with the key's rights. Ids of erased records
     /// are sent whatever their subject, since an id reveals nothing else.
     pub(crate) async fn feed(self, mut plan: FeedPlan) -> Result<Box<dyn Feed>, RequestFault> {
@@ -442,13 +441,44 @@ impl<'a> GuardedDatabase<'a> {
         after: Option<ExportPosition>,
         limit: usize,
     ) -> Result<ExportPage, RequestFault> {
-        self.must_have(&KeyScope::Export)?;
-        self.must_be_current()?;
-        let scope = self.reads()?;
+        let scope = self.exports()?;
         let mut page = self.database.export(after, limit).await?;
         page.envelopes
             .retain(|envelope| scope.lists(envelope.body()));
         Ok(page)
+    }
+
+    /// Calls [`crate::database::DatabaseReads::export_cluster`]. Read the records with
+    /// [`Self::export_page`].
+    pub(crate) async fn export_cluster(self) -> Result<ClusterExport, RequestFault> {
+        self.exports()?;
+        Ok(self.database.export_cluster().await?)
+    }
+
+    /// Reads the next page of a cluster's export, omitting records that the key may not read.
+    pub(crate) async fn export_page(
+        self,
+        export: &mut ClusterExport,
+    ) -> Result<Option<SnapshotPage>, RequestFault> {
+        let scope = self.exports()?;
+        let mut page = export.records.next().await?;
+        if let Some(page) = &mut page {
+            (page.records).retain(|record| scope.lists(record.envelope.body()));
+        }
+        Ok(page)
+    }
+
+    /// Returns the database for reading the rulings and settings that go into an export. They
+    /// concern all subjects, so a key with prefixes gets `None`.
+    pub(crate) fn exported_control(self) -> Result<Option<&'a dyn Database>, RequestFault> {
+        Ok((*self.exports()? == SubjectScope::Every).then_some(self.database.as_ref()))
+    }
+
+    /// Returns the subjects that the key may export.
+    fn exports(self) -> Result<&'a SubjectScope, RequestFault> {
+        self.must_have(&KeyScope::Export)?;
+        self.must_be_current()?;
+        self.reads()
     }
 
     /// Calls [`crate::database::DatabaseAudit::audit`], and redacts the entries to the key's

@@ -14,6 +14,7 @@ mod read;
 mod review;
 mod roles;
 mod search;
+mod snapshot;
 mod status;
 mod table;
 mod timeline;
@@ -40,6 +41,7 @@ pub use review::{
 };
 pub use roles::*;
 pub use search::{AnsweredMatch, CountPage, CountPlan, HitPage, SearchPage, SearchPlan};
+pub use snapshot::{ClusterExport, RecordSnapshot, SnapshotPage};
 pub use status::{HttpObservation, NodeIdentity};
 pub use table::{TableFeedPlan, TableGap, TablePage, TablePlan, TableProduct, TableReading};
 pub use timeline::{

@@ -3,6 +3,7 @@
 use crate::access::QuotaExceeded;
 use api_types::admin::{AckLevel, AckScope};
 use api_types::answer::Receipt;
+use model::record::Subject;
 use model::{InputRefusal, RecordId, Stamp};
 use std::sync::Arc;
 
@@ -13,6 +14,8 @@ pub struct SubmitTerms {
     pub ack: AckLevel,
     /// Verify and look up, but store nothing.
     pub dry_run: bool,
+    /// Whether to refuse records about subjects that an operator has erased, except retractions.
+    pub refuses_erased_subjects: bool,
 }
 
 /// The receipt for an accepted envelope.
@@ -70,6 +73,10 @@ pub enum SubmitError {
     /// The record was permanently erased. Do not retry.
     #[error("the record was erased")]
     Erased,
+    /// The record is about this erased subject, and the sender asked for such records to be
+    /// refused.
+    #[error("the subject was erased")]
+    ErasedSubject(Subject),
     /// The sender's key does not allow the write. Ask an operator for one that does.
     #[error("forbidden: {0}")]
     Forbidden(String),
@@ -117,9 +124,11 @@ impl SubmitError {
     /// Whether the error is transient: the envelope may be accepted later, or by another node.
     pub fn passes(&self) -> bool {
         match self {
-            Self::Refused(_) | Self::Erased | Self::Forbidden(_) | Self::StorageExceeded { .. } => {
-                false
-            }
+            Self::Refused(_)
+            | Self::Erased
+            | Self::ErasedSubject(_)
+            | Self::Forbidden(_)
+            | Self::StorageExceeded { .. } => false,
             Self::Quota(_)
             | Self::DiskFull
             | Self::NotReady { .. }

@@ -53,8 +53,8 @@ fn is_kept(path: &str, name: &str, value: &str) -> bool {
         | "tolerance" => true,
         // Words from a fixed list.
         "ack" | "aliases" | "answer" | "by" | "compare" | "consistency" | "damaged" | "detail"
-        | "format" | "kind" | "lens" | "lifecycle" | "only" | "open" | "role" | "source_class"
-        | "verdict" => true,
+        | "format" | "kind" | "lens" | "lifecycle" | "only" | "open" | "role" | "scope"
+        | "source_class" | "verdict" => true,
         // Booleans.
         "dated" | "dry_run" | "effect" | "follow" | "marks" | "names" | "proposals"
         | "quarantined" | "raw" | "refused" | "signed" | "sources" | "statements" | "values"

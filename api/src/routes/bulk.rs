@@ -12,14 +12,16 @@ use crate::database::{SubmitError, SubmitTerms, WriteReceipt};
 use crate::problem::{Problem, RequestFault};
 use crate::query::QueryParameters;
 use crate::settings::ApiSettings;
+use api_types::export::ExportNotice;
 use api_types::json::parse_envelope;
 use api_types::write_tokens::JoinedTokens;
+use api_types::{ERASED_HEADER, ERASED_REFUSE, ORDER_HEADER, ORDER_LINES};
 use axum::body::{Body, Bytes};
 use axum::extract::RawQuery;
 use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
-use model::{Envelope, RefusalCode};
+use model::{Envelope, InputRefusal, RefusalCode};
 use std::collections::BTreeSet;
 use std::io::BufRead;
 use std::time::Duration;
@@ -40,6 +42,11 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// reading from a client that does not read them. `answer` overrides this choice. A client that
 /// pauses for two seconds, or has more results waiting than `http.results_bytes_max`, gets them
 /// early in any case.
+///
+/// **Exports and imports.** The notices of an export are skipped like blank lines. With the header
+/// `stemedb-order: lines`, records are accepted in the order of their lines, which is slower. With
+/// `stemedb-erased-subjects: refuse`, records about a subject that an operator has erased are
+/// refused, except retractions: their `code` is `erased_subject`, and their `detail` the subject.
 #[utoipa::path(
     post, path = "/v1/records", tag = "write",
     params(
@@ -89,10 +96,14 @@ pub(crate) async fn records(
     let terms = SubmitTerms {
         ack: super::write::ack(&parameters)?,
         dry_run: dry_run.unwrap_or(false),
+        refuses_erased_subjects: has_header(&headers, ERASED_HEADER, ERASED_REFUSE)?,
     };
     body::check_media_type(&headers, NDJSON)?;
     app.database()?.must_write()?;
-    let batches_max = app.settings.batches_in_flight_max.max(1);
+    let batches_max = match has_header(&headers, ORDER_HEADER, ORDER_LINES)? {
+        true => 1,
+        false => app.settings.batches_in_flight_max.max(1),
+    };
     let batches = stream::unfold(
         BodyLines::new(app.clone(), BodyPieces::of(&headers, body)?),
         async |mut lines| {
@@ -112,6 +123,17 @@ pub(crate) async fn records(
     let answer = results::answer(&app, begins, results).await?;
     let media_type = HeaderValue::from_static("application/x-ndjson");
     Ok(([(header::CONTENT_TYPE, media_type)], answer).into_response())
+}
+
+/// Whether the request has the header `name`, of which `value` is the only valid value.
+fn has_header(headers: &HeaderMap, name: &'static str, value: &str) -> Result<bool, RequestFault> {
+    match headers.get(name) {
+        Some(found) if found != value => {
+            let refusal = InputRefusal::new(RefusalCode::UnknownValue, name, format!("`{value}`"));
+            Err(RequestFault::Parameter(refusal))
+        }
+        found => Ok(found.is_some()),
+    }
 }
 
 /// Lines that are submitted together, each with its number and its envelope or error. An empty
@@ -314,7 +336,7 @@ impl BodyLines {
     fn line(&mut self, line: &[u8], batch: &mut LineBatch) {
         self.number += 1;
         let line = line.trim_ascii();
-        if line.is_empty() {
+        if line.is_empty() || ExportNotice::is_in(line) {
             return;
         }
         if line.len() > self.app.settings.line_bytes_max {

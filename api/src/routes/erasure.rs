@@ -18,6 +18,9 @@ use axum::response::IntoResponse;
 /// from the audit log. Each request erases some of them: repeat it until the status is `erased`. A
 /// key needs `operate` and `read *`. While a node has lost records, the answer has the header
 /// `stemedb-may-be-incomplete: true`.
+///
+/// Only the named subjects are erased. To erase a joined row, preview the erasure, and repeat the
+/// subjects of `joined` in `also`.
 #[utoipa::path(
     post, path = "/v1/admin/erase/subject", tag = "admin", request_body = SubjectErasureRequest,
     responses(

@@ -320,7 +320,7 @@ async fn take(
             vec![envelope],
             SubmitTerms {
                 ack,
-                dry_run: false,
+                ..SubmitTerms::default()
             },
         )
         .await?;

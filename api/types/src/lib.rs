@@ -13,6 +13,8 @@ pub mod admin;
 #[cfg(feature = "messages")]
 pub mod answer;
 #[cfg(feature = "messages")]
+pub mod export;
+#[cfg(feature = "messages")]
 pub mod request;
 #[cfg(feature = "messages")]
 pub mod schema;
@@ -34,6 +36,23 @@ pub const READ_HEADER: &str = "stemedb-read";
 
 /// The value of [`READ_HEADER`] for a read that must reflect every acknowledged write, or fail.
 pub const READ_CURRENT: &str = "current";
+
+/// Request header of a bulk write. With the value [`ORDER_LINES`], the node accepts the records in
+/// the order of their lines.
+pub const ORDER_HEADER: &str = "stemedb-order";
+
+/// The only value of [`ORDER_HEADER`].
+pub const ORDER_LINES: &str = "lines";
+
+/// Request header of a bulk write. With the value [`ERASED_REFUSE`], the node refuses records about
+/// subjects that an operator has erased, except retractions.
+pub const ERASED_HEADER: &str = "stemedb-erased-subjects";
+
+/// The only value of [`ERASED_HEADER`].
+pub const ERASED_REFUSE: &str = "refuse";
+
+/// The error code of a record that was refused because of [`ERASED_HEADER`].
+pub const ERASED_SUBJECT_CODE: &str = "erased_subject";
 
 /// Request header with write tokens. The response must reflect those writes.
 pub const WRITE_TOKEN: &str = "stemedb-write-token";

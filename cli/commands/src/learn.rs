@@ -9,7 +9,7 @@ use std::io;
 use stemedb_client::NodeClient;
 use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
-use terminal::text::{counted, grouped, harmless, short};
+use terminal::text::{counted, grouped, harmless, shell_word, short};
 
 /// Number of most reliable sources shown when the table is shortened.
 const FIRST_SHOWN: usize = 20;
@@ -198,20 +198,4 @@ fn verdict(report: &LearningReport, console: &CommandConsole<'_>) -> String {
         LearningStatus::Differs => format!("Run {run} differs from the recomputed result."),
         LearningStatus::Unknown => "The outcome is unknown to this release: see --json.".to_owned(),
     }
-}
-
-/// Quotes `text` as one word for a POSIX shell, if necessary.
-pub(crate) fn shell_word(text: &str) -> String {
-    let is_plain = |letter: char| letter.is_alphanumeric() || "_-.:/".contains(letter);
-    if text.chars().all(is_plain) {
-        text.to_owned()
-    } else {
-        format!("'{}'", text.replace('\'', r"'\''"))
-    }
-}
-
-#[test]
-fn a_predicate_in_a_proposed_command_is_one_word_of_the_shell() {
-    assert_eq!(shell_word("area_km2"), "area_km2");
-    assert_eq!(shell_word("it's $(x)"), r"'it'\''s $(x)'");
 }

@@ -28,6 +28,7 @@ mod rule;
 mod search;
 mod show;
 mod status;
+mod withdrawal;
 mod written_cell;
 
 use ::node::failure::NodeFailure;
@@ -184,7 +185,11 @@ fn act(
         Merge(it) => it.run(&at.url, &target, console),
         Assert(it) => it.run(&client()?, &keys, console),
         Retract(it) => it.run(&client()?, &keys, console),
-        Import(ImportAction::File(it)) => it.run(&client()?, &keys, console)?.verdict(),
+        Import(ImportAction::File(it)) => {
+            let client = client()?;
+            let admin = target.admin_if_related(it.apply_rulings)?;
+            (it.run_with_admin(&client, admin.as_ref(), &keys, console)?).verdict()
+        }
         Import(ImportAction::Past(it)) | Former(Old::Imports(it)) => {
             it.run(&client()?, &keys, console)
         }
@@ -193,11 +198,12 @@ fn act(
         Record(Add(Epoch(it))) | Former(Old::Epoch(it)) => it.run(&client()?, &keys, console),
         Record(Add(Alias(it))) => it.run(&client()?, &keys, console),
         Record(Value(it)) => it.run(&client()?, &keys, console),
-        Record(Export(it)) | Former(Old::Export(it)) => it.run(&reader()?, console),
+        Record(Export(it)) => it.run(&reader()?, console),
+        Former(Old::Export(it)) => it.without_notices().run(&reader()?, console),
         Record(Verify(it)) | Former(Old::Verify(it)) => {
             it.run(node.verify, node.verify_backup, console)
         }
-        Record(Erase(it)) | Former(Old::Erase(it)) => it.run(&admin()?, console),
+        Record(Erase(it)) | Former(Old::Erase(it)) => it.run(&admin()?, &target, console),
 
         Review(it) => it.run(&client()?, &keys, console),
         Decide(it) => it.run(&client()?, &keys, console),
@@ -232,7 +238,7 @@ fn act(
             it.run(client, &target.writable_keys()?, console)
         }
         Agent(Admission(it)) => it.run(&admin()?, &keys, console),
-        Agent(Curator(it)) | Former(Old::Curator(it)) => it.run(&admin()?, &keys, console),
+        Agent(Curator(it)) | Former(Old::Curator(it)) => it.run(&admin()?, &reader, &keys, console),
         Agent(Tier(it)) | Former(Old::Tier(it)) => it.run(&admin()?, &keys, console),
 
         Demo(it) => it.run(console),

@@ -177,6 +177,16 @@ pub fn words<T: Copy>(all: &[T], word: fn(T) -> &'static str) -> String {
         .join(", ")
 }
 
+/// Quotes `text` as one word for a POSIX shell, if necessary.
+pub fn shell_word(text: &str) -> String {
+    let is_plain = |letter: char| letter.is_alphanumeric() || "_-.:/".contains(letter);
+    if text.chars().all(is_plain) {
+        text.to_owned()
+    } else {
+        format!("'{}'", text.replace('\'', r"'\''"))
+    }
+}
+
 /// Parses an RFC 3339 time, a time without a zone, or a date (its start). The last two are in UTC.
 /// Returns `None` for times before 1970.
 pub fn iso_moment(text: &str) -> Option<Timestamp> {
@@ -281,5 +291,11 @@ mod tests {
                 .unwrap_err()
                 .ends_with("looks like seconds, and is 1785000000000 in milliseconds")
         );
+    }
+
+    #[test]
+    fn a_name_in_a_proposed_command_is_one_word_of_the_shell() {
+        assert_eq!(shell_word("area_km2"), "area_km2");
+        assert_eq!(shell_word("it's $(x)"), r"'it'\''s $(x)'");
     }
 }

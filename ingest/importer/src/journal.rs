@@ -340,7 +340,11 @@ impl PastImport {
 }
 
 /// Lists the journal files; empty if nothing was ever imported.
-fn journals(keys: &Path) -> io::Result<Vec<PathBuf>> {
+///
+/// # Errors
+///
+/// Fails if the folder of journals cannot be read.
+pub fn journals(keys: &Path) -> io::Result<Vec<PathBuf>> {
     let entries = match fs::read_dir(keys.join(FOLDER)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
         entries => entries?,

@@ -25,6 +25,7 @@ mod progress;
 mod renamed;
 pub mod report;
 mod resume;
+mod rulings;
 mod run;
 mod send;
 mod settle;
@@ -44,6 +45,7 @@ use edition::{DroppedSummary, FileEdition};
 use host::stop::StopRequest;
 use input::ImportInput;
 use journal::ImportJournal;
+pub use journal::journals;
 use ledger::ImportLedger;
 pub use merging::{MergeScope, TableDraft};
 use model::Timestamp;
@@ -51,6 +53,7 @@ pub use places::is_address;
 use places::{ImportFile, ImportFiles};
 use progress::ImportProgress;
 use report::{ImportReport, ImportSummary};
+use rulings::{ClusterAdmin, ExportedRulings, RulingChanges};
 use run::ImportRun;
 use send::BatchSender;
 use sign::LineSigner;
@@ -65,7 +68,7 @@ use stemedb_client::NodeClient;
 pub use table::{HeaderLine, TableOptions};
 use terminal::console::{CommandConsole, TextTone, tell};
 use terminal::failure::CommandFailure;
-use terminal::text::grouped;
+use terminal::text::{grouped, harmless, shell_word};
 pub use undo::ImportsCommand;
 use units::UnitConverter;
 
@@ -102,6 +105,12 @@ pub struct ImportCommand {
     /// Signs all claims of a new edition, also the unchanged ones
     #[arg(long)]
     pub whole: bool,
+    /// Also applies an export's curators, tiers, blocks and settings
+    #[arg(long)]
+    pub apply_rulings: bool,
+    /// Also stores claims on subjects that an operator has erased
+    #[arg(long)]
+    pub allow_erased: bool,
     /// Shows what would change; stores nothing and creates no key
     #[arg(long)]
     pub dry_run: bool,
@@ -123,6 +132,8 @@ struct ImportInputs<'a> {
     others: &'a [ImportFile],
     fingerprint: Option<String>,
     stop: Arc<StopRequest>,
+    /// The admin listener, for the rulings of an export.
+    admin: Option<&'a NodeClient>,
 }
 
 /// The results that an import prints when it ends.
@@ -131,6 +142,7 @@ struct ImportOutcome {
     dropped: DroppedSummary,
     rate: String,
     answers: Option<ChangedAnswers>,
+    rulings: RulingChanges,
 }
 
 impl ImportCommand {
@@ -146,6 +158,30 @@ impl ImportCommand {
         keys: &std::path::Path,
         console: &mut CommandConsole<'_>,
     ) -> Result<ImportSummary, CommandFailure> {
+        self.run_with_admin(client, None, keys, console)
+    }
+
+    /// Like [`Self::run`], with an admin listener, through which the rulings of an export are
+    /// compared with the cluster's, and applied on request.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`Self::run`], or if rulings are to be applied and the listener refuses.
+    pub fn run_with_admin(
+        &self,
+        client: &NodeClient,
+        admin: Option<&NodeClient>,
+        keys: &std::path::Path,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<ImportSummary, CommandFailure> {
+        if self.apply_rulings {
+            // Find out before the first record whether the operator's rights are missing.
+            self.cluster_admin(client, admin)?;
+        }
+        let client = &match self.allow_erased {
+            true => client.clone(),
+            false => client.clone().refusing_erased_subjects(),
+        };
         let stop = Arc::new(StopRequest::default());
         let mut found = ImportFiles::of(&self.file, &stop)?;
         // A table without a mapping is only previewed, which needs neither a node nor keys.
@@ -157,6 +193,7 @@ impl ImportCommand {
                     others: files.as_slice(),
                     fingerprint: resume::fingerprint(self, &found.files, client.url()),
                     stop,
+                    admin,
                 };
                 return self.import(inputs, client, keys, console);
             }
@@ -280,6 +317,7 @@ impl ImportCommand {
             kinds: RefusalKinds::default(),
             dropped: DroppedSummary::default(),
             signed_editions: Vec::new(),
+            rulings: ExportedRulings::default(),
             add: self.add,
             began: cluster_began.as_deref(),
             console,
@@ -296,6 +334,14 @@ impl ImportCommand {
         });
         progress.finish();
         run.print_refused()?;
+        lock(&report).erased_note().into_iter().for_each(tell);
+        let mut rulings = RulingChanges::default();
+        let result = result.and_then(|()| {
+            if !stop.is_asked() {
+                rulings = self.settle_rulings(&run, inputs.admin)?;
+            }
+            Ok(())
+        });
         if has_notes {
             run.print_notes();
             cell_summary::lines(&self.table.cell_counts())
@@ -321,6 +367,7 @@ impl ImportCommand {
             dropped,
             rate: progress.rate(summary),
             answers: since.and_then(|it| subjects.count_changes(client, it, || progress.elapsed())),
+            rulings,
         };
         if is_alone {
             self.print_summary(&outcome, &units, console)?;
@@ -355,6 +402,62 @@ impl ImportCommand {
         Ok(summary)
     }
 
+    /// Reads the rulings and settings of the cluster. An import that applies no rulings needs no
+    /// operator's rights, so it gets `None` instead of an error.
+    fn cluster_admin<'a>(
+        &self,
+        client: &NodeClient,
+        admin: Option<&'a NodeClient>,
+    ) -> Result<Option<ClusterAdmin<'a>>, CommandFailure> {
+        let admin = admin.map(|admin| ClusterAdmin::of(client, admin));
+        match self.apply_rulings {
+            true => admin.transpose(),
+            false => Ok(admin.and_then(Result::ok)),
+        }
+    }
+
+    /// Compares the rulings of the imported exports with the cluster's, applies them if that was
+    /// requested, and warns of what else makes the tables differ.
+    fn settle_rulings(
+        &self,
+        run: &ImportRun<'_, '_>,
+        listener: Option<&NodeClient>,
+    ) -> Result<RulingChanges, CommandFailure> {
+        let exported = &run.rulings;
+        if self.apply_rulings && !exported.are_any() {
+            tell("the input has no rulings to apply: `stemedb record export` writes them");
+        }
+        let listener = listener.filter(|_| exported.are_any());
+        let admin = self.cluster_admin(run.sender.client, listener)?;
+        let order = lock(run.sender.report).order;
+        let mut changes = exported.changes(admin.as_ref(), order)?;
+        if let Some(admin) = admin
+            .as_ref()
+            .filter(|_| self.apply_rulings && !self.dry_run)
+        {
+            changes.apply(admin)?;
+        }
+        let note = changes.note(&self.consent_command(run.sender.client, listener));
+        let warnings = exported.warnings(admin.as_ref(), order);
+        warnings.into_iter().chain(note).for_each(tell);
+        Ok(changes)
+    }
+
+    /// The command that repeats this import at the same cluster, and applies its rulings.
+    fn consent_command(&self, client: &NodeClient, admin: Option<&NodeClient>) -> String {
+        let file = shell_word(&self.file.to_string_lossy());
+        let url = shell_word(client.url());
+        // Both listeners of a data folder go by the folder's name.
+        let admin_url = match admin.map(NodeClient::url) {
+            Some(admin) if admin == client.url() => String::new(),
+            Some(admin) => format!(" --admin-url {}", shell_word(admin)),
+            None => " --admin-url URL".to_owned(),
+        };
+        harmless(&format!(
+            "stemedb import {file} --apply-rulings --url {url}{admin_url}"
+        ))
+    }
+
     fn print_summary(
         &self,
         outcome: &ImportOutcome,
@@ -366,6 +469,7 @@ impl ImportCommand {
             dropped,
             rate,
             answers,
+            rulings,
         } = outcome;
         if console.is_json {
             let summary = cell_summary::added(summary.json(), &self.table.cell_counts());
@@ -376,6 +480,9 @@ impl ImportCommand {
             }
             if let Some((fields, answers)) = output.as_object_mut().zip(answers.as_ref()) {
                 fields.insert("answers".to_owned(), answers.json());
+            }
+            if let Some((fields, rulings)) = output.as_object_mut().zip(rulings.json()) {
+                fields.insert("rulings".to_owned(), rulings);
             }
             return Ok(console.json(&output)?);
         }

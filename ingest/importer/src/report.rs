@@ -1,15 +1,17 @@
 //! Counts the outcomes of an import's lines, and keeps every refusal until it is printed.
 
 use intake::RowRefusal;
-use model::{RecordId, RefusalCode};
+use model::{RecordId, RefusalCode, Stamp};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use terminal::text::harmless;
+use terminal::text::{counted, harmless};
 
 /// How many replaced claims a dry run shows.
 pub const SHOWN_MAX: usize = 1000;
 
+/// Maximum number of erased subjects that an import names.
+const ERASED_SHOWN_MAX: usize = 10;
 /// Maximum characters shown of a refused value.
 const FOUND_CHARS_MAX: usize = 60;
 
@@ -153,6 +155,8 @@ pub struct ImportSummary {
     pub overruled: u64,
     /// Lines whose value is an empty text: nothing is stored for them.
     pub without_value: u64,
+    /// Records that were left out because an operator has erased their subject.
+    pub erased: u64,
 }
 
 impl ImportSummary {
@@ -174,7 +178,28 @@ impl ImportSummary {
         if let Some(counts) = counts.as_object_mut().filter(|_| self.confirmed > 0) {
             counts.insert("confirmed".to_owned(), self.confirmed.into());
         }
+        if let Some(counts) = counts.as_object_mut().filter(|_| self.erased > 0) {
+            counts.insert("erased".to_owned(), self.erased.into());
+        }
         counts
+    }
+}
+
+/// The stamps that a node gave to the lines of an ordered import.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct AcceptanceOrder {
+    pub(super) earliest: Option<Stamp>,
+    pub(super) latest: Option<Stamp>,
+    /// The number of records with an earlier stamp than a line before them.
+    pub(super) misplaced: u64,
+}
+
+impl AcceptanceOrder {
+    /// Notes the stamp of the next line.
+    pub(super) fn note(&mut self, stamp: Stamp) {
+        self.misplaced += u64::from(Some(stamp) < self.latest);
+        self.earliest = Some(self.earliest.map_or(stamp, |earliest| earliest.min(stamp)));
+        self.latest = self.latest.max(Some(stamp));
     }
 }
 
@@ -185,12 +210,38 @@ pub struct ImportReport {
     pub summary: ImportSummary,
     /// Whether a line was refused because the access key is at its storage limit.
     pub is_out_of_storage: bool,
+    pub(super) order: AcceptanceOrder,
+    /// The first erased subjects whose records were left out.
+    erased_subjects: BTreeSet<String>,
     unprinted: Vec<RefusedLine>,
     counted: BTreeSet<RecordId>,
     replaced: Vec<ReplacedClaim>,
 }
 
 impl ImportReport {
+    /// Counts a record that was left out because `subject` was erased.
+    pub(super) fn leave_out(&mut self, subject: String) {
+        self.summary.erased += 1;
+        if self.erased_subjects.len() <= ERASED_SHOWN_MAX {
+            self.erased_subjects.insert(subject);
+        }
+    }
+
+    /// Says which erased subjects the input still has; `None` if it has none.
+    pub(super) fn erased_note(&self) -> Option<String> {
+        let shown = self.erased_subjects.iter().take(ERASED_SHOWN_MAX);
+        let mut subjects = Vec::from_iter(shown.map(|subject| harmless(subject)));
+        subjects.extend((self.erased_subjects.len() > ERASED_SHOWN_MAX).then(|| "…".to_owned()));
+        (self.summary.erased > 0).then(|| {
+            format!(
+                "left out {} about what an operator has erased: {}. Remove it from the input, or \
+                 store it again with --allow-erased",
+                counted(self.summary.erased, "record"),
+                subjects.join(", ")
+            )
+        })
+    }
+
     /// Counts a refused line.
     pub fn refuse(&mut self, refused: RefusedLine) {
         self.summary.refused += 1;

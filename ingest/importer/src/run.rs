@@ -5,11 +5,13 @@ use super::edition::{ComparedFile, DroppedSummary, HeldClaim, HeldClaims, Listin
 use super::input::{self, ImportInput, InputLine};
 use super::progress::ImportProgress;
 use super::report::RefusedLine;
+use super::rulings::ExportedRulings;
 use super::send::{BatchSender, SendItem, SendPayload, refused};
 use super::settle::FileSettler;
 use super::sign::{LineSigner, UnsentReason};
 use super::stated_questions::no_temporary_file;
 use super::{BATCH_LINES_MAX, lock};
+use api_types::export::{ExportCheck, ExportFault, ExportNotice};
 use model::editions::ClaimFate;
 use model::{AgentId, InputRefusal, RefusalCode};
 use std::collections::BTreeSet;
@@ -41,9 +43,11 @@ pub(super) struct ImportRun<'a, 'c> {
     pub(super) kinds: RefusalKinds,
     /// Earlier claims that the file no longer has, if it is a new edition.
     pub(super) dropped: DroppedSummary,
-    /// Signed editions from an export. They are sent last, since they confirm only claims stored
-    /// before them.
+    /// Signed editions from an input that does not give the order of acceptance. They are sent
+    /// last, since they confirm only claims stored before them.
     pub(super) signed_editions: Vec<SendItem>,
+    /// The rulings and settings of the exports that were read.
+    pub(super) rulings: ExportedRulings,
     /// Whether to keep the sources' earlier claims instead of replacing them (`--add`).
     pub(super) add: bool,
     /// The time of the cluster before anything was sent.
@@ -61,7 +65,82 @@ impl ImportRun<'_, '_> {
         self.file = file.map(|file| harmless(&file.to_string_lossy()));
         super::renamed::tell_of_former_names(self.sender.client, input.renamed());
         self.progress.begin(input.bytes_total());
+        let is_export = input.begins_with(ExportNotice::FIRST_BYTES);
+        if is_export.map_err(unreadable)? {
+            return self.send_export(&mut input);
+        }
         self.send_batches(|run, queue| run.read_all(&mut input, queue))
+    }
+
+    /// Sends a cluster's export one batch after another, so that its records are accepted in their
+    /// original order. Fails if the export is not complete.
+    fn send_export(&mut self, input: &mut ImportInput) -> Result<(), CommandFailure> {
+        let incomplete = |fault: ExportFault| {
+            CommandFailure::Refused(format!(
+                "{}; only the records before that point were imported, and no ruling was applied",
+                harmless(&host::chain(&fault))
+            ))
+        };
+        let client = self.sender.client.clone().writing_in_order();
+        let sender = BatchSender {
+            client: &client,
+            ..*self.sender
+        };
+        let mut check = ExportCheck::default();
+        let mut batch = Vec::new();
+        let mut bytes = 0;
+        while !sender.stop.is_asked() {
+            let Some((line, content)) = self.next_line(input)? else {
+                self.deliver(&sender, batch)?;
+                let is_interrupted = sender.stop.is_asked();
+                return if is_interrupted {
+                    Ok(())
+                } else {
+                    check.finish().map_err(incomplete)
+                };
+            };
+            let notice = match &content {
+                InputLine::Bytes(text) => check.read(text).transpose(),
+                InputLine::TooLong | InputLine::Refused(_) => check.read(b"").transpose(),
+            };
+            if notice.is_none() {
+                bytes += self.take(line, content, &mut batch)?;
+            }
+            if notice.is_some() || batch.len() >= BATCH_LINES_MAX || bytes >= BATCH_BYTES_MAX {
+                self.deliver(&sender, std::mem::take(&mut batch))?;
+                self.progress
+                    .show(input.consumed(), lock(sender.report).summary);
+                bytes = 0;
+            }
+            if let Some(notice) = notice {
+                self.lines += 1;
+                let latest = lock(sender.report).order.latest;
+                self.rulings.take(notice.map_err(incomplete)?, latest)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends a batch from this thread, and waits for its outcome.
+    fn deliver(
+        &mut self,
+        sender: &BatchSender<'_>,
+        batch: Vec<SendItem>,
+    ) -> Result<(), CommandFailure> {
+        self.signer.ledger.sync()?;
+        sender.deliver(batch)?;
+        self.print_refused()
+    }
+
+    /// Reads the next line; `None` at the end of the input, or if an interruption ends the read.
+    fn next_line(
+        &self,
+        input: &mut ImportInput,
+    ) -> Result<Option<(u64, InputLine)>, CommandFailure> {
+        match input.next_line() {
+            Err(_) if self.sender.stop.is_asked() => Ok(None),
+            next => next.map_err(unreadable),
+        }
     }
 
     /// Makes batches on this thread, signs and sends on others; the first failure ends both.
@@ -247,16 +326,15 @@ impl ImportRun<'_, '_> {
         let mut batch = Vec::new();
         let mut bytes = 0;
         while !self.sender.stop.is_asked() {
-            let next = match input.next_line() {
-                Err(_) if self.sender.stop.is_asked() => break,
-                next => {
-                    next.map_err(|error| CommandFailure::of("cannot read the input", &error))?
-                }
-            };
-            let Some((line, content)) = next else {
+            let Some((line, content)) = self.next_line(input)? else {
                 return self.hand_over(queue, batch);
             };
+            let before = batch.len();
             bytes += self.take(line, content, &mut batch)?;
+            if batch.len() > before && self.signed_editions.len() < EDITIONS_MAX {
+                let edition = batch.pop_if(|item| is_signed_edition(&item.payload));
+                self.signed_editions.extend(edition);
+            }
             if batch.len() >= BATCH_LINES_MAX || bytes >= BATCH_BYTES_MAX {
                 self.hand_over(queue, std::mem::take(&mut batch))?;
                 self.progress
@@ -301,16 +379,8 @@ impl ImportRun<'_, '_> {
         };
         match prepared {
             Ok((payloads, length)) => {
-                for payload in payloads {
-                    let waits =
-                        is_signed_edition(&payload) && self.signed_editions.len() < EDITIONS_MAX;
-                    let items = if waits {
-                        &mut self.signed_editions
-                    } else {
-                        &mut *batch
-                    };
-                    items.push(SendItem { line, payload });
-                }
+                let payloads = payloads.into_iter();
+                batch.extend(payloads.map(|payload| SendItem { line, payload }));
                 Ok(length)
             }
             Err(UnsentReason::Refused(refusal)) => {
@@ -396,6 +466,10 @@ impl ImportRun<'_, '_> {
             Ok(())
         })
     }
+}
+
+fn unreadable(error: std::io::Error) -> CommandFailure {
+    CommandFailure::of("cannot read the input", &error)
 }
 
 fn is_signed_edition(payload: &SendPayload) -> bool {

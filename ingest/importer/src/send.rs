@@ -8,9 +8,10 @@ use super::lock;
 use super::report::{ImportReport, RefusedLine};
 use super::stated::{SourceQuestion, StatedClaim};
 use super::stated_questions::StatedQuestions;
+use api_types::ERASED_SUBJECT_CODE;
 use host::clock::{NodeClock as _, SystemClock};
 use host::stop::StopRequest;
-use model::{Assertion, InputRefusal, RecordBody};
+use model::{Assertion, InputRefusal, RecordBody, Stamp};
 use serde::Deserialize;
 use serde_json::Value;
 use signing::key_folder::NamedKey;
@@ -116,6 +117,7 @@ struct FirstAttempt {
 enum LineOutcome {
     Created,
     Exists,
+    ErasedSubject(String),
     Refused {
         code: String,
         field: String,
@@ -264,6 +266,10 @@ impl BatchSender<'_> {
             .filter(|line| !line.is_empty())
             .map(|line| read_outcome(line, own_since_ms));
         self.count(|report| {
+            if self.client.writes_in_order() {
+                let receipts = reply.body.split(|byte| *byte == b'\n');
+                (receipts.filter_map(received_at)).for_each(|stamp| report.order.note(stamp));
+            }
             pending.retain_mut(|signed| match answers.next() {
                 Some(LineOutcome::Created) => {
                     report.summary.created += u64::from(signed.is_counted);
@@ -273,6 +279,10 @@ impl BatchSender<'_> {
                 Some(LineOutcome::Exists) => {
                     report.summary.existing += u64::from(signed.is_counted);
                     taken.add(signed, false);
+                    false
+                }
+                Some(LineOutcome::ErasedSubject(subject)) => {
+                    report.leave_out(subject);
                     false
                 }
                 Some(LineOutcome::Refused {
@@ -333,7 +343,9 @@ fn read_outcome(line: &[u8], own_since_ms: Option<u64>) -> LineOutcome {
     }
     match serde_json::from_slice(line).map(|it: LineStatus<'_>| it.status) {
         Ok("created" | "would_create") => return LineOutcome::Created,
-        Ok("exists") if own_since_ms.is_some() && received_ms(line) >= own_since_ms => {
+        Ok("exists")
+            if own_since_ms.is_some() && received_at(line).map(Stamp::ms) >= own_since_ms =>
+        {
             return LineOutcome::Created;
         }
         Ok("exists") => return LineOutcome::Exists,
@@ -343,6 +355,9 @@ fn read_outcome(line: &[u8], own_since_ms: Option<u64>) -> LineOutcome {
     let member = |name| answer.get(name).and_then(Value::as_str);
     let code = member("code").unwrap_or_default();
     match member("status") {
+        Some("refused") if code == ERASED_SUBJECT_CODE => {
+            LineOutcome::ErasedSubject(member("detail").unwrap_or_default().to_owned())
+        }
         Some("refused") if !BROKEN_OFF.contains(&code) => LineOutcome::Refused {
             code: code.to_owned(),
             field: member("field").unwrap_or("body").to_owned(),
@@ -357,10 +372,13 @@ fn read_outcome(line: &[u8], own_since_ms: Option<u64>) -> LineOutcome {
     }
 }
 
-fn received_ms(receipt: &[u8]) -> Option<u64> {
-    let receipt: Value = serde_json::from_slice(receipt).ok()?;
-    let (ms, _counter) = receipt.get("received_at")?.as_str()?.split_once('.')?;
-    ms.parse().ok()
+fn received_at(receipt: &[u8]) -> Option<Stamp> {
+    #[derive(Deserialize)]
+    struct ReceiptTime<'a> {
+        received_at: &'a str,
+    }
+    let receipt: ReceiptTime<'_> = serde_json::from_slice(receipt).ok()?;
+    receipt.received_at.parse().ok()
 }
 
 #[test]
@@ -378,6 +396,7 @@ fn an_answer_is_told_apart() {
     let describe = |line: &str| match read_outcome(line.as_bytes(), None) {
         LineOutcome::Created => "created".to_owned(),
         LineOutcome::Exists => "exists".to_owned(),
+        LineOutcome::ErasedSubject(subject) => format!("without {subject}"),
         LineOutcome::Refused {
             code,
             field,
@@ -410,6 +429,10 @@ fn an_answer_is_told_apart() {
         (
             r#"{"status":"refused","code":"broken_body","detail":"it broke"}"#,
             "again: it broke (broken_body)",
+        ),
+        (
+            r#"{"status":"refused","code":"erased_subject","detail":"hr://ada"}"#,
+            "without hr://ada",
         ),
         ("half a li", "again: cannot parse the node's response"),
     ] {

@@ -115,11 +115,16 @@ impl Erasures {
         if known.is_erased && known.have.is_empty() && known.silent.is_empty() {
             return Ok(Some(ErasureReceipt::AlreadyErased));
         }
+        self.order_tombstone(&remains).await?;
+        Ok(None)
+    }
+
+    /// Orders all nodes to store a tombstone, unless its id has an order already.
+    pub(super) async fn order_tombstone(&self, remains: &ErasedRecord) -> Result<(), EraseError> {
         let ordered = self
             .consensus
-            .set_entry(entry(&id), None, Some(encode(&remains)));
-        ordered.await.map_err(not_decided)?;
-        Ok(None)
+            .set_entry(entry(&remains.id), None, Some(encode(remains)));
+        ordered.await.map(drop).map_err(not_decided)
     }
 
     /// Returns the number of erasure orders in the control state.
@@ -286,7 +291,7 @@ impl Erasures {
     }
 
     /// Returns the eraser and time for a new tombstone.
-    fn eraser(&self) -> (AgentId, Timestamp) {
+    pub(super) fn eraser(&self) -> (AgentId, Timestamp) {
         let at = Timestamp::from_ms(self.node.clock.wall_ms());
         let at = at.unwrap_or_else(|| unreachable!("2^53 ms are far"));
         (self.agent, at)

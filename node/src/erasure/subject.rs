@@ -1,20 +1,22 @@
-//! Erases all records about a subject.
+//! Erases all records about some subjects.
 //!
-//! Requests are stateless: each lists the records through the feed, and erases a batch of them in
-//! the usual way. The subject is erased once a request finds none, and no node has work left.
+//! Requests are stateless: each lists the records, and erases a batch of them in the usual way. The
+//! subjects are erased once a request finds none, and no node has work left.
+//!
+//! Only the subjects that the request names are erased. An alias may be wrong, or newer than the
+//! operator's preview, so the subjects that aliases join to them are reported and left alone.
 
 use crate::erasure::Erasures;
 use crate::erasure::models::{ErasedClaims, ModelText, statement};
 use crate::erasure::records::{OPERATOR_TIMEOUT, not_ready};
 use crate::read::curation::aliases::composed_name;
 use ::cluster::NodeId;
-use api::database::{
-    EraseError, Feed, FeedItem, FeedNotice, FeedPlan, FeedRecord, FeedStart, QuestionSelection,
-};
+use api::database::{EraseError, FeedRecord, ReadError, RecordSnapshot};
+use api_types::access::SubjectScope;
 use api_types::admin::{SubjectErasure, SubjectErasureOrder, SubjectErasureStatus};
 use futures_util::future::join_all;
 use model::record::Subject;
-use model::{RecordId, RecordKind, Stamp};
+use model::{Home, RecordBody, RecordId, RecordKind, Stamp};
 use std::collections::BTreeSet;
 
 /// Maximum number of records that one request handles, and of predicates that it reports.
@@ -28,35 +30,36 @@ const ORDERED_AT_ONCE: usize = 32;
 #[derive(Debug, Default)]
 struct SubjectListing {
     report: SubjectErasure,
-    /// The ids of the first `LISTED_MAX` records.
+    /// The ids of the first `LISTED_MAX` records other than aliases.
     ids: Vec<RecordId>,
+    /// The ids of the first `LISTED_MAX` aliases.
+    aliases: Vec<RecordId>,
     /// The texts from those records that learned models may hold.
     texts: BTreeSet<ModelText>,
-    /// The ids seen so far, since a feed may deliver a record twice.
+    /// The ids seen so far, since an owner of an earlier release may send a record twice.
     seen: BTreeSet<RecordId>,
 }
 
-/// Returns the feed plans that together list all records about a subject.
-pub(crate) fn feed_plans(subject: &Subject) -> Vec<FeedPlan> {
-    let plan = |name| FeedPlan {
-        selection: QuestionSelection {
-            subject: Some(name),
-            ..QuestionSelection::default()
-        },
-        from: FeedStart::After(Stamp::ZERO),
-        ..FeedPlan::default()
-    };
-    names_of(subject).into_iter().map(plan).collect()
+/// Returns the partitions that hold the records about these subjects.
+pub(crate) fn homes_of(subjects: &[Subject]) -> BTreeSet<Home> {
+    let names = names_of(subjects);
+    names.iter().map(Home::of).chain([Home::GLOBAL]).collect()
 }
 
-/// Returns the spellings that a query for this subject matches.
-fn names_of(subject: &Subject) -> Vec<Subject> {
-    let names = [Some(subject.clone()), composed_name(subject)];
-    names.into_iter().flatten().collect()
+/// The error of an erasure whose records cannot be read.
+pub(crate) fn not_listed(error: ReadError) -> EraseError {
+    not_ready(format!("erasure: not all records can be listed: {error}"))
+}
+
+/// Returns the spellings that queries for these subjects match, sorted.
+fn names_of(subjects: &[Subject]) -> Vec<Subject> {
+    let composed = subjects.iter().filter_map(composed_name);
+    Vec::from_iter(BTreeSet::from_iter(composed.chain(subjects.to_vec())))
 }
 
 impl Erasures {
-    /// Advances a subject's erasure for a few seconds. `feeds` must be opened from [`feed_plans`].
+    /// Advances the erasure of some subjects for a few seconds. `records` must cover [`homes_of`]
+    /// them.
     ///
     /// # Errors
     ///
@@ -64,13 +67,18 @@ impl Erasures {
     pub(crate) async fn erase_subject(
         &self,
         order: &SubjectErasureOrder,
-        feeds: Vec<Box<dyn Feed>>,
+        records: &mut dyn RecordSnapshot,
     ) -> Result<SubjectErasure, EraseError> {
-        let names = names_of(&order.subject);
+        let names = names_of(&order.subjects);
         let mut listing = SubjectListing::default();
-        for feed in feeds {
-            listing.read(feed).await?;
+        listing.read(records, &names).await.map_err(not_listed)?;
+        match self.joined_to(&names).await {
+            Ok(joined) => listing.report.joined = joined,
+            Err(error) => listing.report.joined_unknown = Some(error.to_string()),
         }
+        // Aliases go last, so that an interrupted erasure can still find the whole row.
+        listing.ids.append(&mut listing.aliases);
+        listing.ids.truncate(LISTED_MAX);
         let learned = self.learned_from(listing.texts, ErasedClaims::About(&names));
         let learned = learned.await?;
         let mut report = SubjectErasure {
@@ -80,6 +88,9 @@ impl Erasures {
         };
         if order.dry_run {
             return Ok(report);
+        }
+        for name in &names {
+            self.note_erased(name).await?;
         }
         // Models go first: once the claims are erased, their texts can no longer be looked up.
         for id in &learned {
@@ -112,6 +123,17 @@ impl Erasures {
             false => SubjectErasureStatus::UnderWay,
         };
         Ok(report)
+    }
+
+    /// Returns the other subjects that share a row with one of `names`, which must be sorted. Only
+    /// the aliases in force join rows, and only curators can state those.
+    async fn joined_to(&self, names: &[Subject]) -> Result<Vec<String>, ReadError> {
+        let gatherer = &self.queries.gatherer;
+        let aliases = gatherer.aliases_within(&SubjectScope::Every, Stamp::MAX);
+        let aliases = aliases.await?;
+        let joined = BTreeSet::from_iter(names.iter().flat_map(|name| aliases.subjects(name)));
+        let others = joined.iter().filter(|it| names.binary_search(it).is_err());
+        Ok(others.map(ToString::to_string).collect())
     }
 
     /// Orders records erased until `ORDERS_MAX` or the timeout is reached. Returns the newly
@@ -149,30 +171,24 @@ impl Erasures {
 }
 
 impl SubjectListing {
-    async fn read(&mut self, mut feed: Box<dyn Feed>) -> Result<(), EraseError> {
-        let incomplete = |why| not_ready(format!("erasure: not all records can be listed: {why}"));
-        while let Some(items) = feed.next().await {
-            for item in items {
-                match item {
-                    FeedItem::Record(record) => self.take(&record),
-                    FeedItem::Missing(id) if self.report.unreadable.len() < LISTED_MAX => {
-                        self.report.unreadable.push(id.to_string());
-                    }
-                    FeedItem::Notice(FeedNotice::Waiting(1..)) => {
-                        return Err(incomplete("some partitions have no reachable owner"));
-                    }
-                    FeedItem::Missing(_)
-                    | FeedItem::Notice(_)
-                    | FeedItem::Cursor(_)
-                    | FeedItem::Changes(_)
-                    | FeedItem::Erased(_) => {}
+    /// Collects the records about `names`, which must be sorted.
+    async fn read(
+        &mut self,
+        records: &mut dyn RecordSnapshot,
+        names: &[Subject],
+    ) -> Result<(), ReadError> {
+        while let Some(page) = records.next().await? {
+            for record in &page.records {
+                let mut subjects = record.envelope.body().subjects().into_iter().flatten();
+                if subjects.any(|subject| names.binary_search(subject).is_ok()) {
+                    self.take(record);
                 }
             }
+            let unreadable = &mut self.report.unreadable;
+            unreadable.extend(page.damaged.iter().map(ToString::to_string));
+            unreadable.truncate(LISTED_MAX);
         }
-        match feed.is_complete() {
-            true => Ok(()),
-            false => Err(incomplete("the feed ended early")),
-        }
+        Ok(())
     }
 
     fn take(&mut self, record: &FeedRecord) {
@@ -189,8 +205,12 @@ impl SubjectListing {
         {
             *report.predicates.entry(name.to_owned()).or_default() += 1;
         }
-        if self.ids.len() < LISTED_MAX {
-            self.ids.push(record.id);
+        let ids = match matches!(body, RecordBody::Alias(_)) {
+            true => &mut self.aliases,
+            false => &mut self.ids,
+        };
+        if ids.len() < LISTED_MAX {
+            ids.push(record.id);
             self.texts.extend(ModelText::of(body));
         }
     }

@@ -74,11 +74,11 @@ impl From<ReadError> for FeedEnd {
 }
 
 /// Streams this node's records of the requested partitions, then each new one, until the follower
-/// disconnects.
+/// disconnects. A request with `until` gets only the stored records.
 ///
 /// # Errors
 ///
-/// Always ends with a [`FeedEnd`] that says why the stream stopped.
+/// A [`FeedEnd`] says why the stream stopped. Only a request with `until` can end without one.
 pub(crate) async fn send_changes(
     cluster: &NodeServices,
     request: FollowRequest,
@@ -94,6 +94,9 @@ pub(crate) async fn send_changes(
         to,
     };
     telling.must_be_in_service()?;
+    if let Some(until) = request.until {
+        return telling.say_until(until).await;
+    }
     while telling.say_settled().await? > BACKLOG_SHORT {}
     let log_tail = telling.say_the_rest().await?;
     telling.say_changes(log_tail).await
@@ -110,6 +113,27 @@ struct ChangeSource<'a, L> {
 }
 
 impl<L: FeedListener> ChangeSource<'_, L> {
+    /// Sends the stored records up to `until` in one pass, so that they are sorted by stamp.
+    async fn say_until(&mut self, until: Stamp) -> Result<(), FeedEnd> {
+        let guard = self.reader().log_tail()?;
+        let mut backlog = FeedBacklog::between(&self.reached, FeedMarks::at(until), &self.homes);
+        loop {
+            let portion;
+            (backlog, portion) = self.portion(backlog).await?;
+            guard.vouch(&|home| self.homes.contains(&home))?;
+            let level = portion.is_last;
+            let page = FollowPage {
+                found: portion.found,
+                reached: Vec::new(),
+                level,
+            };
+            self.to.receive(page).await?;
+            if level {
+                return Ok(());
+            }
+        }
+    }
+
     /// Sends the records up to the current stable time, and returns their number. That set cannot
     /// change, however long sending takes.
     async fn say_settled(&mut self) -> Result<usize, FeedEnd> {

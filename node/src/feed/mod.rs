@@ -11,6 +11,7 @@ mod reach;
 mod reader;
 mod relay;
 mod relays;
+mod snapshot;
 mod subscriber_slots;
 mod table_slots;
 
@@ -18,6 +19,7 @@ pub(crate) use crate::feed::change_source::send_changes;
 pub(crate) use reach::RecordReach;
 pub(crate) use relay::RelayKind;
 pub(crate) use relays::FeedRelays;
+pub(crate) use snapshot::{ClusterSnapshot, SnapshotPlan};
 
 use ::cluster::feed::FeedMarks;
 use model::{Home, Stamp};

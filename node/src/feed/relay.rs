@@ -225,6 +225,7 @@ impl RelayRun {
                     let request = FollowRequest {
                         homes: wire_homes(&homes),
                         from: to_wire(&from, &homes),
+                        until: None,
                     };
                     let mut task = JoinSet::new();
                     task.spawn(follow(
@@ -396,16 +397,8 @@ async fn follow(
     request: FollowRequest,
     (number, said): (u64, mpsc::Sender<(u64, Option<FollowPage>)>),
 ) {
-    let mut to = RelayInput((number, said.clone()));
-    let streamed = async {
-        if node == cluster.node.id {
-            let sent = send_changes(&cluster, request, to).await;
-            sent.err().map(|over| over.to_string())
-        } else {
-            let followed = follow_there(&cluster, node, request, &mut to).await;
-            followed.err().map(|error| error.to_string())
-        }
-    };
+    let to = RelayInput((number, said.clone()));
+    let streamed = stream_from(&cluster, node, request, to);
     let why = tokio::select! {
         biased;
         () = cluster.node.until_it_falls_behind(node) => Some("it lags behind".to_owned()),
@@ -415,11 +408,27 @@ async fn follow(
     said.send((number, None)).await.ok(); // the relay has ended
 }
 
+/// Passes a node's pages to `to` until its stream ends. Returns the failure that ended it, if any.
+pub(super) async fn stream_from(
+    cluster: &NodeServices,
+    node: NodeId,
+    request: FollowRequest,
+    to: impl FeedListener,
+) -> Option<String> {
+    if node == cluster.node.id {
+        let sent = send_changes(cluster, request, to).await;
+        sent.err().map(|over| over.to_string())
+    } else {
+        let followed = follow_there(cluster, node, request, to).await;
+        followed.err().map(|error| error.to_string())
+    }
+}
+
 async fn follow_there(
     cluster: &NodeServices,
     node: NodeId,
     request: FollowRequest,
-    to: &mut RelayInput,
+    mut to: impl FeedListener,
 ) -> Result<(), CallError> {
     let mut pages = Err(CallError::Deadline);
     for _ in 0..TABLES_MAX {

@@ -25,6 +25,9 @@ pub struct FollowRequest {
     pub homes: HomeSet,
     /// The marks above which to start, at most [`MARKS_MAX`].
     pub from: Vec<HomeMark>,
+    /// If set, the owner sends only its stored records up to this stamp, sorted by stamp and id.
+    /// Earlier releases ignore it.
+    pub until: Option<Stamp>,
 }
 
 /// One page of an owner's record stream.
@@ -47,6 +50,7 @@ impl Message for FollowRequest {
             header: header.into_wire(),
             homes: self.homes.into_wire(),
             from: self.from.into_iter().map(HomeMark::into_wire).collect(),
+            until: self.until.map(Stamp::to_bits),
         }
     }
 
@@ -54,6 +58,7 @@ impl Message for FollowRequest {
         Ok(Self {
             homes: HomeSet::from_wire(&wire.homes, "homes")?,
             from: HomeMark::all(&wire.from, "from")?,
+            until: wire.until.map(Stamp::from_bits),
         })
     }
 }
@@ -122,9 +127,9 @@ mod tests {
 
     #[test]
     fn the_laws_hold() {
-        laws::holds(
-            (laws::home_sets(), marks()).prop_map(|(homes, from)| FollowRequest { homes, from }),
-        );
+        let until = proptest::option::of(laws::stamps());
+        let requests = (laws::home_sets(), marks(), until);
+        laws::holds(requests.prop_map(|(homes, from, until)| FollowRequest { homes, from, until }));
         let pages = (vec(laws::found(), 0..4), marks(), any::<bool>());
         laws::holds(pages.prop_map(|(found, reached, level)| FollowPage {
             found,
@@ -144,6 +149,7 @@ mod tests {
             sealed(FollowRequest {
                 homes: HomeSet::all(),
                 from: Vec::new(),
+                until: None,
             })
         };
         let wire = wire::FollowRequest {

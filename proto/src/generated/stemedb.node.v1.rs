@@ -673,6 +673,9 @@ pub struct TableRequest {
     /// The epoch of the caller's newest placement table; 0 asks for any state.
     #[prost(uint64, tag = "2")]
     pub newer_than: u64,
+    /// The number of rulings that the caller has; the reply leaves them out. Since version 4.
+    #[prost(uint64, tag = "3")]
+    pub known_rulings: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TableReply {
@@ -2434,6 +2437,10 @@ pub struct FollowRequest {
     /// The marks to start from. A partition without a mark starts at the beginning.
     #[prost(message, repeated, tag = "3")]
     pub from: ::prost::alloc::vec::Vec<Mark>,
+    /// If set, only the stored records up to this stamp are sent, sorted by stamp and id, and the
+    /// stream ends once it is level. Earlier releases ignore it.
+    #[prost(fixed64, optional, tag = "4")]
+    pub until: ::core::option::Option<u64>,
 }
 /// A feed position in a set of partitions: their records at or below the stamp have been handled.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

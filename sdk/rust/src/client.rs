@@ -32,6 +32,8 @@ pub struct NodeClient {
     /// Timeout for a whole request to one node, including its response body.
     deadline: Option<Duration>,
     reads_current: bool,
+    writes_in_order: bool,
+    refuses_erased_subjects: bool,
     session: WriteSession,
 }
 
@@ -98,6 +100,8 @@ impl NodeClient {
             on_notice: ClientCallback::new(drop),
             probe_wait: PROBE_WAIT,
             reads_current: false,
+            writes_in_order: false,
+            refuses_erased_subjects: false,
             session: WriteSession::default(),
             transient: None,
         })
@@ -128,6 +132,31 @@ impl NodeClient {
     pub fn reading_current(self) -> Self {
         Self {
             reads_current: true,
+            ..self
+        }
+    }
+
+    /// Makes a node accept the records of each bulk write in the order of their lines. Nodes of
+    /// earlier releases ignore this.
+    #[must_use]
+    pub fn writing_in_order(self) -> Self {
+        Self {
+            writes_in_order: true,
+            ..self
+        }
+    }
+
+    /// Whether the client was created by [`NodeClient::writing_in_order`].
+    pub fn writes_in_order(&self) -> bool {
+        self.writes_in_order
+    }
+
+    /// Makes a node refuse the records of a bulk write that are about an erased subject, except
+    /// retractions. Nodes of earlier releases ignore this.
+    #[must_use]
+    pub fn refusing_erased_subjects(self) -> Self {
+        Self {
+            refuses_erased_subjects: true,
             ..self
         }
     }
@@ -371,6 +400,12 @@ impl NodeClient {
         if let Some(content) = &request.content {
             built = built.header(CONTENT_TYPE, &content.media_type);
             built = built.body(content.bytes.clone());
+            if self.writes_in_order {
+                built = built.header(api_types::ORDER_HEADER, api_types::ORDER_LINES);
+            }
+            if self.refuses_erased_subjects {
+                built = built.header(api_types::ERASED_HEADER, api_types::ERASED_REFUSE);
+            }
         }
         if let Some(deadline) = self.deadline {
             built = built.timeout(deadline);

@@ -87,8 +87,10 @@ impl NodeRequest {
             | "/v1/admin/ok-to-stop"
             | "/v1/admin/repair"
             | "/v1/admin/repair/accept-loss" => RequestRouting::FirstNode,
-            // An export has only the records of the node that is asked.
-            "/v1/records" if is_get => RequestRouting::FirstNode,
+            // Such an export has only the records of the node that is asked.
+            "/v1/records" if is_get && !self.target.contains("scope=cluster") => {
+                RequestRouting::FirstNode
+            }
             "/v1/admin/erase" | "/v1/admin/erase/subject" => RequestRouting::Repeatable,
             path if !is_get && (self.is_admin() || path == "/v1/login") => {
                 RequestRouting::AtMostOnce

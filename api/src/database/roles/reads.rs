@@ -2,11 +2,11 @@
 
 use crate::database::{
     ActError, ActPlan, ActRound, AliasPlan, AnswerPage, AuthorsPlan, ChangesPage, ChangesPlan,
-    ContestedPage, ContestedPlan, CountPage, CountPlan, CountingAlias, Database, DatabaseFuture,
-    DecisionPage, DefinedPredicate, EffectPlan, ExportPage, ExportPosition, Feed, FeedError,
-    FeedPlan, GoldPage, HistoryPage, HitPage, ListedRule, QueryPlan, ReadError, RecordError,
-    RecordTrace, ReviewPlan, ReviewState, RulePlan, SearchPlan, StoredEnvelope, SurveyedAuthors,
-    TableFeedPlan, TablePage, TablePlan, TableReading,
+    ClusterExport, ContestedPage, ContestedPlan, CountPage, CountPlan, CountingAlias, Database,
+    DatabaseFuture, DecisionPage, DefinedPredicate, EffectPlan, ExportPage, ExportPosition, Feed,
+    FeedError, FeedPlan, GoldPage, HistoryPage, HitPage, ListedRule, QueryPlan, ReadError,
+    RecordError, RecordTrace, ReviewPlan, ReviewState, RulePlan, SearchPlan, StoredEnvelope,
+    SurveyedAuthors, TableFeedPlan, TablePage, TablePlan, TableReading,
 };
 use api_types::access::SubjectScope;
 use api_types::answer::RowCounts;
@@ -183,4 +183,10 @@ pub trait DatabaseReads: Send + Sync {
         after: Option<ExportPosition>,
         limit: usize,
     ) -> DatabaseFuture<'_, Result<ExportPage, ReadError>>;
+
+    /// Opens an export of the whole cluster. Fails unless it will have every acknowledged record.
+    fn export_cluster(&self) -> DatabaseFuture<'_, Result<ClusterExport, ReadError>> {
+        let what = "export: this node cannot export its cluster".to_owned();
+        Box::pin(async { Err(ReadError::NotReady { what }) })
+    }
 }

@@ -51,11 +51,11 @@ pub struct RecordErasure {
     pub in_backups_until_ms: Option<u64>,
 }
 
-/// A request to erase all records about a subject.
+/// A request to erase all records about one or more subjects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SubjectErasureOrder {
-    /// The subject to erase. Subjects below it are not affected.
-    pub subject: Subject,
+    /// The subjects to erase, at least one. Subjects below them are not affected.
+    pub subjects: Vec<Subject>,
     /// Only reports what would be erased.
     pub dry_run: bool,
     /// Whether backups are rewritten without the records.
@@ -95,6 +95,14 @@ pub struct SubjectErasure {
     /// other claim states. Includes editions and rules with the subject as their prefix, and the
     /// subject's refused aliases.
     pub learned_records: usize,
+    /// The subjects that are not erased, although aliases in force join them to an erased one.
+    /// Their values stay in the table. The aliases are erased, so later requests do not list them.
+    #[serde(default)]
+    pub joined: Vec<String>,
+    /// Why the node cannot tell which subjects are joined; absent if it can.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub joined_unknown: Option<String>,
     /// The ids of damaged records that may be about the subject. Erase them by id.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unreadable: Vec<String>,

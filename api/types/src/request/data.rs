@@ -9,6 +9,9 @@ use model::{InputRefusal, RecordId, RefusalCode};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+/// Maximum number of further subjects in one erasure: the other names of the largest joined row.
+const ALSO_MAX: usize = 255;
+
 /// Names the record to erase.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -44,6 +47,10 @@ pub struct SubjectErasureRequest {
     /// The subject to erase. Subjects below it are not affected.
     #[schema(min_length = 1, examples("hr://team-a/ada"))]
     pub subject: String,
+    /// Further subjects to erase with it, such as those that a preview lists as `joined`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(max_items = 255)]
+    pub also: Vec<String>,
     /// Only reports what would be erased.
     #[serde(default)]
     pub dry_run: bool,
@@ -55,11 +62,16 @@ pub struct SubjectErasureRequest {
 impl RequestBody for SubjectErasureRequest {
     type Checked = SubjectErasureOrder;
 
-    const EXPECTED: &[(&str, &str)] = &[("subject", "a subject")];
+    const EXPECTED: &[(&str, &str)] = &[("subject", "a subject"), ("also", "at most 255 subjects")];
 
     fn check(self) -> Result<SubjectErasureOrder, InputRefusal> {
+        if self.also.len() > ALSO_MAX {
+            return Err(Self::refuse(RefusalCode::TooLarge, "also"));
+        }
+        let first = subject("subject", self.subject);
+        let also = self.also.into_iter().map(|text| subject("also", text));
         Ok(SubjectErasureOrder {
-            subject: subject("subject", self.subject)?,
+            subjects: Result::from_iter([first].into_iter().chain(also))?,
             dry_run: self.dry_run,
             backups: self.backups,
         })

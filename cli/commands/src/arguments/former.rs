@@ -61,7 +61,7 @@ pub enum FormerCommand {
     Source(SourceCommand),
     /// Former name of `stemedb record add epoch`
     Epoch(EpochCommand),
-    /// Former name of `stemedb record export`
+    /// Former name of `stemedb record export --records-only`
     Export(ExportCommand),
     /// Former name of `stemedb record verify`
     Verify(VerifyCommand),

@@ -213,7 +213,7 @@ pub enum RecordCommand {
     /// Sets suspect claims aside, so that they are shown but do not count
     #[command(subcommand)]
     Quarantine(QuarantineCommand),
-    /// Writes one node's records (in a cluster, its share) as signed envelopes for `import`
+    /// Writes the cluster's signed records and its rulings, for `import` elsewhere
     Export(ExportCommand),
     /// Verifies a stopped node's data folder, backups, or a file of proofs
     Verify(VerifyCommand),

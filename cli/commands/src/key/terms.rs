@@ -178,7 +178,7 @@ fn warnings(scopes: &[String]) -> Vec<String> {
         format!(
             "the key writes on `{prefix}` and cannot read there: `import` and `retract` will not \
              find earlier claims. Add `--read {}`",
-            crate::learn::shell_word(&prefix.to_string())
+            terminal::text::shell_word(&prefix.to_string())
         )
     });
     bare.chain(unread).collect()

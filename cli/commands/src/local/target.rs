@@ -63,6 +63,19 @@ impl NodeTarget {
         self.admin_for(FolderAccess::Write)
     }
 
+    /// A client of the admin listener. Unless it `is_needed`, returns `None` if the listener cannot
+    /// be used, or may belong to another cluster than `--url`.
+    pub(crate) fn admin_if_related(
+        &self,
+        is_needed: bool,
+    ) -> Result<Option<NodeClient>, CommandFailure> {
+        if is_needed {
+            return self.admin().map(Some);
+        }
+        let is_related = self.folder.is_some() || !self.at.is_admin_unrelated;
+        Ok(is_related.then(|| self.admin().ok()).flatten())
+    }
+
     /// A client of the admin listener for commands that change nothing.
     pub(crate) fn inspector(&self) -> Result<NodeClient, CommandFailure> {
         self.must_exist()?;

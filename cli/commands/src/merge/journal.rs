@@ -9,6 +9,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 use terminal::failure::CommandFailure;
 
+/// The folder of all merges' journals, inside the folder for journals of their database.
+pub(crate) const JOURNAL_FOLDER: &str = "merges";
+
 /// The saved state of a merge. Each change is recorded before it is made, so a killed run can be
 /// repeated.
 #[derive(Default, Serialize, Deserialize)]
@@ -43,7 +46,7 @@ pub(super) struct MatchOutcome {
 impl MergeJournal {
     pub(super) fn open(folder: &Path, prefix: &str) -> Result<Self, CommandFailure> {
         let name = blake3::hash(prefix.as_bytes());
-        let path = folder.join("merges").join(format!("{name}.json"));
+        let path = folder.join(JOURNAL_FOLDER).join(format!("{name}.json"));
         let journal = match std::fs::read(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Self::default()),
             read => read.and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)),

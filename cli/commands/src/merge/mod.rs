@@ -20,6 +20,7 @@ use crate::alias::store::AliasWriter;
 use crate::local::target::NodeTarget;
 use importer::report::ImportSummary;
 use importer::{ImportCommand, MergeScope, PruneScope};
+pub(crate) use journal::JOURNAL_FOLDER;
 use journal::MergeJournal;
 use model::Timestamp;
 use plan_file::PlanFile;
@@ -53,6 +54,9 @@ pub struct MergeCommand {
     /// Writes the plan, and stores nothing
     #[arg(long)]
     pub dry_run: bool,
+    /// Also stores rows whose subjects an operator has erased
+    #[arg(long)]
+    pub allow_erased: bool,
     /// A curator's key, for the aliases.
     #[command(flatten)]
     pub signing: SigningOptions,
@@ -89,7 +93,7 @@ impl MergeCommand {
         let (key, time) = self.signing.key_and_time(keys, console.now)?;
         let settings = &file.plan.settings;
         let mut journal = MergeJournal::open(&target.journal_folder(), &settings.prefix)?;
-        let imports = import_all(file, &mut journal, client, keys, console)?;
+        let imports = import_all(file, &mut journal, client, keys, self.allow_erased, console)?;
         let writer = AliasWriter { client, key, time };
         let matched = rows::join_rows(&file.plan, &mut journal, &writer, console)?;
         journal.last_match = Some(matched.clone());
@@ -141,6 +145,7 @@ fn import_all(
     journal: &mut MergeJournal,
     client: &NodeClient,
     keys: &Path,
+    allow_erased: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<Vec<ImportSummary>, CommandFailure> {
     let sources = BTreeSet::from_iter(file.plan.files.iter().map(|it| as_read(it.source())));
@@ -168,6 +173,7 @@ fn import_all(
             // plan.
             timestamp: Timestamp::from_ms(edition_ms.saturating_sub(place)),
             prune: Some(PruneScope::All),
+            allow_erased,
             merge: Some(MergeScope {
                 prefix: file.plan.settings.prefix.clone(),
                 former_sources: journal.sources.difference(&sources).cloned().collect(),

@@ -3,13 +3,12 @@
 use super::journal::MatchOutcome;
 use super::output::WrittenTable;
 use super::plan_file::PlanFile;
-use crate::learn::shell_word;
 use importer::report::ImportSummary;
 use serde_json::{Value, json};
 use std::cmp::Reverse;
 use std::io;
 use terminal::console::{CommandConsole, TextTone};
-use terminal::text::{counted, grouped, harmless};
+use terminal::text::{counted, grouped, harmless, shell_word};
 
 /// Maximum number of guesses about the input files, and of disputed columns, that a merge's summary
 /// shows.

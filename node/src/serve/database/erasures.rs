@@ -1,12 +1,12 @@
 //! Erases records from stores, files and backups.
 
 use super::SharedDatabase;
-use crate::erasure::subject::feed_plans;
-use api::database::{
-    BackupCopies, DatabaseErasures, DatabaseFuture, EraseError, ErasureReceipt, SubmitError,
-};
+use crate::erasure::subject::{homes_of, not_listed};
+use crate::feed::{ClusterSnapshot, SnapshotPlan};
+use api::database::{BackupCopies, DatabaseErasures, DatabaseFuture, EraseError, ErasureReceipt};
 use api_types::admin::{ErasureOrder, FileCopies, SubjectErasure, SubjectErasureOrder};
-use model::RecordId;
+use model::{RecordId, Stamp};
+use std::collections::BTreeSet;
 
 #[deny(clippy::missing_trait_methods)]
 impl DatabaseErasures for SharedDatabase {
@@ -27,15 +27,16 @@ impl DatabaseErasures for SharedDatabase {
         order: SubjectErasureOrder,
     ) -> DatabaseFuture<'_, Result<SubjectErasure, EraseError>> {
         Box::pin(async move {
-            let mut feeds = Vec::new();
-            for plan in feed_plans(&order.subject) {
-                let feed = self.0.relays.subscribe(plan).await;
-                feeds.push(feed.map_err(|error| SubmitError::NotReady {
-                    what: format!("erasure: the feed: {error}"),
-                })?);
-            }
+            let plan = SnapshotPlan {
+                homes: homes_of(&order.subjects),
+                until: Stamp::MAX,
+                avoided: BTreeSet::new(),
+                is_ordered: false,
+            };
+            let records = ClusterSnapshot::open(self.0.services.clone(), plan).await;
+            let mut records = records.map_err(not_listed)?;
             let erasures = &self.0.services.erasures;
-            let mut erasure = erasures.erase_subject(&order, feeds).await?;
+            let mut erasure = erasures.erase_subject(&order, &mut records).await?;
             let left_alone = self.0.backups.as_ref().filter(|_| !order.backups);
             erasure.in_backups_until_ms =
                 left_alone.map(|backups| erasures.backups_expire_ms(backups.keep_days));

@@ -2,8 +2,9 @@
 
 use super::{NodeDatabase, SharedDatabase};
 use crate::disputes::SurveyReads;
-use crate::feed::RelayKind;
+use crate::feed::{ClusterSnapshot, RelayKind, SnapshotPlan};
 use crate::read::error::to_client_error;
+use crate::read::gather::ClaimGatherer;
 use crate::read::gather::lookup::{find_record, find_source};
 use crate::read::query::hits::hit_page;
 use crate::read::query::pages::answer_page;
@@ -15,13 +16,14 @@ use crate::read::views::search::count_claims;
 use crate::read::views::table::{count_rows, table_page};
 use crate::read::views::trace::{gold_standards, trace};
 use crate::table_feed::follow_table;
+use ::cluster::placement::homes;
 use api::database::{
     ActError, ActPlan, ActRound, AliasPlan, AnswerPage, AuthorsPlan, ChangesPage, ChangesPlan,
-    ContestedPage, ContestedPlan, CountPage, CountPlan, CountingAlias, Database, DatabaseFuture,
-    DatabaseReads, DecisionPage, DefinedPredicate, EffectPlan, ExportPage, ExportPosition, Feed,
-    FeedError, FeedPlan, GoldPage, HistoryPage, HitPage, ListedRule, QueryPlan, ReadError,
-    RecordError, RecordTrace, ReviewPlan, ReviewState, RulePlan, SearchPlan, StoredEnvelope,
-    SurveyedAuthors, TableFeedPlan, TablePage, TablePlan, TableReading,
+    ClusterExport, ContestedPage, ContestedPlan, CountPage, CountPlan, CountingAlias, Database,
+    DatabaseFuture, DatabaseHealth as _, DatabaseReads, DecisionPage, DefinedPredicate, EffectPlan,
+    ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage, HistoryPage, HitPage,
+    ListedRule, QueryPlan, ReadError, RecordError, RecordTrace, ReviewPlan, ReviewState, RulePlan,
+    SearchPlan, StoredEnvelope, SurveyedAuthors, TableFeedPlan, TablePage, TablePlan, TableReading,
 };
 use api_types::access::SubjectScope;
 use api_types::answer::RowCounts;
@@ -274,6 +276,30 @@ impl DatabaseReads for SharedDatabase {
         Box::pin(async move {
             self.coordinator().gatherer.prepare_to_read_here().await?;
             self.read(export).await
+        })
+    }
+
+    fn export_cluster(&self) -> DatabaseFuture<'_, Result<ClusterExport, ReadError>> {
+        Box::pin(async move {
+            let mut gatherer = ClaimGatherer::clone(&self.coordinator().gatherer);
+            // A single node has all there is, and must export it even if it refuses other reads.
+            if !gatherer.node.is_alone() {
+                gatherer = gatherer.current();
+            }
+            gatherer.prepare_to_read().await?;
+            let avoided = gatherer.catch_up_everywhere().await?;
+            let plan = SnapshotPlan {
+                homes: homes().collect(),
+                until: gatherer.not_before_own_writes(gatherer.now()),
+                avoided,
+                is_ordered: true,
+            };
+            let records = ClusterSnapshot::open(self.0.services.clone(), plan).await?;
+            Ok(ClusterExport {
+                records: Box::new(records),
+                may_be_incomplete: self.has_lost_records()
+                    || gatherer.node.zone_silence().is_some(),
+            })
         })
     }
 }

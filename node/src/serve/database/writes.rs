@@ -16,9 +16,14 @@ impl DatabaseWrites for SharedDatabase {
         terms: SubmitTerms,
     ) -> DatabaseFuture<'_, Vec<Result<WriteReceipt, SubmitError>>> {
         Box::pin(async move {
-            let too_new = take_too_new(&self.0.services.node, &mut envelopes);
+            let services = &self.0.services;
+            let erased = match terms.refuses_erased_subjects {
+                true => Box::pin(services.erasures.refusals_of(&envelopes)).await,
+                false => Vec::new(),
+            };
+            let refused = take_refused(&services.node, &mut envelopes, erased);
             if envelopes.is_empty() {
-                return too_new
+                return refused
                     .into_iter()
                     .map(|(_, refusal)| Err(refusal))
                     .collect();
@@ -39,7 +44,7 @@ impl DatabaseWrites for SharedDatabase {
                 .metrics
                 .write(terms.ack, self.monotonic().saturating_sub(begun));
             let mut results = submitted.unwrap_or_else(|_| vec![Err(late()); count]);
-            for (place, refusal) in too_new {
+            for (place, refusal) in refused {
                 results.insert(place, Err(refusal));
             }
             results
@@ -61,13 +66,20 @@ impl DatabaseWrites for SharedDatabase {
     }
 }
 
-/// Removes the envelopes that need a newer format version than the node uses. Returns their
-/// original indices in ascending order, each with its error.
-fn take_too_new(node: &LocalNode, envelopes: &mut Vec<Envelope>) -> Vec<(usize, SubmitError)> {
+/// Removes the envelopes that have a refusal at their index in `refusals`, or need a newer format
+/// version than the node uses. Returns their original indices in ascending order, each with its
+/// error.
+fn take_refused(
+    node: &LocalNode,
+    envelopes: &mut Vec<Envelope>,
+    refusals: Vec<Option<SubmitError>>,
+) -> Vec<(usize, SubmitError)> {
     let mut refused = Vec::new();
     let mut places = 0..;
+    let mut refusals = refusals.into_iter();
     envelopes.retain(|envelope| {
-        let refusal = node.must_use_version_of(envelope.body()).err();
+        let refusal = refusals.next().flatten();
+        let refusal = refusal.or_else(|| node.must_use_version_of(envelope.body()).err());
         let is_kept = refusal.is_none();
         refused.extend(places.next().zip(refusal));
         is_kept

@@ -1,20 +1,37 @@
-//! `stemedb record export`: writes every record of one node as a signed envelope, one per line. In
-//! a cluster, that is only the node's share.
+//! `stemedb record export`: writes every record of the cluster as a signed envelope, one per line,
+//! with the rulings that decide which of them count.
 //!
-//! The signed bytes are exported unchanged, so `stemedb import` can load them into any node.
+//! The signed bytes are exported unchanged, so `stemedb import` can load them into any cluster.
 
+mod lines;
 mod part;
+mod selection;
 
+use api_types::export::ExportNotice;
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use lines::{ExportLine, ExportLines, ExportWriter};
 use part::ExportPart;
 use std::io::{self, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
-use stemedb_client::NodeClient;
-use terminal::console::CommandConsole;
+use std::time::Duration;
+use stemedb_client::retry::{Attempt, RetryPolicy, sleep};
+use stemedb_client::{ClientError, NodeClient};
+use terminal::console::{CommandConsole, tell};
 use terminal::failure::CommandFailure;
 use terminal::file::OutputFile;
 use terminal::text::counted;
+
+/// Values of `--out` that mean standard output.
+const STANDARD_OUTPUT: [&str; 2] = ["-", "/dev/stdout"];
+/// Permissions of a new export file, before the umask. A replaced file keeps its permissions.
+const MODE: u32 = 0o666;
+/// How long the command waits for a cluster that has just lost a node, or has just started.
+const RETRIES: RetryPolicy = RetryPolicy {
+    attempts_max: 6,
+    wait_min: Duration::from_secs(1),
+    wait_max: Duration::from_secs(2),
+};
 
 /// The records to export, and their destination.
 #[derive(Clone, Debug, clap::Args)]
@@ -22,31 +39,48 @@ pub struct ExportCommand {
     /// The file to write, compressed if its name ends in .gz [default: standard output]
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
-    /// Skips records that are damaged on the node's disk instead of failing
+    /// Skips damaged records instead of failing
     #[arg(long)]
     pub skip_damaged: bool,
+    /// Writes no rulings, and no first and last line: every line is a record
+    #[arg(long)]
+    pub records_only: bool,
+    /// Only the records that the node at --url stores, even if the others are down
+    #[arg(long)]
+    pub node_only: bool,
     /// Filters that select the records to export.
     #[command(flatten)]
     part: ExportPart,
 }
 
 impl ExportCommand {
-    /// Streams all records of the node.
+    /// The command under its former name, whose users expect a record in every line.
+    pub(crate) fn without_notices(self) -> Self {
+        Self {
+            records_only: true,
+            ..self
+        }
+    }
+
+    /// Streams the records.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if the node's response is incomplete, or the output cannot be written.
+    /// [`CommandFailure`] if the export would be incomplete, or the output cannot be written.
     pub fn run(
         &self,
         client: &NodeClient,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
-        let skip = [("damaged", "skip".to_owned())];
-        let envelopes =
-            || Ok(client.stream("/v1/records", if self.skip_damaged { &skip } else { &[] })?);
-        let write = |out: &mut dyn Write| match self.part.is_all() {
-            true => copy(envelopes()?, out),
-            false => self.part.copy(client, envelopes, out),
+        let write = |out: &mut dyn Write| {
+            let part = self.part.as_signed(client)?;
+            let lines = self.open(client)?.inspect(warn_of_gaps);
+            let mut writer = ExportWriter::new(out, self.records_only);
+            match part.is_all() {
+                true => writer.copy(lines)?,
+                false => part.copy(client, lines, &mut writer)?,
+            }
+            Ok(writer.records())
         };
         match self.out.as_deref() {
             Some(path) if !STANDARD_OUTPUT.iter().any(|name| path.as_os_str() == *name) => {
@@ -60,12 +94,51 @@ impl ExportCommand {
             _ => write(console.out).map(drop),
         }
     }
+
+    /// Requests the export. A node of an earlier release can export only its own records.
+    fn open(&self, client: &NodeClient) -> Result<ExportLines<impl Read + use<>>, CommandFailure> {
+        let of_node = Vec::from_iter(self.skip_damaged.then(|| ("damaged", "skip".to_owned())));
+        if !self.node_only {
+            let of_cluster = [of_node.as_slice(), &[("scope", "cluster".to_owned())]].concat();
+            let attempt = || match client.stream("/v1/records", &of_cluster) {
+                busy @ Err(ClientError::Problem { status: 503, .. }) => Attempt::failed(busy, None),
+                opened => Attempt::Final(opened),
+            };
+            match RETRIES.run(sleep, attempt) {
+                Ok(body) => return Ok(ExportLines::of_cluster(body)),
+                Err(ClientError::Problem { status: 400, .. }) => tell(
+                    "this node runs an earlier release, and exports no rulings and only its own \
+                     share of a cluster's records: upgrade it, or export from every node",
+                ),
+                Err(error @ ClientError::Problem { status: 503, .. }) => {
+                    return Err(CommandFailure::Failed(format!(
+                        "the export would be incomplete: {error}. Try again when more nodes are \
+                         up; --node-only exports what this node stores"
+                    )));
+                }
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(ExportLines::of_node(
+            client.stream("/v1/records", &of_node)?,
+        ))
+    }
 }
 
-/// Values of `--out` that mean standard output.
-const STANDARD_OUTPUT: [&str; 2] = ["-", "/dev/stdout"];
-/// Permissions of a new export file, before the umask. A replaced file keeps its permissions.
-const MODE: u32 = 0o666;
+/// Says what the export lacks according to its first and its last line.
+fn warn_of_gaps(line: &Result<ExportLine, CommandFailure>) {
+    match line {
+        Ok(ExportLine::Notice(ExportNotice::Begin(head))) if head.settings.is_none() => tell(
+            "the access key reads only some prefixes, so the export lacks the rulings, and the \
+             editions, rules and other records that reach beyond those prefixes",
+        ),
+        Ok(ExportLine::Notice(ExportNotice::End(counts))) if counts.damaged > 0 => {
+            let damaged = counted(counts.damaged, "damaged record");
+            tell(format_args!("the export lacks {damaged}"));
+        }
+        Ok(_) | Err(_) => {}
+    }
+}
 
 /// Writes the export to a file that appears only when complete. Returns the number of records.
 fn to_file(
@@ -90,44 +163,31 @@ fn to_file(
     Ok(records)
 }
 
-/// The error message for an export stream that ends early.
-const BROKEN_OFF: &str = "the export was interrupted; the output is incomplete. If records are \
-    damaged on the node's disk (its log and `stemedb record verify` say so), --skip-damaged \
-    exports the others";
-
-/// Copies the export stream to `out`, reporting read and write errors differently. Returns the
-/// number of records.
-fn copy(mut envelopes: impl Read, out: &mut dyn Write) -> Result<u64, CommandFailure> {
-    let mut buffer = vec![0; 64 * 1024];
-    let mut last = b'\n';
-    let mut records = 0;
-    loop {
-        let count = envelopes
-            .read(&mut buffer)
-            .map_err(|error| CommandFailure::of(BROKEN_OFF, &error))?;
-        let Some(bytes) = buffer.get(..count).filter(|bytes| !bytes.is_empty()) else {
-            break;
-        };
-        out.write_all(bytes)?;
-        last = bytes.last().copied().unwrap_or(last);
-        records += bytes.iter().filter(|byte| **byte == b'\n').count() as u64;
-    }
-    if last == b'\n' {
-        return Ok(records);
-    }
-    Err(CommandFailure::Failed(
-        "the export was interrupted in the middle of a record; the output is incomplete".to_owned(),
-    ))
-}
-
 #[test]
 fn a_file_appears_only_when_whole() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("all.ndjson.gz");
-    let broken = to_file(&path, |out| copy(&b"{\"v\":1}\n{\"v\""[..], out)).unwrap_err();
-    assert!(broken.to_string().contains("is incomplete") && !path.exists());
-    let whole = to_file(&path, |out| copy(&b"{\"v\":1}\n"[..], out));
-    assert_eq!(whole.unwrap(), 1);
+    let export = |lines: ExportLines<&[u8]>| {
+        to_file(&path, |out| {
+            let mut writer = ExportWriter::new(out, false);
+            writer.copy(lines).map(|()| writer.records())
+        })
+    };
+    let head =
+        "{\"notice\":\"export_begin\",\"detail\":{\"version\":1,\"may_be_incomplete\":false}}\n";
+    for (broken, why) in [
+        (ExportLines::of_node(&b"{}\n{\"v\""[..]), "middle of a line"),
+        (
+            ExportLines::of_node(&b"{}\nthe export is incomplete: damage"[..]),
+            "incomplete: damage",
+        ),
+        (ExportLines::of_cluster(&b""[..]), "first line is missing"),
+        (ExportLines::of_cluster(head.as_bytes()), "is cut off"),
+    ] {
+        let failure = export(broken).unwrap_err().to_string();
+        assert!(failure.contains(why) && !path.exists(), "{failure}");
+    }
+    assert_eq!(export(ExportLines::of_node(b"{\"v\":1}\n")).unwrap(), 1);
     let mut read = String::new();
     flate2::read::GzDecoder::new(std::fs::File::open(&path).unwrap())
         .read_to_string(&mut read)

@@ -104,6 +104,7 @@ async fn subscription_goes_on_until_the_reader_disconnects() {
     let request = FollowRequest {
         homes: HomeSet::all(),
         from: marks.clone(),
+        until: None,
     };
     let mut pages = nodes[0]
         .peers

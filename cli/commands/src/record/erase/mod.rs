@@ -1,6 +1,9 @@
 //! `stemedb record erase`: erases a record, or all records about a subject, and waits until the
 //! data is purged from every node's files.
 
+mod leftovers;
+
+use crate::local::target::NodeTarget;
 use crate::restore::time;
 use api_types::admin::{RecordErasure, SubjectErasure, SubjectErasureStatus};
 use api_types::request::{ErasureRequest, SubjectErasureRequest};
@@ -13,15 +16,24 @@ use stemedb_client::NodeClient;
 use stemedb_client::typed::understood;
 use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
-use terminal::text::{counted, grouped, harmless};
+use terminal::text::{counted, grouped, harmless, shell_word};
 
+const SUBJECT_PATH: &str = "/v1/admin/erase/subject";
 /// The initial pause between progress polls. It grows by half after each poll.
 const PAUSE_MIN: Duration = Duration::from_millis(200);
 /// The maximum pause between progress polls.
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// JSON fields that describe the erased records. They are kept from the first erasure response,
 /// because later polls no longer find those records.
-const FOUND: [&str; 5] = ["records", "kinds", "predicates", "ids", "learned_records"];
+const FOUND: [&str; 7] = [
+    "records",
+    "kinds",
+    "predicates",
+    "ids",
+    "learned_records",
+    "joined",
+    "joined_unknown",
+];
 /// The notice on backups that `--backups` cannot rewrite.
 const NOT_REWRITTEN: &str = "not rewritten: backups of a cluster that this one was restored from, \
                              and lost records that only backups still have";
@@ -32,10 +44,13 @@ pub struct EraseCommand {
     /// The id of the record
     #[arg(value_name = "ID", value_parser = record_id, required_unless_present = "subject")]
     pub id: Option<RecordId>,
-    /// Erases all claims, votes, retractions, gold standards and aliases about this subject.
-    /// Without --yes, shows what they are
+    /// Erases all claims, votes, retractions, gold standards and aliases about this subject;
+    /// repeatable. Without --yes, shows what they are
     #[arg(long, value_name = "SUBJECT", conflicts_with_all = ["id", "no_wait"])]
-    pub subject: Option<String>,
+    pub subject: Vec<String>,
+    /// Erases the subject's whole row: also the subjects that aliases join to it
+    #[arg(long, conflicts_with = "id")]
+    pub joined: bool,
     /// Only shows what would be erased, even with --yes
     #[arg(long, conflicts_with = "id")]
     pub dry_run: bool,
@@ -58,18 +73,22 @@ impl EraseCommand {
     ///
     /// [`CommandFailure::Usage`] for a record without `--yes`; [`CommandFailure`] if the node
     /// refuses or does not answer.
-    pub fn run(
+    pub(crate) fn run(
         &self,
         client: &NodeClient,
+        target: &NodeTarget,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
-        let is_preview = self.subject.is_some() && (self.dry_run || !self.yes);
-        let (path, name, order) = match (&self.subject, self.id) {
-            (Some(subject), _) => (
-                "/v1/admin/erase/subject",
-                harmless(subject),
+        let subjects = self.subjects(client)?;
+        let is_subject = !subjects.is_empty();
+        let is_preview = is_subject && (self.dry_run || !self.yes);
+        let (path, name, order) = match (subjects.split_first(), self.id) {
+            (Some((subject, also)), _) => (
+                SUBJECT_PATH,
+                harmless(&subjects.join(", ")),
                 json!(SubjectErasureRequest {
                     subject: subject.clone(),
+                    also: also.to_vec(),
                     dry_run: is_preview,
                     backups: self.backups,
                 }),
@@ -90,18 +109,68 @@ impl EraseCommand {
         let order = order.to_string();
         let ask = || {
             let json = client.post_and_wait(path, order.as_bytes())?.taken()?;
-            ErasureAnswer::read(json, self.subject.is_some())
+            ErasureAnswer::read(json, is_subject)
         };
-        let answer = match is_preview || self.no_wait {
+        let mut answer = match is_preview || self.no_wait {
             true => ask()?,
-            false => ErasureAnswer::read(until_done(ask, console)?, self.subject.is_some())?,
+            false => ErasureAnswer::read(until_done(ask, console)?, is_subject)?,
         };
-        match (console.is_json, is_preview) {
-            (true, _) => console.json(&answer.json)?,
-            (false, true) => show_preview(&name, &answer.report, console)?,
-            (false, false) => self.show(&name, &answer, console)?,
+        let history = leftovers::history_files(target, &subjects);
+        if console.is_json {
+            if let Some(fields) = answer.json.as_object_mut().filter(|_| !history.is_empty()) {
+                fields.insert("in_import_history".to_owned(), json!(history));
+            }
+            return Ok(console.json(&answer.json)?);
+        }
+        match is_preview {
+            true => show_preview(&name, &answer.report, console)?,
+            false => self.show(&name, &answer, console)?,
+        }
+        if is_subject {
+            let joined =
+                leftovers::joined_note(&answer.report, is_preview, &self.more_flags(client));
+            for line in joined.into_iter().chain(leftovers::notes(&history)) {
+                console.line(line)?;
+            }
+        }
+        if is_preview {
+            console.line("Nothing was erased. To erase these records permanently, use --yes.")?;
         }
         Ok(())
+    }
+
+    /// The flags that make another erasure reach the same cluster and the same backups.
+    fn more_flags(&self, admin: &NodeClient) -> String {
+        let backups = if self.backups { " --backups" } else { "" };
+        let is_folder = admin.url() != admin.address();
+        let flag = if is_folder { "--url" } else { "--admin-url" };
+        harmless(&format!("{backups} {flag} {}", shell_word(admin.url())))
+    }
+
+    /// Returns the subjects to erase. With `--joined`, a preview finds the others of their rows, so
+    /// that the erasure names every subject, and a later alias cannot widen it.
+    fn subjects(&self, client: &NodeClient) -> Result<Vec<String>, CommandFailure> {
+        let Some((subject, also)) = self.subject.split_first().filter(|_| self.joined) else {
+            return Ok(self.subject.clone());
+        };
+        let preview = json!(SubjectErasureRequest {
+            subject: subject.clone(),
+            also: also.to_vec(),
+            dry_run: true,
+            backups: false,
+        });
+        let preview = client.post_and_wait(SUBJECT_PATH, preview.to_string().as_bytes())?;
+        let preview = preview.taken()?;
+        let is_known = preview.get("joined").is_some();
+        let preview: SubjectErasure = understood(preview)?;
+        let why = (!is_known).then(|| "it runs an earlier release".to_owned());
+        if let Some(why) = preview.joined_unknown.or(why) {
+            return Err(CommandFailure::Failed(format!(
+                "the node cannot tell which subjects are joined: {}. Name each with --subject",
+                harmless(&why)
+            )));
+        }
+        Ok([self.subject.clone(), preview.joined].concat())
     }
 
     fn show(
@@ -112,7 +181,7 @@ impl EraseCommand {
     ) -> std::io::Result<()> {
         let status = answer.status.replace('_', " ");
         let answer = &answer.report;
-        if self.subject.is_some() {
+        if !self.subject.is_empty() {
             let records = counted(answer.records, "record");
             console.line(format_args!("{name}  {status}: {records}"))?;
         } else {
@@ -266,11 +335,7 @@ fn show_preview(
     for line in remarks(answer) {
         console.line(line)?;
     }
-    console.line(
-        "Subjects below this subject stay, and so do sources and other claims that mention it: \
-         `stemedb search` finds them.",
-    )?;
-    console.line("Nothing was erased. To erase these records permanently, use --yes.")
+    Ok(())
 }
 
 /// Lists where the erased data may remain: one line each for nodes, their files and their backups.

@@ -1,0 +1,166 @@
+//! Exports every record of the cluster or of one node, one per line.
+
+mod cluster;
+mod node;
+
+use super::App;
+use super::describe::ExportProblems;
+use crate::problem::{Problem, RequestFault};
+use crate::query::QueryParameters;
+use api_types::export::ABORTED_LINE;
+use axum::body::{Body, Bytes};
+use axum::extract::RawQuery;
+use axum::http::{HeaderValue, header};
+use axum::response::{IntoResponse, Response};
+use futures_util::{Stream, StreamExt as _, stream};
+use model::{InputRefusal, RefusalCode};
+use std::io;
+use std::time::Duration;
+use utoipa::ToSchema;
+
+/// How long the reason for aborting an export has to reach the client. The server discards what it
+/// has not sent when the response fails.
+const LAST_LINE_WAIT: Duration = Duration::from_millis(100);
+
+/// Export all records as signed envelopes, one per line.
+///
+/// `POST /v1/records` accepts them on any node, byte for byte. Erased records are left out.
+///
+/// **With `scope=cluster`** the export has every acknowledged record of the cluster once, in the
+/// order of acceptance, or the request fails. It also has lines with the keys `notice` and
+/// `detail`: `export_begin` first, with the settings that decide answers; `export_ruling` for each
+/// ruling in force; and `export_end` last, with the number of `records` and `rulings`. An export
+/// without that last line is incomplete.
+///
+/// **By default** it has only the records that this node stores, in the order of its log.
+///
+/// If the node cannot continue, or if disk damage makes records unreadable, it sends the reason as
+/// a last line that is not JSON, and aborts the response; `damaged=skip` skips damaged records
+/// instead. While a node has lost records, the response has the header
+/// `stemedb-may-be-incomplete: true`.
+#[utoipa::path(
+    get, path = "/v1/records", tag = "read",
+    params(
+        (
+            "scope" = inline(Option<ExportScope>),
+            Query,
+            description = "Whose records to export; `node` by default."
+        ),
+        (
+            "damaged" = inline(Option<WhatOfDamage>),
+            Query,
+            description = "How to handle damaged records; `refuse` by default."
+        ),
+    ),
+    responses(
+        (
+            status = 200,
+            description = "One envelope per line.",
+            body = String,
+            content_type = "application/x-ndjson"
+        ),
+        ExportProblems,
+    ),
+)]
+pub(crate) async fn export(app: App, RawQuery(query): RawQuery) -> Result<Response, RequestFault> {
+    let parameters = QueryParameters::parse(query.as_deref(), &["damaged", "scope"])?;
+    let damage = parameters
+        .field("damaged", WhatOfDamage::parse)?
+        .unwrap_or_default();
+    let scope = parameters.field("scope", ExportScope::parse)?;
+    let lines = match scope.unwrap_or_default() {
+        ExportScope::Node => body(node::lines(app.clone(), damage).await?),
+        ExportScope::Cluster => body(cluster::lines(app.clone(), damage).await?),
+    };
+    let media_type = HeaderValue::from_static("application/x-ndjson");
+    let headers = [(header::CONTENT_TYPE, media_type)];
+    Ok((headers, app.loss_header(), lines).into_response())
+}
+
+/// Why an export that has begun cannot be completed.
+#[derive(Debug)]
+struct ExportAbort(String);
+
+impl ExportAbort {
+    fn of_damage(what: String) -> Self {
+        Self(format!(
+            "{what} could not be read because of damage; `damaged=skip`, or --skip-damaged, \
+             exports the others"
+        ))
+    }
+}
+
+impl From<RequestFault> for ExportAbort {
+    fn from(fault: RequestFault) -> Self {
+        let problem = Problem::from(fault);
+        let (_, detail, ..) = problem.parts();
+        Self(detail.to_owned())
+    }
+}
+
+/// Sends the lines. A failure is reported in the body before the response is aborted, since an
+/// aborted response looks complete over HTTP/1.0.
+fn body(lines: impl Stream<Item = Result<Bytes, ExportAbort>> + Send + 'static) -> Body {
+    let parts = lines.flat_map(|part| {
+        stream::iter(match part {
+            Ok(lines) => vec![Ok(lines)],
+            Err(ExportAbort(why)) => vec![Ok(format!("{ABORTED_LINE}{why}").into()), Err(why)],
+        })
+    });
+    Body::from_stream(parts.then(|part| async move {
+        if part.is_err() {
+            tokio::time::sleep(LAST_LINE_WAIT).await;
+        }
+        part.map_err(io::Error::other)
+    }))
+}
+
+/// Whose records an export has.
+#[derive(Clone, Copy, Debug, Default, ToSchema)]
+#[schema(rename_all = "snake_case")]
+enum ExportScope {
+    /// The records that this node stores.
+    #[default]
+    Node,
+    /// The records and rulings of the whole cluster.
+    Cluster,
+}
+
+impl ExportScope {
+    fn parse(word: &str) -> Result<Self, InputRefusal> {
+        match word {
+            "node" => Ok(Self::Node),
+            "cluster" => Ok(Self::Cluster),
+            _ => Err(InputRefusal::new(
+                RefusalCode::UnknownValue,
+                "scope",
+                "node or cluster",
+            )),
+        }
+    }
+}
+
+/// How an export handles records that it cannot read.
+#[derive(Clone, Copy, Debug, Default, ToSchema)]
+#[schema(rename_all = "snake_case")]
+enum WhatOfDamage {
+    /// If any record is damaged, abort the export after the last readable record.
+    #[default]
+    Refuse,
+    /// Skip the damaged records.
+    Skip,
+}
+
+impl WhatOfDamage {
+    fn parse(word: &str) -> Result<Self, InputRefusal> {
+        match word {
+            "refuse" => Ok(Self::Refuse),
+            "skip" => Ok(Self::Skip),
+            _ => Err(InputRefusal::new(
+                RefusalCode::UnknownValue,
+                "damaged",
+                "refuse or skip",
+            )),
+        }
+    }
+}

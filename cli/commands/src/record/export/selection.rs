@@ -1,0 +1,237 @@
+//! Decides which records belong to a filtered export.
+//!
+//! The filters select claims. Any other record is added if it can change an answer that rests on
+//! them, whether or not its signer has the right to: the importing cluster decides that.
+
+use super::part::ExportPart;
+use api_types::json::parse_envelope;
+use matching::JoinedNames;
+use model::canonical::{canonical_bytes, id_of};
+use model::{RecordId, RecordKind};
+use serde::Deserialize;
+use serde_json::Value;
+use std::collections::BTreeSet;
+use terminal::failure::CommandFailure;
+
+/// The records of a part. It holds the ids of the selected claims, and the undecided records that
+/// are not claims.
+pub(super) struct PartSelection<'a> {
+    part: &'a ExportPart,
+    /// The groups of subjects that the aliases in force join.
+    rows: JoinedNames,
+    /// The representatives of the groups that have a subject under the prefix.
+    rows_in_part: BTreeSet<String>,
+    /// Records that may turn out to bear on the selected ones.
+    undecided: Vec<ExportedRecord>,
+    lines: BTreeSet<u64>,
+    ids: BTreeSet<RecordId>,
+    /// The records that selected ones cite, and that are not selected yet.
+    cited: BTreeSet<String>,
+    authors: BTreeSet<String>,
+    predicates: BTreeSet<String>,
+    /// The subjects of the selected records.
+    subjects: BTreeSet<String>,
+    /// The representatives of the subjects that selected claims have as their value.
+    referenced: BTreeSet<String>,
+    /// The subjects outside the prefix that have selected records.
+    joined: BTreeSet<String>,
+}
+
+/// The fields of a record that the selection looks at.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ExportedRecord {
+    #[serde(skip)]
+    line: u64,
+    #[serde(skip)]
+    id: Option<RecordId>,
+    kind: String,
+    authors: Vec<String>,
+    subject: Option<String>,
+    predicate: Option<String>,
+    object: Value,
+    prefix: String,
+    from: String,
+    to: String,
+    agent: String,
+    together: Vec<String>,
+    source_hash: Option<String>,
+    epoch: Option<String>,
+    parts: Vec<String>,
+    target: Option<String>,
+    supersedes: Vec<String>,
+}
+
+impl<'a> PartSelection<'a> {
+    /// Starts a selection. `aliases` are the pairs of subjects that the aliases in force join.
+    pub(super) fn new(part: &'a ExportPart, aliases: Vec<[&str; 2]>) -> Self {
+        let rows = JoinedNames::from_iter(aliases.iter().copied());
+        let prefix = part.prefix.as_deref().unwrap_or_default();
+        let aliased = aliases.iter().flatten();
+        let in_part = aliased.filter(|name| name.starts_with(prefix));
+        Self {
+            part,
+            rows_in_part: in_part.map(|name| rows.root(name).to_owned()).collect(),
+            rows,
+            undecided: Vec::new(),
+            lines: BTreeSet::new(),
+            ids: BTreeSet::new(),
+            cited: BTreeSet::new(),
+            authors: BTreeSet::new(),
+            predicates: BTreeSet::new(),
+            subjects: BTreeSet::new(),
+            referenced: BTreeSet::new(),
+            joined: BTreeSet::new(),
+        }
+    }
+
+    /// Takes the record in line `line` of the whole export.
+    pub(super) fn take(&mut self, line: u64, envelope: &[u8]) -> Result<(), CommandFailure> {
+        const UNREADABLE: &str = "the node sent a record that cannot be read";
+        let record = serde_json::from_slice::<ExportedRecord>(envelope);
+        let mut record = record.map_err(|error| CommandFailure::of(UNREADABLE, &error))?;
+        let is_selected = self.passes_filters(&record);
+        let is_elsewhere = record.subject.iter().any(|it| !self.covers(it));
+        if is_elsewhere || (!is_selected && record.kind == RecordKind::Assertion.as_str()) {
+            return Ok(());
+        }
+        let parsed = parse_envelope(envelope, None);
+        let parsed = parsed.map_err(|error| CommandFailure::of(UNREADABLE, &error))?;
+        record.id = Some(id_of(&canonical_bytes(parsed.body())));
+        record.line = line;
+        if is_selected {
+            self.select(record);
+        } else {
+            self.undecided.push(record);
+        }
+        Ok(())
+    }
+
+    /// Adds the records that bear on the selected ones, then those that bear on these, and so on.
+    pub(super) fn add_context(&mut self) {
+        loop {
+            let before = self.lines.len();
+            for record in std::mem::take(&mut self.undecided) {
+                if self.bears_on_selected(&record) {
+                    self.select(record);
+                } else {
+                    self.undecided.push(record);
+                }
+            }
+            if self.lines.len() == before {
+                return;
+            }
+        }
+    }
+
+    /// The ids of the records that selected ones cite, and that the whole export lacks.
+    pub(super) fn missing(&self) -> impl Iterator<Item = &String> {
+        self.cited.iter().filter(|id| !self.has_id(id))
+    }
+
+    pub(super) fn has_line(&self, line: u64) -> bool {
+        self.lines.contains(&line)
+    }
+
+    pub(super) fn has_author(&self, agent: &str) -> bool {
+        self.authors.contains(agent)
+    }
+
+    /// The number of subjects outside the prefix that have selected records.
+    pub(super) fn joined_subjects(&self) -> u64 {
+        self.joined.len() as u64
+    }
+
+    fn select(&mut self, record: ExportedRecord) {
+        self.lines.insert(record.line);
+        self.ids.extend(record.id);
+        let cited = record.source_hash.into_iter().chain(record.epoch);
+        self.cited.extend(cited.chain(record.parts));
+        self.authors.extend(record.authors);
+        self.predicates.extend(record.predicate);
+        let outside = record.subject.clone().filter(|it| !self.has_prefix(it));
+        self.joined.extend(outside);
+        self.subjects.extend(record.subject);
+        if record
+            .object
+            .get("type")
+            .is_some_and(|it| it == "Reference")
+        {
+            let name = record.object.get("value").and_then(Value::as_str);
+            let row = name.map(|name| self.rows.root(name).to_owned());
+            self.referenced.extend(row);
+        }
+        if record.kind == RecordKind::Alias.as_str() {
+            self.subjects.extend([record.from, record.to]);
+        } else if record.kind == RecordKind::PredicateAlias.as_str() {
+            self.predicates.extend([record.from, record.to]);
+        }
+    }
+
+    fn passes_filters(&self, record: &ExportedRecord) -> bool {
+        let is =
+            |wanted: &Option<String>, found: &Option<String>| wanted.is_none() || wanted == found;
+        let part = self.part;
+        record.subject.is_some()
+            && is(&part.predicate, &record.predicate)
+            && is(&part.source, &record.source_hash)
+            && part.agent.iter().all(|it| record.authors.contains(it))
+    }
+
+    fn bears_on_selected(&self, record: &ExportedRecord) -> bool {
+        let Some(kind) = RecordKind::from_word(&record.kind) else {
+            return false;
+        };
+        let pair = [record.from.as_str(), record.to.as_str()];
+        let is_pair_in_part = || {
+            pair.iter().all(|it| self.covers(it))
+                && pair.iter().any(|it| self.subjects.contains(*it))
+        };
+        let mut predicates = record.predicate.iter().chain(&record.together);
+        let has_predicate = predicates.any(|it| self.predicates.contains(it));
+        let mut judged = record.target.iter().chain(&record.supersedes);
+        match kind {
+            RecordKind::Assertion | RecordKind::GoldStandard => false,
+            RecordKind::Vote | RecordKind::Retraction => judged.any(|id| self.has_id(id)),
+            RecordKind::Source | RecordKind::Epoch | RecordKind::LearnedPart => {
+                let is_cited = |id: RecordId| self.cited.contains(&id.to_string());
+                record.id.is_some_and(is_cited) || judged.any(|id| self.has_id(id))
+            }
+            // Two values agree if they refer to the same row.
+            RecordKind::Alias => {
+                let row = self.rows.root(&record.from);
+                is_pair_in_part() || (self.rows.joins(pair) && self.referenced.contains(row))
+            }
+            RecordKind::DistinctSubjects => is_pair_in_part(),
+            RecordKind::PredicateAlias | RecordKind::DistinctPredicates => {
+                pair.iter().any(|it| self.predicates.contains(*it))
+            }
+            RecordKind::Predicate => has_predicate,
+            RecordKind::PredicateRule => has_predicate && self.meets(&record.prefix),
+            RecordKind::Edition => {
+                record.authors.iter().any(|it| self.has_author(it)) && self.meets(&record.prefix)
+            }
+            RecordKind::Outcome => self.has_author(&record.agent),
+            RecordKind::LearnedRun => self.meets(&record.prefix),
+        }
+    }
+
+    fn has_id(&self, id: &str) -> bool {
+        RecordId::from_hex(id).is_some_and(|id| self.ids.contains(&id))
+    }
+
+    fn has_prefix(&self, subject: &str) -> bool {
+        subject.starts_with(self.part.prefix.as_deref().unwrap_or_default())
+    }
+
+    /// Whether a subject is under the prefix, or in the same row as one that is.
+    fn covers(&self, subject: &str) -> bool {
+        self.has_prefix(subject) || self.rows_in_part.contains(self.rows.root(subject))
+    }
+
+    /// Whether a selected subject begins with `prefix`.
+    fn meets(&self, prefix: &str) -> bool {
+        let mut from_prefix = self.subjects.range(prefix.to_owned()..);
+        from_prefix.next().is_some_and(|it| it.starts_with(prefix))
+    }
+}

@@ -1,0 +1,109 @@
+//! Erasing a person covers the joined row or names what is left, and no import undoes it silently.
+
+use crate::merge::{edit, read};
+use crate::support::cluster::{ProcessCluster, until};
+use crate::support::folder::NodeFolder;
+use serde_json::{Value, json};
+
+const MERGE: &str = "merge crm.csv erp.csv web.csv";
+const PEOPLE: &str = "name,city,phone
+Alma Torvik,Oslo,x4711
+Bruno Keppel,Graz,x4820
+Cora Valdez,Lima,x4933
+Dario Mundt,Bern,x4150
+Zebulon Quixwort,Riga,x5001
+";
+
+fn merged_people() -> NodeFolder {
+    let node = NodeFolder::start();
+    node.add_curator();
+    for file in ["crm.csv", "erp.csv", "web.csv"] {
+        node.write(file, PEOPLE);
+    }
+    node.run(&format!("{MERGE} --key cat"));
+    node
+}
+
+/// The subjects of the rows that contain `text`.
+fn rows_with(node: &NodeFolder, text: &str) -> Vec<String> {
+    let table = node.prints("show table");
+    let rows = table.lines().filter(|row| row.contains(text));
+    Vec::from_iter(rows.map(|row| row.split(',').next().unwrap().to_owned()))
+}
+
+#[test]
+fn erasing_one_subject_of_a_row_names_the_others_and_the_history() {
+    let node = merged_people();
+    let [subject] = rows_with(&node, "Riga").try_into().unwrap();
+    let preview = node.prints(&format!("record|erase|--subject|{subject}"));
+    assert!(preview.contains("add --joined"), "{preview}");
+
+    let said = node.prints(&format!("record|erase|--subject|{subject}|--yes"));
+    let left = rows_with(&node, "Riga");
+    assert_eq!(left.len(), 2);
+    assert!(left.iter().all(|it| said.contains(it)), "{said}");
+    assert!(
+        said.contains("imports/crm-1.import") && said.contains("merges/"),
+        "{said}"
+    );
+    assert!(!said.contains("erp-1.import"), "{said}");
+
+    let [one, other] = left.try_into().unwrap();
+    node.run(&format!(
+        "record|erase|--subject|{one}|--subject|{other}|--yes"
+    ));
+    assert!(!node.prints("record export").contains("Quixwort"));
+}
+
+#[test]
+fn a_joined_row_is_erased_without_a_strangers_alias_and_no_merge_brings_it_back() {
+    let node = merged_people();
+    let [subject] = rows_with(&node, "Riga").try_into().unwrap();
+    let [other] = rows_with(&node, "Oslo").try_into().unwrap();
+    node.run("identity add --name stranger --out stranger.key");
+    node.output(&format!(
+        "record|add|alias|{other}|{subject}|--key|stranger.key"
+    ));
+    let preview = node.json(&format!("record|erase|--subject|{subject}"));
+    assert_eq!(preview["kinds"]["alias"], 3, "{preview}");
+
+    node.run(&format!("record|erase|--subject|{subject}|--joined|--yes"));
+    assert!(!node.prints("record export").contains("Quixwort"));
+    assert_eq!(rows_with(&node, "Oslo"), [other]);
+
+    for (before, after) in [("Graz", "Graz"), ("x5001", "x5002")] {
+        edit(&node, "crm.csv", before, after);
+        let said = node.run(&format!("{MERGE} --key cat"));
+        assert!(said.contains("--allow-erased"), "{said}");
+        assert!(!read(&node, "merged.csv").contains("Riga"));
+        assert!(!node.prints("record export").contains("Quixwort"));
+    }
+    edit(&node, "crm.csv", "Graz", "Linz");
+    let said = node.run(&format!("{MERGE} --key cat --allow-erased"));
+    assert!(read(&node, "merged.csv").contains("Riga"), "{said}");
+}
+
+#[test]
+fn every_node_of_a_cluster_keeps_an_erased_subject_out_of_the_next_edition() {
+    let cluster = ProcessCluster::start(3);
+    let [file, keys] = ["people.csv", "keys"].map(|name| cluster.folder().join(name));
+    std::fs::write(&file, "id,city\nada,Riga\nbob,Oslo\n").unwrap();
+    let [file, keys] = [&file, &keys].map(|path| path.to_str().unwrap());
+    let import = |node, date| -> Value {
+        let mapping = ["--subject", "p://{id}", "--header", "1", "--date", date];
+        let command = ["import", file, "--key-dir", keys, "--json"];
+        let said = cluster.done(node, &[command.as_slice(), &mapping].concat());
+        said.parse().unwrap()
+    };
+    import(0, "2025-01-01");
+    let erase = ["record", "erase", "--subject", "p://ada", "--yes"];
+    cluster.done(1, &[erase.as_slice(), &["--key-dir", keys]].concat());
+    for (node, date) in [(0, "2025-02-01"), (1, "2025-03-01"), (2, "2025-04-01")] {
+        let counts = import(node, date);
+        let counts = json!([counts["erased"], counts["refused"], counts["confirmed"]]);
+        assert_eq!(counts, json!([1, 0, 1]));
+    }
+    assert!(!cluster.done(0, &["record", "export"]).contains("p://ada"));
+    until("the nodes agree", || cluster.rested());
+    cluster.stop();
+}

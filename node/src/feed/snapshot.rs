@@ -1,0 +1,235 @@
+//! A snapshot of the cluster's records: a few owners stream their partitions sorted by stamp, and
+//! this node merges the streams.
+//!
+//! Each partition is read from one owner, so each record comes once. The snapshot fails if that
+//! owner fails later: another one may know recent records under other stamps, and so cannot
+//! continue at the same place.
+
+use super::change_source::FeedListener;
+use super::relay::stream_from;
+use super::wire_homes;
+use crate::read::gather::lookup::{KnownRecord, look_up};
+use crate::services::NodeServices;
+use ::cluster::NodeId;
+use ::cluster::replication::read::cover;
+use api::database::{DatabaseFuture, FeedRecord, ReadError, RecordSnapshot, SnapshotPage};
+use futures_util::future::join_all;
+use model::{Home, RecordId, Stamp};
+use node_transport::rpc::{ReaderGone, encoding};
+use proto::{FollowPage, FollowRequest, FoundRecord, FoundState};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+
+/// Capacity of the queue of pages received from one owner.
+const PAGES_WAITING_MAX: usize = 2;
+/// A page of the snapshot is full at this many records, or this many bytes.
+const PAGE_RECORDS_FULL: usize = 256;
+const PAGE_BYTES_FULL: usize = 256 << 10;
+
+/// Which records a snapshot has.
+#[derive(Debug)]
+pub(crate) struct SnapshotPlan {
+    pub(crate) homes: BTreeSet<Home>,
+    /// Records with later stamps are left out.
+    pub(crate) until: Stamp,
+    /// The nodes that may lack some of the records.
+    pub(crate) avoided: BTreeSet<NodeId>,
+    /// Whether to fail rather than return a record out of order or twice. Owners of an earlier
+    /// release send their newest records that way.
+    pub(crate) is_ordered: bool,
+}
+
+/// The merged streams of the owners that together hold the partitions of a plan.
+#[derive(Debug)]
+pub(crate) struct ClusterSnapshot {
+    cluster: NodeServices,
+    is_ordered: bool,
+    streams: Vec<OwnerStream>,
+    /// The position of the last record that was returned.
+    last: Option<(Stamp, RecordId)>,
+}
+
+#[derive(Debug)]
+struct OwnerStream {
+    node: NodeId,
+    until: Stamp,
+    pages: mpsc::Receiver<Result<FollowPage, String>>,
+    /// The task that receives the pages. It ends when the stream is dropped.
+    _task: JoinSet<()>,
+    records: VecDeque<FeedRecord>,
+    damaged: Vec<RecordId>,
+    /// Whether the owner has sent its last page.
+    is_level: bool,
+}
+
+struct PageQueue(mpsc::Sender<Result<FollowPage, String>>);
+
+impl ClusterSnapshot {
+    /// Chooses owners, and waits for the first page of each. An owner that fails is replaced.
+    ///
+    /// # Errors
+    ///
+    /// [`ReadError::Unavailable`] if no owner of some partition responds.
+    pub(crate) async fn open(cluster: NodeServices, plan: SnapshotPlan) -> Result<Self, ReadError> {
+        let node = &cluster.node;
+        let down = node.down().into_iter().map(|it| (it, "it is down"));
+        let behind = plan.avoided.iter().map(|it| (*it, "it lags behind"));
+        let unusable = behind.chain(down).map(|(it, why)| (it, why.to_owned()));
+        let mut unusable = BTreeMap::from_iter(unusable);
+        // Each round that fails adds a node to `unusable`, so the loop ends.
+        loop {
+            let table = node.table().ok_or_else(|| node.no_cluster())?;
+            let eligibility = |owner, home| {
+                (!unusable.contains_key(&owner)).then(|| cluster.replica.is_eligible(owner, home))
+            };
+            let homes = plan.homes.iter().copied();
+            let covered = cover(&table, homes, eligibility, |owner| node.latency_us(owner));
+            if !covered.left.is_empty() {
+                return Err(unavailable(&unusable));
+            }
+            let start = |(owner, homes)| OwnerStream::start(&cluster, owner, &homes, plan.until);
+            let mut streams = Vec::from_iter(covered.asks.into_iter().map(start));
+            let first = Vec::from_iter(streams.iter_mut().map(|it| it.receive(&cluster)));
+            let failures =
+                Vec::from_iter(join_all(first).await.into_iter().filter_map(Result::err));
+            if failures.is_empty() {
+                return Ok(Self {
+                    cluster: cluster.clone(),
+                    is_ordered: plan.is_ordered,
+                    streams,
+                    last: None,
+                });
+            }
+            unusable.extend(failures);
+        }
+    }
+
+    async fn page(&mut self) -> Result<Option<SnapshotPage>, ReadError> {
+        let mut page = SnapshotPage::default();
+        let mut bytes = 0;
+        while page.records.len() + page.damaged.len() < PAGE_RECORDS_FULL && bytes < PAGE_BYTES_FULL
+        {
+            for stream in &mut self.streams {
+                page.damaged.append(&mut stream.damaged);
+            }
+            if let Some(stream) = self.streams.iter_mut().find(|it| it.needs_page()) {
+                let received = stream.receive(&self.cluster).await;
+                received.map_err(|failure| unavailable(&[failure].into()))?;
+                continue;
+            }
+            let Some(record) = self.take_first()? else {
+                break;
+            };
+            bytes += record.bytes;
+            page.records.push(record);
+        }
+        Ok(Some(page).filter(|page| page.records.len() + page.damaged.len() > 0))
+    }
+
+    /// Removes the earliest of the records at the heads of the streams.
+    fn take_first(&mut self) -> Result<Option<FeedRecord>, ReadError> {
+        let position = |record: &FeedRecord| (record.received_at, record.id);
+        let streams = self.streams.iter_mut().filter(|it| !it.records.is_empty());
+        let Some(stream) = streams.min_by_key(|it| it.records.front().map(position)) else {
+            return Ok(None);
+        };
+        let record = stream.records.pop_front();
+        let next = record.as_ref().map(position);
+        if self.is_ordered && next <= self.last {
+            let what = format!(
+                "export: {} sent records out of order; try again, and if that node runs an earlier \
+                 release, upgrade it or pause the writes",
+                stream.node
+            );
+            return Err(ReadError::NotReady { what });
+        }
+        self.last = next;
+        Ok(record)
+    }
+}
+
+impl RecordSnapshot for ClusterSnapshot {
+    fn next(&mut self) -> DatabaseFuture<'_, Result<Option<SnapshotPage>, ReadError>> {
+        Box::pin(self.page())
+    }
+}
+
+impl OwnerStream {
+    fn start(cluster: &NodeServices, node: NodeId, homes: &BTreeSet<Home>, until: Stamp) -> Self {
+        let request = FollowRequest {
+            homes: wire_homes(homes),
+            from: Vec::new(),
+            until: Some(until),
+        };
+        let (queue, pages) = mpsc::channel(PAGES_WAITING_MAX);
+        let cluster = cluster.clone();
+        let mut task = JoinSet::new();
+        task.spawn(async move {
+            let failure = stream_from(&cluster, node, request, PageQueue(queue.clone())).await;
+            if let Some(why) = failure {
+                queue.send(Err(why)).await.ok(); // the snapshot was dropped
+            }
+        });
+        Self {
+            node,
+            until,
+            pages,
+            _task: task,
+            records: VecDeque::new(),
+            damaged: Vec::new(),
+            is_level: false,
+        }
+    }
+
+    /// Whether the stream's next record is not known yet.
+    fn needs_page(&self) -> bool {
+        self.records.is_empty() && !self.is_level
+    }
+
+    /// Waits for the owner's next page. The error has the owner, and why its stream ended.
+    async fn receive(&mut self, cluster: &NodeServices) -> Result<(), (NodeId, String)> {
+        let page = self.pages.recv().await;
+        let page = page.unwrap_or_else(|| Err("its stream ended early".to_owned()));
+        let page = page.map_err(|why| (self.node, why))?;
+        self.is_level = page.level;
+        for FoundRecord { id, state } in page.found {
+            let known = match state {
+                FoundState::Held(held) => KnownRecord::Record(held.record),
+                FoundState::Damaged => Box::pin(look_up(&cluster.queries.gatherer, id, None)).await,
+                FoundState::Erased(_) | FoundState::Absent => continue,
+            };
+            match known {
+                KnownRecord::Record(record) if record.stamp > self.until => {}
+                KnownRecord::Record(record) => {
+                    let stored = encoding::from_wire(&record).ok();
+                    match stored.and_then(|stored| stored.to_envelope()) {
+                        Some(envelope) => {
+                            let bytes = record.archive.len();
+                            let record = FeedRecord::new(id, record.stamp, envelope, bytes);
+                            self.records.push_back(record);
+                        }
+                        None => self.damaged.push(id),
+                    }
+                }
+                KnownRecord::Unsure(_) | KnownRecord::Absent => self.damaged.push(id),
+                KnownRecord::Erased => {}
+            }
+        }
+        Ok(())
+    }
+}
+
+impl FeedListener for PageQueue {
+    async fn receive(&mut self, page: FollowPage) -> Result<(), ReaderGone> {
+        self.0.send(Ok(page)).await.or(Err(ReaderGone))
+    }
+}
+
+fn unavailable(reasons: &BTreeMap<NodeId, String>) -> ReadError {
+    let who = Vec::from_iter(reasons.iter().map(|(node, why)| format!("{node} ({why})")));
+    ReadError::Unavailable {
+        who: who.join(", "),
+        retry_after_s: 1,
+    }
+}
