@@ -309,15 +309,9 @@ impl NodeMetrics {
     /// Fails only if two metrics share a name, which a test rules out.
     pub fn new() -> Result<Self, prometheus::Error> {
         let latency = |name, help| HistogramOpts::new(name, help).buckets(LATENCY_BUCKETS.to_vec());
-        let gauges = |name: &str, help: &str, labels: &[&str]| {
-            IntGaugeVec::new(Opts::new(name, help), labels)
-        };
-        let counters = |name: &str, help: &str, labels: &[&str]| {
-            IntCounterVec::new(Opts::new(name, help), labels)
-        };
         let by_part = |name: &str, help: &str| gauges(name, help, &["part"]);
         // A gauge that has no value at times.
-        let at_times = |name: &str, help: &str| GaugeVec::new(Opts::new(name, help), &[]);
+        let at_times = |name: &str, help: &str| float_gauges(name, help, &[]);
         let commit = HistogramOpts::new(
             "stemedb_commit_records",
             "Records made durable by one commit of the log.",
@@ -422,11 +416,9 @@ impl NodeMetrics {
                 "1 for each finding, by code, severity and the node that it is about.",
                 &["code", "severity", "node"],
             )?,
-            capacity_used: GaugeVec::new(
-                Opts::new(
-                    "stemedb_capacity_used_ratio",
-                    "Used share of each limit that can fill up, from 0 to 1.",
-                ),
+            capacity_used: float_gauges(
+                "stemedb_capacity_used_ratio",
+                "Used share of each limit that can fill up, from 0 to 1.",
                 &["limit"],
             )?,
             members: gauges(
@@ -449,11 +441,9 @@ impl NodeMetrics {
                 "1 for each cluster key that the node holds, by use and fingerprint.",
                 &["use", "key"],
             )?,
-            replication_lag: GaugeVec::new(
-                Opts::new(
-                    "replication_lag_seconds",
-                    "Seconds that another owner lags behind this node, by peer.",
-                ),
+            replication_lag: float_gauges(
+                "replication_lag_seconds",
+                "Seconds that another owner lags behind this node, by peer.",
                 &["peer"],
             )?,
             zones: ZoneMetrics::new()?,
@@ -747,6 +737,18 @@ impl NodeMetrics {
             }
         }
     }
+}
+
+fn gauges(name: &str, help: &str, labels: &[&str]) -> Result<IntGaugeVec, prometheus::Error> {
+    IntGaugeVec::new(Opts::new(name, help), labels)
+}
+
+fn float_gauges(name: &str, help: &str, labels: &[&str]) -> Result<GaugeVec, prometheus::Error> {
+    GaugeVec::new(Opts::new(name, help), labels)
+}
+
+fn counters(name: &str, help: &str, labels: &[&str]) -> Result<IntCounterVec, prometheus::Error> {
+    IntCounterVec::new(Opts::new(name, help), labels)
 }
 
 #[test]
