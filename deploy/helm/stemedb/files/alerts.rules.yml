@@ -149,7 +149,9 @@ groups:
             alertname=~"StemeDB(NoLeader|NodeDown|DiskFull|ReplicationLagHigh|UnderReplicated)",
             alertstate="firing"
           }
-          unless on () ALERTS{alertname=~"StemeDB(ZoneCutOff|DiskStalled)", alertstate="firing"}
+          unless on () ALERTS{
+            alertname=~"StemeDB(ZoneCutOff|ControlStalled|DiskStalled)", alertstate="firing"
+          }
         for: 5m
         labels:
           severity: ticket

@@ -304,6 +304,9 @@ tests:
         values: 0x30
       - series: 'stemedb_findings{code="control_stalled", severity="needs_attention", node="a"}'
         values: _x5 1x12 stale
+      # A follower whose control log hangs knows no leader.
+      - series: 'stemedb_findings{code="no_leader", severity="needs_attention", node="b"}'
+        values: _x5 1x12 stale
     alert_rule_test:
       - alertname: StemeDBControlStalled
         eval_time: 6m
