@@ -150,7 +150,7 @@ fn have_moved(earlier: &PeriodStatements, now: &PeriodStatements, decided: Short
     known.extend(earlier.values().flat_map(|it| &it.digests));
     now.iter().any(
         |(key, stated)| match earlier.get(key).filter(|it| !it.digests.is_empty()) {
-            Some(before) => before.digests != stated.digests,
+            Some(before) => before.digests != *stated.present(),
             None => !stated.digests.is_subset(&known),
         },
     )

@@ -36,6 +36,9 @@ pub(super) struct SourceStatements {
     pub digests: BTreeSet<ShortDigest>,
     /// The claims of those statements.
     pub claims: BTreeSet<RecordId>,
+    /// If the source is silent, the digests of its author's statements under the question's other
+    /// names: its row may only have got another key.
+    moved: BTreeSet<ShortDigest>,
 }
 
 /// The statements of each source that has a claim on the question, whether or not that counts.
@@ -105,13 +108,15 @@ impl<'a> QuestionSources<'a> {
             chosen: &|_| true,
         };
         let mut statements = PeriodStatements::new();
+        let mut authors = BTreeMap::new();
+        let mut under_any_name = BTreeMap::<AgentId, BTreeSet<_>>::new();
         for ([subject, predicate], claims) in &self.by_name {
             let key = |author: AgentId| {
                 let fields = [&author.0[..], subject.as_bytes(), predicate.as_bytes()];
                 SourceKey(ShortDigest::of(fields))
             };
             for author in by_author(claims.iter()).into_keys() {
-                statements.entry(key(author)).or_default();
+                authors.insert(key(author), author);
             }
             // A claim supersedes its parent even if it is valid at another time.
             let relevant = (claims.iter().copied())
@@ -123,19 +128,35 @@ impl<'a> QuestionSources<'a> {
                 for (author, own) in by_author(counting) {
                     let stated = statements.entry(key(author)).or_default();
                     stated.claims.extend(own.iter().map(|claim| claim.id));
-                    stated.digests.insert(statement_digest(own));
+                    let digest = statement_digest(own);
+                    stated.digests.insert(digest);
+                    under_any_name.entry(author).or_default().insert(digest);
                 }
             }
+        }
+        for (key, author) in authors {
+            statements.entry(key).or_insert_with(|| SourceStatements {
+                moved: under_any_name.get(&author).cloned().unwrap_or_default(),
+                ..SourceStatements::default()
+            });
         }
         statements
     }
 }
 
 impl SourceStatements {
+    /// The digests of the source's statements, under its own name or else under another.
+    pub(super) fn present(&self) -> &BTreeSet<ShortDigest> {
+        match self.digests.is_empty() {
+            true => &self.moved,
+            false => &self.digests,
+        }
+    }
+
     /// The digest that a basis lists. It includes the key, so that a reviewer cannot see how many
     /// sources agree.
     pub(super) fn digest(&self, SourceKey(key): SourceKey) -> ShortDigest {
-        ShortDigest::of([&key].into_iter().chain(&self.digests).map(|it| it.0))
+        ShortDigest::of([&key].into_iter().chain(self.present()).map(|it| it.0))
     }
 }
 

@@ -269,6 +269,17 @@ fn joining_or_separating_rows_is_no_change_while_a_judged_source_is_left() {
 }
 
 #[test]
+fn a_source_that_moves_its_value_to_another_name_of_the_row_has_not_changed() {
+    for judge in ["judge a", "judge bare a"] {
+        let moved = format!("1 says a; {judge}; 1 retracts; 1 says");
+        check(&[
+            (&format!("{moved} a /alias"), "a decided"),
+            (&format!("{moved} b /alias"), "b"),
+        ]);
+    }
+}
+
+#[test]
 fn a_basis_fits_into_meta_and_covers_any_number_of_sources() {
     let crowd = String::from_iter((1..=50).map(|source| format!("{source} says a; ")));
     check(&[(&format!("{crowd} judge z; 7 says a"), "z decided")]);
