@@ -87,8 +87,12 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
                 return Some(effect);
             };
             let all = database.rules(None).await.ok()?;
-            let effect = among_rules(id, &rule, &all).unwrap_or(effect);
+            let limited = among_rules(id, &rule, &all);
+            // A clash with another rule on `together` matters even if this predicate has no claim.
+            let may_clash = limited.is_some() && !rule.terms.together.is_empty();
+            let effect = limited.unwrap_or(effect);
             if effect.counts
+                && !may_clash
                 && rule.terms != RuleTerms::default()
                 && let Some(why) = why_idle(database, &rule, &all).await
             {
