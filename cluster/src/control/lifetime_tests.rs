@@ -132,7 +132,7 @@ fn a_state_with_many_agents_takes_keys_and_blocks_and_travels_in_small_parts() {
     let rulings = times
         .zip(rulings)
         .map(|(at, ruling)| TimedRuling { at, ruling });
-    let mut state = empty.clone();
+    let mut state = empty;
     state.apply(&ControlCommand::Inherit(rulings.collect()));
     let earlier = state.clone();
     for command in [
