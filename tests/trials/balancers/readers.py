@@ -134,9 +134,6 @@ class ReaderTrial:
                             f"{what}: {error}", program == "polars" and len(requests) > early
                         )
                     else:
-                        if (program, kind) == ("polars", "csv"):
-                            # It guesses types in an earlier pass, which may have seen both files.
-                            table = table.astype({"version": int})
                         self.check(what, self.is_version(table, 1) or self.is_version(table, 2))
                 if len(requests) <= early:
                     break

@@ -110,7 +110,6 @@ def a_node_killed(world):
     "StemeDBFinding",
     "StemeDBFsyncSlow",
     "StemeDBQueriesSlow",
-    "StemeDBReplicationLag",
 )
 def a_node_that_comes_and_goes(world):
     with stuttering(world.cluster.pid((world.cluster.leader() + 1) % NODES), stands_s=4, runs_s=4):
