@@ -8,12 +8,14 @@
 
 mod digest;
 mod fate;
+mod id;
 mod statements;
 #[cfg(test)]
 mod tests;
 
 pub use digest::{ClaimArchive, ContentDigest};
 pub use fate::{ClaimFate, ClaimOrigin, SAME_DATE_MS, StoredCell};
+pub use id::{ClaimRole, EDITION_META_KEY, EditionId, EditionMark};
 pub use statements::{CellStatement, cell_statements};
 
 use crate::lens::{StoredClaim, clamped};

@@ -1,0 +1,146 @@
+//! The record that completes an import: which table the file was, and which cells it has.
+//!
+//! [`crate::editions`] implements its effect.
+
+use super::edition::{CellKey, Edition};
+use super::field::{Authors, Brief, Predicate, Subject};
+use crate::editions::{ContentDigest, EditionId};
+use crate::id::RecordId;
+use crate::prefix::SubjectPrefix;
+use crate::time::Timestamp;
+use std::collections::BTreeSet;
+
+/// One part of an edition of a source's table. Not signed.
+///
+/// Most editions have one part. The parts of a larger one differ only in `part` and `lists`, and
+/// take effect together.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TableEdition {
+    /// The source's key.
+    pub authors: Authors,
+    /// When the import began.
+    pub timestamp: Timestamp,
+    /// The id of the [`Import`](super::Import) record that this edition completes.
+    pub import: RecordId,
+    /// The `sequence` of that record.
+    pub sequence: u64,
+    /// The name of the table; not empty.
+    pub table: Brief,
+    /// The edition of the table with which the file was compared; it has a smaller sequence.
+    pub follows: Option<EditionId>,
+    /// The edition affects no subject outside these prefixes; empty for all subjects. See
+    /// [`TableEdition::covers`].
+    pub prefixes: BTreeSet<Subject>,
+    /// How the file dates its claims.
+    pub dating: EditionDating,
+    /// The new source of the kept claims; `None` keeps their own.
+    pub source_hash: Option<RecordId>,
+    /// The source's claims that name no edition count as earlier than this edition if their
+    /// timestamp is no later than this.
+    pub adopts_until: Option<Timestamp>,
+    /// Which unchanged cells the edition keeps from the editions that it follows.
+    pub keeping: KeptCells,
+    /// Which of the cells that the edition does not have it ends.
+    pub pruning: PrunedCells,
+    /// A digest of all claims of the file and of the flags of the import.
+    pub contents: ContentDigest,
+    /// Number of claims that the import signed for this source.
+    pub signed: u64,
+    /// The earliest timestamp of those claims; `None` if there are none.
+    pub earliest: Option<Timestamp>,
+    /// The number of this part, from 1 to `parts`.
+    pub part: u64,
+    /// Number of parts of the edition, at most [`TableEdition::PARTS_MAX`].
+    pub parts: u64,
+    /// This part's share of the edition's lists.
+    pub lists: EditionLists,
+}
+
+/// The lists of an edition. Any of them may be empty.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct EditionLists {
+    /// The file's predicates. With `periods` and the prefixes, they form the edition's **scope**.
+    pub predicates: BTreeSet<Predicate>,
+    /// The file's period names. The empty name stands for claims without a named period.
+    pub periods: BTreeSet<String>,
+    /// Unchanged cells that the edition keeps, whatever its scope.
+    pub kept: BTreeSet<CellKey>,
+    /// Cells that the table had and the file lacks. Later editions need not list them again.
+    pub lacking: BTreeSet<CellKey>,
+    /// Cells whose earlier claims the edition ends, whatever its `pruning`.
+    pub ended: BTreeSet<CellKey>,
+}
+
+/// How a file dates the claims of one source.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EditionDating {
+    /// All claims have this date, which the kept claims get too.
+    Dated(Timestamp),
+    /// No claim has a date. The claims on a question form one statement, and keep their timestamps.
+    Undated,
+    /// The claims have dates of their own, by which they replace each other.
+    PerClaim,
+}
+
+/// Which cells an edition keeps without signing their claims again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KeptCells {
+    /// Only the cells in [`EditionLists::kept`].
+    Listed,
+    /// Also all cells of the table that lie in the edition's scope and are not lacking.
+    Scope,
+}
+
+/// Where an edition ends the source's earlier claims in cells that it does not have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PrunedCells {
+    /// Only in [`EditionLists::ended`].
+    Listed,
+    /// Also in the edition's scope.
+    Scope,
+    /// Also under the edition's prefixes, for any predicate and period.
+    Prefixes,
+}
+
+impl TableEdition {
+    /// Maximum number of parts of one edition.
+    pub const PARTS_MAX: u64 = 100_000;
+    /// Maximum number of prefixes of one edition.
+    pub const PREFIXES_MAX: usize = 32;
+
+    /// The id by which claims and later editions name this edition.
+    pub fn id(&self) -> EditionId {
+        EditionId::of(self.import, self.sequence)
+    }
+
+    /// Whether the subject lies under one of the edition's prefixes.
+    pub fn covers(&self, subject: &str) -> bool {
+        self.prefixes.is_empty()
+            || (self.prefixes.iter()).any(|prefix| Self::prefix_covers(prefix.as_str(), subject))
+    }
+
+    /// Whether `subject` lies under `prefix`. A prefix that ends in one of [`Edition::SEPARATORS`]
+    /// covers every subject that begins with it; any other is a [`SubjectPrefix`].
+    pub fn prefix_covers(prefix: &str, subject: &str) -> bool {
+        match prefix.ends_with(Edition::SEPARATORS) {
+            true => subject.starts_with(prefix),
+            false => SubjectPrefix::text_covers(prefix, subject),
+        }
+    }
+
+    /// Whether the edition can change an answer in which none of its own claims takes part, or in
+    /// which claims without an edition do. The first edition of a new source cannot.
+    pub fn reaches_other_claims(&self) -> bool {
+        self.follows.is_some() || self.adopts_until.is_some() || self.pruning != PrunedCells::Listed
+    }
+
+    /// Whether the edition's fields are within their limits.
+    pub fn is_well_formed(&self) -> bool {
+        (1..=self.parts).contains(&self.part)
+            && self.parts <= Self::PARTS_MAX
+            && self.prefixes.len() <= Self::PREFIXES_MAX
+            && !self.table.as_str().is_empty()
+            && self.sequence <= EditionId::SEQUENCE_MAX
+            && self.follows.is_none_or(|it| it.sequence < self.sequence)
+    }
+}
