@@ -30,7 +30,7 @@ pub enum ExportNotice {
     End(ExportCounts),
 }
 
-/// What an export says about itself before its records.
+/// The description that an export gives of itself before its records.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExportHead {
     /// The version of the export format.

@@ -26,7 +26,7 @@ pub(crate) struct CuratedWork {
     definitions: BTreeSet<String>,
 }
 
-/// What a ruling has ended.
+/// The counts of the work that a ruling has ended.
 #[derive(Debug, Default, serde::Serialize)]
 pub(crate) struct WithdrawnWork {
     aliases: u64,

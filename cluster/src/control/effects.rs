@@ -1,4 +1,4 @@
-//! What a list of rulings amounts to: the curators, tiers, admissions and settings in force.
+//! The result of a list of rulings: the curators, tiers, admissions and settings in force.
 //!
 //! Rulings are applied one at a time, each in logarithmic time. Cloning takes constant time.
 

@@ -17,7 +17,7 @@ const VERSION: u8 = 3;
 #[derive(Debug)]
 pub struct StateTransfer(AuthorityLog);
 
-/// What a receiver has after one reply.
+/// A receiver's progress after one reply.
 #[derive(Debug, PartialEq, Eq)]
 pub enum TransferProgress {
     /// The sender's state.

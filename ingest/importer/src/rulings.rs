@@ -22,14 +22,14 @@ const RULINGS_MAX: usize = 2_000_000;
 /// Maximum number of changes that are listed for people.
 const SHOWN_MAX: usize = 20;
 
-/// What the exports of an import carry besides records.
+/// The rulings and settings that the exports of an import carry besides records.
 #[derive(Debug, Default)]
 pub(super) struct ExportedRulings {
     /// The settings of the last export that has any.
     settings: Option<ExportedSettings>,
     /// Each ruling, with the latest stamp that this cluster gave to the records before it.
     rulings: Vec<(DatedRuling, Option<Stamp>)>,
-    /// What the exports say that they lack.
+    /// The gaps that the exports report.
     gaps: BTreeSet<String>,
 }
 

@@ -1,4 +1,4 @@
-//! What each source states on a question in a period.
+//! The statements of each source on a question in a period.
 //!
 //! Only values, their units and the order of a list count. Dates, confidences, tiers and citations
 //! do not, so an edition or a claim that is signed again changes nothing.
@@ -28,7 +28,7 @@ pub struct QuestionSources<'a> {
     context: LensContext,
 }
 
-/// What one source states in a period.
+/// The statements of one source in a period.
 #[derive(Debug, Default)]
 pub(super) struct SourceStatements {
     /// The digests of its statements at the moments of the period. Empty if none of its claims

@@ -1,4 +1,4 @@
-//! What the erasure of a subject leaves: joined subjects, and files outside the database.
+//! The remains of a subject's erasure: joined subjects, and files outside the database.
 
 use crate::local::target::NodeTarget;
 use api_types::admin::SubjectErasure;
