@@ -31,6 +31,7 @@ mod kept;
 mod machine;
 mod network;
 mod runtime;
+mod snapshots;
 #[expect(clippy::result_large_err, reason = "the error is openraft's")]
 mod store;
 mod types;
@@ -290,6 +291,8 @@ impl OpenedControlLog {
                     .tasks
                     .watch_part("voters", voters::keep(raft.clone(), state.clone())),
             );
+            let taking = snapshots::take(raft.clone(), state.clone(), settings.snapshot_every);
+            tokio::spawn(world.tasks.watch_part("snapshots", taking));
             let leader = raft.clone();
             tokio::spawn(world.tasks.watch_part("heartbeats", async move {
                 let sending = heartbeats::send_during_writes(id, &leader, &channels);

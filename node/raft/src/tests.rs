@@ -243,6 +243,34 @@ async fn single_node_carries_out_commands_and_keeps_them_after_a_crash() {
 }
 
 #[tokio::test]
+async fn snapshots_are_further_apart_the_more_rulings_there_are() {
+    use cluster::control::{AuthorityRuling, FormatVersion, LIFELONG_SINCE, TimedRuling};
+    let control = lead(&MemoryDisk::new()).await;
+    let rulings = (1..=1_600).map(|number| TimedRuling {
+        at: format!("{number}.0").parse().unwrap(),
+        ruling: AuthorityRuling::OpenTiers(number % 2 == 0),
+    });
+    let activations = (2..=LIFELONG_SINCE.0).map(|it| ControlCommand::Activate(FormatVersion(it)));
+    let inherit = ControlCommand::Inherit(rulings.collect());
+    for command in [found()].into_iter().chain(activations).chain([inherit]) {
+        let outcome = control.propose(&command, SOON).await;
+        assert_eq!(outcome, Ok(CommandOutcome::Changed));
+    }
+    let mut snapshots = BTreeSet::new();
+    for _ in 0..250 {
+        control.propose(&found(), SOON).await.unwrap();
+        snapshots.extend(control.metrics().snapshot_index);
+    }
+    let mut metrics = control.metrics();
+    while metrics.snapshot_index < Some(190) {
+        metrics = control.changed(&metrics).await;
+    }
+    snapshots.extend(metrics.snapshot_index);
+    assert_eq!(snapshots.len(), 2, "one in 100 commands: {snapshots:?}");
+    control.shutdown().await;
+}
+
+#[tokio::test]
 async fn command_that_is_too_long_is_refused_before_it_is_proposed() {
     let control = lead(&MemoryDisk::new()).await;
     let ControlCommand::Found {

@@ -50,7 +50,8 @@ pub struct RaftSettings {
     /// default. A node stands for election after that long without a heartbeat. While the leader's
     /// lease lasts, the upper bound is added to the wait.
     pub election: (Duration, Duration),
-    /// Number of commands between snapshots, after which older entries are dropped; 500 by default.
+    /// The least number of commands between snapshots, after which older entries are dropped; 500
+    /// by default. A state with many rulings gets fewer snapshots.
     pub snapshot_every: u64,
 }
 
@@ -75,7 +76,7 @@ impl RaftSettings {
             election_timeout_max: millis(self.election.1),
             install_snapshot_timeout: SNAPSHOT_CHUNK_DEADLINE_MS,
             snapshot_max_chunk_size: CHUNK_BYTES,
-            snapshot_policy: SnapshotPolicy::LogsSinceLast(self.snapshot_every),
+            snapshot_policy: SnapshotPolicy::Never, // see `snapshots`
             replication_lag_threshold: self.snapshot_every.saturating_mul(2),
             max_in_snapshot_log_to_keep: self.snapshot_every / 5,
             enable_elect: false,
