@@ -1,7 +1,10 @@
 //! A cluster over the years: curators leave, and rulings and enrolled agents add up.
 
 use crate::support::cluster::{ProcessCluster, until};
-use crate::support::{NodeServer, client, get, key, program, without_load_notices};
+use crate::support::folder::NodeFolder;
+use crate::support::{NodeServer, claim, client, get, key, program, without_load_notices};
+use api_types::json::envelope_json;
+use ed25519_dalek::SigningKey;
 use model::AgentId;
 use serde_json::{Value, json};
 use std::process::Command;
@@ -185,4 +188,66 @@ fn a_full_list_of_rulings_is_reported_and_names_the_command_that_makes_room() {
         is_same.then_some(()).ok_or("they differ")
     });
     cluster.stop();
+}
+
+#[test]
+fn a_key_enrols_the_agents_of_a_batch_up_to_its_maximum() {
+    enrol_and_operate(1_200);
+}
+
+#[test]
+#[ignore = "a slow variant"]
+fn keys_can_be_added_and_revoked_and_agents_blocked_after_100_000_enrolments() {
+    enrol_and_operate(100_000);
+}
+
+/// Enrols `count` agents, which takes twice as many rulings, and then acts as an operator.
+fn enrol_and_operate(count: u32) {
+    let node = NodeFolder::start();
+    let root = node.prints("key add operators --root");
+    let operate = |line: &str| {
+        let mut command = node.command(line);
+        let output = command.env("STEMEDB_ACCESS_KEY", root.trim()).output();
+        let output = output.unwrap();
+        assert!(output.status.success(), "{line}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    };
+    let fleet = operate(&format!("key add fleet --write a:// --enrol {count}"));
+    let signer =
+        |number: u32| SigningKey::from_bytes(blake3::hash(&number.to_le_bytes()).as_bytes());
+    // Returns the status, and the number of records that were stored.
+    let send = |numbers: &[u32], value: &str| {
+        let lines = numbers.iter().map(|number| {
+            let record = claim(&signer(*number), &format!("a://{number}"), "is", value, 1);
+            envelope_json(record.envelope())
+        });
+        let request = client().post(format!("{}/v1/records", node.node.url));
+        let request = request.header("content-type", "application/x-ndjson");
+        let request = request.body(Vec::from_iter(lines).join(&b'\n'));
+        let reply = request.bearer_auth(fleet.trim()).send().unwrap();
+        let status = reply.status().as_u16();
+        (status, reply.text().unwrap().matches("received_at").count())
+    };
+    // The last batch has one agent too many.
+    let numbers = Vec::from_iter(0..=count);
+    let stored = numbers.rchunks(1_000).rev().map(|it| send(it, "new").1);
+    assert_eq!(stored.sum::<usize>(), count as usize);
+
+    let reader = operate("key add reader --read a://");
+    let answer = |number: u32| {
+        let mut query = node.command(&format!("query a://{number} is --json"));
+        let output = query.env("STEMEDB_ACCESS_KEY", reader.trim()).output();
+        let page: Value = serde_json::from_slice(&output.unwrap().stdout).unwrap();
+        let winner = &page["result"]["answers"][0]["winner"];
+        winner["object"]["value"].clone()
+    };
+    assert_eq!([count - 1, count].map(answer), [json!("new"), Value::Null]);
+    let leaked = AgentId(signer(7).verifying_key().to_bytes());
+    operate(&format!(
+        "agent block {leaked} --since 2020-01-01T00:00:00Z"
+    ));
+    assert_eq!([7, 8].map(answer), [Value::Null, json!("new")]);
+    assert_eq!(send(&[8], "again"), (200, 1));
+    operate("key remove fleet");
+    assert_eq!(send(&[8], "revoked"), (401, 0));
 }

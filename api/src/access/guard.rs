@@ -206,15 +206,15 @@ impl<'a> GuardedDatabase<'a> {
         };
         let ring = self.database.key_ring();
         let now = self.database.wall_ms();
-        let mut ours = named.clone();
+        let mut seen = named.clone();
         let mut strangers = BTreeMap::new();
+        let mut new = Vec::new();
         for envelope in batch {
             for agent in envelope.body().authors().as_slice() {
-                if ours.contains(agent) || strangers.contains_key(agent) {
+                if seen.contains(agent) {
                     continue;
                 }
-                let mut failure = None;
-                let is_ours = match ring.key_of(agent, now) {
+                let may_send = match ring.key_of(agent, now) {
                     Some(key) => key == grant.family,
                     None if *enrols == 0 => false,
                     None if terms.dry_run => true,
@@ -222,17 +222,21 @@ impl<'a> GuardedDatabase<'a> {
                     None if !grant.write.takes(envelope.body()) => continue,
                     None if accept(envelope.clone()).is_err() => continue,
                     None => {
-                        let enrolled = self.database.enrol(grant.family, *agent, *enrols);
-                        let enrolled = enrolled.await.map_err(|error| failure = Some(error));
-                        enrolled.unwrap_or(false)
+                        new.push(*agent);
+                        true
                     }
                 };
-                if is_ours {
-                    ours.insert(*agent);
-                } else {
-                    strangers.insert(*agent, failure);
+                seen.insert(*agent);
+                if !may_send {
+                    strangers.insert(*agent, None);
                 }
             }
+        }
+        if !new.is_empty() {
+            let outcomes = self.database.enrol(grant.family, new.clone(), *enrols);
+            let outcomes = new.into_iter().zip(outcomes.await);
+            let refused = outcomes.filter(|(_, outcome)| *outcome != Ok(true));
+            strangers.extend(refused.map(|(agent, outcome)| (agent, outcome.err())));
         }
         strangers
     }

@@ -786,16 +786,18 @@ impl DatabaseKeys for FakeDatabase {
     fn enrol(
         &self,
         key: KeyId,
-        agent: AgentId,
+        agents: Vec<AgentId>,
         max: u32,
-    ) -> DatabaseFuture<'_, Result<bool, ChangeError>> {
+    ) -> DatabaseFuture<'_, Vec<Result<bool, ChangeError>>> {
         let mut enrolled = self.enrolled.lock().unwrap();
-        let count = enrolled.values().filter(|other| **other == key).count();
-        if count < usize::try_from(max).unwrap() {
-            enrolled.insert(agent, key);
-        }
-        let is_ours = enrolled.get(&agent) == Some(&key);
-        Box::pin(async move { Ok(is_ours) })
+        let outcomes = Vec::from_iter(agents.into_iter().map(|agent| {
+            let count = enrolled.values().filter(|other| **other == key).count();
+            if count < usize::try_from(max).unwrap() {
+                enrolled.insert(agent, key);
+            }
+            Ok(enrolled.get(&agent) == Some(&key))
+        }));
+        Box::pin(async move { outcomes })
     }
 }
 

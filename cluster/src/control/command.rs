@@ -1,12 +1,13 @@
 //! The commands in the control plane's log. Each is one change to the state.
 
 use super::{
-    AuthorityRuling, ClusterMember, ClusterSettings, FormatVersion, KeyFamily, TimedRuling, forms,
+    AuthorityRuling, ClusterMember, ClusterSettings, EnrolmentCandidate, FormatVersion, KeyFamily,
+    TimedRuling, forms,
 };
 use crate::id::NodeId;
 use crate::placement::{self, PlacementTable, PlanError, plan};
 use crate::wire::{self, WireError};
-use model::{AgentId, Stamp};
+use model::Stamp;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::num::NonZeroU8;
@@ -101,19 +102,16 @@ pub enum ControlCommand {
         value: Option<Vec<u8>>,
     },
     // Format version 4 added the commands below.
-    /// Admits an agent and enrols it in a key family, by compare-and-swap. The command is refused
-    /// as overtaken if the agent's family is no longer `before`, or `family` has `max` agents.
+    /// Admits agents and enrols them in a key family, in order, each by compare-and-swap. An agent
+    /// is skipped if its family is not the expected one, or `family` has `max` agents.
     Enrol {
-        /// The agent to enrol.
-        #[serde(with = "forms::agent")]
-        agent: AgentId,
-        /// The family of the access key that sends the agent's first record.
+        /// The agents to enrol.
+        candidates: Vec<EnrolmentCandidate>,
+        /// The family of the access key that sends the agents' first records.
         family: KeyFamily,
-        /// The family that the agent is expected to be in; its keys have all ended.
-        before: Option<KeyFamily>,
         /// The most agents that `family` may have.
         max: u32,
-        /// When the record arrived; see [`ControlCommand::Rule`].
+        /// When the records arrived; see [`ControlCommand::Rule`].
         #[serde(with = "forms::stamp")]
         asked: Stamp,
     },

@@ -3,8 +3,8 @@
 //! From format version 4 on, an enrolment is a ruling. Earlier formats keep it as a named entry, so
 //! it competes with access keys for room. Activating version 4 converts those entries.
 
-use super::AuthorityRuling;
 use super::entries::Entries;
+use super::{AuthorityRuling, forms};
 use model::{AgentId, SharedMap, SharedSet};
 use serde::{Deserialize, Serialize};
 
@@ -14,6 +14,16 @@ pub const ENROLMENT_ENTRIES: &str = "agent/";
 /// The id that an access key shares with the keys that replace it by rotation or login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct KeyFamily(pub [u8; 8]);
+
+/// An agent that a key family asks to enrol.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EnrolmentCandidate {
+    /// The agent to enrol.
+    #[serde(with = "forms::agent")]
+    pub agent: AgentId,
+    /// The family that the agent is expected to be in; its keys have all ended.
+    pub before: Option<KeyFamily>,
+}
 
 /// The enrolled agents. Cloning takes constant time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -22,10 +22,10 @@ fn at_version(version: FormatVersion) -> ControlState {
 }
 
 fn enrol(number: u64, family: KeyFamily, before: Option<KeyFamily>, max: u32) -> ControlCommand {
+    let agent = agent(number);
     ControlCommand::Enrol {
-        agent: agent(number),
+        candidates: vec![EnrolmentCandidate { agent, before }],
         family,
-        before,
         max,
         asked: Stamp::ZERO,
     }
@@ -97,8 +97,8 @@ fn a_family_enrols_no_more_than_its_maximum_and_takes_no_agent_unseen() {
     for (command, outcome) in [
         (enrol(1, FLEET, None, 1), CommandOutcome::Changed),
         (enrol(1, FLEET, None, 1), CommandOutcome::Unchanged),
-        (enrol(2, FLEET, None, 1), OVERTAKEN),
-        (enrol(1, OTHER, None, 1), OVERTAKEN),
+        (enrol(2, FLEET, None, 1), CommandOutcome::Unchanged),
+        (enrol(1, OTHER, None, 1), CommandOutcome::Unchanged),
         (enrol(1, OTHER, Some(FLEET), 1), CommandOutcome::Changed),
         (enrol(2, FLEET, None, 1), CommandOutcome::Changed),
         (
@@ -115,6 +115,26 @@ fn a_family_enrols_no_more_than_its_maximum_and_takes_no_agent_unseen() {
     let admitted = state.standing(Stamp::MAX).admission.admitted;
     assert!(admitted.contains(&agent(1)) && admitted.contains(&agent(2)));
     assert_eq!(state.answers_ruled_at(Stamp::MAX), Some(Stamp::ZERO));
+}
+
+#[test]
+fn one_command_enrols_the_first_agents_that_are_free_and_fit() {
+    let mut state = at_version(LIFELONG_SINCE);
+    state.apply(&enrol(2, OTHER, None, 9));
+    let candidates = [1, 2, 3, 4].map(|number| EnrolmentCandidate {
+        agent: agent(number),
+        before: None,
+    });
+    let command = ControlCommand::Enrol {
+        candidates: candidates.into(),
+        family: FLEET,
+        max: 2,
+        asked: Stamp::ZERO,
+    };
+    assert_eq!(state.apply(&command), CommandOutcome::Changed);
+    assert!(state.has_done(&command));
+    let families = candidates.map(|it| state.enrolments().family_of(&it.agent));
+    assert_eq!(families, [Some(FLEET), Some(OTHER), Some(FLEET), None]);
 }
 
 #[test]

@@ -59,7 +59,7 @@ pub use authorities::{AuthorityRuling, EARLY_RULINGS_MAX, RULINGS_MAX, TimedRuli
 pub use authority_log::PastRulings;
 pub use command::{ClusterSetting, ControlCommand};
 pub use effects::CuratorTenure;
-pub use enrolments::{ENROLMENT_ENTRIES, Enrolments, KeyFamily};
+pub use enrolments::{ENROLMENT_ENTRIES, EnrolmentCandidate, Enrolments, KeyFamily};
 pub use entries::{ENTRIES_BYTES_MAX, ENTRIES_SINCE, NEW_ENTRIES_BYTES_MAX};
 pub use high_water::{HighWater, HighWaters, SealedHighWater};
 pub use liveness::{CommitSample, CommitWatch};

@@ -519,20 +519,19 @@ impl ControlState {
                     .set(name, (before.as_deref(), value.as_deref()))?;
             }
             ControlCommand::Enrol {
-                agent,
+                candidates,
                 family,
-                before,
                 max,
                 asked,
             } => {
                 next.must_have(LIFELONG_SINCE)?;
-                let enrolments = next.authorities.enrolments();
-                let present = enrolments.family_of(agent);
-                if present != Some(*family) {
-                    if present != *before || enrolments.count(*family) >= *max {
-                        return Err(CommandRefusal::Overtaken);
+                for candidate in candidates {
+                    let enrolments = next.authorities.enrolments();
+                    if enrolments.family_of(&candidate.agent) == candidate.before
+                        && enrolments.count(*family) < *max
+                    {
+                        next.enrol(candidate.agent, *family, *asked)?;
                     }
-                    next.enrol(*agent, *family, *asked)?;
                 }
             }
             ControlCommand::Inherit(rulings) => {

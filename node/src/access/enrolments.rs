@@ -5,10 +5,10 @@
 use crate::access::ClientAccess;
 use crate::consensus::entries::EntryChange;
 use ::cluster::control::{
-    AuthorityRuling, CommandRefusal, ControlCommand, ControlState, ENROLMENT_ENTRIES, KeyFamily,
-    LIFELONG_SINCE, NEW_ENTRIES_BYTES_MAX,
+    AuthorityRuling, ControlCommand, ControlState, ENROLMENT_ENTRIES, EnrolmentCandidate,
+    KeyFamily, LIFELONG_SINCE, NEW_ENTRIES_BYTES_MAX,
 };
-use api::database::ChangeError;
+use api::database::{ChangeError, ReadError};
 use api_types::access::KeyId;
 use api_types::admin::OperatorRuling;
 use model::{AgentId, Stamp};
@@ -16,21 +16,48 @@ use std::collections::BTreeSet;
 
 /// The room that enrolments leave for new access keys before format version 4: about 50 keys.
 const KEPT_FOR_KEYS_BYTES: usize = 16 << 10;
+/// The most agents that one command enrols. Each takes up to 41 bytes.
+const CANDIDATES_MAX: usize = 1_024;
 
 impl ClientAccess {
-    /// Enrols an agent in a key family and admits the agent. Returns `false` if the family already
-    /// has `max` other agents, or the agent belongs to another family that is still valid.
-    ///
-    /// # Errors
-    ///
-    /// [`ChangeError`] if there is no room, or the control plane does not commit the change.
+    /// Enrols agents in a key family and admits them, in order. Returns an outcome for each agent:
+    /// `false` if the family already has `max` other agents, or the agent belongs to another family
+    /// that is still valid; an error if there is no room, or the control plane does not commit.
     pub(crate) async fn enrol(
         &self,
         family: KeyId,
-        agent: AgentId,
+        agents: &[AgentId],
         max: u32,
-    ) -> Result<bool, ChangeError> {
+    ) -> Vec<Result<bool, ChangeError>> {
         let family = KeyFamily(family.0);
+        let mut outcomes = Vec::with_capacity(agents.len());
+        let mut rest = agents;
+        while !rest.is_empty() {
+            let count = match has_rulings(&self.node.control_state()) {
+                true => CANDIDATES_MAX.min(rest.len()),
+                false => 1,
+            };
+            let some;
+            (some, rest) = rest.split_at(count);
+            let enrolled = self.enrol_some(family, some, max).await;
+            let enrolments = self.node.control_state().enrolments();
+            outcomes.extend(some.iter().map(|agent| {
+                match enrolments.family_of(agent) == Some(family) {
+                    true => Ok(true),
+                    false => enrolled.clone().map(|()| false),
+                }
+            }));
+        }
+        outcomes
+    }
+
+    /// Enrols those of `agents` that are free and fit, and waits until this node knows it.
+    async fn enrol_some(
+        &self,
+        family: KeyFamily,
+        agents: &[AgentId],
+        max: u32,
+    ) -> Result<(), ChangeError> {
         // A ruling is checked against `max` when it is applied. An entry is not, so take turns.
         let _turn = match has_rulings(&self.node.control_state()) {
             true => None,
@@ -38,33 +65,39 @@ impl ClientAccess {
         };
         let state = self.node.control_state();
         let enrolments = state.enrolments();
-        let before = enrolments.family_of(&agent);
-        if before == Some(family) {
-            return Ok(true);
-        }
-        let is_valid = |it: KeyFamily| self.key_ring().has(KeyId(it.0), self.node.clock.wall_ms());
-        if before.is_some_and(is_valid) || enrolments.count(family) >= max {
-            return Ok(false);
+        let ring = self.key_ring();
+        let now = self.node.clock.wall_ms();
+        let is_taken = |it: KeyFamily| it == family || ring.has(KeyId(it.0), now);
+        let candidates = agents.iter().map(|agent| EnrolmentCandidate {
+            agent: *agent,
+            before: enrolments.family_of(agent),
+        });
+        let candidates = Vec::from_iter(candidates.filter(|it| !it.before.is_some_and(is_taken)));
+        if candidates.is_empty() || enrolments.count(family) >= max {
+            return Ok(());
         }
         if !has_rulings(&state) {
-            let is_ours = self.enrol_as_entry(family, agent, before, max).await?;
-            // The entry is refused if version 4 was activated meanwhile.
-            if is_ours || !has_rulings(&self.node.control_state()) {
-                return Ok(is_ours);
+            for candidate in &candidates {
+                self.enrol_as_entry(family, *candidate, max).await?;
+            }
+            // An entry is refused if version 4 was activated meanwhile.
+            if !has_rulings(&self.node.control_state()) {
+                return Ok(());
             }
         }
         let command = ControlCommand::Enrol {
-            agent,
+            candidates,
             family,
-            before,
             max,
             asked: self.consensus.stamp_request().await?,
         };
-        match self.consensus.decide(command).await? {
-            Ok(()) => Ok(true),
-            Err(CommandRefusal::Overtaken) => Ok(false),
-            Err(refusal) => Err(ChangeError::Refused(refusal.to_string())),
+        let decided = self.consensus.decide(command.clone()).await?;
+        decided.map_err(|refusal| ChangeError::Refused(refusal.to_string()))?;
+        if self.node.control_state().has_done(&command) {
+            return Ok(());
         }
+        let what = "the control plane: this node has not learned of the enrolment yet".to_owned();
+        Err(ChangeError::Read(ReadError::NotReady { what }))
     }
 
     /// Ends the enrolments in `state` whose family is not among `families`.
@@ -89,14 +122,13 @@ impl ClientAccess {
         Ok(())
     }
 
-    /// Enrols an agent before format version 4. Its family is expected to be `before`.
+    /// Enrols an agent before format version 4, unless its family is not the expected one.
     async fn enrol_as_entry(
         &self,
         family: KeyFamily,
-        agent: AgentId,
-        before: Option<KeyFamily>,
+        EnrolmentCandidate { agent, before }: EnrolmentCandidate,
         max: u32,
-    ) -> Result<bool, ChangeError> {
+    ) -> Result<(), ChangeError> {
         let used = self.node.control_state().entries_bytes();
         if before.is_none() && used + KEPT_FOR_KEYS_BYTES > NEW_ENTRIES_BYTES_MAX {
             return Err(ChangeError::Refused(format!(
@@ -108,19 +140,17 @@ impl ClientAccess {
         if !standing.admission.admitted.contains(&agent) {
             self.consensus.rule(OperatorRuling::Admit(agent)).await?;
         }
-        let enrolments = || self.node.control_state().enrolments();
         let ours = Some(family.0.to_vec());
         let before = before.map(|before| before.0.to_vec());
         let changed = self.consensus.set_entry(entry(agent), before, ours.clone());
         if changed.await? == EntryChange::Overtaken {
-            return Ok(enrolments().family_of(&agent) == Some(family));
+            return Ok(());
         }
         // Another node may have enrolled an agent meanwhile.
-        if enrolments().count(family) > max {
+        if self.node.control_state().enrolments().count(family) > max {
             self.consensus.set_entry(entry(agent), ours, None).await?;
-            return Ok(false);
         }
-        Ok(true)
+        Ok(())
     }
 }
 

@@ -66,12 +66,12 @@ pub trait DatabaseKeys: Send + Sync {
         at: Option<u64>,
     ) -> DatabaseFuture<'_, Result<Option<ClientKey>, ChangeError>>;
 
-    /// Enrols an agent under a key, unless the key has `max` agents or the agent belongs to another
-    /// key. Returns whether the agent now belongs to the key.
+    /// Enrols agents under a key, in order, unless the key has `max` agents or an agent belongs to
+    /// another key. Returns for each agent whether it now belongs to the key.
     fn enrol(
         &self,
         key: KeyId,
-        agent: AgentId,
+        agents: Vec<AgentId>,
         max: u32,
-    ) -> DatabaseFuture<'_, Result<bool, ChangeError>>;
+    ) -> DatabaseFuture<'_, Vec<Result<bool, ChangeError>>>;
 }

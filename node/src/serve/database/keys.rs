@@ -104,9 +104,9 @@ impl DatabaseKeys for SharedDatabase {
     fn enrol(
         &self,
         key: KeyId,
-        agent: AgentId,
+        agents: Vec<AgentId>,
         max: u32,
-    ) -> DatabaseFuture<'_, Result<bool, ChangeError>> {
-        Box::pin(self.0.services.access.enrol(key, agent, max))
+    ) -> DatabaseFuture<'_, Vec<Result<bool, ChangeError>>> {
+        Box::pin(async move { self.0.services.access.enrol(key, &agents, max).await })
     }
 }
