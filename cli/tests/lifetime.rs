@@ -150,6 +150,38 @@ fn a_curators_work_stays_when_she_leaves_until_it_is_undone_or_withdrawn() {
 }
 
 #[test]
+fn a_curator_with_fewer_prefixes_retires_from_the_others_until_her_work_is_withdrawn() {
+    const CURATED: &str = "decided=12 joined=30 ruled=21";
+    for reach in ["", "--prefix p:// --prefix q://"] {
+        let node = CuratedNode::start(reach);
+        let uncurated = node.prices("");
+        node.run("decide p://decided price 12 --reason checked --key ann");
+        node.run("alias add p://twin p://joined --key ann");
+        node.sign(&format!("retract {}", node.winner_id("spam")));
+        assert_eq!(node.prices(""), CURATED);
+
+        node.run("agent curator add ann --prefix q://");
+        node.output(&format!("retract {} --key ann", node.winner_id("ruled")));
+        assert_eq!(node.prices(""), CURATED);
+        let list = node.run("agent curator list");
+        assert!(
+            list.contains("retired") && list.contains("curator of q://"),
+            "{list}"
+        );
+
+        let then = node.get("/v1/query?prefix=p://")["meta"]["as_of"].clone();
+        node.run("agent curator remove ann --withdraw");
+        assert_eq!(node.prices(""), uncurated);
+        // The claim that she had retracted is a new answer.
+        for part in ["prefix=p://s", "subject=p://spam"] {
+            let from = then.as_str().unwrap();
+            let counts = node.get(&format!("/v1/changes/count?from={from}&{part}"));
+            assert_eq!(counts["result"]["new"], 1, "{part}: {counts}");
+        }
+    }
+}
+
+#[test]
 fn a_full_list_of_rulings_is_reported_and_names_the_command_that_makes_room() {
     let compatible = [("STEMEDB_BOOTSTRAP_COMPATIBLE", "true")];
     let cluster = ProcessCluster::start_with(3, &compatible);
@@ -164,13 +196,13 @@ fn a_full_list_of_rulings_is_reported_and_names_the_command_that_makes_room() {
     };
     assert_eq!((1..30).find(|number| !appoint(*number)), Some(16));
     let way_out = "`stemedb node activate 4`";
-    for words in [
-        ["agent", "block", &agent(99)],
-        ["curator", "remove", &agent(1)],
-    ] {
-        let said = cluster.refused(0, &words);
-        assert!(said.contains(way_out), "{said}");
-    }
+    let said = cluster.refused(0, &["agent", "block", &agent(99)]);
+    assert!(said.contains(way_out), "{said}");
+    // Before format version 4, a removal withdraws the work, as in earlier releases.
+    let removal = cluster.command(0, &["curator", "remove", &agent(2)]);
+    let said = String::from_utf8(removal.stderr).unwrap();
+    assert!(removal.status.success() && said.contains(way_out), "{said}");
+    assert!(!cluster.done(0, &["curator", "list"]).contains(&agent(2)));
     let status = || String::from_utf8(cluster.command(0, &["status", "--json"]).stdout).unwrap();
     assert!(status().contains("capacity_low") && status().contains(way_out));
     let (_, metrics) = get(&client(), &format!("{}/metrics", cluster.admins[0].url()));

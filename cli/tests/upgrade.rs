@@ -90,7 +90,8 @@ fn a_released_cluster_means_the_same_after_it_activates_version_4_under_writes()
         let meant = meaning(&cluster, 0);
         let table = run(&cluster, release, "show table --prefix town://");
         let cora = meant["authorities"]["curators"][0]["agent_id"].as_str();
-        let retire = ["agent", "curator", "remove", cora.unwrap()];
+        let since = "--since=2020-01-01T00:00:00Z";
+        let retire = ["agent", "curator", "remove", cora.unwrap(), since];
 
         let written = write_during(&mut cluster, |cluster, away| {
             for node in 0..NODES {

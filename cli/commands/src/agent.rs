@@ -5,7 +5,8 @@
 //! folder.
 
 use crate::withdrawal::CuratedWork;
-use api_types::admin::{CurrentAuthorities, DatedRuling};
+use ::cluster::control::LIFELONG_SINCE;
+use api_types::admin::{ClusterReport, CurrentAuthorities, DatedRuling};
 use api_types::request::{RulingKind, RulingRequest};
 use comfy_table::ColumnConstraint;
 use host::text_input::composed;
@@ -15,8 +16,8 @@ use signing::key_folder::{KeyFolder, NamedKey};
 use signing::options::source_class;
 use std::collections::BTreeMap;
 use std::path::Path;
-use stemedb_client::NodeClient;
-use stemedb_client::typed::{post, understood};
+use stemedb_client::typed::{get, post, understood};
+use stemedb_client::{ClientError, NodeClient};
 use terminal::console::{CommandConsole, TextTone, warn};
 use terminal::failure::CommandFailure;
 use terminal::text::harmless;
@@ -315,17 +316,22 @@ fn rule(
     Ok(console.line(status(request, is, &understood(answer)?))?)
 }
 
-/// Retires a curator, and says that its work stays.
+/// Retires a curator, and says that its work stays. A cluster that cannot retire curators yet
+/// dismisses it, as the command did in earlier releases.
 fn retire(
     admin: &NodeClient,
     request: &RulingRequest,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
-    let answer = post(admin, AUTHORITIES, request).inspect_err(|error| {
-        if error.to_string().contains("node activate") {
-            console.note("to remove the curator together with its work, add --withdraw");
+    let answer = match post(admin, AUTHORITIES, request) {
+        Err(ClientError::Problem {
+            status: 400 | 409 | 422,
+            ..
+        }) if request.since.is_none() && lacks_retirements(admin) => {
+            return dismiss_instead(admin, request, console);
         }
-    })?;
+        answer => answer?,
+    };
     if console.is_json {
         return Ok(console.json(&answer)?);
     }
@@ -334,6 +340,32 @@ fn retire(
     if ruled.retired_after.is_some() {
         console.line("its work so far goes on counting; --withdraw ends that")?;
     }
+    Ok(())
+}
+
+/// Whether the cluster's format version is known to be too early for curators to retire.
+fn lacks_retirements(admin: &NodeClient) -> bool {
+    let cluster = get::<ClusterReport>(admin, "/v1/admin/cluster").ok();
+    let active = cluster.and_then(|it| it.active_version);
+    active.is_some_and(|version| version < LIFELONG_SINCE.0)
+}
+
+/// Dismisses the curator that `retirement` names, and says how to make its work count again.
+fn dismiss_instead(
+    admin: &NodeClient,
+    retirement: &RulingRequest,
+    console: &mut CommandConsole<'_>,
+) -> Result<(), CommandFailure> {
+    let dismissal = RulingRequest {
+        ruling: RulingKind::Dismiss,
+        ..retirement.clone()
+    };
+    rule(admin, &dismissal, "is not a curator", console)?;
+    warn(&format!(
+        "its aliases, rules, decisions and retractions no longer count, since the cluster's format \
+         version cannot keep them. To keep them, run `stemedb node activate {LIFELONG_SINCE}`, add \
+         the curator again, and remove it with --since and the time of this removal"
+    ));
     Ok(())
 }
 

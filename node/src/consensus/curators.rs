@@ -2,7 +2,7 @@
 
 use crate::consensus::ConsensusMember;
 use ::cluster::control::{
-    AuthorityRuling, ControlState, PastRulings, PrefixAppointment, RuledSetting,
+    AuthorityRuling, ControlState, LIFELONG_SINCE, PastRulings, PrefixAppointment, RuledSetting,
 };
 use api::database::{ChangeError, ReadError};
 use api_types::admin::{DatedRuling, OperatorRuling};
@@ -19,7 +19,8 @@ const NOT_UPGRADED: &str = "a curator cannot be limited to prefixes until every 
                             release with lens version 5: upgrade or remove the others first";
 
 impl ConsensusMember {
-    /// Makes an agent the curator of these prefixes, and of nothing else.
+    /// Makes an agent the curator of these prefixes, and of nothing else. From format version 4 on,
+    /// it retires from the subjects that it loses, so its work on them stays.
     pub(super) async fn appoint_for(
         &self,
         agent: AgentId,
@@ -29,6 +30,16 @@ impl ConsensusMember {
         self.until_current().await?;
         if self.node.standing(Stamp::MAX).lenses.version == LensVersion::V4 {
             return Err(ChangeError::Refused(NOT_UPGRADED.to_owned()));
+        }
+        let state = self.node.control_state();
+        let before = state.tenures().get(&agent).cloned().unwrap_or_default();
+        let is_kept = |reach: &Option<SubjectPrefix>| {
+            let covers = |old: &SubjectPrefix| prefixes.iter().any(|it| it.covers(old.as_str()));
+            reach.as_ref().is_some_and(covers)
+        };
+        if state.active_version() >= Some(LIFELONG_SINCE) && !before.serving.iter().all(is_kept) {
+            self.decide_ruling(AuthorityRuling::Retire(agent, asked), asked)
+                .await?;
         }
         for prefix in prefixes.iter().cloned() {
             let begun = RuledSetting::AppointFor(PrefixAppointment { agent, prefix });
