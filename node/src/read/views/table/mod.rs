@@ -9,6 +9,7 @@
 //! | `subject_rows` | the rows of a subject, each built on demand |
 //! | `rows`, `budget` | the rows that meet the conditions, as many as fit in memory |
 //! | `statements`, `comparison` | alternatives to rows: authors' latest statements; change counts |
+//! | `ended_retractions` | the retractions that counted only at the earlier time of a count |
 //! | `own_store` | a stretch of some partitions, resolved by their owner on all cores |
 //! | `joined` | a stretch of the subjects with aliases, resolved by the coordinator on all cores |
 //! | `walk` | the stretches of all partitions, in subject order |
@@ -18,6 +19,7 @@ mod budget;
 mod cells;
 mod comparison;
 mod counts;
+mod ended_retractions;
 mod joined;
 mod own_store;
 mod pages;

@@ -5,6 +5,7 @@
 //! an owner fails, is behind, or runs an earlier release.
 
 use super::budget::{STRETCH_MEMORY_FULL, SUBJECT_BYTES_MAX, too_large};
+use super::ended_retractions::{add_ended_retractions, ended_since};
 use super::joined::joined_stretch;
 use super::own_store::own_stretch;
 use super::rows::{RowMaker, StretchError};
@@ -215,7 +216,7 @@ impl<'a> TableWalk<'a> {
             Some(SubjectPart::Beginning(prefix)) => Some(prefix.clone()),
             None => None,
         };
-        if !std::mem::take(&mut self.asks_owners) {
+        if !std::mem::take(&mut self.asks_owners) || ended_since(&self.task).is_some() {
             return None;
         }
         let plan = &self.task.plan;
@@ -344,7 +345,11 @@ impl<'a> TableWalk<'a> {
         first_row: u32,
     ) -> Result<TableStretch, ReadError> {
         loop {
-            let (found, end) = self.whole_subjects(part.clone(), after.as_ref()).await?;
+            let (mut found, end) = self.whole_subjects(part.clone(), after.as_ref()).await?;
+            if let Some(from) = ended_since(&self.task) {
+                let task = &self.task;
+                Box::pin(add_ended_retractions(self.gatherer, task, from, &mut found)).await?;
+            }
             let task = Arc::clone(&self.task);
             let resolved = self.gatherer.read_store(move |reader, caches| {
                 let mut maker = RowMaker::new(&task, reader, caches, STRETCH_MEMORY_FULL);
