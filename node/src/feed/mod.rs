@@ -11,6 +11,7 @@ mod reach;
 mod reader;
 mod relay;
 mod relays;
+mod reorder;
 mod snapshot;
 mod subscriber_slots;
 mod table_slots;

@@ -7,7 +7,8 @@
 
 use super::change_source::FeedListener;
 use super::relay::stream_from;
-use super::wire_homes;
+use super::reorder::ReorderBuffer;
+use super::{from_wire, wire_homes};
 use crate::read::gather::lookup::{KnownRecord, look_up};
 use crate::services::NodeServices;
 use ::cluster::NodeId;
@@ -35,8 +36,8 @@ pub(crate) struct SnapshotPlan {
     pub(crate) until: Stamp,
     /// The nodes that may lack some of the records.
     pub(crate) avoided: BTreeSet<NodeId>,
-    /// Whether to fail rather than return a record out of order or twice. Owners of an earlier
-    /// release send their newest records that way.
+    /// Whether to fail rather than return a record out of order or twice. That happens only if an
+    /// owner of an earlier release sends more records out of order than [`ReorderBuffer`] holds.
     pub(crate) is_ordered: bool,
 }
 
@@ -53,10 +54,12 @@ pub(crate) struct ClusterSnapshot {
 #[derive(Debug)]
 struct OwnerStream {
     node: NodeId,
+    homes: BTreeSet<Home>,
     until: Stamp,
     pages: mpsc::Receiver<Result<FollowPage, String>>,
     /// The task that receives the pages. It ends when the stream is dropped.
     _task: JoinSet<()>,
+    unsorted: ReorderBuffer<FeedRecord>,
     records: VecDeque<FeedRecord>,
     damaged: Vec<RecordId>,
     /// Whether the owner has sent its last page.
@@ -173,9 +176,11 @@ impl OwnerStream {
         });
         Self {
             node,
+            homes: homes.clone(),
             until,
             pages,
             _task: task,
+            unsorted: ReorderBuffer::new(),
             records: VecDeque::new(),
             damaged: Vec::new(),
             is_level: false,
@@ -193,6 +198,13 @@ impl OwnerStream {
         let page = page.unwrap_or_else(|| Err("its stream ended early".to_owned()));
         let page = page.map_err(|why| (self.node, why))?;
         self.is_level = page.level;
+        if page.level {
+            self.unsorted.complete_to = Stamp::MAX;
+        } else if !page.reached.is_empty() {
+            let marks = from_wire(&page.reached);
+            let least = self.homes.iter().map(|home| marks.of(*home)).min();
+            self.unsorted.complete_to = least.unwrap_or(Stamp::MAX);
+        }
         for FoundRecord { id, state } in page.found {
             let known = match state {
                 FoundState::Held(held) => KnownRecord::Record(held.record),
@@ -207,7 +219,7 @@ impl OwnerStream {
                         Some(envelope) => {
                             let bytes = record.archive.len();
                             let record = FeedRecord::new(id, record.stamp, envelope, bytes);
-                            self.records.push_back(record);
+                            self.unsorted.hold((record.received_at, id), record, bytes);
                         }
                         None => self.damaged.push(id),
                     }
@@ -216,6 +228,8 @@ impl OwnerStream {
                 KnownRecord::Erased => {}
             }
         }
+        let sorted = std::iter::from_fn(|| self.unsorted.release());
+        self.records.extend(sorted);
         Ok(())
     }
 }
