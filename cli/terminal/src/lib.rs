@@ -14,6 +14,7 @@ pub mod row_writer;
 pub mod sorter;
 pub mod text;
 pub mod time_flags;
+pub mod upgrade;
 pub mod waiting;
 pub mod watch;
 
