@@ -3,7 +3,7 @@
 
 use crate::console::tell;
 use crate::failure::CommandFailure;
-use crate::waiting::tell_sparingly;
+use crate::waiting::tell_of_notice;
 use clap::Args;
 use host::outside::{OutsideVariables, read_secret};
 use std::path::{Path, PathBuf};
@@ -84,7 +84,7 @@ impl NodeArguments {
         // Each step of a command reads what the steps before it wrote.
         static SESSION: LazyLock<WriteSession> = LazyLock::new(WriteSession::default);
         let client = NodeClient::trusting(url, self.ca.as_deref())?;
-        let client = client.on_mark(warn_once).on_notice(tell_sparingly);
+        let client = client.on_mark(warn_once).on_notice(tell_of_notice);
         Ok(client.in_session(SESSION.clone()))
     }
 

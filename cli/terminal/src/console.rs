@@ -4,9 +4,10 @@
 
 use super::escaping::printable;
 use super::text::short;
+use super::waiting::{note_progress_shown, progress_target};
 use comfy_table::{Attribute, Cell, ContentArrangement, Table};
 use host::clock::{NodeClock as _, SystemClock};
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use indicatif::{ProgressBar, ProgressStyle};
 use model::Timestamp;
 use std::io::{self, IsTerminal as _, Write};
 use std::time::Duration;
@@ -98,6 +99,7 @@ impl CommandConsole<'_> {
 
     /// Prints a progress message on standard error, unless progress bars can be drawn there.
     pub fn note(&self, text: impl std::fmt::Display) {
+        note_progress_shown();
         if !self.progress {
             tell(text);
         }
@@ -164,11 +166,7 @@ impl CommandConsole<'_> {
     }
 
     fn drawn(&self, bar: ProgressBar, template: &str) -> ProgressBar {
-        let target = if self.progress {
-            ProgressDrawTarget::stderr_with_hz(8)
-        } else {
-            ProgressDrawTarget::hidden()
-        };
+        let target = progress_target(self.progress);
         let style = ProgressStyle::with_template(template)
             .unwrap_or_else(|_| ProgressStyle::default_spinner());
         bar.set_draw_target(target);

@@ -3,16 +3,46 @@
 use crate::console::tell;
 use crate::text::harmless;
 use host::clock::{NodeClock as _, SystemClock};
+use indicatif::ProgressDrawTarget;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::io::{self, IsTerminal as _, Write as _};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{LazyLock, Mutex};
 use std::time::Duration;
+use stemedb_client::ClientNotice;
 
 /// The minimum interval between equal notices. Many threads may wait for the same node.
 const REPEAT_AFTER: Duration = Duration::from_secs(10);
 /// Erases a progress bar from the current line. The bar redraws itself below the notice.
 const CLEAR_LINE: &str = "\r\u{1b}[K";
+
+/// Whether the command has shown its progress, as a bar or in lines.
+static SHOWS_PROGRESS: AtomicBool = AtomicBool::new(false);
+
+/// The target of a progress bar: standard error if it `is_drawn`, and otherwise none.
+pub fn progress_target(is_drawn: bool) -> ProgressDrawTarget {
+    if !is_drawn {
+        return ProgressDrawTarget::hidden();
+    }
+    note_progress_shown();
+    ProgressDrawTarget::stderr_with_hz(8)
+}
+
+pub(crate) fn note_progress_shown() {
+    SHOWS_PROGRESS.store(true, Ordering::Relaxed);
+}
+
+/// Prints a client's notice, unless the command's progress makes it needless.
+pub(crate) fn tell_of_notice(notice: ClientNotice) {
+    if is_news(&notice) {
+        tell_sparingly(notice);
+    }
+}
+
+fn is_news(notice: &ClientNotice) -> bool {
+    !(matches!(notice, ClientNotice::LongSeries { .. }) && SHOWS_PROGRESS.load(Ordering::Relaxed))
+}
 
 /// Prints "Waiting for `what`", unless that was printed in the last ten seconds.
 pub fn tell_of_wait(what: impl Display) {
@@ -20,7 +50,7 @@ pub fn tell_of_wait(what: impl Display) {
 }
 
 /// Prints a notice, unless it was printed in the last ten seconds.
-pub(crate) fn tell_sparingly(notice: impl Display) {
+fn tell_sparingly(notice: impl Display) {
     static CLOCK: LazyLock<SystemClock> = LazyLock::new(SystemClock::start);
     static RECENT: LazyLock<Mutex<RecentNotices>> = LazyLock::new(Mutex::default);
     let notice = harmless(&notice.to_string());
@@ -44,6 +74,18 @@ impl RecentNotices {
         self.0.entry(notice.to_owned()).or_insert(now);
         is_due
     }
+}
+
+#[test]
+fn progress_replaces_the_notice_of_a_series_but_not_that_of_a_slow_node() {
+    let [node, request] = ["a", "GET /"].map(str::to_owned);
+    let slow = ClientNotice::Waiting {
+        node: node.clone(),
+        awaited: request.clone(),
+    };
+    let series = ClientNotice::LongSeries { node, request };
+    drop(progress_target(true));
+    assert_eq!([is_news(&slow), is_news(&series)], [true, false]);
 }
 
 #[test]

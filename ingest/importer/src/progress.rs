@@ -2,8 +2,9 @@
 //! else.
 
 use super::report::ImportSummary;
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use indicatif::{ProgressBar, ProgressStyle};
 use terminal::text::{counted, grouped};
+use terminal::waiting::progress_target;
 
 /// The bar of one import; its length is the input in bytes, where that is known.
 #[derive(Debug)]
@@ -12,11 +13,7 @@ pub(super) struct ImportProgress(ProgressBar);
 impl ImportProgress {
     /// Creates a progress bar, which is hidden unless `draw` is set.
     pub(super) fn new(draw: bool) -> Self {
-        let target = if draw {
-            ProgressDrawTarget::stderr_with_hz(8)
-        } else {
-            ProgressDrawTarget::hidden()
-        };
+        let target = progress_target(draw);
         Self(ProgressBar::with_draw_target(None, target))
     }
 

@@ -15,6 +15,13 @@ pub enum ClientNotice {
         /// A description of the awaited event, and of the obstacle if that is known.
         awaited: String,
     },
+    /// Requests have followed each other for some seconds, though none of them was slow.
+    LongSeries {
+        /// The node's URL, or the name of a transient node.
+        node: String,
+        /// The method and path of the latest request.
+        request: String,
+    },
     /// The client has moved to another node, which gets all further requests.
     FailedOver {
         /// The URL of the node that is now in use.
@@ -28,6 +35,10 @@ impl fmt::Display for ClientNotice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Waiting { node, awaited } => write!(f, "Waiting for {node} to {awaited}"),
+            Self::LongSeries { node, request } => write!(
+                f,
+                "Waiting for {node} to answer a series of requests, now {request}"
+            ),
             Self::FailedOver { node, reason } => write!(f, "Continuing at {node}: {reason}"),
         }
     }

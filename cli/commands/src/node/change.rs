@@ -11,13 +11,14 @@ use api_types::admin::{
 use api_types::request::{ChangeKind, ChangeRequest};
 use comfy_table::{Cell, CellAlignment};
 use host::stop::StopRequest;
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use indicatif::{ProgressBar, ProgressStyle};
 use std::time::Duration;
 use stemedb_client::NodeClient;
 use stemedb_client::typed::{get, post, understood};
 use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
 use terminal::text::{harmless, span};
+use terminal::waiting::progress_target;
 
 const PATH: &str = "/v1/admin/changes";
 /// Interval between polls of the cluster's progress.
@@ -200,11 +201,7 @@ fn watch(
     homes: u64,
     console: &CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
-    let target = if console.progress {
-        ProgressDrawTarget::stderr_with_hz(8)
-    } else {
-        ProgressDrawTarget::hidden()
-    };
+    let target = progress_target(console.progress);
     let style = ProgressStyle::with_template("{bar:32.cyan/dim} {pos} of {len} partitions  {msg}");
     let style = style
         .unwrap_or_else(|_| ProgressStyle::default_bar())

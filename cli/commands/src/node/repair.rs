@@ -8,7 +8,7 @@ use api_types::admin::{
 use comfy_table::{Cell, CellAlignment, Color};
 use host::clock::{NodeClock as _, SystemClock};
 use host::stop::StopRequest;
-use indicatif::{HumanBytes, ProgressBar, ProgressDrawTarget, ProgressStyle};
+use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
 use node::settings::REPAIR_RATE;
 use std::time::Duration;
 use stemedb_client::NodeClient;
@@ -16,6 +16,7 @@ use stemedb_client::typed::{get, post, understood};
 use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, grouped, harmless, span};
+use terminal::waiting::progress_target;
 use terminal::watch::WatchOptions;
 
 /// Interval between polls of the repair status.
@@ -130,11 +131,7 @@ fn show(admin: &NodeClient, console: &mut CommandConsole<'_>) -> Result<(), Comm
 
 /// Waits until this node is in sync with every other, at least up to the time of the call.
 fn wait(admin: &NodeClient, console: &CommandConsole<'_>) -> Result<(), CommandFailure> {
-    let target = if console.progress {
-        ProgressDrawTarget::stderr_with_hz(8)
-    } else {
-        ProgressDrawTarget::hidden()
-    };
+    let target = progress_target(console.progress);
     let style = ProgressStyle::with_template("{bar:32.cyan/dim} {pos} of {len} records  {msg}");
     let style = style
         .unwrap_or_else(|_| ProgressStyle::default_bar())

@@ -1,7 +1,7 @@
 //! Reports a long series of requests, none of which is slow enough for the watchdog.
 
-use crate::NodeClient;
 use crate::request::NodeRequest;
+use crate::{ClientNotice, NodeClient};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
@@ -35,8 +35,10 @@ impl NodeClient {
                 .await
                 .ok();
             if outcome.is_none() && self.series.mark_reported() {
-                let awaited = format!("answer a series of requests, now {}", request.name());
-                self.report_wait(&self.nodes.current(), awaited);
+                self.on_notice.call(ClientNotice::LongSeries {
+                    node: self.name_of(&self.nodes.current()).to_owned(),
+                    request: request.name(),
+                });
             }
         }
         let outcome = match outcome {

@@ -257,7 +257,7 @@ fn until_done(
     ask: impl Fn() -> Result<ErasureAnswer, CommandFailure>,
     console: &CommandConsole<'_>,
 ) -> Result<Value, CommandFailure> {
-    let bar = console.progress.then(indicatif::ProgressBar::new_spinner);
+    let bar = console.progress.then(|| console.spinner(""));
     let first = ask()?;
     let mut answer = first.clone();
     let mut reported = Vec::new();
