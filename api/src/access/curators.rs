@@ -10,7 +10,7 @@ use crate::problem::RequestFault;
 use api_types::access::SubjectScope;
 use api_types::admin::{LearningMode, LearningOrder};
 use model::lens::{AuthorStanding, ExclusionReason};
-use model::record::Subject;
+use model::record::{Import, Subject};
 use model::{AgentId, Envelope, Question, RecordBody, RecordId, Stamp};
 use std::sync::Arc;
 
@@ -182,6 +182,7 @@ impl GuardedDatabase<'_> {
         };
         match body {
             RecordBody::Source(_) => Ok(true),
+            RecordBody::Opaque(_) if body.view::<Import>().is_some() => Ok(true),
             RecordBody::Epoch(epoch) => {
                 for earlier in epoch.succession.iter().flat_map(|one| one.epochs()) {
                     let earlier = self.body_of(*earlier).await?;
@@ -200,11 +201,12 @@ impl GuardedDatabase<'_> {
                     let first = undone.target;
                     target = self.body_of(first).await?;
                 }
-                let is_source = matches!(target, RecordBody::Source(_));
+                let is_personal =
+                    matches!(target, RecordBody::Source(_)) || target.view::<Import>().is_some();
                 let is_curated =
                     matches!(target, RecordBody::GoldStandard(_) | RecordBody::Alias(_));
                 let is_within = self.writes().lists(&target) && self.may_read(&target);
-                Ok((is_source && is_own(&target)) || (is_curated && is_within))
+                Ok((is_personal && is_own(&target)) || (is_curated && is_within))
             }
             RecordBody::Assertion(_)
             | RecordBody::Vote(_)

@@ -76,6 +76,9 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
                 "The edition confirms your claims that it covers.",
             ))
         }
+        RecordBody::Opaque(_) if envelope.body().is_of_an_import() => {
+            Some(WriteEffect::of(true, "The record describes your import."))
+        }
         RecordBody::Alias(_)
         | RecordBody::Epoch(_)
         | RecordBody::GoldStandard(_)

@@ -1,6 +1,8 @@
 //! Parses canonical bytes whose keys, key order and value types are known in advance. Some
 //! non-canonical input is accepted, so the caller must serialise the body again and compare.
 
+use std::collections::BTreeSet;
+
 /// A forward-only cursor over canonical bytes.
 #[derive(Debug)]
 pub(crate) struct CanonicalReader<'b> {
@@ -41,6 +43,29 @@ impl<'b> CanonicalReader<'b> {
     /// Reads the required member `key` as an array of strings.
     pub(crate) fn strings(&mut self, key: &str) -> Option<Vec<String>> {
         self.key(key).then(|| self.list(Self::text))?
+    }
+
+    /// Reads the optional string member `key` with `parse`: `Some(None)` if absent, `None` if
+    /// malformed.
+    pub(crate) fn optional<T>(
+        &mut self,
+        key: &str,
+        parse: impl FnOnce(&str) -> Option<T>,
+    ) -> Option<Option<T>> {
+        match self.optional_string(key)? {
+            Some(text) => parse(&text).map(Some),
+            None => Some(None),
+        }
+    }
+
+    /// Reads the array of strings `key` with `parse`. An absent member is an empty set.
+    pub(crate) fn set<T: Ord>(
+        &mut self,
+        key: &str,
+        parse: impl Fn(&str) -> Option<T>,
+    ) -> Option<BTreeSet<T>> {
+        let texts = self.strings(key).unwrap_or_default();
+        texts.iter().map(|text| parse(text)).collect()
     }
 
     /// Reads the required member `key` as an array of string arrays.

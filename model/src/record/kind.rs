@@ -1,8 +1,8 @@
 //! The kinds of records.
 
 use super::{
-    DistinctPredicates, DistinctSubjects, Edition, LearnedPart, LearnedRun, OpaqueKind as _,
-    PredicateAlias, PredicateDefinition, PredicateRule,
+    DistinctPredicates, DistinctSubjects, Edition, Import, ImportedRecords, LearnedPart,
+    LearnedRun, OpaqueKind as _, PredicateAlias, PredicateDefinition, PredicateRule, TableEdition,
 };
 
 /// The kinds of records that this release knows.
@@ -42,6 +42,12 @@ pub enum RecordKind {
     DistinctSubjects,
     /// Two predicates that have different meanings.
     DistinctPredicates,
+    /// The beginning of one source's import.
+    Import,
+    /// The table that an import was an edition of, and the cells that it has.
+    TableEdition,
+    /// The records that an import created before format version 4.
+    ImportedRecords,
 }
 
 impl RecordKind {
@@ -76,6 +82,9 @@ impl RecordKind {
             Self::PredicateRule => PredicateRule::KIND,
             Self::DistinctSubjects => DistinctSubjects::KIND,
             Self::DistinctPredicates => DistinctPredicates::KIND,
+            Self::Import => Import::KIND,
+            Self::TableEdition => TableEdition::KIND,
+            Self::ImportedRecords => ImportedRecords::KIND,
         }
     }
 
@@ -92,6 +101,9 @@ impl RecordKind {
                 Self::PredicateRule,
                 Self::DistinctSubjects,
                 Self::DistinctPredicates,
+                Self::Import,
+                Self::TableEdition,
+                Self::ImportedRecords,
             ])
             .find(|kind| kind.as_str() == word)
     }

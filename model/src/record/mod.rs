@@ -16,6 +16,8 @@ mod edition;
 mod epoch;
 mod field;
 mod gold_standard;
+mod import;
+mod imported_records;
 mod kind;
 mod learned;
 mod name_pair;
@@ -26,6 +28,7 @@ mod predicate_definition;
 mod predicate_rule;
 mod retraction;
 mod source;
+mod table_edition;
 mod validity;
 mod vote;
 mod well_formed;
@@ -41,6 +44,8 @@ pub use field::{
     SubjectPair, Text, Vector, Weight,
 };
 pub use gold_standard::{ArchivedGoldStandard, GoldStandard};
+pub use import::Import;
+pub use imported_records::ImportedRecords;
 pub use kind::RecordKind;
 pub use learned::{LearnedPart, LearnedRun};
 pub use opaque_kind::{KnownKind, OpaqueKind, OpaqueTopic};
@@ -50,6 +55,7 @@ pub use predicate_definition::{ObjectType, PredicateDefinition};
 pub use predicate_rule::{PredicateRule, RuleFallback, RuleTerms};
 pub use retraction::{ArchivedRetraction, Retraction, RetractionScope};
 pub use source::{ArchivedSource, Source};
+pub use table_edition::{EditionDating, EditionLists, KeptCells, PrunedCells, TableEdition};
 pub use validity::Validity;
 pub use vote::{ArchivedVote, Vote};
 pub use well_formed::WellFormed;
@@ -76,6 +82,9 @@ const OPAQUE_KINDS: &[KnownKind] = &[
     KnownKind::of::<PredicateRule>(),
     KnownKind::of::<DistinctSubjects>(),
     KnownKind::of::<DistinctPredicates>(),
+    KnownKind::of::<Import>(),
+    KnownKind::of::<TableEdition>(),
+    KnownKind::of::<ImportedRecords>(),
 ];
 
 /// A body that this release knows, or one that it only keeps and forwards.
@@ -202,6 +211,26 @@ impl RecordBody {
             retraction.spell_for(version)?;
         }
         Ok(self)
+    }
+
+    /// Whether this is a record in which a source describes its own import. Such a record counts
+    /// without a curator.
+    pub fn is_of_an_import(&self) -> bool {
+        let kinds = [
+            Import::KIND,
+            TableEdition::KIND,
+            ImportedRecords::KIND,
+            Edition::KIND,
+        ];
+        self.kind_word().is_some_and(|word| kinds.contains(&word))
+    }
+
+    /// Parses the body as the opaque kind `Kind`; `None` if it is of another kind.
+    pub fn view<Kind: OpaqueKind>(&self) -> Option<Kind> {
+        let Self::Opaque(opaque) = self else {
+            return None;
+        };
+        Kind::from_canonical(&opaque.canonical)
     }
 
     /// The value of the `kind` field, even for an opaque body; `None` if this release does not know

@@ -3,7 +3,7 @@
 use api_types::access::SubjectScope;
 use model::RecordBody;
 use model::lens::AuthorStanding;
-use model::record::{Edition, OpaqueKind as _, Subject};
+use model::record::{Edition, Subject, TableEdition};
 
 /// The answers that a new record may change, and that must therefore be read again.
 #[derive(Clone, Copy, Debug)]
@@ -44,18 +44,21 @@ impl<'a> RecordReach<'a> {
             RecordBody::Epoch(_) => Self::Everything,
             RecordBody::Alias(_) if scope.lists(body) && is_curators() => Self::Everything,
             RecordBody::Opaque(_) if is_edition_in(body, scope) => Self::Everything,
+            RecordBody::Opaque(_) if body.is_of_an_import() => Self::Nothing,
             RecordBody::Outcome(_) | RecordBody::Opaque(_) if is_curators() => Self::Everything,
             RecordBody::Alias(_) | RecordBody::Outcome(_) | RecordBody::Opaque(_) => Self::Nothing,
         }
     }
 }
 
-/// Whether `body` is an edition that may cover subjects in `scope`.
+/// Whether `body` is an edition that may change answers in `scope` by itself.
 fn is_edition_in(body: &RecordBody, scope: &SubjectScope) -> bool {
-    let RecordBody::Opaque(opaque) = body else {
-        return false;
-    };
-    Edition::from_canonical(&opaque.canonical).is_some_and(|edition| {
+    if let Some(edition) = body.view::<TableEdition>() {
+        // Any part may be the one that completes an edition, whose other parts may end cells.
+        let may_end = !edition.lists.ended.is_empty() || edition.parts > 1;
+        return (edition.reaches_other_claims() || may_end) && scope.meets_table(&edition.prefixes);
+    }
+    body.view::<Edition>().is_some_and(|edition| {
         let parts = scope.parts(edition.prefix.as_ref());
         parts.is_none_or(|parts| !parts.is_empty())
     })

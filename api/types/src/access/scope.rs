@@ -1,8 +1,11 @@
 //! The scopes of a key: its rights, and the subjects that they cover.
 
-use model::record::{DistinctSubjects, Edition, KnownKind, OpaqueKind as _, Subject};
+use model::record::{
+    DistinctSubjects, Edition, ImportedRecords, KnownKind, OpaqueKind as _, Subject, TableEdition,
+};
 use model::search::SubjectPart;
 use model::{AgentId, RecordBody, SubjectPrefix};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
@@ -96,6 +99,8 @@ enum AboutSubjects<'a> {
     One(Subject),
     /// The two subjects that an opaque record declares to be distinct.
     Two([Subject; 2]),
+    /// The subjects under the prefixes of a table edition or of a list of imported records.
+    Under(BTreeSet<Subject>),
     /// No subject: the record is shared by all subjects, as a source is.
     Global,
     /// The subjects cannot be listed: the record is of an unknown kind, or is an edition that
@@ -152,6 +157,35 @@ impl SubjectScope {
         }
     }
 
+    /// Whether the scope has every subject that a table edition with these prefixes covers.
+    pub fn contains_table(&self, prefixes: &BTreeSet<Subject>) -> bool {
+        let Self::Below(parts) = self else {
+            return true;
+        };
+        // The edition's prefix `a:` covers `a:b`, which the scope `a:` does not.
+        let is_inside = |prefix: &Subject| {
+            let below = match prefix.as_str().ends_with(Edition::SEPARATORS) {
+                true => format!("{prefix}x"),
+                false => prefix.to_string(),
+            };
+            self.contains(prefix) && parts.iter().any(|part| part.covers(&below))
+        };
+        !prefixes.is_empty() && prefixes.iter().all(is_inside)
+    }
+
+    /// Whether the scope has any subject that a table edition with these prefixes covers.
+    pub fn meets_table(&self, prefixes: &BTreeSet<Subject>) -> bool {
+        let Self::Below(parts) = self else {
+            return true;
+        };
+        let overlaps = |part: &SubjectPrefix| {
+            let mut all = prefixes.iter().map(Subject::as_str);
+            prefixes.is_empty()
+                || all.any(|it| part.covers(it) || TableEdition::prefix_covers(it, part.as_str()))
+        };
+        parts.iter().any(overlaps)
+    }
+
     /// Whether a record appears in listings. In a restricted scope, the record must have subjects,
     /// and all of them must be in the scope.
     pub fn lists(&self, body: &RecordBody) -> bool {
@@ -162,6 +196,7 @@ impl SubjectScope {
             }
             (Self::Below(_), AboutSubjects::One(subject)) => self.contains(&subject),
             (Self::Below(_), AboutSubjects::Two(both)) => both.iter().all(|it| self.contains(it)),
+            (Self::Below(_), AboutSubjects::Under(prefixes)) => self.contains_table(&prefixes),
             (Self::Below(_), AboutSubjects::Global | AboutSubjects::Unknown) => false,
         }
     }
@@ -215,6 +250,12 @@ fn about(body: &RecordBody) -> AboutSubjects<'_> {
         if let Some(distinct) = DistinctSubjects::from_canonical(&body.canonical) {
             return AboutSubjects::Two([distinct.from, distinct.to]);
         }
+        if let Some(edition) = TableEdition::from_canonical(&body.canonical) {
+            return AboutSubjects::Under(edition.prefixes);
+        }
+        if let Some(list) = ImportedRecords::from_canonical(&body.canonical) {
+            return AboutSubjects::Under(list.prefixes);
+        }
         return match KnownKind::read(&body.canonical) {
             // An edition without a subject covers all subjects, so it is not `Global`.
             Some((kind, topic)) if kind.word == Edition::KIND && topic.subject.is_none() => {
@@ -260,6 +301,25 @@ mod tests {
             assert!(!own.includes(&scope(&["geo://", wider])), "{wider}");
         }
         assert!(!scope(&["a/"]).includes(&scope(&["a"])));
+    }
+
+    #[test]
+    fn a_table_lies_in_a_scope_only_if_every_subject_under_its_prefixes_does() {
+        let own = scope(&["hr://a", "isbn:"]);
+        let cases: [(&[&str], bool, bool); 7] = [
+            (&["hr://a"], true, true),
+            (&["hr://a/", "hr://a/x:"], true, true),
+            (&["hr://a/", "hr://b/"], false, true),
+            (&["hr://"], false, true),
+            (&["isbn:"], false, true),
+            (&[], false, true),
+            (&["hr://ab"], false, false),
+        ];
+        for (prefixes, is_inside, is_met) in cases {
+            let table = prefixes.iter().map(|it| subject(it)).collect();
+            assert_eq!(own.contains_table(&table), is_inside, "{prefixes:?}");
+            assert_eq!(own.meets_table(&table), is_met, "{prefixes:?}");
+        }
     }
 
     #[test]

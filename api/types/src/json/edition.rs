@@ -13,12 +13,12 @@ const NAMES: &str = "one or more distinct strings, sorted in byte order";
 const EXCEPT: &str = "1 to 4,096 distinct cell keys, in ascending order";
 const PREFIX: &str = "a prefix that ends with `/`, `:` or `#`";
 
-/// The fields of an edition that have been parsed so far.
+/// The fields of an edition that have been parsed so far. A table edition has the first three too.
 #[derive(Default)]
 pub(super) struct EditionFields {
-    date: Option<Timestamp>,
-    predicates: Option<BTreeSet<Predicate>>,
-    periods: Option<BTreeSet<String>>,
+    pub(super) date: Option<Timestamp>,
+    pub(super) predicates: Option<BTreeSet<Predicate>>,
+    pub(super) periods: Option<BTreeSet<String>>,
     except: Option<BTreeSet<CellKey>>,
 }
 
@@ -57,10 +57,11 @@ impl EditionFields {
     /// Fails if any of these fields is present and `kind` is not an edition.
     pub(super) fn all_belong_to(&self, kind: RecordKind) -> Result<(), InputRefusal> {
         let is_edition = kind == RecordKind::Edition;
+        let is_either = is_edition || kind == RecordKind::TableEdition;
         refuse_foreign([
-            ("date", self.date.is_some(), is_edition),
-            ("predicates", self.predicates.is_some(), is_edition),
-            ("periods", self.periods.is_some(), is_edition),
+            ("date", self.date.is_some(), is_either),
+            ("predicates", self.predicates.is_some(), is_either),
+            ("periods", self.periods.is_some(), is_either),
             ("except", self.except.is_some(), is_edition),
         ])
     }
@@ -90,7 +91,7 @@ impl EditionFields {
 }
 
 /// Parses a non-empty set. It is signed as written, so it must already be strictly ascending.
-fn ascending<T: Ord>(
+pub(super) fn ascending<T: Ord>(
     reader: &mut JsonReader<'_>,
     path: JsonPath<'_>,
     expected: &'static str,

@@ -9,6 +9,7 @@ use super::fields::{
     HEX_64, TIME, bound, brief, epochs, hex, meta, number, object, once, refuse_foreign, required,
     subject, time, vector, version, word,
 };
+use super::import::ImportFields;
 use super::learned::LearnedFields;
 use super::path::JsonPath;
 use super::reader::JsonReader;
@@ -44,6 +45,9 @@ pub fn submit_path(kind: RecordKind) -> &'static str {
         | RecordKind::PredicateAlias
         | RecordKind::DistinctSubjects
         | RecordKind::DistinctPredicates
+        | RecordKind::Import
+        | RecordKind::TableEdition
+        | RecordKind::ImportedRecords
         | RecordKind::Edition => "/v1/records",
     }
 }
@@ -97,6 +101,7 @@ fn parse_record(
     fields.all_belong_to(kind)?;
     fields.definition.all_belong_to(kind)?;
     fields.edition.all_belong_to(kind)?;
+    fields.import.all_belong_to(kind)?;
     fields.rule.all_belong_to(kind)?;
     let has_timestamp = fields.timestamp.is_some();
     fields.learned.all_belong_to(kind, has_timestamp)?;
@@ -157,6 +162,22 @@ fn parse_record(
         RecordKind::PredicateRule => {
             RecordBody::Opaque(Box::new(fields.predicate_rule(authors)?.into_opaque()))
         }
+        RecordKind::Import => {
+            let timestamp = required(fields.timestamp, "timestamp", TIME)?;
+            let import = fields.import.import(authors, timestamp, fields.name)?;
+            import.into_opaque().into()
+        }
+        RecordKind::TableEdition => {
+            let timestamp = required(fields.timestamp, "timestamp", TIME)?;
+            let source = fields.source_hash;
+            let edition = (fields.import).table_edition(authors, timestamp, fields.edition, source);
+            edition?.into_opaque().into()
+        }
+        RecordKind::ImportedRecords => {
+            let timestamp = required(fields.timestamp, "timestamp", TIME)?;
+            let list = fields.import.imported_records(authors, timestamp)?;
+            list.into_opaque().into()
+        }
         RecordKind::Edition => {
             let timestamp = required(fields.timestamp, "timestamp", TIME)?;
             let (prefix, source) = (fields.learned.prefix, fields.source_hash);
@@ -215,6 +236,7 @@ struct EnvelopeFields {
     gold: Option<RecordId>,
     definition: DefinitionFields,
     edition: EditionFields,
+    import: ImportFields,
     rule: RuleFields,
     learned: LearnedFields,
     /// The error for the first unknown key. It is deferred, so that an unsupported `kind` is
@@ -299,6 +321,7 @@ impl EnvelopeFields {
             _ => {
                 let read = self.definition.read(reader, key);
                 let read = read.or_else(|| self.edition.read(reader, key));
+                let read = read.or_else(|| self.import.read(reader, key));
                 let read = read.or_else(|| self.rule.read(reader, key));
                 if let Some(read) = read.or_else(|| self.learned.read(reader, key)) {
                     return read;
@@ -332,7 +355,8 @@ impl EnvelopeFields {
     fn all_belong_to(&self, kind: RecordKind) -> Result<(), InputRefusal> {
         use RecordKind::{
             Alias, Assertion, DistinctPredicates, DistinctSubjects, Edition, Epoch, GoldStandard,
-            Outcome, Predicate, PredicateAlias, PredicateRule, Retraction, Source, Vote,
+            Import, Outcome, Predicate, PredicateAlias, PredicateRule, Retraction, Source,
+            TableEdition, Vote,
         };
         let of_two_names = [Alias, PredicateAlias, DistinctSubjects, DistinctPredicates];
         let fields: [(&'static str, bool, &[RecordKind]); 30] = [
@@ -345,7 +369,7 @@ impl EnvelopeFields {
             ("title", self.title.is_some(), &[Source]),
             ("url", self.url.is_some(), &[Source]),
             ("content", self.content.is_some(), &[Source]),
-            ("name", self.name.is_some(), &[Epoch]),
+            ("name", self.name.is_some(), &[Epoch, Import]),
             ("supersedes", self.supersedes.is_some(), &[Epoch]),
             ("supersession", self.supersession.is_some(), &[Epoch]),
             ("agent", self.agent.is_some(), &[Outcome]),
@@ -373,7 +397,7 @@ impl EnvelopeFields {
             (
                 "source_hash",
                 self.source_hash.is_some(),
-                &[Assertion, Edition],
+                &[Assertion, Edition, TableEdition],
             ),
             ("parent_hash", self.parent_hash.is_some(), &[Assertion]),
             ("epoch", self.epoch.is_some(), &[Assertion]),
@@ -550,7 +574,7 @@ impl EnvelopeFields {
 const KINDS: &str = "one of `assertion`, `vote`, `alias`, `retraction`, `source`, `epoch`, \
                      `gold_standard`, `outcome`, `predicate`, `learned_part`, `learned_run`, \
                      `predicate_alias`, `edition`, `predicate_rule`, `distinct_subjects`, \
-                     `distinct_predicates`";
+                     `distinct_predicates`, `import`, `table_edition`, `imported_records`";
 const SUPERSESSIONS: &str = "one of `replaces`, `refines`, `corrects`";
 const CLASSES: &str =
     "one of `regulatory`, `clinical`, `observational`, `expert`, `community`, `anecdotal`";

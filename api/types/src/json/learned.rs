@@ -9,7 +9,7 @@ use model::record::{Authors, Brief, LearnedPart, LearnedRun, Subject};
 use model::{InputRefusal, RecordId, RecordKind, RefusalCode, Stamp, Timestamp};
 
 const STAMP: &str = "a stamp, `<ms>.<counter>`";
-const COUNT: &str = "a whole number, 0 to 2^53 - 1";
+pub(super) const COUNT: &str = "a whole number, 0 to 2^53 - 1";
 const DATA: &str = "1 to 49,152 bytes in lower-case hex";
 const PARTS: &str = "1 to 1,024 ids of the learned model's parts";
 
@@ -113,7 +113,7 @@ impl LearnedFields {
 }
 
 /// Parses a count, which has the same range as a timestamp.
-fn count(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<u64, InputRefusal> {
+pub(super) fn count(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<u64, InputRefusal> {
     let read = time(reader, path).map(Timestamp::ms);
     read.map_err(|refusal| path.refuse(refusal.code, COUNT))
 }

@@ -7,6 +7,7 @@ mod definition;
 mod edition;
 mod envelope;
 mod fields;
+mod import;
 mod learned;
 pub(crate) mod path;
 mod print;

@@ -217,6 +217,9 @@ fn said(record: &Value, console: &CommandConsole<'_>) -> String {
         }
         "predicate_rule" => format!("rule  for {}  {}", text("predicate"), text("prefix")),
         "edition" => format!("edition  confirms claims on {}…", text("prefix")),
+        "import" => format!("import  {}  of {}", strong(&text("name")), text("file")),
+        "table_edition" => format!("edition  of the table {}", strong(&text("table"))),
+        "imported_records" => format!("list of the records of the import {}", id("import")),
         "gold_standard" => format!(
             "gold standard  {}  {}  {}",
             text("subject"),

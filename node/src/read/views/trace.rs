@@ -14,9 +14,7 @@ use api::database::{
 };
 use model::lens::{AuthorStanding, DECISION_META_KEY, Rule};
 use model::record::{Retraction, Subject};
-use model::{
-    AgentId, Assertion, CuratorSet, Home, Question, RecordBody, RecordId, RecordKind, Stamp,
-};
+use model::{AgentId, Assertion, CuratorSet, Home, Question, RecordBody, RecordId, Stamp};
 use proto::VoteForm;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -326,12 +324,11 @@ enum JudgedWork<'a> {
 
 /// Whether a global record counts only if a curator signed it.
 fn is_curation(body: &RecordBody) -> bool {
-    let is_edition = body.kind_word() == Some(RecordKind::Edition.as_str());
     let is_for_curators = matches!(
         body,
         RecordBody::Alias(_) | RecordBody::GoldStandard(_) | RecordBody::Opaque(_)
     );
-    is_for_curators && !is_edition
+    is_for_curators && !body.is_of_an_import()
 }
 
 /// Whether `claim` is a decision, and `judgement` was signed by a curator who had retired.

@@ -7,6 +7,7 @@ use super::part::ExportPart;
 use api_types::json::parse_envelope;
 use matching::JoinedNames;
 use model::canonical::{canonical_bytes, id_of};
+use model::editions::{EDITION_META_KEY, EditionId, EditionMark};
 use model::{RecordId, RecordKind};
 use serde::Deserialize;
 use serde_json::Value;
@@ -27,6 +28,8 @@ pub(super) struct PartSelection<'a> {
     ids: BTreeSet<RecordId>,
     /// The records that selected ones cite, and that are not selected yet.
     cited: BTreeSet<String>,
+    /// The editions that selected claims belong to, and that selected editions are or follow.
+    editions: BTreeSet<EditionId>,
     authors: BTreeSet<String>,
     predicates: BTreeSet<String>,
     /// The subjects of the selected records.
@@ -60,6 +63,19 @@ struct ExportedRecord {
     parts: Vec<String>,
     target: Option<String>,
     supersedes: Vec<String>,
+    meta: Value,
+    import: Option<String>,
+    sequence: u64,
+    follows: Option<String>,
+    prefixes: Vec<String>,
+}
+
+impl ExportedRecord {
+    /// The edition that this record begins or completes.
+    fn edition(&self) -> Option<EditionId> {
+        let import = self.import.as_deref().and_then(RecordId::from_hex);
+        Some(EditionId::of(import.or(self.id)?, self.sequence))
+    }
 }
 
 impl<'a> PartSelection<'a> {
@@ -77,6 +93,7 @@ impl<'a> PartSelection<'a> {
             lines: BTreeSet::new(),
             ids: BTreeSet::new(),
             cited: BTreeSet::new(),
+            editions: BTreeSet::new(),
             authors: BTreeSet::new(),
             predicates: BTreeSet::new(),
             subjects: BTreeSet::new(),
@@ -145,8 +162,17 @@ impl<'a> PartSelection<'a> {
     fn select(&mut self, record: ExportedRecord) {
         self.lines.insert(record.line);
         self.ids.extend(record.id);
+        if record.kind == RecordKind::TableEdition.as_str() {
+            self.editions.extend(record.edition());
+        }
+        let mark = record.meta.get(EDITION_META_KEY).and_then(Value::as_str);
+        self.editions
+            .extend(mark.and_then(EditionMark::parse).map(|it| it.edition));
+        self.editions
+            .extend(record.follows.as_deref().and_then(EditionId::parse));
         let cited = record.source_hash.into_iter().chain(record.epoch);
-        self.cited.extend(cited.chain(record.parts));
+        self.cited
+            .extend(cited.chain(record.parts).chain(record.import));
         self.authors.extend(record.authors);
         self.predicates.extend(record.predicate);
         let outside = record.subject.clone().filter(|it| !self.has_prefix(it));
@@ -190,6 +216,12 @@ impl<'a> PartSelection<'a> {
         let mut predicates = record.predicate.iter().chain(&record.together);
         let has_predicate = predicates.any(|it| self.predicates.contains(it));
         let mut judged = record.target.iter().chain(&record.supersedes);
+        let is_named = || {
+            record
+                .edition()
+                .is_some_and(|it| self.editions.contains(&it))
+        };
+        let is_of_selected_source = || record.authors.iter().any(|it| self.has_author(it));
         match kind {
             RecordKind::Assertion | RecordKind::GoldStandard => false,
             RecordKind::Vote | RecordKind::Retraction => judged.any(|id| self.has_id(id)),
@@ -208,9 +240,15 @@ impl<'a> PartSelection<'a> {
             }
             RecordKind::Predicate => has_predicate,
             RecordKind::PredicateRule => has_predicate && self.meets(&record.prefix),
-            RecordKind::Edition => {
-                record.authors.iter().any(|it| self.has_author(it)) && self.meets(&record.prefix)
+            RecordKind::Edition => is_of_selected_source() && self.meets(&record.prefix),
+            RecordKind::Import => is_named(),
+            RecordKind::TableEdition => {
+                let mut prefixes = record.prefixes.iter();
+                let is_met = record.prefixes.is_empty() || prefixes.any(|it| self.meets(it));
+                is_named() || (is_of_selected_source() && is_met)
             }
+            // The claims of such an import are undone by retractions of their own.
+            RecordKind::ImportedRecords => false,
             RecordKind::Outcome => self.has_author(&record.agent),
             RecordKind::LearnedRun => self.meets(&record.prefix),
         }
