@@ -283,3 +283,21 @@ fn enrol_and_operate(count: u32) {
     operate("key remove fleet");
     assert_eq!(send(&[8], "revoked"), (401, 0));
 }
+
+#[test]
+fn the_largest_question_and_the_summary_of_disputes_are_measured_against_their_limits() {
+    let node = CuratedNode::start("");
+    node.prices("");
+    node.get("/v1/query?subject=p://ruled&predicate=price");
+    node.get("/v1/authors");
+    let (_, metrics) = get(&client(), &format!("{}/metrics", node.server.admin_url));
+    let ratio = |limit: &str| -> f64 {
+        let name = format!("stemedb_capacity_used_ratio{{limit=\"{limit}\"}} ");
+        let value = metrics.lines().find_map(|line| line.strip_prefix(&name));
+        value.expect(limit).parse().unwrap()
+    };
+    // The node has two authors, and two claims on a question.
+    assert!((2.0 / 200_000.0..0.001).contains(&ratio("question_claims")));
+    assert!((2.0 / 150_000.0..0.001).contains(&ratio("disputes_summary")));
+    assert!((0.0..0.001).contains(&ratio("backup_log")));
+}

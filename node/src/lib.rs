@@ -41,6 +41,7 @@ mod status;
 mod store;
 mod table_feed;
 mod timed_disk;
+mod used_share;
 mod write;
 mod zone_metrics;
 

@@ -25,6 +25,8 @@ mod writer;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use repository::LOG_BYTES_MAX;
+
 pub(crate) use archive::{BackupOrder, BackupTerms, NodeBackups, run};
 pub use key::{BackupKeyError, BackupKeys};
 pub(crate) use repository::{BackupRepository, RepositoryError};

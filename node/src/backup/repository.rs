@@ -22,6 +22,8 @@ use std::path::PathBuf;
 const SNAPSHOT_BYTES_MAX: u64 = 256 << 20;
 /// Maximum number of objects in one snapshot: enough for 16 TiB of log.
 const OBJECTS_MAX: usize = 1 << 24;
+/// The size of a log whose snapshot has that many objects.
+pub(crate) const LOG_BYTES_MAX: u64 = OBJECTS_MAX as u64 * super::snapshot::PIECE_BYTES_MAX as u64;
 
 /// A folder or bucket that holds the backups of any number of nodes.
 #[derive(Debug)]

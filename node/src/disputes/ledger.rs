@@ -16,7 +16,7 @@ const DISPUTE_BYTES_MAX: usize = 64 << 20;
 /// Estimated size of a dispute with a few sides, excluding its subject and predicate.
 const DISPUTE_BYTES: usize = 320;
 /// Maximum number of authors in a ledger.
-const AUTHORS_MAX: usize = 20_000;
+const AUTHORS_MAX: usize = 150_000;
 /// Maximum number of single-author questions in a ledger.
 const LONE_ANSWERS_MAX: usize = 2_000_000;
 /// Maximum number of missing sources that a ledger remembers. Beyond it, it awaits any source.
@@ -29,7 +29,7 @@ const AUTHOR_BYTES: usize = 400;
 const LONE_ANSWER_BYTES: usize = 24;
 
 /// An author's index in a `DisputeLedger`.
-pub(crate) type AuthorNumber = u16;
+pub(crate) type AuthorNumber = u32;
 
 /// The disputes and author tallies that a survey has found so far.
 #[derive(Debug, Default)]
@@ -105,7 +105,7 @@ impl DisputeLedger {
     /// Returns every author's tally, by author number. Scans all disputes.
     pub(crate) fn tallies(&self) -> BTreeMap<AuthorNumber, AuthorTally> {
         let tallies = self.numbers.values().filter_map(|number| {
-            let author = self.authors.get(usize::from(*number))?;
+            let author = self.authors.get(*number as usize)?;
             Some((*number, author.tally))
         });
         let mut tallies: BTreeMap<_, _> = tallies.collect();
@@ -155,6 +155,14 @@ impl DisputeLedger {
         self.is_truncated
     }
 
+    /// The used share of the nearest limit: on disputes, authors or single-author questions.
+    pub(super) fn used_share(&self) -> f64 {
+        let disputes = self.dispute_bytes as f64 / DISPUTE_BYTES_MAX as f64;
+        let authors = self.authors.len() as f64 / AUTHORS_MAX as f64;
+        let lone_answers = self.lone_answers.len() as f64 / LONE_ANSWERS_MAX as f64;
+        disputes.max(authors).max(lone_answers)
+    }
+
     /// Estimates the ledger's memory use.
     pub(super) fn bytes(&self) -> usize {
         self.dispute_bytes
@@ -178,12 +186,12 @@ impl DisputeLedger {
         self.lone_answers.retain(|_, (_, found)| *found == pass);
         (self.authors.iter_mut()).for_each(|author| author.tally.alone = 0);
         for (number, _) in self.lone_answers.values() {
-            if let Some(author) = self.authors.get_mut(usize::from(*number)) {
+            if let Some(author) = self.authors.get_mut(*number as usize) {
                 author.tally.alone += 1;
             }
         }
         let is_met = |number: AuthorNumber| {
-            let author = self.authors.get(usize::from(number));
+            let author = self.authors.get(number as usize);
             author.is_some_and(|author| author.pass == pass)
         };
         self.numbers.retain(|_, number| is_met(*number));
@@ -277,7 +285,7 @@ impl DisputeLedger {
             });
         }
         let number = self.number(&id)?;
-        let author = self.authors.get_mut(usize::from(number))?;
+        let author = self.authors.get_mut(number as usize)?;
         if std::mem::replace(&mut author.pass, self.pass) != self.pass {
             author.tally.source = source;
             self.unrated.insert(id, question.clone());
@@ -294,14 +302,14 @@ impl DisputeLedger {
         let hash = hasher.finalize().as_bytes().first_chunk().copied();
         let key = u64::from_be_bytes(hash.unwrap_or_default());
         if let Some((before, _)) = self.lone_answers.remove(&key)
-            && let Some(before) = self.authors.get_mut(usize::from(before))
+            && let Some(before) = self.authors.get_mut(before as usize)
         {
             before.tally.alone -= 1;
         }
         let has_room = self.lone_answers.len() < LONE_ANSWERS_MAX;
         self.is_truncated |= author.is_some() && !has_room;
         if let Some(number) = author.filter(|_| has_room)
-            && let Some(author) = self.authors.get_mut(usize::from(number))
+            && let Some(author) = self.authors.get_mut(number as usize)
         {
             author.tally.alone += 1;
             self.lone_answers.insert(key, (number, self.pass));
@@ -324,7 +332,7 @@ impl DisputeLedger {
 
     pub(super) fn rate(&mut self, id: &AgentId, record: Option<AuthorRecord>) {
         self.unrated.remove(id);
-        let number = self.number(id).map(usize::from);
+        let number = self.number(id).map(|number| number as usize);
         if let Some(author) = number.and_then(|number| self.authors.get_mut(number)) {
             author.tally.record = record;
         }
@@ -424,5 +432,6 @@ mod tests {
         assert_eq!(ledger.meet(author(AUTHORS_MAX), None, &question), None);
         assert!(ledger.is_truncated());
         assert_eq!(ledger.tallies().len(), AUTHORS_MAX);
+        assert!(ledger.used_share() >= 1.0);
     }
 }

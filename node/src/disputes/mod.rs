@@ -18,6 +18,7 @@ mod sides;
 pub(crate) use reads::SurveyReads;
 
 use crate::read::query::pages::PAGE_PERIODS;
+use crate::used_share::UsedShare;
 use api::database::{AnswerPage, QueryPlan, ReadError, ValidAt, WholeList};
 use api_types::access::SubjectScope;
 use api_types::answer::SurveyProgress;
@@ -46,7 +47,11 @@ const PASS_EVERY_MS: u64 = 3_600_000;
 
 /// A node's cached surveys, most recently used last.
 #[derive(Debug, Default)]
-pub(crate) struct DisputeSurveys(Mutex<Vec<(SubjectScope, SharedSurvey)>>);
+pub(crate) struct DisputeSurveys {
+    kept: Mutex<Vec<(SubjectScope, SharedSurvey)>>,
+    /// The share of its limits that the fullest survey uses.
+    pub(crate) fullest: UsedShare,
+}
 
 type SharedSurvey = Arc<tokio::sync::Mutex<DisputeSurvey>>;
 
@@ -100,6 +105,11 @@ impl DisputeSurveys {
             drop(survey);
             survey = Arc::clone(&shared).lock_owned().await;
         }
+        // No survey is fuller than that of all subjects.
+        match *reads.within == SubjectScope::Every {
+            true => self.fullest.set(survey.ledger.used_share()),
+            false => self.fullest.raise(survey.ledger.used_share()),
+        }
         let progress = SurveyProgress {
             complete: is_current && !survey.has_work(depth),
             passes: survey.passes,
@@ -110,7 +120,7 @@ impl DisputeSurveys {
     }
 
     fn of(&self, scope: &SubjectScope) -> SharedSurvey {
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
         let place = kept.iter().position(|(known, _)| known == scope);
         let survey = place.map_or_else(Arc::default, |place| kept.remove(place).1);
         let bytes = |(_, survey): &(_, SharedSurvey)| {

@@ -15,7 +15,7 @@ const REPORTED_PERCENT: u64 = 80;
 struct LimitUse {
     /// The limit's label in metrics.
     name: &'static str,
-    /// What the limit counts, in the plural.
+    /// The things that the limit counts, in the plural.
     things: &'static str,
     used: u64,
     max: u64,

@@ -3,14 +3,14 @@
 use crate::read::curation::curated::{curated, curation_withdrawals};
 use crate::read::error::ContextError;
 use api::database::ClaimView;
-use model::lens::{AuthorStanding, KnownGold};
+use model::lens::{AuthorStanding, KnownGold, LensVersion};
 use model::record::{Assertion, Confidence, Lifecycle, Meta, SourceClass, Validity, Vector};
 use model::{Question, RecordBody, Stamp};
 use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{PostedRecords, StoreReader};
 use storage::stored::StoredRecord;
 
-/// Maximum number of gold standards read per curator and question; see [`curated`].
+/// Maximum number of gold standards read per curator and question, before lens version 7.
 const GOLD_MAX: usize = 1_000;
 
 /// Returns the gold standards on a question that are in force at `as_of`, in order of acceptance.
@@ -24,7 +24,11 @@ pub(crate) fn gold_on(
     }
     let anchor = ReferenceAnchor::question(&question.subject, &question.predicate);
     let about = (anchor, ReferenceKind::GoldStandard);
-    let said = curated((reader, standing), about, as_of, GOLD_MAX)?;
+    let limit = match standing.lenses.version < LensVersion::V7 {
+        true => GOLD_MAX,
+        false => usize::MAX,
+    };
+    let said = curated((reader, standing), about, as_of, limit)?;
     let mut gold = Vec::new();
     for record in intact(said)? {
         let authors = record.agents();

@@ -26,6 +26,7 @@ use crate::read::scan::standing_claims::StandingClaims;
 use crate::read::scan::sweep::ClaimSweep;
 use crate::read::scan::vote_counts::VoteCounts;
 use crate::store::text_index::TextIndex;
+use crate::used_share::UsedShare;
 use api::database::ReadError;
 use model::lens::{AuthorStanding, StoredBallot, VoteCount, VotePoll};
 use model::{AgentId, Home, Question, QuestionSelector, RecordId, Stamp};
@@ -108,6 +109,8 @@ pub(crate) struct ReadCaches {
     pub(crate) aliases: AliasCache,
     pub(crate) editions: EditionCache,
     pub(crate) rules: RuleCache,
+    /// The largest share of [`ScanLimits::ALONE`] that the needed claims of a question have taken.
+    pub(crate) largest_question: UsedShare,
 }
 
 impl Default for ReadCaches {
@@ -121,6 +124,7 @@ impl Default for ReadCaches {
             aliases: AliasCache::default(),
             editions: EditionCache::default(),
             rules: RuleCache::default(),
+            largest_question: UsedShare::default(),
         }
     }
 }
@@ -517,6 +521,11 @@ pub(crate) fn claims(
 ) -> Result<ScannedQuestion, store::ReadError> {
     let standing = &*standing.on(&[question.subject.as_str()]);
     let (found, left_out) = needed((reader, caches), question, (request, standing), bytes_max)?;
+    let count = found.records.len() as u64 + left_out;
+    let bytes: u64 = found.records.iter().map(length).sum();
+    let by_count = count as f64 / ScanLimits::ALONE.claims as f64;
+    let by_size = bytes as f64 / ScanLimits::ALONE.claims_bytes as f64;
+    caches.largest_question.raise(by_count.max(by_size));
     let sweep = ClaimSweep {
         reader,
         caches,

@@ -1,6 +1,7 @@
 //! Reports the state, the metrics and the time of the node.
 
 use super::{NodeDatabase, SharedDatabase};
+use crate::backup::LOG_BYTES_MAX;
 use crate::release::ProgramBuild;
 use crate::status::findings::finding;
 use ::cluster::findings::{self, Code};
@@ -89,8 +90,7 @@ impl DatabaseHealth for SharedDatabase {
             .state
             .metrics
             .set_findings(&self.0.services.status.judged_for_metrics().findings);
-        let capacity = self.0.services.status.capacity_ratios();
-        self.0.state.metrics.set_capacity(&capacity);
+        self.0.state.metrics.set_capacity(&self.0.capacity_ratios());
         self.0.state.metrics.set_repair(&self.repair());
         self.0
             .state
@@ -138,6 +138,19 @@ impl DatabaseHealth for SharedDatabase {
 }
 
 impl NodeDatabase {
+    /// The used share of each limit that can fill up, by its label in metrics.
+    fn capacity_ratios(&self) -> Vec<(&'static str, f64)> {
+        let caches = &self.services.queries.gatherer.caches;
+        let log_bytes = self.state.metrics.disk_bytes.with_label_values(&["log"]);
+        let mut ratios = self.services.status.capacity_ratios();
+        ratios.extend([
+            ("question_claims", caches.largest_question.get()),
+            ("disputes_summary", self.surveys.fullest.get()),
+            ("backup_log", log_bytes.get() as f64 / LOG_BYTES_MAX as f64),
+        ]);
+        ratios
+    }
+
     /// Returns the readiness checks. A part is ok unless a finding about it makes the node unready.
     pub(in crate::serve) fn readiness(&self) -> Vec<ReadinessPart> {
         const ALWAYS: [findings::NodePart; 4] = [
