@@ -271,7 +271,7 @@ fn an_edition_is_signed_whole_where_confirming_would_not_do_the_same() {
     let elsewhere = NodeFolder::start();
     elsewhere.write(
         "part.ndjson",
-        &office.prints("record export --prefix t://C"),
+        &office.prints("record export --with-rulings --prefix t://C"),
     );
     elsewhere.run("import part.ndjson");
     assert_eq!(day(&elsewhere, "t://Cove area"), 14);

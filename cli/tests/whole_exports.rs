@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 const TABLE: &str = "show table --prefix shop://";
+const WHOLE: [&str; 3] = ["record", "export", "--with-rulings"];
 
 fn import(node: &NodeFolder, source: &str, date: &str, subject: &str, rows: &str) {
     node.write("list.csv", &format!("sku,price\n{rows}\n"));
@@ -93,7 +94,7 @@ fn an_export_gives_the_same_table_only_with_the_operators_consent() {
     "#]]
     .assert_eq(&table);
     for filter in ["", "--prefix shop://"] {
-        let export = origin.prints(&format!("record export {filter}"));
+        let export = origin.prints(&format!("record export --with-rulings {filter}"));
         assert_eq!(export.contains("depot://unrelated"), filter.is_empty());
         let copy = NodeFolder::start();
         copy.write("all.ndjson", &export);
@@ -132,7 +133,11 @@ fn an_incomplete_export_or_another_clusters_listener_grants_nothing() {
     let origin = NodeFolder::start();
     origin.add_curator();
     origin.run("assert shop://a price 1");
-    let export = origin.prints("record export");
+    let export = origin.prints("record export --with-rulings");
+    origin.run("record export --out all.ndjson");
+    let file = std::fs::read_to_string(origin.folder.path().join("all.ndjson"));
+    assert_eq!(file.unwrap(), export);
+    assert!(origin.warns("record export").contains("--with-rulings"));
     let lines = Vec::from_iter(export.lines());
     let copy = NodeFolder::start();
     let cut = lines[..lines.len() - 1].join("\n");
@@ -157,7 +162,7 @@ fn an_incomplete_export_or_another_clusters_listener_grants_nothing() {
 
     // Programs that expect a record in every line keep getting that.
     let records = Vec::from_iter(lines.iter().filter(|it| it.contains("signatures")));
-    for command in ["export", "record export --records-only"] {
+    for command in ["export", "record export", "record export --records-only"] {
         assert!(
             origin
                 .prints(command)
@@ -195,12 +200,12 @@ fn a_cluster_is_exported_in_order_also_without_a_node_and_imported_into_another(
         assert_eq!(BTreeSet::from_iter(records), written);
     };
     let all = write(&cluster, 300);
-    let before = cluster.done(1, &["record", "export"]);
+    let before = cluster.done(1, &WHOLE);
     assert_whole(&before, all);
 
     cluster.kill(2);
     let all = write(&cluster, 100);
-    let export = cluster.done(1, &["record", "export"]);
+    let export = cluster.done(1, &WHOLE);
     assert_whole(&export, all);
     let first = |export: &str| Vec::from_iter(export.lines().take(301).map(str::to_owned));
     assert_eq!(first(&export), first(&before), "later records come later");
@@ -219,6 +224,6 @@ fn a_cluster_is_exported_in_order_also_without_a_node_and_imported_into_another(
     let [file, keys] = [&file, &keys].map(|path| path.to_str().unwrap());
     let said = other.done(0, &["import", file, "--key-dir", keys, "--json"]);
     assert_eq!(said.parse::<Value>().unwrap()["created"], json!(400));
-    assert_eq!(other.done(2, &["record", "export"]), export);
+    assert_eq!(other.done(2, &WHOLE), export);
     other.stop();
 }

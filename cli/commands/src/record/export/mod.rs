@@ -42,9 +42,13 @@ pub struct ExportCommand {
     /// Skips damaged records instead of failing
     #[arg(long)]
     pub skip_damaged: bool,
-    /// Writes no rulings, and no first and last line: every line is a record
+    /// Writes no rulings, and no first and last line: every line is a record [default without
+    /// --out]
     #[arg(long)]
     pub records_only: bool,
+    /// Writes the rulings, and the first and last line, to standard output too
+    #[arg(long, conflicts_with_all = ["records_only", "node_only"])]
+    pub with_rulings: bool,
     /// Only the records that the node at --url stores, even if the others are down
     #[arg(long)]
     pub node_only: bool,
@@ -57,7 +61,7 @@ impl ExportCommand {
     /// The command under its former name, whose users expect a record in every line.
     pub(crate) fn without_notices(self) -> Self {
         Self {
-            records_only: true,
+            records_only: !self.with_rulings,
             ..self
         }
     }
@@ -72,27 +76,36 @@ impl ExportCommand {
         client: &NodeClient,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
+        let is_a_file = |path: &&Path| !STANDARD_OUTPUT.iter().any(|it| path.as_os_str() == *it);
+        let file = self.out.as_deref().filter(is_a_file);
+        // Programs that read the output of earlier releases expect a record in every line.
+        let is_records_only = self.records_only || (file.is_none() && !self.with_rulings);
         let write = |out: &mut dyn Write| {
             let part = self.part.as_signed(client)?;
             let lines = self.open(client)?.inspect(warn_of_gaps);
-            let mut writer = ExportWriter::new(out, self.records_only);
+            let mut writer = ExportWriter::new(out, is_records_only);
             match part.is_all() {
                 true => writer.copy(lines)?,
                 false => part.copy(client, lines, &mut writer)?,
             }
             Ok(writer.records())
         };
-        match self.out.as_deref() {
-            Some(path) if !STANDARD_OUTPUT.iter().any(|name| path.as_os_str() == *name) => {
-                let records = to_file(path, write)?;
-                if console.for_person {
-                    let records = counted(records, "record");
-                    console.line(format_args!("{records} in {}", path.display()))?;
-                }
-                Ok(())
+        let Some(path) = file else {
+            write(console.out)?;
+            if is_records_only && !self.records_only && !self.node_only {
+                tell(
+                    "this export has only records, so its import may give another table: add \
+                     --with-rulings or --out, or --records-only to silence this",
+                );
             }
-            _ => write(console.out).map(drop),
+            return Ok(());
+        };
+        let records = to_file(path, write)?;
+        if console.for_person {
+            let records = counted(records, "record");
+            console.line(format_args!("{records} in {}", path.display()))?;
         }
+        Ok(())
     }
 
     /// Requests the export. A node of an earlier release can export only its own records.
