@@ -161,7 +161,10 @@ fn a_curator_with_fewer_prefixes_retires_from_the_others_until_her_work_is_withd
         assert_eq!(node.prices(""), CURATED);
 
         node.run("agent curator add ann --prefix q://");
-        node.output(&format!("retract {} --key ann", node.winner_id("ruled")));
+        for sku in ["decided", "ruled"] {
+            let (_, said) = node.output(&format!("retract {} --key ann", node.winner_id(sku)));
+            assert!(said.contains("you have retired"), "{said}");
+        }
         assert_eq!(node.prices(""), CURATED);
         let list = node.run("agent curator list");
         assert!(

@@ -29,6 +29,16 @@ impl CuratorReaches {
         self.when(agents, Stamp::ZERO).next().is_some() && self.of(agents).next().is_none()
     }
 
+    /// Whether one of `agents` has retired from the subjects of `record`, and none is in office
+    /// there. Such an agent may still curate other subjects.
+    pub(crate) fn have_retired_from(&self, agents: &[AgentId], record: &RecordBody) -> bool {
+        let curated_at = |time| self.when(agents, time).any(|reach| reach.takes(record));
+        self.have_retired(agents)
+            || (record.subjects() != [None, None]
+                && curated_at(Stamp::ZERO)
+                && !curated_at(Stamp::MAX))
+    }
+
     /// Returns the scope of each of the `signers` in which a record that was accepted at
     /// `received_at` counts as a curator's.
     fn when(&self, signers: &[AgentId], received_at: Stamp) -> impl Iterator<Item = SubjectScope> {

@@ -249,7 +249,7 @@ fn of_retraction(
     }
     let is_own_claim = is_by_author
         && (target.assertion()).is_some_and(|claim| claim.meta.get(DECISION_META_KEY).is_none());
-    if !is_own_claim && database.curators().have_retired(signers) {
+    if !is_own_claim && database.curators().have_retired_from(signers, target) {
         return Some(WriteEffect::none(
             "you have retired as a curator, so a curator in office must do this",
         ));
