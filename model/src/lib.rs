@@ -15,6 +15,7 @@ pub mod editions;
 pub mod hex;
 pub mod home;
 pub mod id;
+pub mod identities;
 pub mod learning;
 pub mod legacy;
 pub mod lens;

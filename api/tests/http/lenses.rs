@@ -81,6 +81,7 @@ fn page(lens: Lens, mut claims: Vec<ClaimView>, context: &LensContext) -> Answer
                 written: None,
                 position: None,
                 added: None,
+                linked_signers: None,
                 is_of_a_set: false,
                 confidence: view.assertion.confidence.millionths().unsigned_abs(),
                 source_class: view.assertion.source_class,

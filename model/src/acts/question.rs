@@ -35,7 +35,7 @@ pub(super) struct AgentView<'a> {
     pub question: &'a ActQuestion<'a>,
     /// The claims of any author, except those excluded for all periods, as by a retraction.
     pub upheld: ClaimSet,
-    /// The claims that the agent signed or co-signed, including excluded ones.
+    /// The claims that the agent's identity signed or co-signed, including excluded ones.
     pub signed: ClaimSet,
     /// The unretracted claims that the agent signed alone.
     pub own: ClaimSet,
@@ -49,6 +49,7 @@ impl<'a> AgentView<'a> {
             signed: ClaimSet::new(),
             own: ClaimSet::new(),
         };
+        let agent = question.context.standing.identities.identity(agent);
         let is_signed =
             |claim: &StoredClaim<'_>| claim.authors.iter().any(|it| AgentId::from(it) == agent);
         view.signed = view.those(&view.upheld, is_signed);

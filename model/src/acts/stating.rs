@@ -16,6 +16,7 @@ use super::{
 };
 use crate::basis::{ArchivedClaim, QuestionSources};
 use crate::comparison::{comparison_key, unit_key, unit_of_truth};
+use crate::id::ArchivedAgentId;
 use crate::lens::{ClaimValue, StoredClaim, TIMESTAMP_LEAD_MS_MAX};
 use crate::record::{ArchivedStoredBody, Lifecycle, StoredBody, Validity};
 use crate::{Assertion, Envelope, Timestamp, ValidTime};
@@ -187,7 +188,7 @@ fn next_timestamp(act: &Act, view: &AgentView<'_>, decides: bool) -> Timestamp {
     if decides {
         let standing = &view.question.context.standing;
         let is_by_curator =
-            |claim: &StoredClaim<'_>| standing.has_curator(claim.authors, claim.received_at);
+            |claim: &StoredClaim<'_>| standing.has_curator(claim.signers(), claim.received_at);
         earlier.extend(view.those(&decisions(view, &view.upheld), is_by_curator));
     }
     let later = view
@@ -271,9 +272,15 @@ fn replace(
         }
     }
     stated.extend((view.question.claims.len()..).take(archives.len()));
+    let identities = &view.question.context.standing.identities;
+    let identity = identities.authors(&[ArchivedAgentId(act.agent.0)]);
     let drafts = archives.iter().map(|(id, bytes)| {
         let archive = rkyv::access::<ArchivedStoredBody<Assertion>, Panic>(bytes).always_ok();
-        StoredClaim::of(*id, view.question.as_of, archive)
+        let mut claim = StoredClaim::of(*id, view.question.as_of, archive);
+        if let Some(identity) = &identity {
+            claim.attribute_to(identity);
+        }
+        claim
     });
     let drafts: Vec<_> = drafts.collect();
 

@@ -1,8 +1,8 @@
 //! Lets a client check, before signing, that drafts match its request.
 //!
-//! It cannot tell whether the node left something out, whether two names are aliases, which of the
-//! agent's claims on the question had to be retracted, in which unit a bare number is decided, or
-//! whether adopted values hold.
+//! It cannot tell whether the node left something out, whether two names are aliases or two keys
+//! are linked, which of the agent's claims on the question had to be retracted, in which unit a
+//! bare number is decided, or whether adopted values hold.
 
 use super::period::covers;
 use super::records::StatementTerms;
@@ -10,16 +10,18 @@ use super::{Act, ActDraft, ActKind, ActPeriod, NamedPeriod};
 use crate::acceptance::accept;
 use crate::comparison::UNIT_META_KEY;
 use crate::lens::{ORDER_META_KEY, POSITION_META_KEY, TIMESTAMP_LEAD_MS_MAX};
-use crate::{Assertion, InputRefusal, RefusalCode};
+use crate::{AgentId, Assertion, InputRefusal, RefusalCode};
 use std::collections::BTreeSet;
 
-/// The aliases used by the earlier claims that a draft refers to, as reported by the node.
+/// The aliases and keys used by the earlier claims that a draft refers to, as reported by the node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OtherNames {
     /// Aliases of the subject.
     pub subjects: BTreeSet<String>,
     /// Aliases of the predicate.
     pub predicates: BTreeSet<String>,
+    /// Other keys of the agent's identity.
+    pub keys: BTreeSet<AgentId>,
 }
 
 impl Act {
@@ -27,6 +29,8 @@ impl Act {
     pub fn other_names(&self, draft: &ActDraft) -> OtherNames {
         let mut names = OtherNames::default();
         for claim in earlier_claims(draft) {
+            let authors = claim.authors.as_slice().iter();
+            names.keys.extend(authors.filter(|key| **key != self.agent));
             if claim.subject != self.subject {
                 names.subjects.insert(claim.subject.to_string());
             }
@@ -48,15 +52,16 @@ impl Act {
     /// An [`InputRefusal`] that names the part which differs from the act. The caller must then
     /// sign nothing.
     pub fn verify(&self, draft: &ActDraft, aliases: &OtherNames) -> Result<(), InputRefusal> {
-        let is_own = |claim: &Assertion| claim.authors.as_slice() == [self.agent];
+        let names = self.other_names(draft);
         ensure(
-            earlier_claims(draft).all(is_own),
+            names.keys.is_subset(&aliases.keys),
             "authors",
             "only the agent's own claims",
         )?;
-        let names = self.other_names(draft);
-        let is_of_question =
-            names == OtherNames::default() || (self.follows_aliases && names == *aliases);
+        let are_reported =
+            names.subjects == aliases.subjects && names.predicates == aliases.predicates;
+        let is_of_question = (names.subjects.is_empty() && names.predicates.is_empty())
+            || (self.follows_aliases && are_reported);
         ensure(
             is_of_question,
             "subject",

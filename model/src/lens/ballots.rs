@@ -7,6 +7,7 @@
 use super::VotePoll;
 use super::claim::clamped;
 use crate::id::{AgentId, RecordId};
+use crate::identities::Identities;
 use crate::record::{ArchivedStoredBody, Vote, Weight};
 use crate::time::{Stamp, Timestamp};
 use std::collections::BTreeMap;
@@ -67,6 +68,16 @@ impl VoteCount {
     /// Adds a vote. `authors` are those of the claim voted on, whose own votes are ignored. Cost:
     /// O(log n) per voter.
     pub fn take(&mut self, ballot: &StoredBallot<'_>, authors: &[rkyv::Archived<AgentId>]) {
+        self.take_linked(ballot, authors, &Identities::default());
+    }
+
+    /// Like [`VoteCount::take`], but all keys of an identity share one vote.
+    pub fn take_linked(
+        &mut self,
+        ballot: &StoredBallot<'_>,
+        authors: &[rkyv::Archived<AgentId>],
+        identities: &Identities,
+    ) {
         let StoredBallot {
             id,
             clamped,
@@ -77,10 +88,10 @@ impl VoteCount {
         for voter in ballot
             .voters
             .iter()
-            .filter(|voter| !authors.contains(voter))
+            .filter(|voter| !identities.share(std::slice::from_ref(*voter), authors))
         {
             self.cast(
-                AgentId::from(voter),
+                identities.identity(voter.into()),
                 CastVote {
                     clamped,
                     id,

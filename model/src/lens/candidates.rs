@@ -15,7 +15,6 @@
 //! A decision outlasts its curator's term: what she signs after retiring does not retract,
 //! supersede or replace it.
 
-use super::context::signed_by_any;
 use super::order::{OrderedClaim, newest_first};
 use super::resolution::{ExcludedClaim, ExclusionReason};
 use super::statements::replacements;
@@ -113,7 +112,7 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
     fn replacements(&self, claims: &[OrderedClaim<'c, 'a>]) -> Vec<Option<RecordId>> {
         let mut replaced = replacements(claims, self.context.cardinality);
         let is_late = |it: &OrderedClaim<'_, '_>| {
-            (self.context.standing).has_left(it.claim.authors, it.claim.received_at)
+            (self.context.standing).has_left(it.claim.signers(), it.claim.received_at)
         };
         if self.context.decisions.is_empty() || !claims.iter().any(is_late) {
             return replaced;
@@ -131,7 +130,7 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
 
     fn is_decision(&self, claim: &StoredClaim<'_>) -> bool {
         self.context.decisions.contains(&claim.id)
-            && (self.context.standing).has_curator(claim.authors, claim.received_at)
+            && (self.context.standing).has_curator(claim.signers(), claim.received_at)
     }
 
     /// The claims accepted by `as_of`, except those of blocked or unadmitted agents.
@@ -143,7 +142,7 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
 
     fn bar(&self, claim: &StoredClaim<'_>) -> Option<ExclusionReason> {
         let admission = &self.context.standing.admission;
-        admission.bar(claim.authors, claim.received_at)
+        admission.bar(claim.signers(), claim.received_at)
     }
 
     /// The claims accepted at or before `as_of`.
@@ -292,7 +291,8 @@ impl<'c, 'a> OverrulingRecords<'c, 'a> {
         };
         let mut quarantine = None;
         for retraction in about(claim.id, &self.retractions).filter(counts) {
-            if !retraction.is_quarantine || signed_by_any(&retraction.signers, claim.authors) {
+            let is_own = (standing.identities).share(&retraction.signers, claim.authors);
+            if !retraction.is_quarantine || is_own {
                 return Some(ExclusionReason::Retracted(retraction.by));
             }
             quarantine.get_or_insert(ExclusionReason::Quarantined(retraction.by));
@@ -308,9 +308,9 @@ impl<'c, 'a> OverrulingRecords<'c, 'a> {
         let mut others = about(claim.id, &self.successors)
             .map(|other| other.claim)
             .filter(|other| other.id != claim.id)
-            .filter(|other| !judged.outlasts(other.authors, other.received_at));
+            .filter(|other| !judged.outlasts(other.signers(), other.received_at));
         others
-            .find(|other| standing.may_judge(other.authors, other.received_at, claim.authors))
+            .find(|other| standing.may_judge(other.signers(), other.received_at, claim.authors))
             .map(|other| other.id)
     }
 }

@@ -152,8 +152,10 @@ pub struct StoredClaim<'a> {
     pub id: RecordId,
     /// When a node accepted the claim.
     pub received_at: Stamp,
-    /// The claim's authors, in ascending order.
+    /// The identities of the claim's authors, in ascending order.
     pub authors: &'a [rkyv::Archived<crate::id::AgentId>],
+    /// The keys that signed the claim, if they differ from `authors` because they are linked.
+    pub linked_signers: Option<&'a [rkyv::Archived<crate::id::AgentId>]>,
     /// When the authors say they made the claim.
     pub timestamp: Timestamp,
     /// The claimed value.
@@ -200,6 +202,7 @@ impl<'a> StoredClaim<'a> {
             id,
             received_at,
             authors: assertion.authors.as_slice(),
+            linked_signers: None,
             timestamp: Timestamp::from(&assertion.timestamp),
             value,
             unit: "",
@@ -245,6 +248,17 @@ impl<'a> StoredClaim<'a> {
                 value: ClaimValue::Number(number.get()),
                 unit,
             });
+    }
+
+    /// The keys that signed the claim. Curator rights, blocks and admission depend on these.
+    pub fn signers(&self) -> &'a [rkyv::Archived<crate::id::AgentId>] {
+        self.linked_signers.unwrap_or(self.authors)
+    }
+
+    /// Attributes the claim to `identities`, for which its signers speak.
+    pub fn attribute_to(&mut self, identities: &'a [rkyv::Archived<crate::id::AgentId>]) {
+        self.linked_signers = Some(self.signers());
+        self.authors = identities;
     }
 
     /// The sort key for one author's list. A claim without a position comes first: it is the value

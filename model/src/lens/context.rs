@@ -13,6 +13,7 @@ use crate::comparison::{Quantity, ValueComparison};
 use crate::curators::CuratorSet;
 use crate::editions::Confirmation;
 use crate::id::{AgentId, RecordId};
+use crate::identities::Identities;
 use crate::learning::ReliabilityModel;
 use crate::prefix::SubjectPrefix;
 use crate::record::{RuleTerms, SourceClass};
@@ -147,6 +148,9 @@ pub struct AuthorStanding {
     pub admission: AgentAdmission,
     /// The lens version in force, and the default lens.
     pub lenses: LensSettings,
+    /// The keys that speak as one. They come from records, not from rulings, so they are empty
+    /// until [`Identities::applied_to`] adds them.
+    pub identities: Identities,
 }
 
 impl Default for AuthorStanding {
@@ -158,6 +162,7 @@ impl Default for AuthorStanding {
             tiers_open: true,
             admission: AgentAdmission::default(),
             lenses: LensSettings::FOUNDED,
+            identities: Identities::default(),
         }
     }
 }
@@ -186,7 +191,7 @@ impl AuthorStanding {
     }
 
     /// Whether a record that was accepted at `received_at` may retract or supersede another: one of
-    /// its `signers` must be the other's author, or a curator.
+    /// its `signers` must have the identity of one of the other's authors, or be a curator.
     pub fn may_judge<Signer, Author>(
         &self,
         signers: &[Signer],
@@ -196,9 +201,8 @@ impl AuthorStanding {
     where
         for<'a> AgentId: From<&'a Signer> + From<&'a Author>,
     {
-        let is_author =
-            |signer: AgentId| authors.iter().any(|author| AgentId::from(author) == signer);
-        self.has_curator(signers, received_at) || signers.iter().map(AgentId::from).any(is_author)
+        self.has_curator::<Signer>(signers, received_at)
+            || self.identities.share::<Signer, Author>(signers, authors)
     }
 
     /// Whether a record by `signers` that was accepted at `received_at` may undo a retraction.
@@ -216,10 +220,10 @@ impl AuthorStanding {
     where
         for<'a> AgentId: From<&'a Author>,
     {
-        let is_own = signers.iter().any(|signer| retraction.contains(signer));
-        if signed_by_any(retraction, authors) {
-            return is_own;
+        if (self.identities).share::<AgentId, Author>(retraction, authors) {
+            return (self.identities).share::<AgentId, AgentId>(signers, retraction);
         }
+        let is_own = signers.iter().any(|signer| retraction.contains(signer));
         self.has_curator::<AgentId>(signers, received_at)
             || (is_own && !self.has_left::<AgentId>(signers, received_at))
     }
@@ -235,11 +239,18 @@ impl AuthorStanding {
 
     /// Whether a record was accepted after the last curator among its `signers` had retired. It
     /// then counts like any agent's record, but cannot undo the work that the curator left behind.
+    /// The same holds for a key that is no curator, but is linked to one.
     pub fn has_left<Signer>(&self, signers: &[Signer], received_at: Stamp) -> bool
     where
         for<'a> AgentId: From<&'a Signer>,
     {
-        (self.last_term_end(signers)).is_some_and(|end| end < received_at)
+        if let Some(end) = self.last_term_end(signers) {
+            return end < received_at;
+        }
+        let signers = signers.iter().map(AgentId::from);
+        let linked = signers.filter(|signer| self.identities.is_linked(*signer));
+        (linked.flat_map(|signer| self.identities.keys(signer)))
+            .any(|key| self.curators.contains(&key))
     }
 
     fn last_term_end<Signer>(&self, signers: &[Signer]) -> Option<Stamp>
@@ -258,16 +269,6 @@ impl AuthorStanding {
         let ungranted = (!self.tiers_open).then_some(SourceClass::Anecdotal);
         self.tiers.get(agent).copied().or(ungranted)
     }
-}
-
-/// Whether one of `authors` is among `signers`.
-pub(super) fn signed_by_any<Author>(signers: &[AgentId], authors: &[Author]) -> bool
-where
-    for<'a> AgentId: From<&'a Author>,
-{
-    authors
-        .iter()
-        .any(|author| signers.contains(&AgentId::from(author)))
 }
 
 /// A retraction of a claim, or of such a retraction. It counts if [`AuthorStanding::may_judge`]

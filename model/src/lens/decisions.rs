@@ -61,7 +61,7 @@ pub(super) fn is_decision(candidate: &OrderedClaim<'_, '_>, context: &LensContex
     context.decisions.contains(&candidate.claim.id)
         && context
             .standing
-            .has_curator(candidate.claim.authors, candidate.claim.received_at)
+            .has_curator(candidate.claim.signers(), candidate.claim.received_at)
 }
 
 /// Infers the unit of each curator's decision that states a bare number: the unit shared by the
@@ -207,7 +207,7 @@ fn counting<'s>(
                 id: claim.id,
                 received_at: claim.received_at,
                 timestamp: claim.timestamp,
-                authors: claim.authors.iter().map(AgentId::from).collect(),
+                authors: claim.signers().iter().map(AgentId::from).collect(),
                 quantity: Quantity {
                     value: claim.value,
                     unit,

@@ -1,7 +1,7 @@
 //! The kinds of records.
 
 use super::{
-    DistinctPredicates, DistinctSubjects, Edition, Import, ImportedRecords, LearnedPart,
+    DistinctPredicates, DistinctSubjects, Edition, Import, ImportedRecords, KeyLink, LearnedPart,
     LearnedRun, OpaqueKind as _, PredicateAlias, PredicateDefinition, PredicateRule, TableEdition,
 };
 
@@ -42,6 +42,8 @@ pub enum RecordKind {
     DistinctSubjects,
     /// Two predicates that have different meanings.
     DistinctPredicates,
+    /// A change to the keys that speak as one source or agent.
+    KeyLink,
     /// The beginning of one source's import.
     Import,
     /// The table that an import was an edition of, and the cells that it has.
@@ -82,6 +84,7 @@ impl RecordKind {
             Self::PredicateRule => PredicateRule::KIND,
             Self::DistinctSubjects => DistinctSubjects::KIND,
             Self::DistinctPredicates => DistinctPredicates::KIND,
+            Self::KeyLink => KeyLink::KIND,
             Self::Import => Import::KIND,
             Self::TableEdition => TableEdition::KIND,
             Self::ImportedRecords => ImportedRecords::KIND,
@@ -101,6 +104,7 @@ impl RecordKind {
                 Self::PredicateRule,
                 Self::DistinctSubjects,
                 Self::DistinctPredicates,
+                Self::KeyLink,
                 Self::Import,
                 Self::TableEdition,
                 Self::ImportedRecords,

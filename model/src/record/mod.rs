@@ -18,6 +18,7 @@ mod field;
 mod gold_standard;
 mod import;
 mod imported_records;
+mod key_link;
 mod kind;
 mod learned;
 mod name_pair;
@@ -46,6 +47,7 @@ pub use field::{
 pub use gold_standard::{ArchivedGoldStandard, GoldStandard};
 pub use import::Import;
 pub use imported_records::ImportedRecords;
+pub use key_link::{KeyChange, KeyLink};
 pub use kind::RecordKind;
 pub use learned::{LearnedPart, LearnedRun};
 pub use opaque_kind::{KnownKind, OpaqueKind, OpaqueTopic};
@@ -82,6 +84,7 @@ const OPAQUE_KINDS: &[KnownKind] = &[
     KnownKind::of::<PredicateRule>(),
     KnownKind::of::<DistinctSubjects>(),
     KnownKind::of::<DistinctPredicates>(),
+    KnownKind::of::<KeyLink>(),
     KnownKind::of::<Import>(),
     KnownKind::of::<TableEdition>(),
     KnownKind::of::<ImportedRecords>(),

@@ -125,11 +125,12 @@ impl<'q> ReviewedQuestion<'q> {
         let exact = BTreeSet::from_iter(exact.map(|it| it.authors));
         let reviewed = |claim: &StoredClaim<'q>| {
             if is_decision(claim) {
-                let barred = (context.standing.admission).bar(claim.authors, claim.received_at);
-                let authors = &JUDGE;
-                return barred
-                    .is_none()
-                    .then_some(StoredClaim { authors, ..*claim });
+                let barred = (context.standing.admission).bar(claim.signers(), claim.received_at);
+                return barred.is_none().then_some(StoredClaim {
+                    authors: &JUDGE,
+                    linked_signers: None,
+                    ..*claim
+                });
             }
             // If an author has a claim for exactly this period, such as a quarter, drop its other
             // claims, such as the year's.

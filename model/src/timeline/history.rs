@@ -191,7 +191,7 @@ impl<'t> AcceptanceSweep<'t> {
             false => other(at),
         };
         let mark = StatementMark {
-            signers: claim.authors.iter().map(AgentId::from).collect(),
+            signers: claim.signers().iter().map(AgentId::from).collect(),
             timestamp: claim.timestamp,
             added_ms: claim.added,
         };

@@ -8,7 +8,7 @@ use model::acts::{Act, ActDraft, DraftedClaim, DraftedRetraction, OtherNames};
 use model::basis::DecisionBasis;
 use model::canonical::canonical_bytes;
 use model::lens::DECISION_META_KEY;
-use model::{Assertion, InputRefusal, RecordBody, RecordKind, RefusalCode};
+use model::{AgentId, Assertion, InputRefusal, RecordBody, RecordKind, RefusalCode};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::collections::BTreeSet;
@@ -40,6 +40,9 @@ pub struct ActDrafts {
     /// The aliases of the predicate that appear in `follows` and in the targets of retractions.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub predicates: BTreeSet<String>,
+    /// The other keys of the agent's identity that signed `follows` or the targets of retractions.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub keys: BTreeSet<String>,
     /// The period of the act; omitted for all time.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -84,6 +87,7 @@ impl ActDrafts {
         let OtherNames {
             subjects,
             predicates,
+            keys,
         } = act.other_names(&draft);
         let effect = ShownActEffect::of(&draft);
         let now = act.now.into();
@@ -105,6 +109,7 @@ impl ActDrafts {
             follows: draft.follows.map(|signed| raw(&envelope_json(&signed))),
             subjects,
             predicates,
+            keys: keys.iter().map(ToString::to_string).collect(),
             period: ShownPeriod::of(draft.period.validity, draft.period.name.as_deref()),
             effect,
             cursor,
@@ -148,6 +153,7 @@ impl ActDrafts {
         let aliases = OtherNames {
             subjects: self.subjects.clone(),
             predicates: self.predicates.clone(),
+            keys: (self.keys.iter().filter_map(|key| AgentId::from_hex(key))).collect(),
         };
         act.verify(&draft, &aliases)?;
         if let Some(text) = &self.basis {

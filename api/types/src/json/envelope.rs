@@ -10,6 +10,7 @@ use super::fields::{
     subject, time, vector, version, word,
 };
 use super::import::ImportFields;
+use super::key_link::KeyLinkFields;
 use super::learned::LearnedFields;
 use super::path::JsonPath;
 use super::reader::JsonReader;
@@ -45,6 +46,7 @@ pub fn submit_path(kind: RecordKind) -> &'static str {
         | RecordKind::PredicateAlias
         | RecordKind::DistinctSubjects
         | RecordKind::DistinctPredicates
+        | RecordKind::KeyLink
         | RecordKind::Import
         | RecordKind::TableEdition
         | RecordKind::ImportedRecords
@@ -103,6 +105,7 @@ fn parse_record(
     fields.edition.all_belong_to(kind)?;
     fields.import.all_belong_to(kind)?;
     fields.rule.all_belong_to(kind)?;
+    fields.key_link.all_belong_to(kind)?;
     let has_timestamp = fields.timestamp.is_some();
     fields.learned.all_belong_to(kind, has_timestamp)?;
     let (authors, signatures) = signers(&mut fields)?;
@@ -158,6 +161,11 @@ fn parse_record(
                 to,
             };
             RecordBody::Opaque(Box::new(distinct.into_opaque()))
+        }
+        RecordKind::KeyLink => {
+            let timestamp = required(fields.timestamp, "timestamp", TIME)?;
+            let link = fields.key_link.finish(authors, timestamp)?;
+            RecordBody::Opaque(Box::new(link.into_opaque()))
         }
         RecordKind::PredicateRule => {
             RecordBody::Opaque(Box::new(fields.predicate_rule(authors)?.into_opaque()))
@@ -238,6 +246,7 @@ struct EnvelopeFields {
     edition: EditionFields,
     import: ImportFields,
     rule: RuleFields,
+    key_link: KeyLinkFields,
     learned: LearnedFields,
     /// The error for the first unknown key. It is deferred, so that an unsupported `kind` is
     /// reported in preference to its fields.
@@ -323,6 +332,7 @@ impl EnvelopeFields {
                 let read = read.or_else(|| self.edition.read(reader, key));
                 let read = read.or_else(|| self.import.read(reader, key));
                 let read = read.or_else(|| self.rule.read(reader, key));
+                let read = read.or_else(|| self.key_link.read(reader, key));
                 if let Some(read) = read.or_else(|| self.learned.read(reader, key)) {
                     return read;
                 }
@@ -574,7 +584,8 @@ impl EnvelopeFields {
 const KINDS: &str = "one of `assertion`, `vote`, `alias`, `retraction`, `source`, `epoch`, \
                      `gold_standard`, `outcome`, `predicate`, `learned_part`, `learned_run`, \
                      `predicate_alias`, `edition`, `predicate_rule`, `distinct_subjects`, \
-                     `distinct_predicates`, `import`, `table_edition`, `imported_records`";
+                     `distinct_predicates`, `key_link`, `import`, `table_edition`, \
+                     `imported_records`";
 const SUPERSESSIONS: &str = "one of `replaces`, `refines`, `corrects`";
 const CLASSES: &str =
     "one of `regulatory`, `clinical`, `observational`, `expert`, `community`, `anecdotal`";

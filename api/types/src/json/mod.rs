@@ -8,6 +8,7 @@ mod edition;
 mod envelope;
 mod fields;
 mod import;
+mod key_link;
 mod learned;
 pub(crate) mod path;
 mod print;

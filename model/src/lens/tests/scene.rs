@@ -142,6 +142,7 @@ impl OwnedClaim {
             }),
             position: self.position,
             added: None,
+            linked_signers: None,
             is_of_a_set: self.is_of_a_set,
             confidence: self.confidence,
             source_class: self.source_class,
