@@ -21,6 +21,7 @@ fn merged_people() -> NodeFolder {
         node.write(file, PEOPLE);
     }
     node.run(&format!("{MERGE} --key cat"));
+    assert!(node.prints("record export").contains("Quixwort"));
     node
 }
 
@@ -96,6 +97,7 @@ fn every_node_of_a_cluster_keeps_an_erased_subject_out_of_the_next_edition() {
         said.parse().unwrap()
     };
     import(0, "2025-01-01");
+    assert!(cluster.done(0, &["record", "export"]).contains("p://ada"));
     let erase = ["record", "erase", "--subject", "p://ada", "--yes"];
     cluster.done(1, &[erase.as_slice(), &["--key-dir", keys]].concat());
     for (node, date) in [(0, "2025-02-01"), (1, "2025-03-01"), (2, "2025-04-01")] {

@@ -90,13 +90,14 @@ fn a_released_cluster_means_the_same_after_it_activates_version_4_under_writes()
         let meant = meaning(&cluster, 0);
         let table = run(&cluster, release, "show table --prefix town://");
         let cora = meant["authorities"]["curators"][0]["agent_id"].as_str();
-        let since = "--since=2020-01-01T00:00:00Z";
-        let retire = ["agent", "curator", "remove", cora.unwrap(), since];
+        let retire = ["agent", "curator", "remove", cora.unwrap()];
+        // Without `--since`, the command would dismiss her before version 4.
+        let retire_since = [&retire[..], &["--since", "2020-01-01T00:00:00Z"]].concat();
 
         let written = write_during(&mut cluster, |cluster, away| {
             for node in 0..NODES {
                 replace(cluster, node, program().to_str().unwrap(), away);
-                let said = cluster.refused(node, &retire);
+                let said = cluster.refused(node, &retire_since);
                 assert!(said.contains("`stemedb node activate 4`"), "{said}");
             }
             // Nothing new has been written, so a node can still go back.

@@ -25,7 +25,7 @@ impl CuratorReaches {
     }
 
     /// Whether one of `agents` was a curator and has retired, and none is in office.
-    pub(crate) fn have_retired(&self, agents: &[AgentId]) -> bool {
+    fn have_retired(&self, agents: &[AgentId]) -> bool {
         self.when(agents, Stamp::ZERO).next().is_some() && self.of(agents).next().is_none()
     }
 
