@@ -75,9 +75,15 @@ impl<'b> CanonicalReader<'b> {
 
     /// Reads the required member `key` as an unsigned integer.
     pub(crate) fn integer(&mut self, key: &str) -> Option<u64> {
-        if !self.key(key) {
-            return None;
-        }
+        self.key(key).then(|| self.digits())?
+    }
+
+    /// Reads the required member `key` as an array of unsigned integers.
+    pub(crate) fn integers(&mut self, key: &str) -> Option<Vec<u64>> {
+        self.key(key).then(|| self.list(Self::digits))?
+    }
+
+    fn digits(&mut self) -> Option<u64> {
         let end = self.rest.iter().position(|byte| !byte.is_ascii_digit())?;
         let (digits, rest) = self.rest.split_at(end);
         self.rest = rest;

@@ -2,7 +2,8 @@
 
 use super::{
     DistinctPredicates, DistinctSubjects, Edition, Import, ImportedRecords, KeyLink, LearnedPart,
-    LearnedRun, OpaqueKind as _, PredicateAlias, PredicateDefinition, PredicateRule, TableEdition,
+    LearnedRun, MergeAliases, MergeRun, OpaqueKind as _, PredicateAlias, PredicateDefinition,
+    PredicateRule, TableEdition,
 };
 
 /// The kinds of records that this release knows.
@@ -50,6 +51,10 @@ pub enum RecordKind {
     TableEdition,
     /// The records that an import created before format version 4.
     ImportedRecords,
+    /// The aliases that a merge made.
+    MergeAliases,
+    /// The result of a run of a merge.
+    MergeRun,
 }
 
 impl RecordKind {
@@ -88,6 +93,8 @@ impl RecordKind {
             Self::Import => Import::KIND,
             Self::TableEdition => TableEdition::KIND,
             Self::ImportedRecords => ImportedRecords::KIND,
+            Self::MergeAliases => MergeAliases::KIND,
+            Self::MergeRun => MergeRun::KIND,
         }
     }
 
@@ -108,6 +115,8 @@ impl RecordKind {
                 Self::Import,
                 Self::TableEdition,
                 Self::ImportedRecords,
+                Self::MergeAliases,
+                Self::MergeRun,
             ])
             .find(|kind| kind.as_str() == word)
     }

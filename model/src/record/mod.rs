@@ -21,6 +21,7 @@ mod imported_records;
 mod key_link;
 mod kind;
 mod learned;
+mod merge;
 mod name_pair;
 mod opaque_kind;
 mod outcome;
@@ -50,6 +51,7 @@ pub use imported_records::ImportedRecords;
 pub use key_link::{KeyChange, KeyLink};
 pub use kind::RecordKind;
 pub use learned::{LearnedPart, LearnedRun};
+pub use merge::{MERGES_SINCE, MergeAliases, MergeRun, merge_table};
 pub use opaque_kind::{KnownKind, OpaqueKind, OpaqueTopic};
 pub use outcome::{ArchivedOutcome, Outcome};
 pub use predicate_alias::PredicateAlias;
@@ -88,6 +90,8 @@ const OPAQUE_KINDS: &[KnownKind] = &[
     KnownKind::of::<Import>(),
     KnownKind::of::<TableEdition>(),
     KnownKind::of::<ImportedRecords>(),
+    KnownKind::of::<MergeAliases>(),
+    KnownKind::of::<MergeRun>(),
 ];
 
 /// A body that this release knows, or one that it only keeps and forwards.

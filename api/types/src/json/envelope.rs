@@ -12,6 +12,7 @@ use super::fields::{
 use super::import::ImportFields;
 use super::key_link::KeyLinkFields;
 use super::learned::LearnedFields;
+use super::merge::MergeFields;
 use super::path::JsonPath;
 use super::reader::JsonReader;
 use super::rule::RuleFields;
@@ -50,6 +51,8 @@ pub fn submit_path(kind: RecordKind) -> &'static str {
         | RecordKind::Import
         | RecordKind::TableEdition
         | RecordKind::ImportedRecords
+        | RecordKind::MergeAliases
+        | RecordKind::MergeRun
         | RecordKind::Edition => "/v1/records",
     }
 }
@@ -104,6 +107,7 @@ fn parse_record(
     fields.definition.all_belong_to(kind)?;
     fields.edition.all_belong_to(kind)?;
     fields.import.all_belong_to(kind)?;
+    fields.merge.all_belong_to(kind)?;
     fields.rule.all_belong_to(kind)?;
     fields.key_link.all_belong_to(kind)?;
     let has_timestamp = fields.timestamp.is_some();
@@ -186,6 +190,14 @@ fn parse_record(
             let list = fields.import.imported_records(authors, timestamp)?;
             list.into_opaque().into()
         }
+        RecordKind::MergeAliases => {
+            let list = (fields.merge).aliases(authors, fields.timestamp, fields.learned.prefix)?;
+            list.into_opaque().into()
+        }
+        RecordKind::MergeRun => {
+            let run = (fields.merge).run(authors, fields.timestamp, fields.learned.prefix)?;
+            run.into_opaque().into()
+        }
         RecordKind::Edition => {
             let timestamp = required(fields.timestamp, "timestamp", TIME)?;
             let (prefix, source) = (fields.learned.prefix, fields.source_hash);
@@ -245,6 +257,7 @@ struct EnvelopeFields {
     definition: DefinitionFields,
     edition: EditionFields,
     import: ImportFields,
+    merge: MergeFields,
     rule: RuleFields,
     key_link: KeyLinkFields,
     learned: LearnedFields,
@@ -331,6 +344,7 @@ impl EnvelopeFields {
                 let read = self.definition.read(reader, key);
                 let read = read.or_else(|| self.edition.read(reader, key));
                 let read = read.or_else(|| self.import.read(reader, key));
+                let read = read.or_else(|| self.merge.read(reader, key));
                 let read = read.or_else(|| self.rule.read(reader, key));
                 let read = read.or_else(|| self.key_link.read(reader, key));
                 if let Some(read) = read.or_else(|| self.learned.read(reader, key)) {
@@ -585,7 +599,7 @@ const KINDS: &str = "one of `assertion`, `vote`, `alias`, `retraction`, `source`
                      `gold_standard`, `outcome`, `predicate`, `learned_part`, `learned_run`, \
                      `predicate_alias`, `edition`, `predicate_rule`, `distinct_subjects`, \
                      `distinct_predicates`, `key_link`, `import`, `table_edition`, \
-                     `imported_records`";
+                     `imported_records`, `merge_aliases`, `merge_run`";
 const SUPERSESSIONS: &str = "one of `replaces`, `refines`, `corrects`";
 const CLASSES: &str =
     "one of `regulatory`, `clinical`, `observational`, `expert`, `community`, `anecdotal`";

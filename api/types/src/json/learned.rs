@@ -19,7 +19,7 @@ pub(super) struct LearnedFields {
     data: Option<Vec<u8>>,
     as_of: Option<Stamp>,
     method: Option<Brief>,
-    /// The subject prefix. Editions and rules use this field too.
+    /// The subject prefix. Editions, rules and the records of merges use this field too.
     pub(super) prefix: Option<Subject>,
     parts: Option<Vec<RecordId>>,
     memory_bytes_max: Option<u64>,
@@ -66,6 +66,7 @@ impl LearnedFields {
     ) -> Result<(), InputRefusal> {
         let is_part = kind == RecordKind::LearnedPart;
         let is_run = kind == RecordKind::LearnedRun;
+        let is_of_merge = matches!(kind, RecordKind::MergeAliases | RecordKind::MergeRun);
         let fields = [
             ("timestamp", has_timestamp, !is_part),
             ("data", self.data.is_some(), is_part),
@@ -74,7 +75,9 @@ impl LearnedFields {
             (
                 "prefix",
                 self.prefix.is_some(),
-                is_run || matches!(kind, RecordKind::Edition | RecordKind::PredicateRule),
+                is_run
+                    || is_of_merge
+                    || matches!(kind, RecordKind::Edition | RecordKind::PredicateRule),
             ),
             ("parts", self.parts.is_some(), is_run),
             ("memory_bytes_max", self.memory_bytes_max.is_some(), is_run),

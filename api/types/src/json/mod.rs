@@ -10,6 +10,7 @@ mod fields;
 mod import;
 mod key_link;
 mod learned;
+mod merge;
 pub(crate) mod path;
 mod print;
 pub(crate) mod reader;

@@ -250,7 +250,9 @@ impl<'a> PartSelection<'a> {
             // The claims of such an import are undone by retractions of their own.
             RecordKind::ImportedRecords => false,
             RecordKind::Outcome => self.has_author(&record.agent),
-            RecordKind::LearnedRun => self.meets(&record.prefix),
+            RecordKind::LearnedRun | RecordKind::MergeAliases | RecordKind::MergeRun => {
+                self.meets(&record.prefix)
+            }
         }
     }
 

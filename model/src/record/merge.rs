@@ -1,0 +1,239 @@
+//! The records of `stemedb merge`: which aliases it made, and the result of its last run.
+//!
+//! Both are stored in the global partition, and count if a curator of the merge's prefix signed
+//! them. They change no answer. Besides the prefix, they hold only ids, digests and counts.
+
+use super::field::{Authors, Brief, Subject};
+use super::import::read_authors;
+use super::{BODY_VERSION, OpaqueBody, OpaqueKind, OpaqueTopic};
+use crate::canonical::{CanonicalReader, JsonObject, array, hex_array, integer, string};
+use crate::editions::ContentDigest;
+use crate::home::Home;
+use crate::id::RecordId;
+use crate::time::Timestamp;
+use std::collections::BTreeSet;
+
+/// The format version from which the database holds the history of merges.
+pub const MERGES_SINCE: u16 = 4;
+
+/// A curator's statement that a merge made these aliases, and may therefore retract them. Not
+/// signed.
+///
+/// It is stored before the aliases, so an interrupted merge leaves no alias that is not listed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MergeAliases {
+    /// The agents that sign the statement.
+    pub authors: Authors,
+    /// When the merge ran.
+    pub timestamp: Timestamp,
+    /// The prefix of the merge's subjects, which identifies the merge.
+    pub prefix: Subject,
+    /// The ids of the alias records: 1 to [`MergeAliases::ALIASES_MAX`].
+    pub aliases: BTreeSet<RecordId>,
+}
+
+/// The result of a finished run of a merge. Not signed.
+///
+/// It is valid while the merge's sources have the editions that the run left. A later run with the
+/// same inputs then repeats the result, and stores nothing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MergeRun {
+    /// The agents that sign the result.
+    pub authors: Authors,
+    /// When the merge ran.
+    pub timestamp: Timestamp,
+    /// The prefix of the merge's subjects, which identifies the merge.
+    pub prefix: Subject,
+    /// A digest of the latest edition of each source's table after the run.
+    pub editions: ContentDigest,
+    /// A digest of the plan and of its files' contents; `None` if a file is a folder or a URL.
+    pub fingerprint: Option<ContentDigest>,
+    /// The timestamp of the claims of the plan's first file.
+    pub claim_time: Timestamp,
+    /// A digest of the plan, and of the aliases and refused aliases after the run.
+    pub basis: ContentDigest,
+    /// For each file, the number of its rows that an alias joins to another row; not empty.
+    pub joined: Vec<u64>,
+    /// Number of rows that a shared key joins.
+    pub keyed: u64,
+    /// Number of pairs of rows that were left for a review.
+    pub doubtful: u64,
+}
+
+/// The name of the table whose editions a merge imports for each of its sources.
+pub fn merge_table(prefix: &Subject) -> Brief {
+    Brief::new(prefix.as_str()).unwrap_or_else(|_| unreachable!("both have the same size limit"))
+}
+
+impl MergeAliases {
+    /// Maximum number of aliases in one record. A merge signs as many records as it needs.
+    pub const ALIASES_MAX: usize = 1024;
+
+    fn canonical(&self) -> Vec<u8> {
+        let mut out = Vec::with_capacity(256);
+        let mut body = JsonObject::open(&mut out);
+        let ids = Vec::from_iter(self.aliases.iter().map(|id| id.0));
+        hex_array(&ids, body.key("aliases"));
+        hex_array(self.authors.as_slice(), body.key("authors"));
+        string(Self::KIND, body.key("kind"));
+        string(self.prefix.as_str(), body.key("prefix"));
+        integer(self.timestamp.ms(), body.key("timestamp"));
+        integer(BODY_VERSION, body.key("v"));
+        body.close();
+        out
+    }
+}
+
+impl OpaqueKind for MergeAliases {
+    const KIND: &str = "merge_aliases";
+    const SINCE: u16 = MERGES_SINCE;
+    const LIST: Option<u8> = Some(23);
+
+    fn into_opaque(self) -> OpaqueBody {
+        OpaqueBody {
+            home: Home::GLOBAL,
+            canonical: self.canonical(),
+            authors: self.authors,
+        }
+    }
+
+    fn from_canonical(canonical: &[u8]) -> Option<Self> {
+        let mut reader = CanonicalReader::new(canonical);
+        let aliases = reader.set("aliases", RecordId::from_hex)?;
+        let authors = read_authors(&mut reader)?;
+        if reader.string("kind")? != Self::KIND {
+            return None;
+        }
+        let listed = Self {
+            authors,
+            aliases,
+            prefix: Subject::new(reader.string("prefix")?).ok()?,
+            timestamp: Timestamp::from_ms(reader.integer("timestamp")?)?,
+        };
+        // Reject non-canonical input, which re-encodes to different bytes.
+        let fits = (1..=Self::ALIASES_MAX).contains(&listed.aliases.len());
+        (fits && listed.canonical() == canonical).then_some(listed)
+    }
+
+    fn topic(self) -> OpaqueTopic {
+        topic_of(self.prefix)
+    }
+}
+
+impl MergeRun {
+    fn canonical(&self) -> Vec<u8> {
+        let mut out = Vec::with_capacity(512);
+        let mut body = JsonObject::open(&mut out);
+        hex_array(self.authors.as_slice(), body.key("authors"));
+        string(&self.basis.to_string(), body.key("basis"));
+        integer(self.claim_time.ms(), body.key("claim_time"));
+        integer(self.doubtful, body.key("doubtful"));
+        string(&self.editions.to_string(), body.key("editions"));
+        if let Some(fingerprint) = self.fingerprint {
+            string(&fingerprint.to_string(), body.key("fingerprint"));
+        }
+        array(self.joined.iter().copied(), body.key("joined"), integer);
+        integer(self.keyed, body.key("keyed"));
+        string(Self::KIND, body.key("kind"));
+        string(self.prefix.as_str(), body.key("prefix"));
+        integer(self.timestamp.ms(), body.key("timestamp"));
+        integer(BODY_VERSION, body.key("v"));
+        body.close();
+        out
+    }
+}
+
+impl OpaqueKind for MergeRun {
+    const KIND: &str = "merge_run";
+    const SINCE: u16 = MERGES_SINCE;
+    const LIST: Option<u8> = Some(24);
+
+    fn into_opaque(self) -> OpaqueBody {
+        OpaqueBody {
+            home: Home::GLOBAL,
+            canonical: self.canonical(),
+            authors: self.authors,
+        }
+    }
+
+    fn from_canonical(canonical: &[u8]) -> Option<Self> {
+        let mut reader = CanonicalReader::new(canonical);
+        // The fields are read in the order of the canonical bytes.
+        let run = Self {
+            authors: read_authors(&mut reader)?,
+            basis: ContentDigest::from_hex(&reader.string("basis")?)?,
+            claim_time: Timestamp::from_ms(reader.integer("claim_time")?)?,
+            doubtful: reader.integer("doubtful")?,
+            editions: ContentDigest::from_hex(&reader.string("editions")?)?,
+            fingerprint: reader.optional("fingerprint", ContentDigest::from_hex)?,
+            joined: reader.integers("joined")?,
+            keyed: reader.integer("keyed")?,
+            prefix: {
+                reader.string("kind").filter(|kind| kind == Self::KIND)?;
+                Subject::new(reader.string("prefix")?).ok()?
+            },
+            timestamp: Timestamp::from_ms(reader.integer("timestamp")?)?,
+        };
+        // Reject non-canonical input, which re-encodes to different bytes.
+        (run.canonical() == canonical).then_some(run)
+    }
+
+    fn topic(self) -> OpaqueTopic {
+        topic_of(self.prefix)
+    }
+}
+
+/// An access key must cover the merge's prefix to read or write its records.
+fn topic_of(prefix: Subject) -> OpaqueTopic {
+    OpaqueTopic {
+        subject: Some(prefix),
+        predicate: None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::id::AgentId;
+    use crate::record::{BODY_BYTES_MAX, KnownKind};
+
+    fn check<Kind: OpaqueKind + Clone + PartialEq + std::fmt::Debug>(record: Kind) {
+        let canonical = record.clone().into_opaque().canonical;
+        let json: serde_json::Value = serde_json::from_slice(&canonical).unwrap();
+        assert_eq!(serde_jcs::to_vec(&json).unwrap(), canonical);
+        assert!(canonical.len() <= BODY_BYTES_MAX);
+        assert_eq!(KnownKind::read(&canonical).unwrap().0.word, Kind::KIND);
+        assert_eq!(Kind::from_canonical(&canonical), Some(record));
+    }
+
+    #[test]
+    fn the_records_of_a_merge_read_back_and_the_longest_list_fits_into_one() {
+        let authors = Authors::new(vec![AgentId([10; 32])]).unwrap();
+        let timestamp = Timestamp::from_ms(17).unwrap();
+        let prefix = Subject::new("merged://").unwrap();
+        let id = |number: usize| RecordId(*blake3::hash(&number.to_le_bytes()).as_bytes());
+        let list = |count| MergeAliases {
+            authors: authors.clone(),
+            timestamp,
+            prefix: prefix.clone(),
+            aliases: (0..count).map(id).collect(),
+        };
+        check(list(MergeAliases::ALIASES_MAX));
+        let too_long = list(MergeAliases::ALIASES_MAX + 1).canonical();
+        assert_eq!(MergeAliases::from_canonical(&too_long), None);
+        for fingerprint in [None, Some(ContentDigest([3; 16]))] {
+            check(MergeRun {
+                authors: authors.clone(),
+                timestamp,
+                prefix: prefix.clone(),
+                editions: ContentDigest([1; 16]),
+                fingerprint,
+                claim_time: Timestamp::from_ms(9).unwrap(),
+                basis: ContentDigest([2; 16]),
+                joined: vec![6, 0, 4],
+                keyed: 1,
+                doubtful: 2,
+            });
+        }
+    }
+}
