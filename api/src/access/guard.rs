@@ -522,7 +522,7 @@ impl<'a> GuardedDatabase<'a> {
         }
     }
 
-    fn lacks(self, scope: &str) -> RequestFault {
+    pub(super) fn lacks(self, scope: &str) -> RequestFault {
         RequestFault::Forbidden(match self.key_name() {
             Some(name) => format!("the key `{name}` lacks the scope `{scope}`"),
             None => "the first key must be created on a node's machine: run `stemedb key add NAME \

@@ -14,6 +14,7 @@ mod aliases;
 mod audit;
 mod curators;
 mod guard;
+mod merges;
 mod overview;
 mod person;
 mod quota;

@@ -27,6 +27,7 @@ mod layers;
 mod learning;
 mod login;
 mod looked_up;
+mod merges;
 mod metering;
 mod overview;
 mod past;
@@ -135,6 +136,7 @@ fn client_routes() -> DescribedRoutes {
         .merge(disputes::routes())
         .merge(past::routes())
         .merge(rules::routes())
+        .routes(routes!(merges::merges))
         .merge(table::routes())
         .merge(overview::routes())
         .merge(audit::routes())

@@ -209,6 +209,7 @@ impl ListedRoute {
             "/v1/changes" | "/v1/changes/count" => &["from=1.0"],
             "/v1/constraints" => &["context=team/a"],
             "/v1/history" => &["subject=team/a", "predicate=p"],
+            "/v1/merges" => &["prefix=team/"],
             "/v1/rules" if self.is_read() => &["predicate=p"],
             _ if self.takes("q") => &["q=secret"],
             _ if self.takes("where") => &["where=p%3Dsecret"],

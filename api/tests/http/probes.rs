@@ -91,6 +91,7 @@ async fn the_document_describes_every_route_and_the_docs_need_no_network() {
         get /v1/login: 200 400 401 403 404 408 409 413 414 415 422 429 431 500 503
         post /v1/login: 200 400 401 403 404 408 409 413 414 415 422 429 431 500 503
         post /v1/logout: 204 400 401 403 408 409 413 414 415 422 431 500 503
+        get /v1/merges: 200 400 401 403 414 422 429 431 500 503
         get /v1/openapi.json: 200 400 414 431
         post /v1/outcomes: 200 201 400 401 403 408 410 413 414 415 422 429 431 500 503 507
         get /v1/predicates: 200 400 401 403 414 422 429 431 500 503

@@ -4,9 +4,10 @@ use crate::database::{
     ActError, ActPlan, ActRound, AliasPlan, AnswerPage, AuthorsPlan, ChangesPage, ChangesPlan,
     ClusterExport, ContestedPage, ContestedPlan, CountPage, CountPlan, CountingAlias, Database,
     DatabaseFuture, DecisionPage, DefinedPredicate, EffectPlan, ExportPage, ExportPosition, Feed,
-    FeedError, FeedPlan, GoldPage, HistoryPage, HitPage, ListedRule, QueryPlan, ReadError,
-    RecordError, RecordTrace, ReviewPlan, ReviewState, RulePlan, SearchPlan, StoredEnvelope,
-    SurveyedAuthors, TableFeedPlan, TablePage, TablePlan, TableReading,
+    FeedError, FeedPlan, GoldPage, HistoryPage, HitPage, ListedRule, MergeQuestion, QueryPlan,
+    ReadError, RecordError, RecordTrace, ReviewPlan, ReviewState, RulePlan, SearchPlan,
+    StoredEnvelope, StoredMerge, SurveyedAuthors, TableFeedPlan, TablePage, TablePlan,
+    TableReading,
 };
 use api_types::access::SubjectScope;
 use api_types::answer::RowCounts;
@@ -170,6 +171,11 @@ pub trait DatabaseReads: Send + Sync {
         _plan: AliasPlan,
     ) -> DatabaseFuture<'_, Result<Vec<CountingAlias>, ReadError>> {
         Box::pin(async { Ok(Vec::new()) })
+    }
+
+    /// Returns the state in which earlier runs have left a merge.
+    fn merge(&self, _: MergeQuestion) -> DatabaseFuture<'_, Result<StoredMerge, ReadError>> {
+        Box::pin(async { Ok(StoredMerge::default()) })
     }
 
     /// Subscribes to the records accepted anywhere in the cluster. Every record accepted after this

@@ -10,6 +10,7 @@ use crate::read::query::hits::hit_page;
 use crate::read::query::pages::answer_page;
 use crate::read::views::changes::{changes, import_times};
 use crate::read::views::history::history;
+use crate::read::views::merges::stored_merge;
 use crate::read::views::registers::{list_aliases, list_predicates, list_rules};
 use crate::read::views::review::{list_decisions, review};
 use crate::read::views::search::count_claims;
@@ -22,8 +23,9 @@ use api::database::{
     ClusterExport, ContestedPage, ContestedPlan, CountPage, CountPlan, CountingAlias, Database,
     DatabaseFuture, DatabaseHealth as _, DatabaseReads, DecisionPage, DefinedPredicate, EffectPlan,
     ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage, HistoryPage, HitPage,
-    ListedRule, QueryPlan, ReadError, RecordError, RecordTrace, ReviewPlan, ReviewState, RulePlan,
-    SearchPlan, StoredEnvelope, SurveyedAuthors, TableFeedPlan, TablePage, TablePlan, TableReading,
+    ListedRule, MergeQuestion, QueryPlan, ReadError, RecordError, RecordTrace, ReviewPlan,
+    ReviewState, RulePlan, SearchPlan, StoredEnvelope, StoredMerge, SurveyedAuthors, TableFeedPlan,
+    TablePage, TablePlan, TableReading,
 };
 use api_types::access::SubjectScope;
 use api_types::answer::RowCounts;
@@ -202,6 +204,10 @@ impl DatabaseReads for SharedDatabase {
         plan: AliasPlan,
     ) -> DatabaseFuture<'_, Result<Vec<CountingAlias>, ReadError>> {
         Box::pin(async move { list_aliases(self.gatherer().await?, plan).await })
+    }
+
+    fn merge(&self, asked: MergeQuestion) -> DatabaseFuture<'_, Result<StoredMerge, ReadError>> {
+        Box::pin(async move { stored_merge(self.gatherer().await?, asked).await })
     }
 
     fn draft(&self, plan: ActPlan) -> DatabaseFuture<'_, Result<ActRound, ActError>> {
