@@ -5,6 +5,7 @@
 pub(crate) mod backups;
 mod erased_subjects;
 mod files;
+mod history;
 pub(crate) mod mark;
 mod models;
 pub(crate) mod records;

@@ -84,6 +84,7 @@ impl Erasures {
         let mut report = SubjectErasure {
             ids: listing.ids.iter().map(ToString::to_string).collect(),
             learned_records: learned.len(),
+            named_in_history: self.mentions_in_history(&names).await?,
             ..listing.report
         };
         if order.dry_run {

@@ -103,6 +103,10 @@ pub struct SubjectErasure {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub joined_unknown: Option<String>,
+    /// The records of imports and merges whose file name, table name or prefix may name the
+    /// subject. They are not erased, since they also concern other subjects: erase them by id.
+    #[serde(default, skip_serializing_if = "HistoryMentions::is_empty")]
+    pub named_in_history: HistoryMentions,
     /// The ids of damaged records that may be about the subject. Erase them by id.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unreadable: Vec<String>,
@@ -127,6 +131,33 @@ pub struct SubjectErasure {
     /// The records that this request erased, for the audit.
     #[serde(skip)]
     pub ordered: Vec<RecordId>,
+}
+
+/// The records of imports and merges that may name an erased subject.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct HistoryMentions {
+    /// Up to 1,000 of the records, sorted by kind and id.
+    pub records: Vec<HistoryMention>,
+    /// How many more such records there are.
+    pub unlisted: u64,
+}
+
+/// A record of an import or a merge that may name an erased subject.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct HistoryMention {
+    /// The id of the record.
+    pub id: String,
+    /// The kind of the record, such as `import` or `table_edition`.
+    pub kind: String,
+    /// The file name, table name or prefix that resembles the subject.
+    pub text: String,
+}
+
+impl HistoryMentions {
+    /// Whether no record was found.
+    pub fn is_empty(&self) -> bool {
+        self.records.is_empty()
+    }
 }
 
 /// A request to erase one record.
