@@ -447,8 +447,8 @@ impl<'a> GuardedDatabase<'a> {
     ) -> Result<ExportPage, RequestFault> {
         let scope = self.exports()?;
         let mut page = self.database.export(after, limit).await?;
-        page.envelopes
-            .retain(|envelope| scope.lists(envelope.body()));
+        self.retain_exported(scope, &mut page.envelopes, Envelope::body)
+            .await?;
         Ok(page)
     }
 
@@ -467,7 +467,8 @@ impl<'a> GuardedDatabase<'a> {
         let scope = self.exports()?;
         let mut page = export.records.next().await?;
         if let Some(page) = &mut page {
-            (page.records).retain(|record| scope.lists(record.envelope.body()));
+            self.retain_exported(scope, &mut page.records, |it| it.envelope.body())
+                .await?;
         }
         Ok(page)
     }

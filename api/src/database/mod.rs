@@ -10,6 +10,7 @@ mod change;
 mod conflicts;
 mod disputes;
 mod feed;
+mod imports;
 mod merges;
 mod read;
 mod review;
@@ -31,6 +32,7 @@ pub use change::{ChangeError, LoginError};
 pub use conflicts::{ConflictFilter, OpenConflicts, has_verdict, is_settled, needs_no_verdict};
 pub use disputes::*;
 pub use feed::{Feed, FeedError, FeedItem, FeedNotice, FeedPlan, FeedRecord, FeedStart};
+pub use imports::{ImportPlace, ImportsPlan, NextImportPlan};
 pub use merges::{MergeQuestion, StoredMerge};
 pub use read::{
     AbridgedQuestion, AnswerDetail, AnswerPage, ClaimFilter, ClaimView, ClaimWindow, Consistency,

@@ -11,6 +11,7 @@ mod describe;
 mod disputes;
 mod feed;
 mod gold;
+pub(crate) mod imports;
 mod merges;
 mod parameters;
 mod past;

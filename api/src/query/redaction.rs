@@ -56,9 +56,9 @@ fn is_kept(path: &str, name: &str, value: &str) -> bool {
         | "format" | "kind" | "lens" | "lifecycle" | "only" | "open" | "role" | "scope"
         | "source_class" | "verdict" => true,
         // Booleans.
-        "dated" | "dry_run" | "effect" | "follow" | "marks" | "names" | "proposals"
-        | "quarantined" | "raw" | "refused" | "signed" | "sources" | "statements" | "values"
-        | "wait" => true,
+        "dated" | "dry_run" | "effect" | "follow" | "marks" | "migrated" | "names"
+        | "proposals" | "quarantined" | "raw" | "refused" | "signed" | "sources" | "statements"
+        | "values" | "wait" => true,
         // A stream may also begin at a cursor, which contains subjects.
         "from" => {
             matches!(value, "now" | "start")

@@ -22,6 +22,7 @@ mod erasure;
 mod export;
 mod feed;
 mod foreign_pages;
+mod imports;
 mod keys;
 mod layers;
 mod learning;
@@ -136,6 +137,7 @@ fn client_routes() -> DescribedRoutes {
         .merge(disputes::routes())
         .merge(past::routes())
         .merge(rules::routes())
+        .merge(imports::routes())
         .routes(routes!(merges::merges))
         .merge(table::routes())
         .merge(overview::routes())

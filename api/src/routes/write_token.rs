@@ -16,7 +16,7 @@ use utoipa::openapi::path::{ParameterBuilder, ParameterIn};
 use utoipa::openapi::{ObjectBuilder, OpenApi, Type};
 
 /// Clients read these routes in order to write, so their reads are current without being asked to.
-const ALWAYS_CURRENT: [&str; 2] = ["/v1/acts", "/v1/statements"];
+const ALWAYS_CURRENT: [&str; 3] = ["/v1/acts", "/v1/imports/next", "/v1/statements"];
 
 /// The database view for a request that must reflect certain writes, or the error if its headers
 /// are invalid.

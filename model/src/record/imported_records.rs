@@ -28,7 +28,7 @@ pub struct ImportedRecords {
     pub part: u64,
     /// Number of parts of the list.
     pub parts: u64,
-    /// This part's share of the import's claims.
+    /// This part's share of the import's claims, and of its retractions of claims.
     pub claims: BTreeSet<RecordId>,
     /// This part's share of the import's [`Edition`](super::Edition) records.
     pub editions: BTreeSet<RecordId>,

@@ -19,6 +19,7 @@ mod claims;
 mod client;
 mod error;
 mod failover;
+mod imports;
 mod marks;
 mod notice;
 mod patience;

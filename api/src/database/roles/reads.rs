@@ -4,13 +4,13 @@ use crate::database::{
     ActError, ActPlan, ActRound, AliasPlan, AnswerPage, AuthorsPlan, ChangesPage, ChangesPlan,
     ClusterExport, ContestedPage, ContestedPlan, CountPage, CountPlan, CountingAlias, Database,
     DatabaseFuture, DecisionPage, DefinedPredicate, EffectPlan, ExportPage, ExportPosition, Feed,
-    FeedError, FeedPlan, GoldPage, HistoryPage, HitPage, ListedRule, MergeQuestion, QueryPlan,
-    ReadError, RecordError, RecordTrace, ReviewPlan, ReviewState, RulePlan, SearchPlan,
-    StoredEnvelope, StoredMerge, SurveyedAuthors, TableFeedPlan, TablePage, TablePlan,
-    TableReading,
+    FeedError, FeedPlan, GoldPage, HistoryPage, HitPage, ImportsPlan, ListedRule, MergeQuestion,
+    NextImportPlan, QueryPlan, ReadError, RecordError, RecordTrace, ReviewPlan, ReviewState,
+    RulePlan, SearchPlan, StoredEnvelope, StoredMerge, SurveyedAuthors, TableFeedPlan, TablePage,
+    TablePlan, TableReading,
 };
 use api_types::access::SubjectScope;
-use api_types::answer::RowCounts;
+use api_types::answer::{ImportList, NextImport, RowCounts};
 use api_types::write_tokens::JoinedTokens;
 use model::acts::ClaimEffect;
 use model::record::{Source, Subject};
@@ -176,6 +176,19 @@ pub trait DatabaseReads: Send + Sync {
     /// Returns the state in which earlier runs have left a merge.
     fn merge(&self, _: MergeQuestion) -> DatabaseFuture<'_, Result<StoredMerge, ReadError>> {
         Box::pin(async { Ok(StoredMerge::default()) })
+    }
+
+    /// Returns a page of the history of imports.
+    fn imports(&self, _plan: ImportsPlan) -> DatabaseFuture<'_, Result<ImportList, ReadError>> {
+        Box::pin(async { Ok(ImportList::default()) })
+    }
+
+    /// Returns the facts that a source's next import needs.
+    fn next_import(
+        &self,
+        _plan: NextImportPlan,
+    ) -> DatabaseFuture<'_, Result<NextImport, ReadError>> {
+        Box::pin(async { Ok(NextImport::default()) })
     }
 
     /// Subscribes to the records accepted anywhere in the cluster. Every record accepted after this

@@ -10,6 +10,7 @@ use crate::read::query::hits::hit_page;
 use crate::read::query::pages::answer_page;
 use crate::read::views::changes::{changes, import_times};
 use crate::read::views::history::history;
+use crate::read::views::imports::{list_imports, next_import};
 use crate::read::views::merges::stored_merge;
 use crate::read::views::registers::{list_aliases, list_predicates, list_rules};
 use crate::read::views::review::{list_decisions, review};
@@ -23,12 +24,12 @@ use api::database::{
     ClusterExport, ContestedPage, ContestedPlan, CountPage, CountPlan, CountingAlias, Database,
     DatabaseFuture, DatabaseHealth as _, DatabaseReads, DecisionPage, DefinedPredicate, EffectPlan,
     ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage, HistoryPage, HitPage,
-    ListedRule, MergeQuestion, QueryPlan, ReadError, RecordError, RecordTrace, ReviewPlan,
-    ReviewState, RulePlan, SearchPlan, StoredEnvelope, StoredMerge, SurveyedAuthors, TableFeedPlan,
-    TablePage, TablePlan, TableReading,
+    ImportsPlan, ListedRule, MergeQuestion, NextImportPlan, QueryPlan, ReadError, RecordError,
+    RecordTrace, ReviewPlan, ReviewState, RulePlan, SearchPlan, StoredEnvelope, StoredMerge,
+    SurveyedAuthors, TableFeedPlan, TablePage, TablePlan, TableReading,
 };
 use api_types::access::SubjectScope;
-use api_types::answer::RowCounts;
+use api_types::answer::{ImportList, NextImport, RowCounts};
 use api_types::write_tokens::JoinedTokens;
 use model::acts::ClaimEffect;
 use model::record::{Source, Subject};
@@ -208,6 +209,17 @@ impl DatabaseReads for SharedDatabase {
 
     fn merge(&self, asked: MergeQuestion) -> DatabaseFuture<'_, Result<StoredMerge, ReadError>> {
         Box::pin(async move { stored_merge(self.gatherer().await?, asked).await })
+    }
+
+    fn imports(&self, plan: ImportsPlan) -> DatabaseFuture<'_, Result<ImportList, ReadError>> {
+        Box::pin(async move { list_imports(self.gatherer().await?, plan).await })
+    }
+
+    fn next_import(
+        &self,
+        plan: NextImportPlan,
+    ) -> DatabaseFuture<'_, Result<NextImport, ReadError>> {
+        Box::pin(async move { next_import(self.gatherer().await?, plan).await })
     }
 
     fn draft(&self, plan: ActPlan) -> DatabaseFuture<'_, Result<ActRound, ActError>> {

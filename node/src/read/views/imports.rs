@@ -1,0 +1,263 @@
+//! Lists the history of imports, and tells an importer where a source's tables stand.
+
+use crate::read::curation::editions::{EditionLookup, EditionView};
+use crate::read::curation::imports::{EndingKind, ImportRegister, KnownShare};
+use crate::read::error::ContextError;
+use crate::read::gather::ClaimGatherer;
+use ::cluster::control::LIFELONG_SINCE;
+use api::database::{ImportPlace, ImportsPlan, NextImportPlan, ReadError};
+use api_types::access::SubjectScope;
+use api_types::answer::{
+    ImportList, ImportShare, LatestImport, ListedImport, MigratedShare, NextImport, TableHead,
+};
+use model::editions::EditionId;
+use model::identities::KeyState;
+use model::lens::LensVersion;
+use model::record::{Subject, TableEdition};
+use model::{AgentId, RecordId, Stamp};
+use std::ops::Bound;
+
+/// A page ends with the import that brings it to this many shares.
+const SHARES_A_PAGE: usize = 5_000;
+
+/// Lists one page of imports, the latest first.
+pub(crate) async fn list_imports(
+    gatherer: &ClaimGatherer,
+    plan: ImportsPlan,
+) -> Result<ImportList, ReadError> {
+    gatherer.replica.must_answer()?;
+    let standing = gatherer.node.standing(Stamp::MAX);
+    let read = gatherer.read_store(move |reader, caches| {
+        let view = EditionView {
+            reader,
+            cache: &caches.editions,
+            standing: &standing,
+            as_of: Stamp::MAX,
+        };
+        let page = |register: &ImportRegister| {
+            let within = &plan.within;
+            VisibleImports {
+                register,
+                view,
+                within,
+            }
+            .page(&plan)
+        };
+        Ok(caches.imports.read(reader, page)?)
+    });
+    read.await
+}
+
+/// Finds a name for a new import, and the latest import and the tables of its source.
+pub(crate) async fn next_import(
+    gatherer: &ClaimGatherer,
+    plan: NextImportPlan,
+) -> Result<NextImport, ReadError> {
+    gatherer.replica.must_answer()?;
+    let standing = gatherer.node.standing(Stamp::MAX);
+    let takes_editions = standing.lenses.version >= LensVersion::V7
+        && gatherer.node.control_state().active_version() >= Some(LIFELONG_SINCE);
+    let read = gatherer.read_store(move |reader, caches| {
+        let view = EditionView {
+            reader,
+            cache: &caches.editions,
+            standing: &standing,
+            as_of: Stamp::MAX,
+        };
+        let within = &plan.within;
+        let mut next = caches.imports.read(reader, |register| {
+            let imports = VisibleImports {
+                register,
+                view,
+                within,
+            };
+            let latest = plan.agent.map(|agent| imports.latest_of(agent));
+            Ok(NextImport {
+                takes_editions,
+                name: register.next_name(&plan.stem),
+                latest: latest.transpose()?.flatten(),
+                ..NextImport::default()
+            })
+        })?;
+        if let Some(agent) = plan.agent {
+            let heads =
+                EditionLookup::default().heads(view, standing.identities.identity(agent))?;
+            let mut heads = heads
+                .iter()
+                .filter(|it| within.contains_table(&it.prefixes));
+            let listed = heads.by_ref().take(NextImport::TABLES_MAX);
+            next.tables = listed.map(table_head).collect();
+            next.has_more_tables = heads.next().is_some();
+        }
+        Ok(next)
+    });
+    read.await
+}
+
+fn table_head(edition: &TableEdition) -> TableHead {
+    let predicates = (edition.lists.predicates.iter()).take(TableHead::PREDICATES_MAX);
+    TableHead {
+        table: edition.table.as_str().to_owned(),
+        edition: edition.id().to_string(),
+        import: edition.import.to_string(),
+        prefixes: edition.prefixes.iter().map(Subject::to_string).collect(),
+        predicates: predicates.map(ToString::to_string).collect(),
+        contents: edition.contents.to_string(),
+    }
+}
+
+/// The register, as one request may see it.
+struct VisibleImports<'a> {
+    register: &'a ImportRegister,
+    view: EditionView<'a>,
+    within: &'a SubjectScope,
+}
+
+impl VisibleImports<'_> {
+    fn page(&self, plan: &ImportsPlan) -> Result<ImportList, ContextError> {
+        let mut page = ImportList::default();
+        let only = plan
+            .id
+            .map(|id| self.register.shares.get(&id).map(KnownShare::place));
+        let range = match (&only, &plan.after) {
+            (Some(None), _) | (Some(_), Some(_)) => return Ok(page),
+            (Some(Some(place)), None) => (Bound::Included(place), Bound::Included(place)),
+            (None, after) => {
+                let end = after.as_ref().map_or(Bound::Unbounded, Bound::Excluded);
+                (Bound::Unbounded, end)
+            }
+        };
+        let mut last: Option<&ImportPlace> = None;
+        let mut shown = 0;
+        for (place, ids) in self.register.imports.range::<ImportPlace, _>(range).rev() {
+            if plan.name.as_ref().is_some_and(|name| *name != place.name) {
+                continue;
+            }
+            let shares = (ids.iter()).filter_map(|id| Some((*id, self.register.shares.get(id)?)));
+            let shares = Vec::from_iter(shares.filter(|(id, it)| self.selects(plan, *id, it)));
+            let Some((_, first)) = shares.first() else {
+                continue;
+            };
+            if page.imports.len() >= plan.limit || shown >= SHARES_A_PAGE {
+                page.cursor = last.map(ImportPlace::to_string);
+                break;
+            }
+            let sources = shares.iter().map(|(id, share)| self.shown(*id, share));
+            let sources = sources.collect::<Result<Vec<_>, _>>()?;
+            shown += sources.len();
+            last = Some(place);
+            page.imports.push(ListedImport {
+                name: place.name.clone(),
+                timestamp: place.timestamp.ms(),
+                file: first.import.file.as_str().to_owned(),
+                signed: (sources.iter()).fold(0, |sum: u64, it| sum.saturating_add(it.signed)),
+                is_finished: sources.iter().all(|it| it.is_finished),
+                is_undone: sources.iter().all(|it| it.undone_by.is_some()),
+                sources,
+            });
+        }
+        Ok(page)
+    }
+
+    fn latest_of(&self, agent: AgentId) -> Result<Option<LatestImport>, ContextError> {
+        let keys = self.view.standing.identities.keys(agent);
+        let latest = keys.filter_map(|key| self.register.latest.get(&key)).max();
+        let latest = latest.and_then(|(_, id)| Some((*id, self.register.shares.get(id)?)));
+        let Some((id, share)) = latest else {
+            return Ok(None);
+        };
+        let shown = self.shown(id, share)?;
+        let mut latest = LatestImport {
+            sequence: share.import.sequence,
+            timestamp: share.import.timestamp.ms(),
+            is_finished: shown.is_finished,
+            is_undone: shown.undone_by.is_some(),
+            ..LatestImport::default()
+        };
+        if self.is_visible(id, share, true) {
+            latest.id = shown.id;
+            latest.name = share.import.name.as_str().to_owned();
+            latest.input = share.import.input.map(|it| it.to_string());
+        }
+        Ok(Some(latest))
+    }
+
+    fn selects(&self, plan: &ImportsPlan, id: RecordId, share: &KnownShare) -> bool {
+        let identities = &self.view.standing.identities;
+        let is_source = |agent| identities.identity(agent) == identities.identity(share.agent);
+        plan.agent.is_none_or(is_source)
+            && (!plan.only_migrated || self.is_migrated(id, share))
+            && self.is_visible(id, share, plan.agent.is_some() || plan.id == Some(id))
+    }
+
+    fn is_migrated(&self, id: RecordId, share: &KnownShare) -> bool {
+        let first = self.register.endings(id, share.agent).first();
+        first.is_some_and(|it| matches!(it.kind, EndingKind::List { .. }))
+    }
+
+    /// An unfinished import has no prefixes, so it is judged by the other tables of its key. If
+    /// there are none, only a request that names the source sees it.
+    fn is_visible(&self, id: RecordId, share: &KnownShare, is_named: bool) -> bool {
+        if let Some(ending) = self.register.endings(id, share.agent).first() {
+            return self.within.contains_table(&ending.prefixes);
+        }
+        match self.register.tables.get(&share.agent) {
+            Some(tables) => tables.iter().all(|it| self.within.contains_table(it)),
+            None => is_named || *self.within == SubjectScope::Every,
+        }
+    }
+
+    fn shown(&self, id: RecordId, share: &KnownShare) -> Result<ImportShare, ContextError> {
+        let endings = self.register.endings(id, share.agent);
+        let prefixes = endings.first().into_iter().flat_map(|it| &it.prefixes);
+        let prefixes = Vec::from_iter(prefixes.map(Subject::as_str));
+        // A curator of all the table's prefixes may undo it.
+        let standing = self.view.standing.on(&prefixes);
+        let view = EditionView {
+            standing: &standing,
+            ..self.view
+        };
+        let identities = &standing.identities;
+        let source = identities.identity(share.agent);
+        let undone_by = EditionLookup::default().undone_by(view, source, id)?;
+        let keys =
+            (identities.keys(source)).filter(|it| identities.state(*it) != KeyState::Revoked);
+        let mut shown = ImportShare {
+            id: id.to_string(),
+            agent: share.agent.to_string(),
+            keys: keys.map(|key| key.to_string()).collect(),
+            prefixes: prefixes.iter().map(|it| (*it).to_owned()).collect(),
+            is_finished: endings
+                .first()
+                .is_some_and(|it| it.parts == endings.len() as u64),
+            undone_by: undone_by.map(|it| it.to_string()),
+            ..ImportShare::default()
+        };
+        for ending in endings {
+            match &ending.kind {
+                EndingKind::Edition {
+                    table,
+                    follows,
+                    signed,
+                } => {
+                    shown.table = Some(table.clone());
+                    shown.follows = follows.map(|it| it.to_string());
+                    shown.signed = *signed;
+                }
+                EndingKind::List {
+                    records,
+                    has_editions,
+                } => {
+                    let migrated = shown.migrated.get_or_insert_with(MigratedShare::default);
+                    migrated.lists.push(ending.id.to_string());
+                    migrated.has_editions |= has_editions;
+                    shown.signed += records;
+                }
+            }
+        }
+        if shown.migrated.is_none() {
+            shown.edition = Some(EditionId::of(id, share.import.sequence).to_string());
+        }
+        Ok(shown)
+    }
+}
