@@ -7,6 +7,7 @@ use api_types::answer::{
     ShownPeriod, ShownStatement, Tier, Votes, Word,
 };
 use model::comparison::{UNIT_META_KEY, unit_in_force};
+use model::editions::{EDITION_META_KEY, EditionMark};
 use model::lens::{
     self, ClaimAppraisal, LensVersion, Rule, ValueSummary, VotePoll, WinnerSupport, clamped,
 };
@@ -398,7 +399,15 @@ impl<'a> NumberedClaims<'a> {
     fn claim(&self, number: usize) -> Option<Claim> {
         let (view, appraisal) = self.get(number)?;
         let assertion = &view.assertion;
+        let mut meta = BTreeMap::from_iter(assertion.meta.as_slice().iter().cloned());
+        let mark = meta
+            .get(EDITION_META_KEY)
+            .and_then(|it| EditionMark::parse(it));
+        if mark.is_some() {
+            meta.remove(EDITION_META_KEY);
+        }
         Some(Claim {
+            edition: mark.map(|it| it.edition.to_string()),
             id: view.id.to_string(),
             object: object(&assertion.object),
             unit: self.unit(view).map(str::to_owned),
@@ -440,7 +449,7 @@ impl<'a> NumberedClaims<'a> {
             cites: appraisal.cites && self.tells_statements,
             epoch: assertion.epoch.map(|id| id.to_string()),
             visual_hash: assertion.visual_hash.map(|hash| hash.to_string()),
-            meta: assertion.meta.as_slice().iter().cloned().collect(),
+            meta,
         })
     }
 }

@@ -552,6 +552,10 @@ pub(super) fn exclusion(
                 ..excuse("superseded_epoch", explanation)
             }
         }
+        ExclusionReason::Dropped => excuse(
+            "dropped",
+            "A later edition of its source's table no longer has it.".into(),
+        ),
         ExclusionReason::Lapsed => excuse(
             "lapsed",
             "It was judged in a review, and the sources have changed since.".into(),

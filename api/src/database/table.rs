@@ -36,7 +36,7 @@ pub struct TablePlan {
 }
 
 /// The output that owners compute from the claims that they scan.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TableProduct {
     /// Rows of resolved values.
     Rows,
@@ -46,6 +46,8 @@ pub enum TableProduct {
         author: Option<AgentId>,
         /// Whether each claim that counts is a cell, with its value in place of a digest.
         has_values: bool,
+        /// The table for whose next edition the cells are described, if any.
+        table: Option<String>,
     },
     /// How many answers differ from those of an earlier time.
     ChangeCounts {

@@ -122,7 +122,7 @@ parameters_of! {
     /// The parameters of `GET /v1/decisions`.
     DecisionsQuery: "prefix" "columns" "limit" "cursor";
     /// The parameters of `GET /v1/statements`.
-    StatementsQuery: "prefix" "agent" "values" "as_of" "cursor";
+    StatementsQuery: "prefix" "subject" "agent" "values" "table" "as_of" "cursor";
     /// The parameters of `GET /v1/changes/count`.
     ChangeCountQuery: "from" "as_of" "only" "prefix" "subject" "aliases" "lens" "cursor";
     /// The parameters of `GET /v1/constraints`.
@@ -307,6 +307,11 @@ const PARAMETERS: &[Described] = &[
         takes: Takes::Words(TRUTH),
         what: "With `true`, there is a cell for each claim that counts at some time, with its \
                value in place of a digest. A claim with several authors is listed under the first.",
+    },
+    Described {
+        name: "table",
+        takes: Takes::Text { bytes_max: 1024 },
+        what: "The name of a table. Cells are then described for the import of its next edition.",
     },
     Described {
         name: "raw",

@@ -113,6 +113,7 @@ pub(crate) fn statements(query: Option<String>) -> Result<TableRequest, RequestF
     plan.product = TableProduct::Statements {
         author: filter(&request.parameters)?.agent,
         has_values: request.parameters.is_wanted("values")?,
+        table: request.parameters.text("table").map(str::to_owned),
     };
     plan.terms.lens = Some(Rule::None.into());
     plan.terms.selection.follow_aliases = false;

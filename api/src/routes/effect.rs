@@ -356,6 +356,7 @@ fn why_excluded(reason: ExclusionReason) -> &'static str {
         ExclusionReason::SourceWithdrawn { .. } => "the claim's source was withdrawn",
         ExclusionReason::Superseded(_) => "another claim supersedes it",
         ExclusionReason::SupersededEpoch { .. } => "the claim's epoch was superseded",
+        ExclusionReason::Dropped => "a later edition of your table does not have the claim",
         ExclusionReason::Lapsed => "the sources have changed since the question was drawn",
         ExclusionReason::Inactive(_) => "the claim is deprecated or rejected",
         ExclusionReason::Blocked => "an operator has blocked you",

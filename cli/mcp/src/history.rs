@@ -89,6 +89,7 @@ pub(super) fn fate(excluded: &Excluded) -> String {
     let what = match &*excluded.reason {
         "outdated" | "superseded" => "replaced",
         "retracted" => "retracted",
+        "dropped" => "dropped by a later edition",
         "quarantined" => "quarantined by a curator",
         "source_withdrawn" => "its source was withdrawn",
         "superseded_epoch" => "its epoch was superseded",

@@ -60,7 +60,10 @@ impl<'a> AgentView<'a> {
             if !excluded.reason.depends_on_period() {
                 view.upheld.remove(&excluded.claim);
             }
-            if matches!(excluded.reason, ExclusionReason::Retracted(_)) {
+            if matches!(
+                excluded.reason,
+                ExclusionReason::Retracted(_) | ExclusionReason::Dropped
+            ) {
                 view.own.remove(&excluded.claim);
             }
         }

@@ -59,6 +59,7 @@ impl<'a> QuestionSources<'a> {
             standing: context.standing.clone(),
             retractions: context.retractions.clone(),
             sources: context.sources.clone(),
+            editions: context.editions.clone(),
             ..LensContext::default()
         };
         Self { by_name, context }

@@ -1,5 +1,7 @@
-//! 16-byte digests of the content of claims, excluding their question, author, date and source.
+//! 16-byte digests of the content of claims, excluding their question, author, date, source and
+//! edition.
 
+use super::EDITION_META_KEY;
 use crate::lens::ClaimValue;
 use crate::record::{ArchivedAssertion, Confidence, Lifecycle, SourceClass, Validity};
 use crate::{Assertion, hex};
@@ -10,6 +12,10 @@ use std::fmt;
 /// The content digest of one claim, or the sum of the digests of several.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ContentDigest(pub [u8; 16]);
+
+/// A short hash of a claim's value alone, by which an import counts the values that it replaces.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ValueKey(pub [u8; 6]);
 
 /// A claim archived as nodes store it, so that clients and nodes compute the same digest.
 #[derive(Debug)]
@@ -38,7 +44,7 @@ impl ContentDigest {
         }
         let vector = claim.vector.elements().flat_map(f32::to_le_bytes);
         field(&Vec::from_iter(vector));
-        for (key, text) in claim.meta.pairs() {
+        for (key, text) in claim.meta.pairs().filter(|it| it.0 != EDITION_META_KEY) {
             field(key.as_bytes());
             field(text.as_bytes());
         }
@@ -63,6 +69,25 @@ impl ContentDigest {
 }
 
 impl fmt::Display for ContentDigest {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        hex::write(&self.0, f)
+    }
+}
+
+impl ValueKey {
+    /// Hashes the value as a user would type it.
+    pub fn of(value: ClaimValue<'_>) -> Self {
+        let hash = blake3::hash(value.typed().as_bytes());
+        Self(hash.as_bytes().first_chunk().copied().unwrap_or_default())
+    }
+
+    /// Parses 12 lower-case hex digits.
+    pub fn from_hex(text: &str) -> Option<Self> {
+        hex::parse(text).map(Self)
+    }
+}
+
+impl fmt::Display for ValueKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         hex::write(&self.0, f)
     }

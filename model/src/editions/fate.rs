@@ -39,6 +39,8 @@ pub struct StoredCell {
     pub source: Option<RecordId>,
     /// True if a curator has retracted, quarantined or superseded one of the claims.
     pub is_overruled: bool,
+    /// True if the effective date and source are those that the claims were signed with.
+    pub is_as_signed: bool,
 }
 
 impl StoredCell {
@@ -48,7 +50,9 @@ impl StoredCell {
             return ClaimFate::Changed;
         }
         let date = origin.date.map(Timestamp::ms);
-        let has_date = date.is_none_or(|ms| (ms..ms + SAME_DATE_MS).contains(&self.date_ms));
+        let has_date = date.is_none_or(|ms| {
+            (ms..ms + SAME_DATE_MS).contains(&self.date_ms) && self.timestamp_ms < ms + SAME_DATE_MS
+        });
         // An edition cannot remove a source reference. A claim that a curator retracted is sent
         // again, since it counts again with a new date.
         let can_follow = (origin.source.is_some() || self.source.is_none()) && !self.is_overruled;
@@ -58,6 +62,14 @@ impl StoredCell {
             ClaimFate::Confirmable
         } else {
             ClaimFate::Changed
+        }
+    }
+
+    /// Like [`Self::fate_of`], for an edition that keeps claims only as they were signed.
+    pub fn fate_as_signed(&self, digest: ContentDigest, origin: ClaimOrigin) -> ClaimFate {
+        match self.fate_of(digest, origin) {
+            ClaimFate::Existing if self.is_as_signed => ClaimFate::Existing,
+            ClaimFate::Existing | ClaimFate::Confirmable | ClaimFate::Changed => ClaimFate::Changed,
         }
     }
 }

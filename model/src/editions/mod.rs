@@ -1,34 +1,48 @@
-//! Editions let a source republish a table at a new date, signing only the cells that changed.
+//! Editions let a source republish a table, signing only the cells that changed.
 //!
-//! An importer compares the [`ContentDigest`] of each cell of its file with the [`CellStatement`]
-//! that a node derives from the source's claims. It signs one [`Edition`] for all unchanged cells.
-//! Lenses then use the edition's date and source for the claims that it confirms.
+//! Each claim of an import carries the [`EditionMark`] of its edition, and a
+//! [`TableEdition`](crate::record::TableEdition) says which other cells the file has. `lineage`
+//! indexes those records, `holders` finds the edition that decides a cell, and `effects` prepares
+//! the claims for a lens. An importer compares the [`ContentDigest`] of each cell of its file with
+//! a [`TableCell`].
 //!
-//! Invariant: an edition changes nothing about which of its author's claims replace each other.
+//! Before format version 4, claims carry no mark, and an [`Edition`] confirms the claims that were
+//! their author's latest when it was accepted. This file implements that rule for stored records.
+//! Such an edition changes nothing about which of its author's claims replace each other.
 
 mod digest;
+mod effects;
 mod fate;
+mod holders;
 mod id;
+mod lineage;
+mod parts;
+#[cfg(test)]
+mod replay_tests;
 mod statements;
+mod table_cells;
 #[cfg(test)]
 mod tests;
 
-pub use digest::{ClaimArchive, ContentDigest};
+pub use digest::{ClaimArchive, ContentDigest, ValueKey};
+pub use effects::{EditedQuestion, EditionEffects};
 pub use fate::{ClaimFate, ClaimOrigin, SAME_DATE_MS, StoredCell};
+pub use holders::{SourceClaim, SourceEditions};
 pub use id::{ClaimRole, EDITION_META_KEY, EditionId, EditionMark};
+pub use lineage::{EditionLineage, KnownPart};
 pub use statements::{CellStatement, cell_statements};
+pub use table_cells::{ClaimExclusions, DatedDigest, TableCell};
 
 use crate::lens::{StoredClaim, clamped};
 use crate::record::{ArchivedAssertion, ClaimCell, Edition, Validity};
 use crate::timeline::PERIOD_META_KEY;
 use crate::{RecordId, Stamp, Timestamp};
+use std::borrow::Borrow;
 use std::cmp::Reverse;
-
-/// Maximum number of editions that count per author: the latest ones as of the query's time.
-pub const EDITIONS_MAX: usize = 1_000;
+use std::collections::BTreeSet;
 
 /// A stored edition, with its id and stamp.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct KnownEdition {
     /// The id of the edition's record.
     pub id: RecordId,
@@ -91,15 +105,19 @@ impl<'a> ConfirmableClaim<'a> {
 
     /// Yields the editions that confirm this claim, latest first. They were accepted while it was
     /// the author's latest in its cell. `editions` must be the author's, in order of acceptance.
-    pub fn confirming<'e>(
+    pub fn confirming<'e, Known: Borrow<KnownEdition>>(
         self,
-        editions: &'e [KnownEdition],
-    ) -> impl Iterator<Item = &'e KnownEdition> + use<'a, 'e> {
-        let in_time = |it: &KnownEdition| self.replaced_at.is_none_or(|at| it.received_at < at);
-        let (early_enough, _) = editions.split_at(editions.partition_point(in_time));
-        (early_enough.iter().rev())
-            .take_while(move |it| it.received_at > self.received_at)
-            .filter(move |it| it.edition.date >= self.timestamp && it.edition.has_cell(self.cell))
+        editions: &'e [Known],
+    ) -> impl Iterator<Item = &'e KnownEdition> + use<'a, 'e, Known> {
+        let is_timely = |it: &KnownEdition| self.replaced_at.is_none_or(|at| it.received_at < at);
+        let timely = editions.partition_point(|it| is_timely(it.borrow()));
+        let (early_enough, _) = editions.split_at(timely);
+        (early_enough
+            .iter()
+            .rev()
+            .map(Borrow::<KnownEdition>::borrow))
+        .take_while(move |it| it.received_at > self.received_at)
+        .filter(move |it| it.edition.date >= self.timestamp && it.edition.has_cell(self.cell))
     }
 }
 
@@ -125,4 +143,20 @@ pub fn cell_of(claim: &ArchivedAssertion) -> ClaimCell<'_> {
         predicate: claim.predicate.as_str(),
         period: name.unwrap_or_default(),
     }
+}
+
+/// Finds the cells that have a span of validity which overlaps one of another cell, directly or
+/// through a third. Each span has its start and its end, in milliseconds, and its cell.
+fn overlapping_spans<Cell: Copy + Ord>(mut spans: Vec<(i64, i64, Cell)>) -> BTreeSet<Cell> {
+    spans.sort_unstable();
+    let mut overlapping = BTreeSet::new();
+    let mut last = None::<(i64, Cell)>;
+    for (from, to, cell) in spans {
+        let open = last.filter(|(end, _)| *end > from);
+        if let Some((_, other)) = open.filter(|(_, other)| *other != cell) {
+            overlapping.extend([other, cell]);
+        }
+        last = open.filter(|(end, _)| *end > to).or(Some((to, cell)));
+    }
+    overlapping
 }

@@ -3,8 +3,8 @@
 //! Invariant: a cell has a digest only if signing its latest statement again, with a later date,
 //! would replace no claim and revive none of the author's own.
 
-use super::{ContentDigest, cell_of};
-use crate::lens::{self, Cardinality, ExclusionReason, LensContext, LensTerms, Rule, StoredClaim};
+use super::{ClaimExclusions, ContentDigest, cell_of, overlapping_spans};
+use crate::lens::{Cardinality, ExclusionReason, LensContext, StoredClaim};
 use crate::record::{ArchivedAssertion, ClaimCell, Lifecycle};
 use crate::{AgentId, RecordId, Stamp, Timestamp, ValidTime};
 use std::cmp::Reverse;
@@ -75,21 +75,11 @@ pub fn cell_statements<'a>(
     context: &LensContext,
     as_of: Stamp,
 ) -> Vec<CellStatement<'a>> {
-    let mut exclusions = vec![None; claims.len()];
-    let sift = || lens::resolve(Rule::None.into(), claims, &LensTerms::at(as_of), context);
-    let sifted = (!lens::are_unjudged(claims, context)).then(sift);
-    for excluded in sifted.into_iter().flat_map(|it| it.excluded) {
-        if let Some(exclusion) = exclusions.get_mut(excluded.claim) {
-            *exclusion = Some(excluded.reason).filter(|it| !it.depends_on_period());
-        }
-    }
-    let retractions = context.retractions.iter();
-    let taken_back =
-        retractions.flat_map(|it| it.signers.iter().map(|signer| (it.target, *signer)));
-    let taken_back = BTreeSet::from_iter(taken_back);
+    let exclusions = ClaimExclusions::of(claims, context, as_of);
     let mut co_authors = BTreeSet::new();
     let mut alone = Vec::with_capacity(claims.len());
-    for ((claim, archive), exclusion) in claims.iter().zip(archives).zip(exclusions) {
+    let is_present = |claim: &StoredClaim<'_>| !context.editions.excluded.contains_key(&claim.id);
+    for (claim, archive) in claims.iter().zip(archives).filter(|(it, _)| is_present(it)) {
         let [author] = claim.authors else {
             co_authors.extend(claim.authors.iter().map(AgentId::from));
             continue;
@@ -99,8 +89,8 @@ pub fn cell_statements<'a>(
             cell: cell_of(archive),
             claim,
             archive,
-            exclusion,
-            was_taken_back: taken_back.contains(&(claim.id, author.into())),
+            exclusion: exclusions.reason(claim.id),
+            was_taken_back: exclusions.was_taken_back(claim.id, author.into()),
         });
     }
     alone.sort_unstable_by_key(|it| (it.author, it.cell, Reverse(it.claim.timestamp)));
@@ -121,25 +111,15 @@ pub fn cell_statements<'a>(
 
 /// Finds one author's cells whose periods overlap, directly or through a third cell.
 fn overlapping_cells<'a>(own: &[CellClaim<'a, '_>]) -> BTreeSet<ClaimCell<'a>> {
-    let mut overlapping = BTreeSet::new();
     if own.first().map(|it| it.cell) == own.last().map(|it| it.cell) {
-        return overlapping;
+        return BTreeSet::new();
     }
-    let mut spans = Vec::from_iter(own.iter().filter(|it| !it.is_gone()).map(|it| {
+    let spans = Vec::from_iter(own.iter().filter(|it| !it.is_gone()).map(|it| {
         let validity = it.claim.validity;
         let from = validity.from().map_or(i64::MIN, ValidTime::ms);
         (from, validity.to().map_or(i64::MAX, ValidTime::ms), it.cell)
     }));
-    spans.sort_unstable();
-    let mut last = None::<(i64, ClaimCell<'a>)>;
-    for (from, to, cell) in spans {
-        let open = last.filter(|(end, _)| *end > from);
-        if let Some((_, other)) = open.filter(|(_, other)| *other != cell) {
-            overlapping.extend([other, cell]);
-        }
-        last = open.filter(|(end, _)| *end > to).or(Some((to, cell)));
-    }
-    overlapping
+    overlapping_spans(spans)
 }
 
 /// Builds the latest statement from one author's claims in a cell, which are sorted newest first.

@@ -11,7 +11,7 @@ use super::{
 use crate::basis::SourceChanges;
 use crate::comparison::{Quantity, ValueComparison};
 use crate::curators::CuratorSet;
-use crate::editions::Confirmation;
+use crate::editions::{Confirmation, EditionEffects};
 use crate::id::{AgentId, RecordId};
 use crate::identities::Identities;
 use crate::learning::ReliabilityModel;
@@ -59,6 +59,8 @@ pub struct LensContext {
     /// The claims that an edition confirms. Their [`super::StoredClaim::source`] is then the
     /// edition's, if it names one.
     pub confirmations: BTreeMap<RecordId, Confirmation>,
+    /// The claims that editions exclude. There are none before version 7.
+    pub editions: EditionEffects,
     /// The claims that name a source which none of their authors signed.
     pub citations: BTreeSet<RecordId>,
     /// The canonical name of each referenced subject that has aliases.

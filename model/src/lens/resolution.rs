@@ -86,7 +86,8 @@ pub enum ExclusionReason {
     Blocked,
     /// Only admitted agents count, and one of the claim's authors is not admitted.
     NotAdmitted,
-    /// An author of the claim or a curator retracted it. Holds the retraction's id.
+    /// An author of the claim or a curator retracted it, or undid its import. Holds the
+    /// retraction's id.
     Retracted(RecordId),
     /// A curator set the claim aside for review. Holds the quarantine's id.
     Quarantined(RecordId),
@@ -107,6 +108,8 @@ pub enum ExclusionReason {
         /// An epoch that supersedes the claim's.
         by: RecordId,
     },
+    /// A later edition of its source's table no longer has the claim.
+    Dropped,
     /// The claim is a review's judgement, and the sources that it judged have changed.
     Lapsed,
     /// The claim's lifecycle is `deprecated` or `rejected`.

@@ -36,6 +36,7 @@ pub fn unanimous_claim<'c, 'a>(
 pub(crate) fn are_unjudged(claims: &[StoredClaim<'_>], context: &LensContext) -> bool {
     context.retractions.is_empty()
         && context.superseded_epochs.is_empty()
+        && context.editions.excluded.is_empty()
         && context.standing.admission.is_open()
         && context.sources.values().all(|it| it.withdrawn_by.is_none())
         && claims.iter().all(|claim| claim.parent.is_none())

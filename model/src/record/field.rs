@@ -1,5 +1,6 @@
 //! The validated field types of record bodies.
 
+use crate::editions::{EDITION_META_KEY, EditionMark};
 use crate::id::AgentId;
 use crate::refusal::{InputRefusal, RefusalCode};
 use rkyv::{Archive, Deserialize, Serialize};
@@ -379,7 +380,7 @@ fn exact_f32(number: f64) -> Option<f32> {
 pub struct Meta(Vec<(String, String)>);
 
 impl Meta {
-    /// Maximum number of key-value pairs in a claim's metadata.
+    /// Maximum number of key-value pairs in a claim's metadata, besides the mark of its edition.
     pub const COUNT_MAX: usize = 32;
     /// Maximum combined size of a key and its value, in bytes.
     pub const ENTRY_BYTES_MAX: usize = 1024;
@@ -403,7 +404,8 @@ impl Meta {
         }
         let too_long =
             |(key, value): &(String, String)| key.len() + value.len() > Self::ENTRY_BYTES_MAX;
-        if pairs.len() > Self::COUNT_MAX || pairs.iter().any(too_long) {
+        let counted = pairs.iter().filter(|(key, _)| key != EDITION_META_KEY);
+        if counted.count() > Self::COUNT_MAX || pairs.iter().any(too_long) {
             return refuse(RefusalCode::TooLarge);
         }
         pairs.sort();
@@ -411,6 +413,18 @@ impl Meta {
             return refuse(RefusalCode::DuplicateKey);
         }
         Ok(Self(pairs))
+    }
+
+    /// Sets the mark of the edition to which a claim belongs, or removes it.
+    pub fn set_mark(&mut self, mark: Option<EditionMark>) {
+        self.0.retain(|(key, _)| key != EDITION_META_KEY);
+        if let Some(mark) = mark {
+            let place = self
+                .0
+                .partition_point(|(key, _)| key.as_str() < EDITION_META_KEY);
+            self.0
+                .insert(place, (EDITION_META_KEY.to_owned(), mark.to_string()));
+        }
     }
 
     /// The pairs, sorted by key; empty if the claim has no metadata.

@@ -74,6 +74,7 @@ fn excluded(excluded: &ExcludedClaim) -> Json {
         }
         ExclusionReason::Blocked => json!({ "claim": claim, "blocked": true }),
         ExclusionReason::NotAdmitted => json!({ "claim": claim, "not_admitted": true }),
+        ExclusionReason::Dropped => json!({ "claim": claim, "dropped": true }),
         ExclusionReason::Lapsed => json!({ "claim": claim, "lapsed": true }),
         ExclusionReason::NotValid => json!({ "claim": claim, "not_valid": true }),
         ExclusionReason::Outdated(by) => json!({ "claim": claim, "outdated_by": by.to_string() }),

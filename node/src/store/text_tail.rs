@@ -228,7 +228,9 @@ fn claim_text(record: &StoredRecord) -> Option<ClaimText<'_>> {
         subject: claim.subject.as_str(),
         predicate: claim.predicate.as_str(),
         value,
-        notes: claim.meta.pairs().collect(),
+        notes: (claim.meta.pairs())
+            .filter(|(key, _)| *key != model::editions::EDITION_META_KEY)
+            .collect(),
         agents: record.agents(),
         source: claim.source_hash.as_ref().map(RecordId::from),
         vector: claim.vector.elements().collect(),

@@ -176,6 +176,11 @@ pub struct Claim {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub confirmed: Option<ShownConfirmation>,
+    /// The edition of its source's table that signed the claim, if an import did. The signed record
+    /// has it in `meta`, under the key `stemedb.edition`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub edition: Option<String>,
     /// The timestamp that lenses use: never later than five minutes after `received_at`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -275,6 +280,7 @@ impl Claim {
             authors,
             timestamp,
             confirmed: None,
+            edition: None,
             timestamp_counted: None,
             received_at: None,
             valid_from: None,

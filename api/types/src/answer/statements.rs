@@ -2,7 +2,7 @@
 
 use super::{CellValue, TableMeta};
 use model::RecordId;
-use model::editions::{ContentDigest, StoredCell};
+use model::editions::{ContentDigest, DatedDigest, StoredCell};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -40,6 +40,10 @@ pub struct ListedStatement {
     pub source_hash: Option<String>,
     /// Whether the claims, as signed, cite a source other than `source_hash`.
     pub names_other_source: bool,
+    /// With `table`: the author's latest edition of that table, which the next one follows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub follows: Option<String>,
     /// Summaries of the author's claims, one per predicate and period.
     pub cells: Vec<ListedCell>,
 }
@@ -55,6 +59,7 @@ impl ListedStatement {
                 date_ms: self.date,
                 source,
                 is_overruled: cell.overruled > 0,
+                is_as_signed: self.date == self.timestamp && !self.names_other_source,
             };
             (cell, stored)
         })
@@ -74,8 +79,26 @@ pub struct ListedCell {
     /// How many of the author's latest claims a curator has retracted, quarantined or superseded.
     pub overruled: u64,
     /// A digest of the author's latest claims; null unless they are the author's only claims
-    /// for their period, and share one date and source.
+    /// for their period, and share one date and source. With `table`: null unless the next edition
+    /// can keep them.
     pub digest: Option<String>,
+    /// With `table`: true if the next edition keeps the cell only by listing it, and need not say
+    /// that it lacks the cell.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub outside_table: bool,
+    /// With `table`: the latest timestamp of the author's claims that name no edition.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub loose_until: Option<u64>,
+    /// With `table`: a short hash of each value that the author states.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub value_keys: Vec<String>,
+    /// With `table`: the claims behind `digest`, if they have several dates.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub series: Vec<ListedClaim>,
+    /// With `table`: the author's claims that a curator has retracted, quarantined or superseded.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub overruled_claims: Vec<ListedClaim>,
     /// With `values=true`: the claim's text, number or Boolean.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Value)]
@@ -95,4 +118,32 @@ pub struct ListedCell {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub valid_to: Option<i64>,
+}
+
+/// The content and the date of one claim.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ListedClaim {
+    /// A digest of the claim's content.
+    pub digest: String,
+    /// The claim's date, in milliseconds since the Unix epoch.
+    pub date: u64,
+}
+
+impl ListedClaim {
+    /// Parses the claim's digest; `None` if it is malformed.
+    pub fn parsed(&self) -> Option<DatedDigest> {
+        Some(DatedDigest {
+            digest: ContentDigest::from_hex(&self.digest)?,
+            date_ms: self.date,
+        })
+    }
+}
+
+impl From<&DatedDigest> for ListedClaim {
+    fn from(claim: &DatedDigest) -> Self {
+        Self {
+            digest: claim.digest.to_string(),
+            date: claim.date_ms,
+        }
+    }
 }

@@ -536,6 +536,7 @@ proptest! {
             ExclusionReason::NotValid => 6,
             ExclusionReason::Outdated(_) => 7,
             ExclusionReason::Blocked | ExclusionReason::NotAdmitted => 8,
+            ExclusionReason::Dropped => unreachable!("a scene has no editions"),
             ExclusionReason::Lapsed => unreachable!("a scene has no judgements"),
         };
         let reasons = |owned: &OwnedClaim| reasons(owned, &scene, &terms, lens.epoch_aware);

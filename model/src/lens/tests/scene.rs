@@ -335,6 +335,7 @@ pub(super) fn show(resolution: &Resolution, owned: &[OwnedClaim]) -> String {
             ExclusionReason::Inactive(lifecycle) => lifecycle.as_str().to_owned(),
             ExclusionReason::Blocked => "blocked".to_owned(),
             ExclusionReason::NotAdmitted => "not admitted".to_owned(),
+            ExclusionReason::Dropped => "dropped".to_owned(),
             ExclusionReason::Lapsed => "lapsed".to_owned(),
             ExclusionReason::NotValid => "not valid".to_owned(),
             ExclusionReason::Outdated(by) => format!("outdated by {}", name(by)),

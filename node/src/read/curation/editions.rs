@@ -1,25 +1,21 @@
-//! Finds authors' editions in this node's copy of the global partition.
+//! Applies the sources' editions, from this node's copy of the global partition, to their claims.
 
 use crate::read::curation::curated::withdrawals;
-use crate::read::curation::signer_cache::{ParsedList, SignerCache};
+pub(crate) use crate::read::curation::edition_cache::{
+    ALL_EDITIONS, ALL_IMPORTS, ALL_TABLE_EDITIONS, AuthorEditions, EditionCache,
+};
 use crate::read::error::ContextError;
-use model::editions::{EDITIONS_MAX, KnownEdition};
-use model::lens::{AuthorStanding, LensVersion};
-use model::record::{Edition, OpaqueKind as _};
+use model::editions::{
+    ConfirmableClaim, EditedQuestion, EditionMark, KnownEdition, SourceClaim, SourceEditions,
+};
+use model::lens::{AuthorStanding, LensVersion, StoredClaim};
+use model::record::{ArchivedAssertion, EditionLists, TableEdition};
 use model::{AgentId, RecordId, Stamp};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::StoreReader;
 use storage::stored::StoredRecord;
-
-pub(crate) const ALL_EDITIONS: ReferenceAnchor = ReferenceAnchor::list(Edition::LIST.unwrap());
-
-pub(crate) type EditionCache = SignerCache<AuthorEditions>;
-
-/// One author's most recent editions, in order of acceptance.
-#[derive(Debug)]
-pub(crate) struct AuthorEditions(Vec<KnownEdition>);
 
 /// The store, cache and point in time used to look up editions.
 #[derive(Clone, Copy, Debug)]
@@ -33,23 +29,69 @@ pub(crate) struct EditionView<'a> {
 /// Memoises edition look-ups for one page of answers, all as of the same time.
 #[derive(Debug, Default)]
 pub(crate) struct EditionLookup {
-    are_there_any: Option<bool>,
+    /// Whether the store has any record in each list.
+    lists: BTreeMap<ReferenceAnchor, bool>,
     authors: BTreeMap<AgentId, Arc<AuthorEditions>>,
-    judged: BTreeMap<RecordId, bool>,
+    /// The retraction in force of each import, edition and source, by that record and its author.
+    withdrawn: BTreeMap<(RecordId, AgentId), Option<RecordId>>,
+    /// The latest `since` of the effects of editions so far.
+    since: Stamp,
 }
 
 impl EditionLookup {
-    /// Whether any author has an edition. A new edition invalidates the reader's watches.
-    pub(crate) fn are_there_any(&mut self, view: EditionView<'_>) -> Result<bool, ContextError> {
-        if let Some(known) = self.are_there_any {
-            return Ok(known);
+    /// Applies the editions of their sources to the claims of `question`, whose records are among
+    /// `records` in the same order.
+    pub(crate) fn apply<'r>(
+        &mut self,
+        view: EditionView<'_>,
+        question: &mut EditedQuestion<'_, '_>,
+        records: impl Iterator<Item = &'r StoredRecord> + Clone,
+    ) -> Result<(), ContextError> {
+        let version = view.standing.lenses.version;
+        let archives = || records.clone().filter_map(|it| Some(&it.assertion()?.body));
+        if version >= LensVersion::V7
+            && (self.has_tables(view)? || archives().any(|it| EditionMark::of(it).is_some()))
+        {
+            let claims = question.claims.to_vec();
+            for (author, mut own) in by_source(view.standing, &claims, archives()) {
+                self.with(view, author, |editions| {
+                    if !editions.lineage.has_no_editions() || own.iter().any(SourceClaim::is_marked)
+                    {
+                        editions.apply(&mut own, question);
+                    }
+                })?;
+            }
+            self.since = self.since.max(question.effects.since);
         }
-        let found = view.standing.lenses.version >= LensVersion::V6
-            && (view.reader).is_referred_to(ALL_EDITIONS, ReferenceKind::Opaque)?;
-        Ok(*self.are_there_any.insert(found))
+        if version >= LensVersion::V6 && self.has_any(view, ALL_EDITIONS)? {
+            self.confirm(view, question, records)?;
+        }
+        Ok(())
     }
 
-    /// Returns the records by which `author` confirms earlier claims (editions), and memoises them.
+    /// Calls `read` with the editions of `author`, and returns its result.
+    pub(crate) fn with<Read>(
+        &mut self,
+        view: EditionView<'_>,
+        author: AgentId,
+        read: impl FnOnce(&mut SourceEditions<'_>) -> Read,
+    ) -> Result<Read, ContextError> {
+        let editions = self.of(view, author)?;
+        let mut failure = None;
+        let mut withdrawal = |import: RecordId, source: Option<RecordId>| {
+            [import].into_iter().chain(source).find_map(|id| {
+                let found = self.undone_by(view, author, id);
+                found.map_err(|error| failure = Some(error)).ok()?
+            })
+        };
+        let result = read(&mut SourceEditions {
+            lineage: &editions.lineage,
+            withdrawal: &mut withdrawal,
+        });
+        failure.map_or(Ok(result), Err)
+    }
+
+    /// Returns the editions of `author` that were accepted by then and are not barred.
     pub(crate) fn of(
         &mut self,
         view: EditionView<'_>,
@@ -58,53 +100,212 @@ impl EditionLookup {
         if let Some(known) = self.authors.get(&author) {
             return Ok(Arc::clone(known));
         }
-        let editions = view.cache.get(view.reader, author, view.as_of)?;
+        let keys = keys_of(view, author);
+        let admission = &view.standing.admission;
+        let may_be_barred = keys.len() > 1 || admission.bar::<AgentId>(&keys, Stamp::MAX).is_some();
+        let cached = view.cache.get(view.reader, author, keys)?;
+        let editions = match may_be_barred || cached.last_stamp > view.as_of {
+            true => cached.only(|signers, at| counts_for(view, author, signers, at)),
+            false => Arc::clone(&cached.all),
+        };
         self.authors.insert(author, Arc::clone(&editions));
         Ok(editions)
     }
 
-    /// Whether an edition is in force: its authors are not barred, and it is not retracted.
-    pub(crate) fn counts(
+    /// The retraction in force of an import, an edition or a source record by `author`, if any.
+    pub(crate) fn undone_by(
         &mut self,
         view: EditionView<'_>,
-        known: &KnownEdition,
-    ) -> Result<bool, ContextError> {
-        if let Some(counts) = self.judged.get(&known.id) {
-            return Ok(*counts);
+        author: AgentId,
+        record: RecordId,
+    ) -> Result<Option<RecordId>, ContextError> {
+        if let Some(known) = self.withdrawn.get(&(record, author)) {
+            return Ok(*known);
         }
-        let authors = known.edition.authors.as_slice();
-        let withdrawn = withdrawals(view.reader, (known.id, authors), view.standing, view.as_of)?;
-        if let Some(position) = withdrawn.damaged.first() {
+        let found = withdrawals(view.reader, (record, &[author]), view.standing, view.as_of)?;
+        if let Some(position) = found.damaged.first() {
             return Err(ContextError::Damaged(position.to_string()));
         }
-        let barred = view.standing.admission.bar(authors, known.received_at);
-        let counts = barred.is_none() && withdrawn.records.is_empty();
-        self.judged.insert(known.id, counts);
-        Ok(counts)
+        let by = found.records.iter().map(StoredRecord::id).min();
+        self.withdrawn.insert((record, author), by);
+        Ok(by)
+    }
+
+    /// The latest edition in force of each table of `author`, the latest first. Their lists have
+    /// only the predicates.
+    pub(crate) fn heads(
+        &mut self,
+        view: EditionView<'_>,
+        author: AgentId,
+    ) -> Result<Vec<TableEdition>, ContextError> {
+        self.with(view, author, |editions| {
+            let mut tables = BTreeSet::new();
+            let mut heads = Vec::new();
+            for edition in editions.lineage.editions().rev() {
+                if !tables.contains(edition.table.as_str())
+                    && (editions.withdrawal)(edition.import, edition.source_hash).is_none()
+                {
+                    tables.insert(edition.table.as_str());
+                    let lists = EditionLists {
+                        predicates: edition.lists.predicates.clone(),
+                        ..EditionLists::default()
+                    };
+                    heads.push(TableEdition {
+                        lists,
+                        ..edition.clone()
+                    });
+                }
+            }
+            heads
+        })
+    }
+
+    /// Whether an edition by `author` gives `source` to claims that do not cite it themselves.
+    pub(crate) fn names_source(
+        &mut self,
+        view: EditionView<'_>,
+        author: AgentId,
+        source: RecordId,
+    ) -> Result<bool, ContextError> {
+        if !self.has_any(view, ALL_EDITIONS)? && !self.has_any(view, ALL_TABLE_EDITIONS)? {
+            return Ok(false);
+        }
+        let editions = self.of(view, author)?;
+        let confirming = editions.confirming.iter().map(|it| it.edition.source_hash);
+        let mut named = confirming.chain(editions.lineage.editions().map(|it| it.source_hash));
+        Ok(named.any(|it| it == Some(source)))
+    }
+
+    /// The stamp from which the editions have had the effects that were applied so far, unless one
+    /// of the [`Self::consulted`] records was retracted or restored since.
+    pub(crate) fn since(&self) -> Stamp {
+        self.since
+    }
+
+    /// The records whose retractions were looked up so far, each with its author.
+    pub(crate) fn consulted(&self) -> impl Iterator<Item = (RecordId, AgentId)> {
+        self.withdrawn.keys().copied()
+    }
+
+    /// Whether the store has any import or edition of a table.
+    fn has_tables(&mut self, view: EditionView<'_>) -> Result<bool, ContextError> {
+        // Both lists are read, since a new record in either must invalidate the reader's watches.
+        let has_imports = self.has_any(view, ALL_IMPORTS)?;
+        Ok(self.has_any(view, ALL_TABLE_EDITIONS)? || has_imports)
+    }
+
+    fn has_any(
+        &mut self,
+        view: EditionView<'_>,
+        list: ReferenceAnchor,
+    ) -> Result<bool, ContextError> {
+        if let Some(known) = self.lists.get(&list) {
+            return Ok(*known);
+        }
+        let found = view.reader.is_referred_to(list, ReferenceKind::Opaque)?;
+        self.lists.insert(list, found);
+        Ok(found)
+    }
+
+    /// Applies the editions from before format version 4. Of two confirmations, the one with the
+    /// later date holds.
+    fn confirm<'r>(
+        &mut self,
+        view: EditionView<'_>,
+        question: &mut EditedQuestion<'_, '_>,
+        records: impl Iterator<Item = &'r StoredRecord> + Clone,
+    ) -> Result<(), ContextError> {
+        let mut retractions = BTreeMap::<_, Vec<_>>::new();
+        for record in records.clone() {
+            if let Some(signed) = record.retraction() {
+                let target = RecordId::from(&signed.body.target);
+                retractions.entry(target).or_default().push(record);
+            }
+        }
+        let archives = records.filter_map(|record| Some(&record.assertion()?.body));
+        let mut alone = Vec::from_iter(question.claims.iter().zip(archives));
+        let excluded = &question.effects.excluded;
+        alone.retain(|(claim, _)| claim.authors.len() == 1 && !excluded.contains_key(&claim.id));
+        alone.sort_unstable_by_key(|(claim, _)| claim.authors);
+        for own in alone.chunk_by(|(one, _), (next, _)| one.authors == next.authors) {
+            let Some(author) = own.first().and_then(|(claim, _)| claim.authors.first()) else {
+                continue;
+            };
+            let author = AgentId::from(author);
+            let editions = self.of(view, author)?;
+            if editions.confirming.is_empty() {
+                continue;
+            }
+            let is_own = |it: &&&StoredRecord| {
+                (view.standing.identities).share::<AgentId, AgentId>(&it.agents(), &[author])
+            };
+            let taken_back = |id: RecordId| {
+                let own = retractions.get(&id)?.iter().filter(is_own);
+                own.map(|it| it.stamp()).min()
+            };
+            for claim in ConfirmableClaim::all(own.iter().copied(), taken_back) {
+                for known in claim.confirming(&editions.confirming) {
+                    if self.is_in_force(view, author, known)? {
+                        let found = known.confirmation();
+                        let holding = question.confirmations.entry(claim.id).or_insert(found);
+                        if found.date > holding.date {
+                            *holding = found;
+                        }
+                        break;
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether neither an edition nor the source that it names has been retracted.
+    fn is_in_force(
+        &mut self,
+        view: EditionView<'_>,
+        author: AgentId,
+        known: &KnownEdition,
+    ) -> Result<bool, ContextError> {
+        for record in [known.id].into_iter().chain(known.edition.source_hash) {
+            if self.undone_by(view, author, record)?.is_some() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 }
 
-impl AuthorEditions {
-    /// Returns the editions accepted at or before `as_of`.
-    pub(crate) fn until(&self, as_of: Stamp) -> &[KnownEdition] {
-        let accepted = self.0.partition_point(|it| it.received_at <= as_of);
-        self.0.split_at(accepted).0
+/// Groups the claims that have one author by that author, and leaves out those that are barred.
+/// `archives` must parallel `claims`.
+pub(crate) fn by_source<'a>(
+    standing: &AuthorStanding,
+    claims: &[StoredClaim<'a>],
+    archives: impl Iterator<Item = &'a ArchivedAssertion>,
+) -> BTreeMap<AgentId, Vec<SourceClaim<'a>>> {
+    let mut by_source = BTreeMap::<AgentId, Vec<_>>::new();
+    for (at, (claim, archive)) in claims.iter().zip(archives).enumerate() {
+        if let [author] = claim.authors
+            && (standing.admission)
+                .bar(claim.signers(), claim.received_at)
+                .is_none()
+        {
+            let own = by_source.entry(author.into()).or_default();
+            own.push(SourceClaim::new(at, *claim, archive));
+        }
     }
+    by_source
 }
 
-impl ParsedList for AuthorEditions {
-    const LIST: ReferenceAnchor = ALL_EDITIONS;
-    const RECORDS_MAX: usize = EDITIONS_MAX;
+/// The keys that may have signed records for `author`.
+fn keys_of(_view: EditionView<'_>, author: AgentId) -> Vec<AgentId> {
+    vec![author]
+}
 
-    fn parse(records: &[StoredRecord]) -> Self {
-        let mut all = Vec::from_iter(records.iter().filter_map(|record| {
-            Some(KnownEdition {
-                id: record.id(),
-                received_at: record.stamp(),
-                edition: record.view()?,
-            })
-        }));
-        all.sort_by_key(|it| (it.received_at, it.id));
-        Self(all)
-    }
+/// Whether a record that `signers` signed, and that was accepted `at` that time, counts for
+/// `author`.
+fn counts_for(view: EditionView<'_>, _author: AgentId, signers: &[AgentId], at: Stamp) -> bool {
+    at <= view.as_of
+        && (view.standing.admission)
+            .bar::<AgentId>(signers, at)
+            .is_none()
 }

@@ -5,7 +5,7 @@
 use crate::read::curation::aliases::FollowedAliases;
 use crate::read::curation::aliases::set::PREDICATE_ALIASES;
 use crate::read::curation::curated::{said_by, whole};
-use crate::read::curation::editions::ALL_EDITIONS;
+use crate::read::curation::editions::{ALL_EDITIONS, EditionLookup};
 use crate::read::curation::learned::ALL_RUNS;
 use crate::read::curation::rules::ALL_RULES;
 use crate::read::error::to_client_error;
@@ -112,6 +112,17 @@ impl ContextPast<'_> {
             .filter(|(at, _)| *at == events.since)
             .map(|(_, id)| id);
         Ok(())
+    }
+
+    /// The last time at which an edition took effect on the questions to which `editions` has
+    /// applied it, or at which an import that mattered there was undone or restored.
+    pub(crate) fn edited_at(self, editions: &EditionLookup) -> Result<Stamp, ReadError> {
+        let mut since = editions.since();
+        for (record, author) in editions.consulted() {
+            let said = self.said((&record).into(), ReferenceKind::Retraction, &[author])?;
+            since = (self.with_retractions(said)?.into_iter()).fold(since, Stamp::max);
+        }
+        Ok(since)
     }
 
     /// Returns the predicates whose rules have ever listed a predicate of `names` in `together`.

@@ -3,6 +3,7 @@
 pub(crate) mod aliases;
 pub(crate) mod curated;
 pub(crate) mod decisions;
+mod edition_cache;
 pub(crate) mod editions;
 pub(crate) mod events;
 pub(crate) mod gold;

@@ -16,7 +16,9 @@ use crate::read::curation::rules::{QuestionRules, RuleLookup, RuleView};
 use crate::read::error::ContextError;
 use crate::read::scan::{ReadCaches, ScannedQuestion, take};
 use model::basis::{ArchivedClaim, SourceChanges};
-use model::editions::{ConfirmableClaim, Confirmation, KnownEdition};
+use model::editions::{
+    ClaimExclusions, EditedQuestion, EditionEffects, EditionId, SourceClaim, TableCell,
+};
 use model::lens::{
     AuthorStanding, ClaimRetraction, JointRule, KnownSource, LensContext, LensVersion, Millionths,
     SourceIdentity, StoredClaim, VoteCount, VotePoll,
@@ -54,6 +56,8 @@ pub(crate) struct ClaimContext<'a> {
     trust: BTreeMap<AgentId, Option<Millionths>>,
     learned: LearnedLookup,
     editions: EditionLookup,
+    /// Each source's latest edition of the table whose cells are being listed.
+    heads: BTreeMap<AgentId, Option<EditionId>>,
     /// True if gold standards need no look-up: the store has none, and the reader is not watched.
     lacks_gold: bool,
     aliases: Option<&'a FollowedAliases>,
@@ -81,6 +85,7 @@ impl<'a> ClaimContext<'a> {
             trust: BTreeMap::new(),
             learned: LearnedLookup::default(),
             editions: EditionLookup::default(),
+            heads: BTreeMap::new(),
             lacks_gold: !reader.is_watched()
                 && matches!(reader.has_none(ReferenceKind::GoldStandard), Ok(true)),
             aliases: None,
@@ -105,22 +110,39 @@ impl<'a> ClaimContext<'a> {
     }
 
     /// Builds the lens context for a question. `claims` must be all claims of `found` up to
-    /// `as_of`, in the same order. A claim that an edition confirms gets that edition's source.
+    /// `as_of`, in the same order. A claim that an edition keeps gets that edition's source, and
+    /// claims that an edition states together get one timestamp.
     pub(crate) fn of(
         &mut self,
         claims: &mut [StoredClaim<'_>],
         found: &ScannedQuestion,
     ) -> Result<LensContext, ContextError> {
         self.turn_to(&found.question);
-        let confirmations = self.confirmations(claims, found)?;
+        let predicate = self.preferred(&found.question.predicate);
+        let (cardinality, policy, unit) = self.defined(predicate)?;
+        let as_of = self.as_of;
+        let records = found.claims.iter().map(|held| &held.record);
+        let records = records.filter(|record| record.stamp() <= as_of);
+        let mut edited = EditedQuestion {
+            claims,
+            cardinality,
+            effects: EditionEffects::default(),
+            confirmations: BTreeMap::new(),
+        };
+        let standing = Arc::clone(&self.standing);
+        let view = self.edition_view(&standing);
+        self.editions.apply(view, &mut edited, records.clone())?;
+        let EditedQuestion {
+            claims,
+            effects: editions,
+            confirmations,
+            ..
+        } = edited;
         for claim in claims.iter_mut() {
             let confirmation = confirmations.get(&claim.id);
             claim.source = confirmation.and_then(|it| it.source).or(claim.source);
         }
         let claims = &*claims;
-        let as_of = self.as_of;
-        let records = found.claims.iter().map(|held| &held.record);
-        let records = records.filter(|record| record.stamp() <= as_of);
         let admission = &self.standing.admission;
         let counts =
             |record: &&StoredRecord| admission.bar(&record.agents(), record.stamp()).is_none();
@@ -149,10 +171,7 @@ impl<'a> ClaimContext<'a> {
         }
         let standing = AuthorStanding::clone(&self.standing);
         let polls = self.polls(found, &judgements);
-        let predicate = &found.question.predicate;
-        let predicate = self.preferred(predicate);
         let rules = self.rules(&found.question)?;
-        let (cardinality, policy, unit) = self.defined(predicate)?;
         let referents = self
             .aliases
             .map(|aliases| aliases.referents(&found.question.subject, claims));
@@ -175,6 +194,7 @@ impl<'a> ClaimContext<'a> {
             retractions,
             sources,
             confirmations,
+            editions,
             citations: self.citations(claims),
             referents: referents.unwrap_or_default(),
             superseded_epochs,
@@ -257,65 +277,37 @@ impl<'a> ClaimContext<'a> {
     pub(crate) fn has_confirmed_claims(&mut self, source: RecordId) -> Result<bool, ContextError> {
         let standing = Arc::clone(&self.standing);
         let view = self.edition_view(&standing);
-        if !self.editions.are_there_any(view)? {
-            return Ok(false);
-        }
         for author in self.global(source)?.iter().flat_map(StoredRecord::agents) {
-            let editions = self.editions.of(view, author)?;
-            let mut known = editions.until(self.as_of).iter();
-            if known.any(|it| it.edition.source_hash == Some(source)) {
+            if self.editions.names_source(view, author, source)? {
                 return Ok(true);
             }
         }
         Ok(false)
     }
 
-    fn confirmations(
+    /// Describes the cells of `own`, the claims of `author` on the question that was loaded last,
+    /// for the next edition of `table`. Also returns the edition that the next one follows.
+    pub(crate) fn table_cells<'c>(
         &mut self,
-        claims: &[StoredClaim<'_>],
-        found: &ScannedQuestion,
-    ) -> Result<BTreeMap<RecordId, Confirmation>, ContextError> {
-        let mut confirmations = BTreeMap::new();
+        author: AgentId,
+        table: &str,
+        own: &mut [SourceClaim<'c>],
+        exclusions: &ClaimExclusions<'_>,
+    ) -> Result<(Option<EditionId>, Vec<TableCell<'c>>), ContextError> {
         let standing = Arc::clone(&self.standing);
         let view = self.edition_view(&standing);
-        if !self.editions.are_there_any(view)? {
-            return Ok(confirmations);
-        }
-        let records = found.claims.iter().map(|held| &held.record);
-        let records = records.filter(|record| record.stamp() <= view.as_of);
-        let mut retracted_at = BTreeMap::new();
-        for (record, it) in records.clone().filter_map(|it| Some((it, retracted(it)?))) {
-            for signer in it.signers {
-                let first = retracted_at
-                    .entry((it.target, signer))
-                    .or_insert(Stamp::MAX);
-                *first = record.stamp().min(*first);
-            }
-        }
-        let archives = records.filter_map(|record| Some(&record.assertion()?.body));
-        let mut alone = Vec::from_iter(claims.iter().zip(archives));
-        alone.retain(|(claim, _)| claim.authors.len() == 1);
-        alone.sort_unstable_by_key(|(claim, _)| claim.authors);
-        for own in alone.chunk_by(|(one, _), (next, _)| one.authors == next.authors) {
-            let Some(author) = own.first().and_then(|(claim, _)| claim.authors.first()) else {
-                continue;
-            };
-            let editions = self.editions.of(view, author.into())?;
-            let editions = editions.until(view.as_of);
-            if editions.is_empty() {
-                continue;
-            }
-            let taken_back = |id| retracted_at.get(&(id, author.into())).copied();
-            for claim in ConfirmableClaim::all(own.iter().copied(), taken_back) {
-                for known in claim.confirming(editions) {
-                    if self.editions.counts(view, known)? && !self.lost_its_source(known)? {
-                        confirmations.insert(claim.id, known.confirmation());
-                        break;
-                    }
-                }
-            }
-        }
-        Ok(confirmations)
+        let known = self.heads.get(&author).copied();
+        let (head, cells) = self.editions.with(view, author, |editions| {
+            let head = known.unwrap_or_else(|| editions.head(table));
+            (head, editions.table_cells(own, head, exclusions))
+        })?;
+        self.heads.insert(author, head);
+        Ok((head, cells))
+    }
+
+    /// The editions that were applied to the questions loaded so far.
+    pub(crate) fn editions(&self) -> &EditionLookup {
+        &self.editions
     }
 
     fn edition_view<'v>(&self, standing: &'v AuthorStanding) -> EditionView<'v>
@@ -328,12 +320,6 @@ impl<'a> ClaimContext<'a> {
             standing,
             as_of: self.as_of,
         }
-    }
-
-    fn lost_its_source(&mut self, known: &KnownEdition) -> Result<bool, ContextError> {
-        let source = known.edition.source_hash.map(|id| self.source(id));
-        let source = source.transpose()?.flatten();
-        Ok(source.is_some_and(|source| source.withdrawn_by.is_some()))
     }
 
     /// Returns the claims that cite a source which none of their authors is known to have signed.

@@ -2,6 +2,7 @@
 //!
 //! Claims are resolved in place, in their archives. Only those that an answer shows are decoded.
 
+use crate::read::curation::editions::by_source;
 use crate::read::curation::gold;
 use crate::read::error::ContextError;
 use crate::read::plan::votes;
@@ -11,14 +12,14 @@ use crate::read::scan::selection::{alike, passes};
 use api::database::{ClaimFilter, ClaimView, PrintedAnswer, QueryPlan, ResolvedQuestion};
 use api_types::answer::ShownConfirmation;
 use model::basis::QuestionSources;
-use model::editions::{CellStatement, cell_statements};
+use model::editions::{CellStatement, ClaimExclusions, EditionId, TableCell, cell_statements};
 use model::lens::{
     ExclusionReason, Lens, LensContext, LensOutcome, LensTerms, Resolution, Rule, StoredClaim,
     VotePoll,
 };
 use model::near::SimilarityQuery;
 use model::timeline::{QuestionTimeline, TimelinePeriod, TimelineTerms, choose_joint_sources};
-use model::{Question, RecordId};
+use model::{AgentId, Question, RecordId};
 use proto::VoteForm;
 use std::collections::{BTreeMap, BTreeSet};
 use storage::stored::StoredRecord;
@@ -171,6 +172,27 @@ impl<'a> LoadedQuestion<'a> {
         let archives = self.records.iter().copied();
         let archives = archives.filter_map(|record| Some(&record.assertion()?.body));
         cell_statements(&self.claims, archives, &self.context, self.terms.as_of)
+    }
+
+    /// Describes the cells of `author`, or of all sources, for the next edition of `table`. Each
+    /// comes with the edition that its source's next one follows.
+    pub(crate) fn table_cells(
+        &self,
+        table: &str,
+        author: Option<AgentId>,
+        context: &mut ClaimContext<'_>,
+    ) -> Result<Vec<(Option<EditionId>, TableCell<'a>)>, ContextError> {
+        let archives = self.records.iter().copied();
+        let archives = archives.filter_map(|record| Some(&record.assertion()?.body));
+        let exclusions = ClaimExclusions::of(&self.claims, &self.context, self.terms.as_of);
+        let mut described = Vec::new();
+        for (source, mut own) in by_source(&self.context.standing, &self.claims, archives) {
+            if author.is_none_or(|it| it == source) {
+                let (head, cells) = context.table_cells(source, table, &mut own, &exclusions)?;
+                described.extend(cells.into_iter().map(|cell| (head, cell)));
+            }
+        }
+        Ok(described)
     }
 
     /// Returns the claims that are in force in some period, by period and then in list order. Each

@@ -442,7 +442,7 @@ fn needed(
         &question.predicate,
         as_of,
     )? {
-        let mut claims = StandingClaims::new(reader, standing, as_of, valid);
+        let mut claims = StandingClaims::new(reader, &caches.editions, standing, as_of, valid);
         let mut words = reader.last_words(question, as_of, limits, |said| claims.cover(said))?;
         if !words.is_cut {
             let claims = std::mem::take(&mut words.claims);

@@ -6,8 +6,10 @@
 
 use crate::read::curation::curated::said_by;
 use crate::read::curation::decisions::may_lapse;
-use model::lens::{AuthorStanding, StoredClaim};
-use model::record::Lifecycle;
+use crate::read::curation::editions::{EditionCache, EditionLookup, EditionView};
+use model::editions::SourceClaim;
+use model::lens::{AuthorStanding, LensVersion, StoredClaim};
+use model::record::{ArchivedAssertion, Lifecycle};
 use model::{AgentId, RecordId, Stamp};
 use proto::ValidMoments;
 use std::collections::BTreeMap;
@@ -23,12 +25,15 @@ pub(crate) struct StandingClaims<'a> {
     valid: ValidMoments,
     /// Memoises whether each source or epoch is still in force.
     known: BTreeMap<RecordId, bool>,
+    edition_cache: &'a EditionCache,
+    editions: EditionLookup,
 }
 
 impl<'a> StandingClaims<'a> {
     /// Creates a checker for an answer as of `as_of`, about the `valid` times.
     pub(crate) fn new(
         reader: &'a StoreReader,
+        edition_cache: &'a EditionCache,
         standing: &'a AuthorStanding,
         as_of: Stamp,
         valid: ValidMoments,
@@ -39,6 +44,8 @@ impl<'a> StandingClaims<'a> {
             as_of,
             valid,
             known: BTreeMap::new(),
+            edition_cache,
+            editions: EditionLookup::default(),
         }
     }
 
@@ -51,11 +58,33 @@ impl<'a> StandingClaims<'a> {
             };
             let claim = StoredClaim::of(record.id(), record.stamp(), signed);
             let holds = self.holds(&claim);
-            if holds.adds_to(covered) && !may_lapse(record, self.standing) && self.counts(&claim)? {
+            if holds.adds_to(covered)
+                && !may_lapse(record, self.standing)
+                && self.counts(&claim)?
+                && self.outlasts_editions(claim, &signed.body)
+            {
                 covered = covered.and(holds);
             }
         }
         Ok(covered)
+    }
+
+    /// Whether the editions of its source certainly hold a claim, and none of the source's older
+    /// ones. If they cannot be read, the whole question is, and its answer reports the failure.
+    fn outlasts_editions(&mut self, claim: StoredClaim<'_>, archive: &ArchivedAssertion) -> bool {
+        let [author] = claim.authors else { return true };
+        if self.standing.lenses.version < LensVersion::V7 {
+            return true;
+        }
+        let view = EditionView {
+            reader: self.reader,
+            cache: self.edition_cache,
+            standing: self.standing,
+            as_of: self.as_of,
+        };
+        let own = SourceClaim::new(0, claim, archive);
+        let found = (self.editions).with(view, author.into(), |it| it.is_certainly_latest(own));
+        found.unwrap_or(false)
     }
 
     fn holds(&self, claim: &StoredClaim<'_>) -> Coverage {

@@ -59,7 +59,8 @@ impl HistorySpan {
         let load = |as_of| self.load(reader, caches, as_of);
         let flow = match load(as_of)? {
             Some((all, _)) if all.lacks_votes() => return Ok(SpanEnd::LacksVotes),
-            Some((all, _)) => {
+            Some((all, sources)) => {
+                events.since = events.since.max(past.edited_at(sources.editions())?);
                 for companion in self.gathered.found.iter().flat_map(|it| &it.companions) {
                     let records = || companion.all_records();
                     let claims = records().filter_map(|record| {

@@ -92,7 +92,10 @@ async fn without_rows(
     }
     let within = &walk.task.plan.terms.selection.within;
     let has_digest = |it: &ListedStatement| it.cells.iter().any(|it| it.digest.is_some());
-    if statements.iter().any(has_digest) {
+    // An edition of a table states its kept cells anew, also against claims under other names.
+    let product = &walk.task.plan.product;
+    let is_of_table = matches!(product, TableProduct::Statements { table: Some(_), .. });
+    if !is_of_table && statements.iter().any(has_digest) {
         let as_of = walk.task.as_of;
         Box::pin(mind_aliases(gatherer, within, as_of, &mut statements)).await?;
     }

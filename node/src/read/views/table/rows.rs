@@ -77,10 +77,15 @@ impl<'a> RowMaker<'a> {
         found: &[ScannedQuestion],
     ) -> Result<(), StretchError> {
         let mut gaps = Vec::new();
-        match self.task.plan.product {
+        let task = self.task;
+        match task.plan.product {
             TableProduct::Rows => self.add_rows(subject, found, &mut gaps)?,
-            TableProduct::Statements { author, has_values } => {
-                let statements = SubjectStatements::new(author, has_values);
+            TableProduct::Statements {
+                author,
+                has_values,
+                ref table,
+            } => {
+                let statements = SubjectStatements::new(author, has_values, table.as_deref());
                 self.add_statements(statements, found, &mut gaps)?;
             }
             TableProduct::ChangeCounts { from, only_claimed } => {
@@ -163,7 +168,8 @@ impl<'a> RowMaker<'a> {
     {
         for found in found {
             if let Some(question) = self.task.load(found, &mut self.context, gaps)? {
-                statements.add(&question, found.left_out > 0);
+                let added = statements.add(&question, found.left_out > 0, &mut self.context);
+                added.map_err(ReadError::from)?;
             }
         }
         let listed = statements.listed();

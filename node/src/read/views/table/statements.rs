@@ -1,13 +1,15 @@
 //! Lists authors' latest statements on a subject, for comparison with a file or with other
 //! subjects.
 
+use crate::read::error::ContextError;
 use crate::read::gather::ClaimGatherer;
+use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
 use crate::read::views::search::count_claims;
 use api::database::{CountPlan, ReadError};
 use api_types::access::SubjectScope;
-use api_types::answer::{CellValue, ListedCell, ListedStatement};
-use model::editions::CellStatement;
+use api_types::answer::{CellValue, ListedCell, ListedClaim, ListedStatement};
+use model::editions::{CellStatement, DatedDigest, EditionId, TableCell};
 use model::lens::StoredClaim;
 use model::record::{Predicate, Subject};
 use model::search::{ClaimSearch, CountedField, SubjectPart};
@@ -23,6 +25,8 @@ const NAMES_AT_ONCE: NonZeroUsize = NonZeroUsize::new(256).unwrap();
 pub(super) struct SubjectStatements<'a> {
     author: Option<AgentId>,
     has_values: bool,
+    /// The table for whose next edition the cells are described, if any.
+    table: Option<&'a str>,
     cells: Vec<StatedCell<'a>>,
 }
 
@@ -31,40 +35,56 @@ struct StatedCell<'a> {
     statement: CellStatement<'a>,
     claim: Option<StoredClaim<'a>>,
     is_decision: bool,
+    /// The edition that the author's next edition of the table follows.
+    follows: Option<EditionId>,
+    in_table: Option<TableCell<'a>>,
 }
 
 impl<'a> SubjectStatements<'a> {
-    pub(super) fn new(author: Option<AgentId>, has_values: bool) -> Self {
+    pub(super) fn new(author: Option<AgentId>, has_values: bool, table: Option<&'a str>) -> Self {
         Self {
             author,
             has_values,
+            table,
             cells: Vec::new(),
         }
     }
 
     /// Adds a question's statements. An abridged question may be incomplete, so its cells get no
     /// digest.
-    pub(super) fn add(&mut self, question: &LoadedQuestion<'a>, is_abridged: bool) {
-        let is_wanted =
-            |it: &StatedCell<'_>| self.author.is_none_or(|of| of == it.statement.author);
+    pub(super) fn add(
+        &mut self,
+        question: &LoadedQuestion<'a>,
+        is_abridged: bool,
+        context: &mut ClaimContext<'_>,
+    ) -> Result<(), ContextError> {
+        let mut cells = Vec::new();
         if self.has_values {
             let counting = question.counting_claims().into_iter();
-            let cells = counting.map(|(statement, claim)| StatedCell {
-                statement,
+            cells.extend(counting.map(|(statement, claim)| StatedCell {
                 claim: Some(claim),
                 is_decision: question.context.decisions.contains(&claim.id),
-            });
-            return self.cells.extend(cells.filter(is_wanted));
-        }
-        let cells = question.statements().into_iter().map(|mut statement| {
-            statement.digest.take_if(|_| is_abridged);
-            StatedCell {
-                statement,
-                claim: None,
-                is_decision: false,
+                ..StatedCell::of(statement)
+            }));
+        } else if let Some(table) = self.table {
+            for (follows, cell) in question.table_cells(table, self.author, context)? {
+                let statement = cell.statement;
+                cells.push(StatedCell {
+                    follows,
+                    in_table: Some(cell),
+                    ..StatedCell::of(statement)
+                });
             }
-        });
-        self.cells.extend(cells.filter(is_wanted));
+        } else {
+            cells.extend(question.statements().into_iter().map(StatedCell::of));
+        }
+        cells.retain(|it| self.author.is_none_or(|of| of == it.statement.author));
+        for cell in cells.iter_mut().filter(|_| is_abridged) {
+            cell.statement.digest = None;
+            cell.in_table.iter_mut().for_each(|it| it.series.clear());
+        }
+        self.cells.extend(cells);
+        Ok(())
     }
 
     pub(super) fn listed(mut self) -> Vec<ListedStatement> {
@@ -87,6 +107,7 @@ impl<'a> SubjectStatements<'a> {
                 date: first.date.ms(),
                 source_hash: first.source.map(|id| id.to_string()),
                 names_other_source: first.source != first.signed_source,
+                follows: cells.first()?.follows.map(|it| it.to_string()),
                 cells: cells.iter().map(StatedCell::listed).collect(),
             })
         };
@@ -95,13 +116,31 @@ impl<'a> SubjectStatements<'a> {
     }
 }
 
-impl StatedCell<'_> {
+impl<'a> StatedCell<'a> {
+    fn of(statement: CellStatement<'a>) -> Self {
+        Self {
+            statement,
+            claim: None,
+            is_decision: false,
+            follows: None,
+            in_table: None,
+        }
+    }
+
     fn listed(&self) -> ListedCell {
         let Self {
             statement, claim, ..
         } = self;
         let validity = claim.as_ref().map(|it| it.validity).unwrap_or_default();
+        let in_table = self.in_table.as_ref();
+        let listed = |claims: &[DatedDigest]| Vec::from_iter(claims.iter().map(ListedClaim::from));
+        let values = in_table.iter().flat_map(|it| &it.values);
         ListedCell {
+            outside_table: in_table.is_some_and(|it| !it.is_in_table),
+            loose_until: in_table.and_then(|it| Some(it.loose_until?.ms())),
+            value_keys: values.map(ToString::to_string).collect(),
+            series: in_table.map(|it| listed(&it.series)).unwrap_or_default(),
+            overruled_claims: in_table.map(|it| listed(&it.overruled)).unwrap_or_default(),
             predicate: statement.cell.predicate.to_owned(),
             period: statement.cell.period.to_owned(),
             claims: statement.claims as u64,
@@ -122,7 +161,10 @@ pub(super) fn statement_bytes(statement: &ListedStatement) -> usize {
         Some(CellValue::Text(text)) => 112 + it.predicate.len() + it.period.len() + text.len(),
         Some(_) | None => 112 + it.predicate.len() + it.period.len(),
     };
-    let cells = statement.cells.iter().map(|it| cell(it) + it.unit.len());
+    let lists = |it: &ListedCell| {
+        16 * it.value_keys.len() + 72 * (it.series.len() + it.overruled_claims.len())
+    };
+    let cells = (statement.cells.iter()).map(|it| cell(it) + it.unit.len() + lists(it));
     256 + statement.subject.len() + cells.sum::<usize>()
 }
 

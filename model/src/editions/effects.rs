@@ -1,0 +1,284 @@
+//! Applies a source's editions to its claims on a question, before a lens sees them.
+//!
+//! A claim that the latest edition does not hold is dropped, unless the lens would find it outdated
+//! anyway. Such a claim is left to the lens, so that it counts again if its successor is retracted.
+
+use super::holders::{CellClaims, CellHolder, CellState};
+use super::{ClaimRole, Confirmation, SourceClaim, SourceEditions};
+use crate::lens::{Cardinality, ExclusionReason, StoredClaim, clamped};
+use crate::record::{EditionDating, Lifecycle, TableEdition};
+use crate::{RecordId, Stamp, Timestamp, ValidTime};
+use std::collections::BTreeMap;
+
+/// The effects of editions on the claims of one question. The default has none.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct EditionEffects {
+    /// The claims that a later edition has dropped, or whose import was undone.
+    pub excluded: BTreeMap<RecordId, ExclusionReason>,
+    /// The stamp from which the claims and editions have had these effects, if no import was
+    /// undone since.
+    pub since: Stamp,
+}
+
+/// The claims on a question, and all that editions change about them.
+#[derive(Debug)]
+pub struct EditedQuestion<'q, 'a> {
+    /// All claims on the question. Claims that one edition states together get one timestamp.
+    pub claims: &'q mut [StoredClaim<'a>],
+    /// The cardinality of the question's predicate.
+    pub cardinality: Cardinality,
+    /// The claims that are excluded.
+    pub effects: EditionEffects,
+    /// The dates and sources that the kept claims get.
+    pub confirmations: BTreeMap<RecordId, Confirmation>,
+}
+
+/// One source's claims in a cell, and the state of that cell.
+pub(super) struct DecidedCell<'c, 's, 'a> {
+    pub claims: &'c [SourceClaim<'a>],
+    pub state: CellState<'s>,
+}
+
+impl<'s> SourceEditions<'s> {
+    /// Applies the editions to `own`, the source's claims on the question, which it sorts. The
+    /// result does not depend on the order in which the records arrived.
+    pub fn apply(&mut self, own: &mut [SourceClaim<'_>], question: &mut EditedQuestion<'_, '_>) {
+        let cells = self.decide(own);
+        let overlapping = overlapping(&cells);
+        for (at, cell) in cells.iter().enumerate() {
+            let shares_time = overlapping.binary_search(&at).is_ok();
+            let timestamp = cell.state.holder.and_then(|holder| {
+                let dating = holder.complete.map(|it| it.edition.dating);
+                match dating.filter(|_| shares_time) {
+                    Some(EditionDating::Dated(date)) => cell.latest_held().max(Some(date)),
+                    Some(EditionDating::Undated) => {
+                        let others = overlapping.iter().filter_map(|at| cells.get(*at));
+                        let together = others.filter(|it| it.holder_is(holder));
+                        together.filter_map(DecidedCell::latest_held).max()
+                    }
+                    Some(EditionDating::PerClaim) | None if cell.is_one_statement(holder) => {
+                        cell.latest_held()
+                    }
+                    Some(EditionDating::PerClaim) | None => None,
+                }
+            });
+            let is_joined = self.hold(cell, timestamp, question);
+            self.drop_others(cell, timestamp, question);
+            let completed = cell.state.rests_on.iter().map(|it| it.completed_at);
+            // Before the holder's claims, other editions decided on the cell's other claims.
+            let has_past = is_joined || cell.others().next().is_some();
+            let stated = cell.stated_at().filter(|_| has_past);
+            let since = &mut question.effects.since;
+            *since = completed.chain(stated).fold(*since, Stamp::max);
+        }
+    }
+
+    /// Whether a claim that is the source's newest by its timestamp is certain to be held, and to
+    /// leave none of the source's older claims in force. It may wrongly say no.
+    pub fn is_certainly_latest(&mut self, claim: SourceClaim<'_>) -> bool {
+        let lineage = self.lineage;
+        let concerns = |edition: &TableEdition| {
+            edition.covers(claim.cell.subject)
+                && edition.lists.predicates.contains(claim.cell.predicate)
+        };
+        let state = self.state_of(&[claim]);
+        let Some(mark) = claim.mark else {
+            let mut editions = lineage.complete().iter().rev();
+            return !state.is_pruned
+                && !editions.any(|it| claim.is_adopted(it.adopts_until) && concerns(&it.edition));
+        };
+        let leaves_it = |id| {
+            lineage.find(id).is_some_and(|later| {
+                let is_in_order = later.edition.earliest.is_none_or(|it| it >= claim.signed);
+                !concerns(&later.edition) || is_in_order && lineage.descends(later, mark.edition)
+            })
+        };
+        mark.role != ClaimRole::Adds
+            && !state.held.is_empty()
+            && lineage.imports_after(mark.edition).all(leaves_it)
+    }
+
+    /// Sorts the source's claims on a question by cell, and finds the state of each cell.
+    pub(super) fn decide<'c, 'a>(
+        &mut self,
+        own: &'c mut [SourceClaim<'a>],
+    ) -> Vec<DecidedCell<'c, 's, 'a>> {
+        own.sort_unstable_by_key(|it| (it.cell, it.mark, it.claim.id));
+        let own: &'c [SourceClaim<'a>] = own;
+        let cells = own.chunk_by(|one, next| one.cell == next.cell);
+        let mut cells = Vec::from_iter(cells.map(|claims| DecidedCell {
+            claims,
+            state: self.state_of(claims),
+        }));
+        let name = |it: &DecidedCell<'_, '_, 'a>| {
+            (it.claims.first()).map(|it| (it.cell.subject, it.cell.predicate))
+        };
+        for named in cells.chunk_by_mut(|one, next| name(one) == name(next)) {
+            end_claims_without_period(named);
+        }
+        cells
+    }
+
+    /// Dates the claims that a cell's holder has, and gives them `timestamp` if there is one.
+    /// Returns whether that changed a timestamp.
+    fn hold(
+        &self,
+        cell: &DecidedCell<'_, '_, '_>,
+        timestamp: Option<Timestamp>,
+        question: &mut EditedQuestion<'_, '_>,
+    ) -> bool {
+        let Some(holder) = cell.state.holder else {
+            return false;
+        };
+        let date = holder.complete.and_then(|it| match it.edition.dating {
+            EditionDating::Dated(date) => Some(clamped(date, it.completed_at)),
+            EditionDating::Undated | EditionDating::PerClaim => None,
+        });
+        let mut is_joined = false;
+        for own in cell.held() {
+            let Some(claim) = question.claims.get_mut(own.at) else {
+                continue;
+            };
+            claim.timestamp = timestamp.unwrap_or(own.signed);
+            is_joined |= claim.timestamp != own.signed;
+            if own.edition() == Some(holder.id) && claim.timestamp == own.signed {
+                continue;
+            }
+            let Some(edition) = self.lineage.import(holder.id) else {
+                continue;
+            };
+            let source = holder.complete.and_then(|it| it.edition.source_hash);
+            let confirmation = Confirmation {
+                edition,
+                date: date
+                    .into_iter()
+                    .fold(claim.clamped_timestamp(), Timestamp::max),
+                source: source.filter(|it| Some(*it) != claim.source),
+            };
+            // A kept loose claim always shows its edition, so that undoing its own import spares it.
+            if confirmation.date != own.clamped()
+                || confirmation.source.is_some()
+                || !own.is_marked()
+            {
+                question.confirmations.insert(claim.id, confirmation);
+            }
+        }
+        is_joined
+    }
+
+    /// Excludes the claims that the cell no longer has.
+    fn drop_others(
+        &mut self,
+        cell: &DecidedCell<'_, '_, '_>,
+        timestamp: Option<Timestamp>,
+        question: &mut EditedQuestion<'_, '_>,
+    ) {
+        let state = &cell.state;
+        if state.held.len() == cell.claims.len() {
+            return;
+        }
+        let period = |it: &SourceClaim<'_>| (it.claim.validity.from(), it.claim.validity.to());
+        let mut outdating = BTreeMap::new();
+        let replaces = question.cardinality == Cardinality::One && !state.is_pruned;
+        for held in cell.held().filter(|it| replaces && is_active(it)) {
+            let time = clamped(timestamp.unwrap_or(held.signed), held.claim.received_at);
+            let latest = outdating.entry(period(held)).or_insert(time);
+            *latest = time.max(*latest);
+        }
+        let last_pruned = CellClaims::new(cell.claims, self.lineage).last_pruned();
+        for own in cell.others() {
+            let undo = own.edition().and_then(|it| self.undo_of(it));
+            let is_earlier = own.is_marked() || own.is_adopted(state.adopts_until);
+            let is_outdated = is_active(own)
+                && own.edition() >= last_pruned
+                && outdating.get(&period(own)) > Some(&own.signed);
+            let is_dropped = undo.is_none() && is_earlier && !is_outdated;
+            let reason = undo.map(ExclusionReason::Retracted);
+            let reason = reason.or(is_dropped.then_some(ExclusionReason::Dropped));
+            (question.effects.excluded).extend(reason.map(|it| (own.claim.id, it)));
+        }
+    }
+}
+
+impl<'c, 'a> DecidedCell<'c, '_, 'a> {
+    pub(super) fn held(&self) -> impl Iterator<Item = &'c SourceClaim<'a>> + Clone {
+        self.state.held.iter().filter_map(|at| self.claims.get(*at))
+    }
+
+    /// The claims that the cell's holder does not have.
+    pub(super) fn others(&self) -> impl Iterator<Item = &'c SourceClaim<'a>> {
+        let all = self.claims.iter().enumerate();
+        let others = all.filter(|(at, _)| self.state.held.binary_search(at).is_err());
+        others.map(|(_, it)| it)
+    }
+
+    fn latest_held(&self) -> Option<Timestamp> {
+        self.held().map(|it| it.signed).max()
+    }
+
+    fn holder_is(&self, holder: CellHolder<'_>) -> bool {
+        self.state.holder.is_some_and(|it| it.id == holder.id)
+    }
+
+    /// Whether the held claims stand side by side, whatever their own timestamps.
+    fn is_one_statement(&self, holder: CellHolder<'_>) -> bool {
+        let has_own_dates = |it: &TableEdition| it.dating == EditionDating::PerClaim;
+        match holder.role {
+            Some(role) => role == ClaimRole::Adds,
+            None => !holder.complete.is_some_and(|it| has_own_dates(&it.edition)),
+        }
+    }
+
+    /// When the first of the holder's own claims was accepted.
+    fn stated_at(&self) -> Option<Stamp> {
+        let holder = self.state.holder?;
+        let own = self.held().filter(|it| it.edition() == Some(holder.id));
+        own.map(|it| it.claim.received_at).min()
+    }
+}
+
+/// An edition that answers a question by named periods replaces the source's earlier answer
+/// without one. `cells` have one subject and predicate, and are sorted by period.
+fn end_claims_without_period(cells: &mut [DecidedCell<'_, '_, '_>]) {
+    let Some((first, named)) = cells.split_first_mut() else {
+        return;
+    };
+    let holders = named.iter().filter_map(|it| it.state.holder);
+    let replacing = holders.filter(|it| it.role != Some(ClaimRole::Adds));
+    let latest = replacing
+        .filter_map(|it| it.complete)
+        .max_by_key(|it| it.id);
+    let is_unnamed = first.claims.iter().any(|it| it.cell.period.is_empty());
+    if let Some(latest) = latest.filter(|_| is_unnamed)
+        && Some(latest.id) > first.state.holder.map(|it| it.id)
+    {
+        first.state.rest_on(Some(latest));
+        first.state.rests_on.push(latest);
+        first.state.holder = None;
+        first.state.held.clear();
+        first.state.is_pruned = true;
+    }
+}
+
+/// The sorted indices of the cells that have claims valid at the same time as another cell's: under
+/// an alias, or for overlapping periods.
+fn overlapping(cells: &[DecidedCell<'_, '_, '_>]) -> Vec<usize> {
+    if cells.len() < 2 {
+        return Vec::new();
+    }
+    let spans = cells.iter().enumerate().flat_map(|(at, cell)| {
+        cell.claims.iter().map(move |it| {
+            let validity = it.claim.validity;
+            let from = validity.from().map_or(i64::MIN, ValidTime::ms);
+            (from, validity.to().map_or(i64::MAX, ValidTime::ms), at)
+        })
+    });
+    Vec::from_iter(super::overlapping_spans(spans.collect()))
+}
+
+fn is_active(own: &SourceClaim<'_>) -> bool {
+    !matches!(
+        own.claim.lifecycle,
+        Lifecycle::Deprecated | Lifecycle::Rejected
+    )
+}

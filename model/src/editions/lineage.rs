@@ -1,0 +1,291 @@
+//! The imports and editions of one source, indexed by the cells that they concern.
+//!
+//! Invariant: a lineage depends only on the set of records from which it is built.
+
+use super::EditionId;
+use crate::record::{CellKey, ClaimCell, KeptCells, Predicate, PrunedCells, TableEdition};
+use crate::{RecordId, Stamp, Timestamp};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::Arc;
+
+/// A stored part of an edition.
+#[derive(Clone, Debug)]
+pub struct KnownPart {
+    /// The id of the part's record.
+    pub id: RecordId,
+    /// When a node accepted the part.
+    pub received_at: Stamp,
+    /// The signed content of the part.
+    pub part: Arc<TableEdition>,
+}
+
+/// All imports and complete editions of one source. The default has none.
+#[derive(Debug, Default)]
+pub struct EditionLineage {
+    /// The record that began each import, whether or not the import was finished.
+    imports: BTreeMap<EditionId, RecordId>,
+    /// The complete editions, ascending by id. Other fields refer to them by index.
+    editions: Vec<CompleteEdition>,
+    /// The cells that editions list, sorted.
+    mentions: Vec<CellMention>,
+    /// The editions that keep or prune cells without listing them, by prefix.
+    scopes: BTreeMap<String, Vec<ScopeGroup>>,
+    /// The lengths of those prefixes.
+    prefix_lengths: BTreeSet<usize>,
+}
+
+/// An edition whose parts have all arrived.
+#[derive(Debug)]
+pub(super) struct CompleteEdition {
+    pub id: EditionId,
+    /// The edition, with the lists of all its parts.
+    pub edition: Arc<TableEdition>,
+    /// When the last part was accepted.
+    pub completed_at: Stamp,
+    /// The latest `adopts_until` of this edition and of those that it follows.
+    pub adopts_until: Option<Timestamp>,
+    /// The positions of this edition and of all that follow it, in a depth-first order.
+    family: Range<usize>,
+}
+
+/// An edition's entry for one cell.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct CellMention {
+    key: CellKey,
+    /// The index of the edition.
+    pub at: usize,
+    pub list: CellList,
+}
+
+/// The list in which an edition names a cell.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum CellList {
+    Kept,
+    Lacking,
+    Ended,
+}
+
+/// How editions treat the cells in their scope.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum ScopeEffect {
+    Keeps,
+    Prunes,
+    /// The editions prune all predicates and periods.
+    PrunesPrefix,
+}
+
+/// Editions of one table that have the same prefix, predicates and effect.
+#[derive(Debug)]
+struct ScopeGroup {
+    effect: ScopeEffect,
+    predicates: BTreeSet<Predicate>,
+    /// The indices of the editions that have each period, ascending.
+    by_period: BTreeMap<String, Vec<usize>>,
+}
+
+impl EditionLineage {
+    /// Indexes a source's records, which may be in any order. `imports` has the id and the sequence
+    /// of each `Import` record. Cost: O(n log n) in the size of the records.
+    pub fn new(imports: impl Iterator<Item = (RecordId, u64)>, mut parts: Vec<KnownPart>) -> Self {
+        parts.sort_by_cached_key(|it| (it.part.id(), it.part.part, it.id));
+        let editions = parts.chunk_by(|one, next| one.part.id() == next.part.id());
+        let editions = Vec::from_iter(editions.filter_map(CompleteEdition::of));
+        let finished = editions
+            .iter()
+            .map(|it| (it.edition.import, it.id.sequence));
+        let mut imports = Vec::from_iter(imports.chain(finished));
+        imports.sort_unstable();
+        let by_id = |(import, sequence)| (EditionId::of(import, sequence), import);
+        let mut lineage = Self {
+            imports: imports.into_iter().map(by_id).collect(),
+            editions,
+            ..Self::default()
+        };
+        lineage.link();
+        lineage.index_mentions();
+        lineage.index_scopes();
+        lineage
+    }
+
+    /// The complete editions, ascending by id, each with the lists of all its parts.
+    pub fn editions(&self) -> impl DoubleEndedIterator<Item = &TableEdition> {
+        self.editions.iter().map(|it| &*it.edition)
+    }
+
+    /// Whether the source has no complete edition.
+    pub fn has_no_editions(&self) -> bool {
+        self.editions.is_empty()
+    }
+
+    /// The record that began the edition `id`, if it is known.
+    pub(super) fn import(&self, id: EditionId) -> Option<RecordId> {
+        self.imports.get(&id).copied()
+    }
+
+    /// The ids of the imports after `id`, finished or not, the latest first.
+    pub(super) fn imports_after(&self, id: EditionId) -> impl Iterator<Item = EditionId> {
+        let ids = self.imports.keys().rev().copied();
+        ids.take_while(move |it| *it > id)
+    }
+
+    pub(super) fn complete(&self) -> &[CompleteEdition] {
+        &self.editions
+    }
+
+    pub(super) fn find(&self, id: EditionId) -> Option<&CompleteEdition> {
+        self.editions.get(self.index_of(id)?)
+    }
+
+    /// Whether `later` is the edition `id`, or follows it directly or through others.
+    pub(super) fn descends(&self, later: &CompleteEdition, id: EditionId) -> bool {
+        (self.find(id)).is_some_and(|it| it.family.contains(&later.family.start))
+    }
+
+    /// The entries of editions for a cell, the earliest edition first. Some of the editions may
+    /// not cover the cell's subject.
+    pub(super) fn mentions(&self, cell: ClaimCell<'_>) -> &[CellMention] {
+        if self.mentions.is_empty() {
+            return &[];
+        }
+        let key = cell.key();
+        let first = self.mentions.partition_point(|it| it.key < key);
+        let (_, rest) = self.mentions.split_at(first);
+        rest.split_at(rest.partition_point(|it| it.key == key)).0
+    }
+
+    /// Yields the groups of editions in whose scope a cell lies, each as ascending indices.
+    pub(super) fn scopes<'s>(
+        &'s self,
+        cell: ClaimCell<'s>,
+    ) -> impl Iterator<Item = (ScopeEffect, &'s [usize])> {
+        let prefixes = (self.prefix_lengths.iter()).filter_map(move |it| cell.subject.get(..*it));
+        let prefixes = prefixes.filter(move |it| TableEdition::prefix_covers(it, cell.subject));
+        let groups = prefixes.filter_map(|it| self.scopes.get(it)).flatten();
+        groups.filter_map(move |group| {
+            let period = match group.effect {
+                ScopeEffect::PrunesPrefix => "",
+                _ if group.predicates.contains(cell.predicate) => cell.period,
+                ScopeEffect::Keeps | ScopeEffect::Prunes => return None,
+            };
+            Some((group.effect, group.by_period.get(period)?.as_slice()))
+        })
+    }
+
+    fn index_of(&self, id: EditionId) -> Option<usize> {
+        self.editions.binary_search_by_key(&id, |it| it.id).ok()
+    }
+
+    /// Numbers the tree of editions, so that `descends` needs no walk. An edition always comes
+    /// after the one that it follows.
+    fn link(&mut self) {
+        let followed = |it: &CompleteEdition| self.index_of(it.edition.follows?);
+        let parents = Vec::from_iter(self.editions.iter().map(followed));
+        let mut sizes = vec![1; parents.len()];
+        for (at, parent) in parents.iter().enumerate().rev() {
+            let size = sizes.get(at).copied().unwrap_or(1);
+            if let Some(total) = parent.and_then(|it| sizes.get_mut(it)) {
+                *total += size;
+            }
+        }
+        // The next free position in each edition's family, and among the first editions.
+        let mut free: Vec<usize> = Vec::with_capacity(parents.len());
+        let mut free_of_roots = 0;
+        for (at, (parent, size)) in parents.into_iter().zip(sizes).enumerate() {
+            let adopted = parent.and_then(|it| self.editions.get(it)?.adopts_until);
+            let next = parent.and_then(|it| free.get_mut(it));
+            let next = next.unwrap_or(&mut free_of_roots);
+            let start = *next;
+            *next += size;
+            free.push(start + 1);
+            if let Some(edition) = self.editions.get_mut(at) {
+                edition.family = start..start + size;
+                edition.adopts_until = edition.adopts_until.max(adopted);
+            }
+        }
+    }
+
+    fn index_mentions(&mut self) {
+        for (at, complete) in self.editions.iter().enumerate() {
+            let lists = &complete.edition.lists;
+            for (keys, list) in [
+                (&lists.kept, CellList::Kept),
+                (&lists.lacking, CellList::Lacking),
+                (&lists.ended, CellList::Ended),
+            ] {
+                let mentions = keys.iter().map(|&key| CellMention { key, at, list });
+                self.mentions.extend(mentions);
+            }
+        }
+        self.mentions.sort_unstable();
+    }
+
+    fn index_scopes(&mut self) {
+        let mut groups = BTreeMap::<_, BTreeMap<&str, Vec<usize>>>::new();
+        let no_predicates = BTreeSet::new();
+        for (at, CompleteEdition { edition, .. }) in self.editions.iter().enumerate() {
+            let keeps = (edition.keeping == KeptCells::Scope).then_some(ScopeEffect::Keeps);
+            let prunes = match edition.pruning {
+                PrunedCells::Listed => None,
+                PrunedCells::Scope => Some(ScopeEffect::Prunes),
+                PrunedCells::Prefixes => Some(ScopeEffect::PrunesPrefix),
+            };
+            let everywhere = edition.prefixes.is_empty().then_some("");
+            let prefixes = edition.prefixes.iter().map(|it| it.as_str());
+            for prefix in prefixes.chain(everywhere) {
+                for effect in keeps.into_iter().chain(prunes) {
+                    let is_whole = effect == ScopeEffect::PrunesPrefix;
+                    let predicates = match is_whole {
+                        true => &no_predicates,
+                        false => &edition.lists.predicates,
+                    };
+                    let key = (prefix, effect, edition.table.as_str(), predicates);
+                    let by_period = groups.entry(key).or_default();
+                    let periods = edition.lists.periods.iter().map(String::as_str);
+                    for period in periods.filter(|_| !is_whole).chain(is_whole.then_some("")) {
+                        by_period.entry(period).or_default().push(at);
+                    }
+                }
+            }
+        }
+        for ((prefix, effect, _, predicates), by_period) in groups {
+            let by_period = by_period.into_iter();
+            let group = ScopeGroup {
+                effect,
+                predicates: predicates.clone(),
+                by_period: by_period
+                    .map(|(name, all)| (name.to_owned(), all))
+                    .collect(),
+            };
+            self.prefix_lengths.insert(prefix.len());
+            self.scopes
+                .entry(prefix.to_owned())
+                .or_default()
+                .push(group);
+        }
+    }
+}
+
+impl CompleteEdition {
+    /// Joins the parts of one edition, which are sorted by number; `None` if one is missing. Of two
+    /// records with the same number, only the first counts.
+    fn of(parts: &[KnownPart]) -> Option<Self> {
+        let first = parts.first()?;
+        let numbered = parts.chunk_by(|one, next| one.part.part == next.part.part);
+        let mut numbered = numbered.flat_map(<[KnownPart]>::first).skip(1);
+        let mut edition = Arc::clone(&first.part);
+        let mut completed_at = first.received_at;
+        for number in 2..=first.part.parts {
+            let next = numbered.next().filter(|it| it.part.part == number)?;
+            Arc::make_mut(&mut edition).lists.join(&next.part.lists);
+            completed_at = completed_at.max(next.received_at);
+        }
+        (edition.part == 1).then(|| Self {
+            id: edition.id(),
+            adopts_until: edition.adopts_until,
+            edition,
+            completed_at,
+            family: 0..0,
+        })
+    }
+}

@@ -1,0 +1,1 @@
+//! Random histories of imports and undos give the table that replaying their files gives.

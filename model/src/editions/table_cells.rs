@@ -1,0 +1,187 @@
+//! Describes a source's cells for the import of a table's next edition.
+//!
+//! Invariant: a cell has a digest only if the next edition would keep exactly the claims that the
+//! source has there now.
+
+use super::effects::DecidedCell;
+use super::holders::CellClaims;
+use super::{CellStatement, ContentDigest, EditionId, SourceClaim, SourceEditions, ValueKey};
+use crate::lens::{self, ExclusionReason, LensContext, LensTerms, Rule, StoredClaim};
+use crate::{AgentId, RecordId, Stamp, Timestamp};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A source's statement in a cell, with all that the next edition of a table must know about it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TableCell<'a> {
+    /// The statement. Its timestamp is the latest of its claims, and its date the earliest.
+    pub statement: CellStatement<'a>,
+    /// Whether an edition that has the cell in its scope would keep claims there without listing
+    /// the cell. If its file lacks the cell, the edition must say so.
+    pub is_in_table: bool,
+    /// The latest timestamp of the claims that name no edition.
+    pub loose_until: Option<Timestamp>,
+    /// The values of the statement's claims that count.
+    pub values: Vec<ValueKey>,
+    /// The statement's claims, if the next edition can keep them and they have several dates.
+    pub series: Vec<DatedDigest>,
+    /// The source's claims that a curator has retracted, quarantined or superseded.
+    pub overruled: Vec<DatedDigest>,
+}
+
+/// The content and the date of one claim.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct DatedDigest {
+    /// The digest of the claim's content.
+    pub digest: ContentDigest,
+    /// The claim's date, in milliseconds.
+    pub date_ms: u64,
+}
+
+/// The claims on a question that other records exclude, whatever the period.
+#[derive(Debug)]
+pub struct ClaimExclusions<'c> {
+    context: &'c LensContext,
+    reasons: BTreeMap<RecordId, ExclusionReason>,
+    /// Each retracted claim, with an identity that signed the retraction.
+    retracted: BTreeSet<(RecordId, AgentId)>,
+}
+
+impl<'c> ClaimExclusions<'c> {
+    /// Finds the exclusions among all claims on a question.
+    pub fn of(claims: &[StoredClaim<'_>], context: &'c LensContext, as_of: Stamp) -> Self {
+        let sift = || lens::resolve(Rule::None.into(), claims, &LensTerms::at(as_of), context);
+        let sifted = (!lens::are_unjudged(claims, context)).then(sift);
+        let excluded = sifted.into_iter().flat_map(|it| it.excluded);
+        let excluded = excluded.filter(|it| !it.reason.depends_on_period());
+        let retractions = context.retractions.iter();
+        let identity = |key| context.standing.identities.identity(key);
+        Self {
+            context,
+            reasons: (excluded.filter_map(|it| Some((claims.get(it.claim)?.id, it.reason))))
+                .collect(),
+            retracted: retractions
+                .flat_map(|it| {
+                    it.signers
+                        .iter()
+                        .map(|signer| (it.target, identity(*signer)))
+                })
+                .collect(),
+        }
+    }
+
+    pub(super) fn reason(&self, claim: RecordId) -> Option<ExclusionReason> {
+        self.reasons.get(&claim).copied()
+    }
+
+    /// Whether `author` has ever retracted the claim.
+    pub(super) fn was_taken_back(&self, claim: RecordId, author: AgentId) -> bool {
+        self.retracted.contains(&(claim, author))
+    }
+
+    /// Whether somebody other than `author` has retracted, quarantined or superseded the claim.
+    fn is_overruled(&self, claim: RecordId, author: AgentId) -> bool {
+        match self.reason(claim) {
+            Some(ExclusionReason::Retracted(by)) => {
+                let undo = self.context.editions.excluded.get(&claim);
+                undo != Some(&ExclusionReason::Retracted(by)) && !self.was_taken_back(claim, author)
+            }
+            reason => matches!(
+                reason,
+                Some(ExclusionReason::Quarantined(_) | ExclusionReason::Superseded(_))
+            ),
+        }
+    }
+
+    fn date(&self, own: &SourceClaim<'_>) -> Timestamp {
+        let confirmation = self.context.confirmations.get(&own.claim.id);
+        confirmation.map_or(own.signed, |it| it.date)
+    }
+}
+
+impl SourceEditions<'_> {
+    /// The latest edition in force of the table `name`, which the next edition follows.
+    pub fn head(&mut self, name: &str) -> Option<EditionId> {
+        let editions = self.lineage.complete().iter().rev();
+        let mut of_table = editions.filter(|it| it.edition.table.as_str() == name);
+        Some(of_table.find(|it| self.is_in_force(it))?.id)
+    }
+
+    /// Describes the cells of `own`, the source's claims on a question, for an edition that follows
+    /// `head`. A cell is left out if it has nothing that such an edition needs to know.
+    pub fn table_cells<'a>(
+        &mut self,
+        own: &mut [SourceClaim<'a>],
+        head: Option<EditionId>,
+        exclusions: &ClaimExclusions<'_>,
+    ) -> Vec<TableCell<'a>> {
+        let cells = self.decide(own).into_iter();
+        (cells.filter_map(|cell| self.table_cell(cell, head, exclusions))).collect()
+    }
+
+    fn table_cell<'a>(
+        &self,
+        mut cell: DecidedCell<'_, '_, 'a>,
+        head: Option<EditionId>,
+        exclusions: &ClaimExclusions<'_>,
+    ) -> Option<TableCell<'a>> {
+        let first = cell.claims.first()?;
+        let author = AgentId::from(first.claim.authors.first()?);
+        let claims = CellClaims::new(cell.claims, self.lineage);
+        let loose = cell.claims.iter().filter(|it| !it.is_marked());
+        let loose_until = loose.map(SourceClaim::clamped).max();
+        let inherited = claims.inheritance(head.and_then(|it| self.lineage.find(it)), loose_until);
+        let counts = |it: &&SourceClaim<'_>| exclusions.reason(it.claim.id).is_none();
+        let is_overruled = |it: &&SourceClaim<'_>| exclusions.is_overruled(it.claim.id, author);
+        if cell.state.holder.is_none() && !cell.state.is_pruned {
+            cell.state.held = claims.latest_loose(loose_until);
+            cell.state.adopts_until = loose_until;
+        }
+        let adopts_until = cell.state.adopts_until;
+        let later = cell.others().filter(counts);
+        let later =
+            Vec::from_iter(later.filter(|it| !it.is_marked() && !it.is_adopted(adopts_until)));
+        let held = cell.held();
+        let latest = held.clone().max_by_key(|it| it.signed).unwrap_or(first);
+        let signed_source =
+            |it: &SourceClaim<'_>| it.archive.source_hash.as_ref().map(RecordId::from);
+        let is_like_latest = |it: &SourceClaim<'_>| {
+            it.claim.source == latest.claim.source && signed_source(it) == signed_source(latest)
+        };
+        let can_be_kept = !inherited.claims.is_empty()
+            && inherited.claims == cell.state.held
+            && later.is_empty()
+            && (held.clone()).all(|it| (counts(&it) || is_overruled(&it)) && is_like_latest(it));
+        let dated = |it: &SourceClaim<'_>, date: Timestamp| DatedDigest {
+            digest: ContentDigest::of(it.archive),
+            date_ms: date.ms(),
+        };
+        let kept = held.clone().filter(|_| can_be_kept);
+        let mut series = Vec::from_iter(kept.map(|it| dated(it, it.signed)));
+        let mut digests = Vec::from_iter(series.iter().map(|it| it.digest));
+        if series.iter().all(|it| it.date_ms == latest.signed.ms()) {
+            series.clear();
+        }
+        let stated = held.clone().filter(counts).chain(later);
+        let overruled = cell.claims.iter().filter(is_overruled);
+        let described = TableCell {
+            statement: CellStatement {
+                author,
+                cell: first.cell,
+                claims: cell.claims.iter().filter(counts).count(),
+                overruled: held.clone().filter(is_overruled).count(),
+                digest: can_be_kept.then(|| ContentDigest::of_set(&mut digests)),
+                timestamp: latest.signed,
+                signed_source: signed_source(latest),
+                date: (held.map(|it| exclusions.date(it)).min()).unwrap_or(latest.signed),
+                source: latest.claim.source,
+            },
+            is_in_table: !inherited.claims.is_empty() && inherited.lacking_since.is_none(),
+            loose_until,
+            values: stated.map(|it| ValueKey::of(it.claim.value)).collect(),
+            series,
+            overruled: overruled.map(|it| dated(it, exclusions.date(it))).collect(),
+        };
+        let matters = described.is_in_table || described.statement.claims > 0;
+        (matters || !described.overruled.is_empty()).then_some(described)
+    }
+}
