@@ -11,6 +11,7 @@
 
 use crate::log::ArchiveKind;
 use crate::stored::StoredRecord;
+use model::identities::comparable_name;
 use model::record::{KnownKind, OpaqueTopic, Predicate, Subject};
 use model::{AgentId, Home, RecordId};
 
@@ -30,6 +31,9 @@ impl ReferenceAnchor {
 
     /// The anchor that lists all retractions that quarantine a claim.
     pub const QUARANTINE: Self = Self([3; Self::LENGTH]);
+
+    /// The anchor that lists all sources that have a title.
+    pub const TITLED_SOURCES: Self = Self([26; Self::LENGTH]);
 
     /// The anchor that lists all records of the opaque kind with this
     /// [`LIST`](model::record::OpaqueKind::LIST) number.
@@ -55,6 +59,11 @@ impl ReferenceAnchor {
     /// The index key under which references to a subject are listed.
     pub fn subject(subject: &Subject) -> Self {
         Self::text(subject.as_str())
+    }
+
+    /// The index key under which the sources of a title are listed, whatever its case and spacing.
+    pub fn title(title: &str) -> Self {
+        Self::text(&comparable_name(title))
     }
 
     /// The index key under which references to a question are listed.
@@ -122,11 +131,14 @@ pub enum ReferenceKind {
     Likeness,
     /// A retraction that quarantines a claim refers to [`ReferenceAnchor::QUARANTINE`].
     Quarantine,
+    /// A source refers to its [title](ReferenceAnchor::title) and to
+    /// [`ReferenceAnchor::TITLED_SOURCES`].
+    Title,
 }
 
 impl ReferenceKind {
     /// All reference kinds.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::Vote,
         Self::Retraction,
         Self::Supersedes,
@@ -137,6 +149,7 @@ impl ReferenceKind {
         Self::Opaque,
         Self::Likeness,
         Self::Quarantine,
+        Self::Title,
     ];
 
     /// The kind of record that makes this kind of reference.
@@ -150,6 +163,7 @@ impl ReferenceKind {
             Self::GoldStandard => ArchiveKind::GoldStandard,
             Self::Successor | Self::Likeness => ArchiveKind::Assertion,
             Self::Opaque => ArchiveKind::Opaque,
+            Self::Title => ArchiveKind::Source,
         }
     }
 
@@ -166,6 +180,7 @@ impl ReferenceKind {
             Self::Opaque => 8,
             Self::Likeness => 9,
             Self::Quarantine => 10,
+            Self::Title => 11,
         }
     }
 }
@@ -257,8 +272,18 @@ impl StoredRecord {
                     .into(),
             )
         };
+        let source = || {
+            let title = Some(self.source()?.body.title.as_str()).filter(|it| !it.is_empty())?;
+            let relation = ReferenceKind::Title;
+            let anchors = [
+                ReferenceAnchor::title(title),
+                ReferenceAnchor::TITLED_SOURCES,
+            ];
+            Some(anchors.map(|to| RecordReference { to, relation }).into())
+        };
         found
             .or_else(opaque)
+            .or_else(source)
             .or_else(epoch)
             .or_else(alias)
             .or_else(gold)
@@ -280,6 +305,7 @@ impl StoredRecord {
             | ReferenceKind::Alias
             | ReferenceKind::GoldStandard
             | ReferenceKind::Opaque
+            | ReferenceKind::Title
             | ReferenceKind::Likeness => false,
         };
         let is_global = self.home() == Home::GLOBAL;

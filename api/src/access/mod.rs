@@ -14,6 +14,7 @@ mod aliases;
 mod audit;
 mod curators;
 mod guard;
+mod identities;
 mod imports;
 mod merges;
 mod overview;

@@ -435,6 +435,7 @@ impl<'a> NumberedClaims<'a> {
                 .map(ToString::to_string)
                 .collect(),
             timestamp: assertion.timestamp.ms(),
+            signed_by: view.signed_by.iter().map(ToString::to_string).collect(),
             confirmed: view.confirmed.as_deref().cloned(),
             timestamp_counted: Some(match view.confirmed {
                 Some(_) => assertion.timestamp.ms(),

@@ -10,6 +10,7 @@ mod change;
 mod conflicts;
 mod disputes;
 mod feed;
+mod identities;
 mod imports;
 mod merges;
 mod read;
@@ -32,6 +33,7 @@ pub use change::{ChangeError, LoginError};
 pub use conflicts::{ConflictFilter, OpenConflicts, has_verdict, is_settled, needs_no_verdict};
 pub use disputes::*;
 pub use feed::{Feed, FeedError, FeedItem, FeedNotice, FeedPlan, FeedRecord, FeedStart};
+pub use identities::{IdentityPage, IdentityPlan, ListedIdentity, TitledSource};
 pub use imports::{ImportPlace, ImportsPlan, NextImportPlan};
 pub use merges::{MergeQuestion, StoredMerge};
 pub use read::{

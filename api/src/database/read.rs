@@ -512,8 +512,10 @@ pub struct ClaimView {
     /// The claim's similarity to the searched vector or image, in millionths.
     pub likeness: Option<Millionths>,
     /// The claim's content. If an edition confirms the claim, the date and source are the
-    /// edition's.
+    /// edition's. Its authors are identities.
     pub assertion: Assertion,
+    /// The keys that signed the claim, if they differ from its authors; otherwise empty.
+    pub signed_by: Vec<AgentId>,
     /// The edition that confirms the claim, if any.
     pub confirmed: Option<Box<ShownConfirmation>>,
 }

@@ -11,6 +11,7 @@ mod describe;
 mod disputes;
 mod feed;
 mod gold;
+mod identities;
 pub(crate) mod imports;
 mod merges;
 mod parameters;
@@ -34,6 +35,7 @@ pub(crate) use describe::{
 pub(crate) use disputes::{authors, contested, named_agent};
 pub(crate) use feed::{FeedQuery, TableFeedQuery, feed, table_feed};
 pub(crate) use gold::{GoldQuery, curator, gold};
+pub(crate) use identities::{IdentitiesQuery, identities};
 pub(crate) use merges::{MergeQuery, merge};
 pub(crate) use parameters::{QueryParameters, refuse};
 pub(crate) use past::{ChangesRequest, changes, history, rule_preview};

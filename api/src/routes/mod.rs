@@ -22,6 +22,7 @@ mod erasure;
 mod export;
 mod feed;
 mod foreign_pages;
+mod identities;
 mod imports;
 mod keys;
 mod layers;

@@ -5,7 +5,7 @@
 
 use super::looked_up::LookedUp;
 use crate::access::GuardedDatabase;
-use crate::database::{Database, DatabaseReads};
+use crate::database::{Database, DatabaseReads, IdentityPlan};
 use api_types::access::KeyId;
 use api_types::answer::NamedSource;
 use memchr::memmem::Finder;
@@ -115,11 +115,23 @@ fn ids(answer: &str) -> impl Iterator<Item = RecordId> {
 
 async fn look_up(database: &dyn DatabaseReads, id: RecordId) -> Option<NamedSource> {
     let source = database.source(id).await?;
+    let mut authors = source.authors.as_slice().to_vec();
+    let plan = IdentityPlan {
+        name: Some(source.title.to_string()),
+        key: authors.first().copied(),
+    };
+    let named = database.identities(plan).await.ok()?.identities;
+    let (own, namesakes): (Vec<_>, Vec<_>) =
+        (named.iter()).partition(|it| authors.iter().any(|key| it.has_key(key)));
+    authors.extend(own.iter().map(|it| it.id));
+    authors.sort_unstable();
+    authors.dedup();
     Some(NamedSource {
         title: source.title.to_string(),
         url: source.url.to_string(),
         source_class: source.source_class.as_str().into(),
-        authors: source.authors.as_slice().to_vec(),
+        has_namesakes: !namesakes.is_empty(),
+        authors,
     })
 }
 

@@ -34,6 +34,7 @@ fn claim(
 ) -> ClaimView {
     ClaimView {
         confirmed: None,
+        signed_by: Vec::new(),
         likeness: None,
         id: RecordId([id; 32]),
         received_at: Stamp::new(AS_OF_MS, 0).unwrap(),

@@ -158,6 +158,7 @@ fn page() -> api::database::AnswerPage {
             let envelope = api_types::json::parse_envelope(text.as_bytes(), None).unwrap();
             Some(ClaimView {
                 confirmed: None,
+                signed_by: Vec::new(),
                 likeness: None,
                 id: canonical::id_of(&canonical::canonical_bytes(envelope.body())),
                 received_at: Stamp::new(1_785_000_000_000, 1).unwrap(),

@@ -55,6 +55,17 @@ pub enum KeyState {
     Revoked,
 }
 
+impl KeyState {
+    /// The state's name in answers.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Active => "active",
+            Self::Retired => "retired",
+            Self::Revoked => "revoked",
+        }
+    }
+}
+
 /// The identities that links make. By default every key stands alone. Cloning takes constant time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Identities(Option<Arc<LinkedKeys>>);

@@ -4,10 +4,10 @@ use crate::database::{
     ActError, ActPlan, ActRound, AliasPlan, AnswerPage, AuthorsPlan, ChangesPage, ChangesPlan,
     ClusterExport, ContestedPage, ContestedPlan, CountPage, CountPlan, CountingAlias, Database,
     DatabaseFuture, DecisionPage, DefinedPredicate, EffectPlan, ExportPage, ExportPosition, Feed,
-    FeedError, FeedPlan, GoldPage, HistoryPage, HitPage, ImportsPlan, ListedRule, MergeQuestion,
-    NextImportPlan, QueryPlan, ReadError, RecordError, RecordTrace, ReviewPlan, ReviewState,
-    RulePlan, SearchPlan, StoredEnvelope, StoredMerge, SurveyedAuthors, TableFeedPlan, TablePage,
-    TablePlan, TableReading,
+    FeedError, FeedPlan, GoldPage, HistoryPage, HitPage, IdentityPage, IdentityPlan, ImportsPlan,
+    ListedRule, MergeQuestion, NextImportPlan, QueryPlan, ReadError, RecordError, RecordTrace,
+    ReviewPlan, ReviewState, RulePlan, SearchPlan, StoredEnvelope, StoredMerge, SurveyedAuthors,
+    TableFeedPlan, TablePage, TablePlan, TableReading,
 };
 use api_types::access::SubjectScope;
 use api_types::answer::{ImportList, NextImport, RowCounts};
@@ -189,6 +189,14 @@ pub trait DatabaseReads: Send + Sync {
         _plan: NextImportPlan,
     ) -> DatabaseFuture<'_, Result<NextImport, ReadError>> {
         Box::pin(async { Ok(NextImport::default()) })
+    }
+
+    /// Looks up identities by name or by key, in this node's own copy of the global partition.
+    fn identities(
+        &self,
+        _plan: IdentityPlan,
+    ) -> DatabaseFuture<'_, Result<IdentityPage, ReadError>> {
+        Box::pin(async { Ok(IdentityPage::default()) })
     }
 
     /// Subscribes to the records accepted anywhere in the cluster. Every record accepted after this

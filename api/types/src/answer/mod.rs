@@ -3,6 +3,7 @@
 mod aliases;
 mod claim;
 mod disputes;
+mod identities;
 mod lists;
 mod merges;
 mod past;
@@ -23,6 +24,7 @@ mod values;
 pub use aliases::*;
 pub use claim::*;
 pub use disputes::*;
+pub use identities::*;
 pub use lists::*;
 pub use merges::*;
 pub use past::*;

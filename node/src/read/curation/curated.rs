@@ -51,7 +51,7 @@ impl CuratedOutcomes {
         Self(IncrementalCache::with(outcomes_min, OUTCOMES_MAX))
     }
 
-    /// Returns an agent's trust at `as_of`, or `None` if no outcome has changed it. The inner error
+    /// Returns an identity's trust at `as_of`, or `None` if no outcome has changed it. The inner error
     /// is the position of a damaged outcome. If the agent's outcomes are cached, only new ones are
     /// read.
     pub(crate) fn trust(
@@ -61,12 +61,18 @@ impl CuratedOutcomes {
         standing: &AuthorStanding,
         as_of: Stamp,
     ) -> Result<Result<Option<Millionths>, LogPosition>, ReadError> {
-        let about = ReferenceAnchor::from(&agent);
-        let mut all = AgentFindings::default();
-        if !reader.may_be_referred_to(about, ReferenceKind::Outcome, &standing.curators)? {
+        let mut judged = Vec::new();
+        for key in standing.identities.keys(agent) {
+            let about = ReferenceAnchor::from(&key);
+            if reader.may_be_referred_to(about, ReferenceKind::Outcome, &standing.curators)? {
+                judged.extend(standing.curators.iter().map(|curator| (about, curator)));
+            }
+        }
+        if judged.is_empty() {
             return Ok(Ok(None));
         }
-        for curator in &standing.curators {
+        let mut all = AgentFindings::default();
+        for (about, curator) in judged {
             let signed = about.by_agent(curator);
             let go_on = |found: &mut CuratorFinding, reader: &StoreReader| {
                 let mut take = |record: StoredRecord| {
@@ -259,7 +265,8 @@ pub(crate) fn retractions(
 ) -> Result<PostedRecords, ReadError> {
     let retractions_of = |id: RecordId, judges: &[AgentId]| {
         let about = (ReferenceAnchor::from(&id), ReferenceKind::Retraction);
-        let judges = standing.curators.iter().chain(judges);
+        let judges = standing.identities.keys_of_all(judges);
+        let judges = standing.curators.iter().chain(judges.iter());
         let mut said = last_said_by((reader, standing), about, judges, as_of, RETRACTIONS_MAX)?;
         said.records.retain(is_in_place);
         Ok::<_, ReadError>(said)

@@ -59,6 +59,7 @@ pub(crate) fn as_claim(gold: &KnownGold) -> Option<ClaimView> {
     let standard = gold.standard.clone();
     Some(ClaimView {
         confirmed: None,
+        signed_by: Vec::new(),
         id: gold.id,
         received_at: gold.received_at,
         likeness: None,

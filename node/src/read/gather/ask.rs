@@ -7,6 +7,7 @@ use crate::read::gather::ClaimGatherer;
 use crate::read::gather::owners::deadline_factor;
 use crate::read::gather::shares::{is_long, joined, share_of};
 use crate::read::gather::tenure::{HomeLeft, HomeTenure};
+use crate::read::scan::linked_authors::LinkedAuthors;
 use crate::read::scan::{self, ScanError, ScanLimits, ScanResult, ScannedQuestion, ScannedRecord};
 use ::cluster::NodeId;
 use api::database::ReadError;
@@ -185,6 +186,7 @@ impl ClaimGatherer {
                         polls: polls.into_iter().collect(),
                         left_out,
                         companions: Vec::new(),
+                        linked_authors: LinkedAuthors::default(),
                     };
                     bytes_left = bytes_left.saturating_sub(found.bytes());
                     // A question without records only marks how far the node scanned.

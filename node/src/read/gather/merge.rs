@@ -3,6 +3,7 @@
 //! This module makes no RPCs. For each id it keeps the smaller stamp and the bytewise smaller list
 //! of signatures, as every store does.
 
+use crate::read::scan::linked_authors::LinkedAuthors;
 use crate::read::scan::{ScanResult, ScannedQuestion, ScannedRecord};
 use ::cluster::NodeId;
 use ::cluster::anti_entropy::SetElement;
@@ -205,6 +206,7 @@ impl UnitedAnswers {
             .collect();
         self.found.push(ScannedQuestion {
             companions: Vec::new(),
+            linked_authors: LinkedAuthors::default(),
             question,
             claims,
             damaged,
@@ -351,6 +353,7 @@ mod tests {
             polls: BTreeMap::new(),
             left_out: 0,
             companions: Vec::new(),
+            linked_authors: LinkedAuthors::default(),
         }];
         NodeAnswer {
             node,

@@ -19,6 +19,7 @@ pub(crate) mod tenure;
 use crate::membership::LocalNode;
 use crate::read::curation::aliases::FollowedAliases;
 use crate::read::curation::aliases::set::AliasSet;
+use crate::read::error::to_client_error;
 use crate::read::scan::ReadCaches;
 use crate::replica::LocalReplica;
 use ::cluster::{Millis, NodeId};
@@ -109,6 +110,27 @@ impl ClaimGatherer {
         let caches = Arc::clone(&self.caches);
         let read = self.node.store.read(move |reader| work(reader, &caches));
         read.await.or(Err(ReadError::Fault))?
+    }
+
+    /// Returns the operators' rulings at `as_of`, with the identities that links make.
+    pub(crate) async fn linked_standing(
+        &self,
+        as_of: Stamp,
+    ) -> Result<Arc<AuthorStanding>, ReadError> {
+        let ruled = self.node.standing(as_of);
+        if matches!(
+            self.node.store.reader().has_none(ReferenceKind::Opaque),
+            Ok(true)
+        ) {
+            return Ok(ruled);
+        }
+        let read = self.read_store(move |reader, caches| {
+            let linked = caches.identities.linked(reader, &ruled, as_of);
+            Ok(linked
+                .map_err(|error| to_client_error(&error))?
+                .unwrap_or(ruled))
+        });
+        read.await
     }
 
     /// Returns the aliases in force at `as_of`, for a read restricted to `within`.

@@ -11,6 +11,7 @@ use crate::read::plan::{WantedClaims, request};
 use crate::read::scan::ScannedQuestion;
 use crate::read::scan::selection::is_answered;
 use api::database::{AnswerPage, ConflictFilter, Consistency, QueryPlan, ReadError, ValidAt};
+use model::identities::Identities;
 use model::lens::AuthorStanding;
 use model::record::{Subject, Validity};
 use model::search::SubjectPart;
@@ -145,6 +146,13 @@ pub(super) async fn gather_questions(
         }
         scan
     };
+    let identities = match plan.filter.agent.or(plan.filter.without) {
+        Some(_) => Box::pin(gatherer.linked_standing(times.1))
+            .await?
+            .identities
+            .clone(),
+        None => Identities::default(),
+    };
     let mut all = GatheredAnswers::nothing();
     let mut after = plan.after.clone();
     let mut found = Vec::new();
@@ -176,7 +184,9 @@ pub(super) async fn gather_questions(
             }
         };
         let united = all.count_in(gathered);
-        found.extend((united.found.into_iter()).filter(|found| is_answered(plan, found)));
+        found.extend(
+            (united.found.into_iter()).filter(|found| is_answered(plan, found, &identities)),
+        );
         after = united.looked_to;
         let is_full = !is_ranked
             && ((names.len() <= 1 && end_page(&mut found, &mut after))

@@ -13,11 +13,13 @@ use api::database::{ClaimFilter, ClaimView, PrintedAnswer, QueryPlan, ResolvedQu
 use api_types::answer::ShownConfirmation;
 use model::basis::QuestionSources;
 use model::editions::{CellStatement, ClaimExclusions, EditionId, TableCell, cell_statements};
+use model::identities::Identities;
 use model::lens::{
     ExclusionReason, Lens, LensContext, LensOutcome, LensTerms, Resolution, Rule, StoredClaim,
     VotePoll,
 };
 use model::near::SimilarityQuery;
+use model::record::Authors;
 use model::timeline::{QuestionTimeline, TimelinePeriod, TimelineTerms, choose_joint_sources};
 use model::{AgentId, Question, RecordId};
 use proto::VoteForm;
@@ -73,8 +75,10 @@ impl<'a> LoadedQuestion<'a> {
             }
         }
         let alike = alike(plan, found);
+        let identities = claim_context.identities()?;
         let chosen = move |claim: &StoredClaim<'_>| {
-            passes(&plan.filter, claim) && alike.as_ref().is_none_or(|it| it.contains(&claim.id))
+            passes(&plan.filter, claim, &identities)
+                && alike.as_ref().is_none_or(|it| it.contains(&claim.id))
         };
         // The source filter must wait for the context, since an edition may change a claim's
         // source.
@@ -256,6 +260,7 @@ impl<'a> LoadedQuestion<'a> {
         positions
             .filter_map(|at| view(self.records.get(at)?, near))
             .map(|view| confirmed(view, &self.context))
+            .map(|view| attributed(view, &self.context.standing.identities))
             .collect()
     }
 
@@ -330,11 +335,25 @@ fn view(record: &StoredRecord, near: Option<&SimilarityQuery>) -> Option<ClaimVi
     let assertion = record.to_assertion()?;
     Some(ClaimView {
         confirmed: None,
+        signed_by: Vec::new(),
         likeness: near.and_then(|near| near.likeness(&assertion)),
         id: record.id(),
         received_at: record.stamp(),
         assertion,
     })
+}
+
+/// Shows the identities of a claim's signers as its authors.
+fn attributed(mut view: ClaimView, identities: &Identities) -> ClaimView {
+    let signers = view.assertion.authors.as_slice();
+    if signers.iter().any(|key| identities.identity(*key) != *key) {
+        let authors = BTreeSet::from_iter(signers.iter().map(|key| identities.identity(*key)));
+        if let Ok(authors) = Authors::new(Vec::from_iter(authors)) {
+            view.signed_by = signers.to_vec();
+            view.assertion.authors = authors;
+        }
+    }
+    view
 }
 
 /// Gives a claim the date and source of the edition that confirms it, if there is one.

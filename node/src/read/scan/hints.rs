@@ -5,6 +5,7 @@
 //! to a limit. A read with `consistency=all` asks for hints before it asks the owners. A hint is
 //! dropped only once every owner has the record, so the read finds it in one of the two places.
 
+use crate::read::scan::linked_authors::LinkedAuthors;
 use crate::read::scan::{SCAN_BYTES_MAX, ScanError, ScanResult, ScannedQuestion, ScannedRecord};
 use model::record::{Predicate, Subject};
 use model::{Home, Question, QuestionSelector};
@@ -145,6 +146,7 @@ impl KeptHints {
                 polls: BTreeMap::new(),
                 left_out: 0,
                 companions: Vec::new(),
+                linked_authors: LinkedAuthors::default(),
             }
         };
         Ok(ScanResult {

@@ -5,6 +5,7 @@
 
 pub(crate) mod companions;
 pub(crate) mod hints;
+pub(crate) mod linked_authors;
 pub(crate) mod selection;
 pub(crate) mod similar;
 mod standing_claims;
@@ -15,12 +16,14 @@ use crate::read::curation::aliases::set::AliasCache;
 use crate::read::curation::curated::{CuratedOutcomes, RETRACTIONS_MAX, last_said_by, said_by};
 use crate::read::curation::decisions::depends_on_sources;
 use crate::read::curation::editions::EditionCache;
+use crate::read::curation::identities::IdentityCache;
 use crate::read::curation::judgements::is_under;
 use crate::read::curation::learned::LearnedCache;
 use crate::read::curation::predicates::has_one_value;
 use crate::read::curation::rules::RuleCache;
 use crate::read::error::{to_client_error, to_search_error};
 use crate::read::scan::hints::{HINTS_READ_MAX, question_of, scan_hints};
+use crate::read::scan::linked_authors::LinkedAuthors;
 use crate::read::scan::similar::nearest_questions;
 use crate::read::scan::standing_claims::StandingClaims;
 use crate::read::scan::sweep::ClaimSweep;
@@ -109,6 +112,7 @@ pub(crate) struct ReadCaches {
     pub(crate) aliases: AliasCache,
     pub(crate) editions: EditionCache,
     pub(crate) rules: RuleCache,
+    pub(crate) identities: IdentityCache,
     /// The largest share of [`ScanLimits::ALONE`] that the needed claims of a question have taken.
     pub(crate) largest_question: UsedShare,
 }
@@ -124,6 +128,7 @@ impl Default for ReadCaches {
             aliases: AliasCache::default(),
             editions: EditionCache::default(),
             rules: RuleCache::default(),
+            identities: IdentityCache::default(),
             largest_question: UsedShare::default(),
         }
     }
@@ -152,6 +157,8 @@ pub(crate) struct ScannedQuestion {
     /// Other questions on this subject that a rule answers from the same source. Scans leave this
     /// empty: see [`companions`].
     pub(crate) companions: Vec<Self>,
+    /// The identities of the claims' signers. Empty until the claims are resolved.
+    pub(crate) linked_authors: LinkedAuthors,
 }
 
 impl ScannedQuestion {
@@ -168,6 +175,7 @@ impl ScannedQuestion {
             polls: BTreeMap::new(),
             left_out: 0,
             companions: Vec::new(),
+            linked_authors: LinkedAuthors::default(),
         }
     }
 
@@ -258,6 +266,7 @@ pub(crate) fn scan(
     if request.hints {
         return scan_hints(reader, request, abandoned);
     }
+    let standing = &*(caches.identities).standing(reader, standing, request.as_of)?;
     let sweep = ClaimSweep {
         reader,
         caches,
@@ -279,6 +288,12 @@ pub(crate) fn scan(
         {
             QuestionSource::Listed(quarantined(reader, standing, request.as_of)?)
         }
+        proto::ScanSelector::Indexed(QuestionSelector::Origin(origin))
+            if standing.identities.is_linked(AgentId(*origin)) =>
+        {
+            let keys = standing.identities.keys(AgentId(*origin));
+            QuestionSource::AnyOf(keys.map(|key| QuestionSelector::Origin(key.0)).collect())
+        }
         proto::ScanSelector::Indexed(selector) => QuestionSource::Index(selector),
         proto::ScanSelector::Named(_) => unreachable!("the sweep handles named subjects"),
     };
@@ -293,6 +308,13 @@ pub(crate) fn scan(
         let questions = match &source {
             QuestionSource::Listed(listed) => behind(listed, after.as_ref(), limit),
             QuestionSource::Index(selector) => reader.questions(selector, after.as_ref(), limit)?,
+            QuestionSource::AnyOf(selectors) => {
+                let mut all = BTreeSet::new();
+                for selector in selectors {
+                    all.extend(reader.questions(selector, after.as_ref(), limit)?);
+                }
+                behind(&all, None, limit)
+            }
         };
         let last = questions.len() < limit;
         for question in questions {
@@ -336,6 +358,8 @@ enum QuestionSource<'a> {
     /// A precomputed set of questions.
     Listed(BTreeSet<Question>),
     Index(&'a QuestionSelector),
+    /// The questions of several selectors, one for each key of an identity.
+    AnyOf(Vec<QuestionSelector>),
 }
 
 /// Returns the questions with claims that curators have ever quarantined, even if since released.
@@ -394,7 +418,8 @@ fn needed(
             bytes_max,
         )
     };
-    if let Some(agent) = request.agent {
+    // The index lists claims by key, so the claims of several keys are read with all others.
+    if let Some(agent) = (request.agent).filter(|it| !standing.identities.is_linked(*it)) {
         let limits = (QUESTION_CLAIMS_MAX, bytes_max);
         let is_independent = |claim: &StoredRecord| {
             claim.agents().len() == 1 && !depends_on_sources(claim, standing)
@@ -490,6 +515,7 @@ fn with_successors(
         looked_at += 1;
         let id = claim.id();
         let authors = claim.agents();
+        let authors = standing.identities.keys_of_all(&authors);
         let authors = authors.iter().filter(&is_missed);
         let judges: Vec<_> = curators.iter().copied().chain(authors).collect();
         if judges.is_empty() {
@@ -519,6 +545,7 @@ pub(crate) fn claims(
     (request, standing): (&ScanRequest, &AuthorStanding),
     bytes_max: u64,
 ) -> Result<ScannedQuestion, store::ReadError> {
+    let standing = (caches.identities).standing(reader, standing, request.as_of)?;
     let standing = &*standing.on(&[question.subject.as_str()]);
     let (found, left_out) = needed((reader, caches), question, (request, standing), bytes_max)?;
     let count = found.records.len() as u64 + left_out;
@@ -567,9 +594,10 @@ fn with_judgements(
         found.damaged.extend(others.damaged);
         bytes_left
     };
-    // Only retractions by curators and by the given signers are read.
+    // Only retractions by curators and by the identities of the given signers are read.
     let retractions_of = |id: &RecordId, signers: &[AgentId]| {
-        let judges = standing.curators.iter().chain(signers);
+        let signers = standing.identities.keys_of_all(signers);
+        let judges = standing.curators.iter().chain(signers.iter());
         let about = (id.into(), ReferenceKind::Retraction);
         last_said_by((reader, standing), about, judges, as_of, RETRACTIONS_MAX)
     };
@@ -618,11 +646,17 @@ fn with_judgements(
 }
 
 /// Adds a vote on `claim` to the tally.
-pub(crate) fn take(ballots: &mut VoteCount, vote: &StoredRecord, claim: &StoredRecord) {
+pub(crate) fn take(
+    ballots: &mut VoteCount,
+    vote: &StoredRecord,
+    claim: &StoredRecord,
+    standing: &AuthorStanding,
+) {
     if let Some((signed, claim)) = vote.vote().zip(claim.assertion()) {
-        ballots.take(
+        ballots.take_linked(
             &StoredBallot::of(vote.id(), vote.stamp(), signed),
             claim.body.authors.as_slice(),
+            &standing.identities,
         );
     }
 }

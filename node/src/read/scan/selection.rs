@@ -2,6 +2,7 @@
 
 use crate::read::scan::ScannedQuestion;
 use api::database::{ClaimFilter, QueryPlan, QuestionSelection};
+use model::identities::Identities;
 use model::lens::StoredClaim;
 use model::{AgentId, RecordId};
 use std::collections::BTreeSet;
@@ -9,7 +10,11 @@ use storage::stored::StoredRecord;
 
 /// Whether a scanned question belongs in the result: the plan selects it, and it has a matching or
 /// damaged claim.
-pub(crate) fn is_answered(plan: &QueryPlan, found: &ScannedQuestion) -> bool {
+pub(crate) fn is_answered(
+    plan: &QueryPlan,
+    found: &ScannedQuestion,
+    identities: &Identities,
+) -> bool {
     let QuestionSelection {
         subject,
         prefix,
@@ -42,6 +47,7 @@ pub(crate) fn is_answered(plan: &QueryPlan, found: &ScannedQuestion) -> bool {
                 passes(
                     &plan.filter,
                     &StoredClaim::of(record.id(), record.stamp(), signed),
+                    identities,
                 )
             })
     };
@@ -58,9 +64,13 @@ pub(crate) fn alike(plan: &QueryPlan, found: &ScannedQuestion) -> Option<BTreeSe
     Some(records.filter(fits).map(StoredRecord::id).collect())
 }
 
-/// Whether a claim passes a filter.
-pub(crate) fn passes(filter: &ClaimFilter, claim: &StoredClaim<'_>) -> bool {
-    let is_author = |agent| claim.authors.iter().any(|it| AgentId::from(it) == agent);
+/// Whether a claim passes a filter, in which any key stands for its whole identity.
+pub(crate) fn passes(
+    filter: &ClaimFilter,
+    claim: &StoredClaim<'_>,
+    identities: &Identities,
+) -> bool {
+    let is_author = |agent: AgentId| identities.share(&[agent], claim.authors);
     filter.agent.is_none_or(is_author)
         && !filter.without.is_some_and(is_author)
         && filter

@@ -152,14 +152,15 @@ impl<'a> StandingClaims<'a> {
         Ok(counts)
     }
 
-    /// Whether a record by one of `authors` or a curator refers to `id` by `relation`.
+    /// Whether a record by an identity of `authors` or a curator refers to `id` by `relation`.
     fn is_judged(
         &self,
         id: RecordId,
         relation: ReferenceKind,
         authors: &[AgentId],
     ) -> Result<bool, ReadError> {
-        let judges = self.standing.curators.iter().chain(authors);
+        let authors = self.standing.identities.keys_of_all(authors);
+        let judges = self.standing.curators.iter().chain(authors.iter());
         let about = (ReferenceAnchor::from(&id), relation);
         let said = said_by(
             (self.reader, self.standing),

@@ -195,7 +195,10 @@ impl<'a> ClaimSweep<'a> {
         match records.filter(|all| all.iter().map(length).sum::<u64>() <= bytes_max) {
             Some(records) if !is_judged => Ok(ScannedQuestion::of(question, records)),
             Some(records) => {
-                let standing = &*self.standing.on(&[question.subject.as_str()]);
+                let identities = &self.caches.identities;
+                let standing =
+                    identities.standing(self.reader, self.standing, self.request.as_of)?;
+                let standing = &*standing.on(&[question.subject.as_str()]);
                 let found = PostedRecords {
                     records,
                     damaged: Vec::new(),

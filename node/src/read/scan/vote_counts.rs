@@ -52,12 +52,13 @@ impl VoteCounts {
         claims: &[StoredRecord],
         as_of: Stamp,
     ) -> Result<BTreeMap<RecordId, VotePoll>, ReadError> {
-        // The key changes with each admission ruling, which forces a recount.
+        // The key changes with each admission ruling and link, which forces a recount.
         let key = format!(
-            "{}\n{}\n{} {:?}",
+            "{}\n{}\n{} {} {:?}",
             question.subject,
             question.predicate,
             standing.admission.decisions,
+            standing.identities.digest(),
             standing.lenses.version
         );
         let claims: Vec<_> = claims
@@ -104,7 +105,7 @@ impl CountedVotes {
                 let bar = || standing.admission.bar(&vote.agents(), vote.stamp());
                 if is_under(&vote, &question.subject, standing) && bar().is_none() {
                     *newest = (*newest).max(vote.stamp());
-                    take(ballots, &vote, claim);
+                    take(ballots, &vote, claim, standing);
                 }
             };
             *from = reader

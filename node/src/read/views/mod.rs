@@ -3,6 +3,7 @@
 pub(crate) mod changes;
 pub(crate) mod history;
 pub(crate) mod horizon;
+pub(crate) mod identities;
 pub(crate) mod imports;
 pub(crate) mod merges;
 pub(crate) mod observation;

@@ -237,7 +237,7 @@ fn show_one(
             !teachers.has_curator::<AgentId>(it.rule.authors.as_slice(), Stamp::ZERO)
         });
         for claim in &claims {
-            if !teachers.has_curator(claim.authors, claim.received_at) {
+            if !teachers.has_curator(claim.signers(), claim.received_at) {
                 context.decisions.remove(&claim.id);
             }
         }

@@ -35,7 +35,7 @@ pub(crate) async fn trace(
     subject: Option<Subject>,
 ) -> Result<RecordTrace, RecordError> {
     let record = find_record(gatherer, id, subject).await?;
-    let standing = gatherer.node.standing(Stamp::MAX);
+    let standing = gatherer.linked_standing(Stamp::MAX).await?;
     let standing = Arc::new(standing.on(&subjects(record.envelope.body())).into_owned());
     let Some(claim) = record.envelope.body().assertion().cloned() else {
         let judgements = match record.envelope.body() {
@@ -350,7 +350,8 @@ fn judgements(
     let (JudgedWork::By(authors) | JudgedWork::CuratedBy(authors)) = work;
     let to = ReferenceAnchor::from(&id);
     let always = (Stamp::ZERO, Stamp::MAX);
-    let counting = standing.curators.iter().chain(authors);
+    let keys = standing.identities.keys_of_all(authors);
+    let counting = standing.curators.iter().chain(keys.iter());
     let said = said_by(
         (reader, standing),
         (to, relation),
@@ -390,6 +391,7 @@ fn judgements(
         | ReferenceKind::Successor
         | ReferenceKind::Opaque
         | ReferenceKind::Likeness
+        | ReferenceKind::Title
         | ReferenceKind::Quarantine => None,
     };
     let counts = |record: &StoredRecord| match &standing_still {

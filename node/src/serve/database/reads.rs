@@ -10,6 +10,7 @@ use crate::read::query::hits::hit_page;
 use crate::read::query::pages::answer_page;
 use crate::read::views::changes::{changes, import_times};
 use crate::read::views::history::history;
+use crate::read::views::identities::list_identities;
 use crate::read::views::imports::{list_imports, next_import};
 use crate::read::views::merges::stored_merge;
 use crate::read::views::registers::{list_aliases, list_predicates, list_rules};
@@ -24,9 +25,10 @@ use api::database::{
     ClusterExport, ContestedPage, ContestedPlan, CountPage, CountPlan, CountingAlias, Database,
     DatabaseFuture, DatabaseHealth as _, DatabaseReads, DecisionPage, DefinedPredicate, EffectPlan,
     ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage, HistoryPage, HitPage,
-    ImportsPlan, ListedRule, MergeQuestion, NextImportPlan, QueryPlan, ReadError, RecordError,
-    RecordTrace, ReviewPlan, ReviewState, RulePlan, SearchPlan, StoredEnvelope, StoredMerge,
-    SurveyedAuthors, TableFeedPlan, TablePage, TablePlan, TableReading,
+    IdentityPage, IdentityPlan, ImportsPlan, ListedRule, MergeQuestion, NextImportPlan, QueryPlan,
+    ReadError, RecordError, RecordTrace, ReviewPlan, ReviewState, RulePlan, SearchPlan,
+    StoredEnvelope, StoredMerge, SurveyedAuthors, TableFeedPlan, TablePage, TablePlan,
+    TableReading,
 };
 use api_types::access::SubjectScope;
 use api_types::answer::{ImportList, NextImport, RowCounts};
@@ -220,6 +222,13 @@ impl DatabaseReads for SharedDatabase {
         plan: NextImportPlan,
     ) -> DatabaseFuture<'_, Result<NextImport, ReadError>> {
         Box::pin(async move { next_import(self.gatherer().await?, plan).await })
+    }
+
+    fn identities(
+        &self,
+        plan: IdentityPlan,
+    ) -> DatabaseFuture<'_, Result<IdentityPage, ReadError>> {
+        Box::pin(async move { list_identities(self.gatherer().await?, plan).await })
     }
 
     fn draft(&self, plan: ActPlan) -> DatabaseFuture<'_, Result<ActRound, ActError>> {

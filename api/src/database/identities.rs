@@ -1,0 +1,56 @@
+//! Look-ups of identities by name or by key.
+
+use model::identities::{KeyState, KnownLink};
+use model::{AgentId, RecordId};
+
+/// The identities to list: those with `name`, and that of `key`. With neither, all that have a
+/// source or a link.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct IdentityPlan {
+    /// The title of a source, in any case and spacing.
+    pub name: Option<String>,
+    /// Any key of an identity.
+    pub key: Option<AgentId>,
+}
+
+/// The result of a look-up of identities.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct IdentityPage {
+    /// The identities, sorted by id.
+    pub identities: Vec<ListedIdentity>,
+    /// True if a limit has kept sources from being read.
+    pub is_cut: bool,
+    /// The identities that the plan's key has asked to join, and that have not admitted it yet.
+    pub requests: Vec<AgentId>,
+    /// The links about the plan's key, the newest first.
+    pub links: Vec<KnownLink>,
+}
+
+/// An identity with its keys and sources.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListedIdentity {
+    /// The identity's first key.
+    pub id: AgentId,
+    /// All keys of the identity, the first key first.
+    pub keys: Vec<(AgentId, KeyState)>,
+    /// Sources in force that its keys signed. If the plan has a name, only those of that title.
+    pub sources: Vec<TitledSource>,
+}
+
+/// A source record, which gives its signers a name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TitledSource {
+    /// The id of the record.
+    pub id: RecordId,
+    /// The source's title.
+    pub title: String,
+    /// The keys that signed the record.
+    pub signers: Vec<AgentId>,
+}
+
+impl ListedIdentity {
+    /// Whether `key` is one of the identity's keys.
+    pub fn has_key(&self, key: &AgentId) -> bool {
+        self.keys.iter().any(|(own, _)| own == key)
+    }
+}

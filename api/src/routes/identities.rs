@@ -1,0 +1,61 @@
+//! Looks up identities by name or by key.
+
+use super::App;
+use super::describe::QueryProblems;
+use crate::database::ListedIdentity;
+use crate::problem::RequestFault;
+use crate::query::{self, IdentitiesQuery};
+use api_types::answer::{IdentityKey, IdentityList, ShownIdentity, ShownKeyLink};
+use axum::Json;
+use axum::extract::RawQuery;
+use model::identities::KnownLink;
+use std::collections::BTreeSet;
+
+/// List the identities that have a name, or the identity of a key.
+///
+/// An identity is a source or an agent with all its keys. Its names are the titles of the source
+/// records that it signed, and several identities may share one. Without parameters, lists all
+/// identities that have a source or several keys. A key restricted to prefixes must give a
+/// parameter, and sees only the names of the sources that it may read.
+#[utoipa::path(
+    get, path = "/v1/identities", tag = "read", params(IdentitiesQuery),
+    responses((status = 200, description = "The identities.", body = IdentityList), QueryProblems),
+)]
+pub(crate) async fn identities(
+    app: App,
+    RawQuery(query): RawQuery,
+) -> Result<Json<IdentityList>, RequestFault> {
+    let plan = query::identities(query.as_deref())?;
+    let database = app.database()?;
+    let page = database.identities(plan).await?;
+    Ok(Json(IdentityList {
+        identities: page.identities.into_iter().map(shown).collect(),
+        complete: !page.is_cut,
+        names_hidden: database.confined_key().is_some(),
+        requests: page.requests.iter().map(ToString::to_string).collect(),
+        links: page.links.iter().map(shown_link).collect(),
+    }))
+}
+
+fn shown(identity: ListedIdentity) -> ShownIdentity {
+    let names = BTreeSet::from_iter(identity.sources.into_iter().map(|source| source.title));
+    let keys = identity.keys.iter().map(|(key, state)| IdentityKey {
+        key: key.to_string(),
+        state: state.as_str().into(),
+    });
+    ShownIdentity {
+        id: identity.id.to_string(),
+        names: names.into_iter().collect(),
+        keys: keys.collect(),
+    }
+}
+
+fn shown_link(KnownLink { id, link, .. }: &KnownLink) -> ShownKeyLink {
+    let authors = link.authors.as_slice().iter();
+    ShownKeyLink {
+        id: id.to_string(),
+        identity: link.identity.to_string(),
+        change: link.change.as_str().into(),
+        authors: authors.map(ToString::to_string).collect(),
+    }
+}

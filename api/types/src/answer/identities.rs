@@ -1,0 +1,66 @@
+//! The identities that have a name or a key.
+
+use super::Word;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// The identities that match a look-up.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct IdentityList {
+    /// The identities, sorted by id.
+    pub identities: Vec<ShownIdentity>,
+    /// False if there are too many sources to list them all.
+    pub complete: bool,
+    /// True if the access key has prefixes, so that only the names of its sources are shown.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub names_hidden: bool,
+    /// The identities that `key` has asked to join, and that have not admitted it yet.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub requests: Vec<String>,
+    /// The links about `key`, whether they count or not, the newest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub links: Vec<ShownKeyLink>,
+}
+
+/// A source or an agent, with all its keys.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ShownIdentity {
+    /// The identity's id, which is its first key.
+    pub id: String,
+    /// The titles of source records that its keys signed. Anybody may take any name.
+    pub names: Vec<String>,
+    /// The identity's keys, the first key first.
+    pub keys: Vec<IdentityKey>,
+}
+
+/// One key of an identity.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct IdentityKey {
+    /// The public key.
+    pub key: String,
+    /// `active`; `retired` if it has a successor; `revoked` if its later records do not count.
+    #[schema(value_type = String, examples("active"))]
+    pub state: Word,
+}
+
+/// A stored record that changes a key of an identity.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ShownKeyLink {
+    /// The id of the record.
+    pub id: String,
+    /// The identity that the record names.
+    pub identity: String,
+    /// `join`, `retire`, `revoke` or `undo`.
+    #[schema(value_type = String, examples("join"))]
+    pub change: Word,
+    /// The keys that signed the record.
+    pub authors: Vec<String>,
+}
+
+impl ShownIdentity {
+    /// The state of `key`; `None` if it is not a key of this identity.
+    pub fn state_of(&self, key: &str) -> Option<&str> {
+        let own = self.keys.iter().find(|it| it.key == key)?;
+        Some(&own.state)
+    }
+}

@@ -1,0 +1,62 @@
+//! Finds the identities that have a name, in this node's copy of the global partition.
+//!
+//! An identity has a name while a source record of that title, which one of its keys signed, is in
+//! force. A name gives no rights, and any number of identities may share it.
+
+use crate::read::curation::curated::withdrawals;
+use model::lens::AuthorStanding;
+use model::{AgentId, Stamp};
+use storage::reference::{ReferenceAnchor, ReferenceKind};
+use storage::store::{PostingsEnd, ReadError, StoreReader};
+use storage::stored::StoredRecord;
+
+/// Maximum number of source records read for one title. The oldest are read, so that a newcomer
+/// cannot crowd out those who had the name before.
+pub(crate) const TITLED_MAX: usize = 200;
+
+/// The store, standing and point in time used to look up names. The standing must have identities.
+#[derive(Clone, Copy)]
+pub(crate) struct NameView<'a> {
+    pub(crate) reader: &'a StoreReader,
+    pub(crate) standing: &'a AuthorStanding,
+    pub(crate) as_of: Stamp,
+}
+
+impl NameView<'_> {
+    /// Reads up to `limit` source records under `anchor`, from one `end`, in force or not.
+    pub(crate) fn sources(
+        self,
+        anchor: ReferenceAnchor,
+        end: PostingsEnd,
+        limit: usize,
+    ) -> Result<Vec<StoredRecord>, ReadError> {
+        let relation = ReferenceKind::Title;
+        let found = (self.reader).some_referring(anchor, relation, end, self.as_of, limit)?;
+        Ok(found.records)
+    }
+
+    /// Whether a source record is in force: its signers are not barred, and it is not withdrawn.
+    pub(crate) fn counts(self, source: &StoredRecord) -> Result<bool, ReadError> {
+        let signers = source.agents();
+        let admission = &self.standing.admission;
+        if admission.bar(&signers, source.stamp()).is_some() {
+            return Ok(false);
+        }
+        let about = (source.id(), signers.as_slice());
+        let withdrawn = withdrawals(self.reader, about, self.standing, self.as_of)?;
+        Ok(withdrawn.records.is_empty())
+    }
+
+    /// Whether an identity that is none of `authors` has this name too.
+    pub(crate) fn has_namesakes(self, title: &str, authors: &[AgentId]) -> Result<bool, ReadError> {
+        let oldest = PostingsEnd::OldestAfter(Stamp::ZERO);
+        for source in self.sources(ReferenceAnchor::title(title), oldest, TITLED_MAX)? {
+            let identities = &self.standing.identities;
+            let is_own = identities.share::<AgentId, AgentId>(&source.agents(), authors);
+            if !is_own && self.counts(&source)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}

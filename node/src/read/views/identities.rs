@@ -1,0 +1,110 @@
+//! Lists identities with their keys and names.
+
+use crate::read::curation::source_names::{NameView, TITLED_MAX};
+use crate::read::error::to_client_error;
+use crate::read::gather::ClaimGatherer;
+use api::database::{IdentityPage, IdentityPlan, ListedIdentity, ReadError, TitledSource};
+use model::identities::KnownLink;
+use model::{AgentId, Stamp};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use storage::reference::ReferenceAnchor;
+use storage::store::{self, PostingsEnd};
+use storage::stored::StoredRecord;
+
+/// Maximum number of source records read for a list of all identities.
+const ALL_SOURCES_MAX: usize = 50_000;
+/// Maximum number of source records read for each key of the requested identity. The newest are
+/// read.
+const SOURCES_PER_KEY_MAX: usize = 8;
+/// Maximum number of links shown that others signed about a key, and of those that it signed.
+const LINKS_MAX: usize = 1_000;
+
+/// Looks up the identities that `plan` names.
+pub(crate) async fn list_identities(
+    gatherer: &Arc<ClaimGatherer>,
+    plan: IdentityPlan,
+) -> Result<IdentityPage, ReadError> {
+    gatherer.replica.must_answer()?;
+    let as_of = Stamp::MAX;
+    let ruled = gatherer.node.standing(as_of);
+    let read = gatherer.read_store(move |reader, caches| {
+        let list = || {
+            let standing = &*caches.identities.standing(reader, &ruled, as_of)?;
+            let links = caches.identities.links(reader)?;
+            let view = NameView {
+                reader,
+                standing,
+                as_of,
+            };
+            page(view, &plan, links.until(as_of))
+        };
+        list().map_err(|error| to_client_error(&error))
+    });
+    read.await
+}
+
+fn page(
+    view: NameView<'_>,
+    plan: &IdentityPlan,
+    links: &[KnownLink],
+) -> Result<IdentityPage, store::ReadError> {
+    let identities = &view.standing.identities;
+    let titled = plan.name.as_deref().map(ReferenceAnchor::title);
+    let anchor = titled.unwrap_or(ReferenceAnchor::TITLED_SOURCES);
+    let mut found = BTreeMap::<AgentId, Vec<TitledSource>>::new();
+    let mut page = IdentityPage::default();
+    let mut sources = Vec::new();
+    if titled.is_some() || plan.key.is_none() {
+        let limit = titled.map_or(ALL_SOURCES_MAX, |_| TITLED_MAX);
+        sources = view.sources(anchor, PostingsEnd::OldestAfter(Stamp::ZERO), limit)?;
+        page.is_cut = sources.len() >= limit;
+    }
+    if let Some(key) = plan.key {
+        for key in identities.keys(key) {
+            let own = anchor.by_agent(&key);
+            sources.extend(view.sources(own, PostingsEnd::Newest, SOURCES_PER_KEY_MAX)?);
+        }
+        found.insert(identities.identity(key), Vec::new());
+        page.requests = identities.requests(key).take(LINKS_MAX).collect();
+        page.links = links_about(key, links);
+    } else if titled.is_none() {
+        let linked = identities.known_keys();
+        found.extend(linked.map(|key| (identities.identity(key), Vec::new())));
+    }
+    sources.sort_unstable_by_key(StoredRecord::id);
+    sources.dedup_by_key(|source| source.id());
+    for record in &sources {
+        if let Some(source) = record.source()
+            && view.counts(record)?
+        {
+            for signer in record.agents() {
+                let own = found.entry(identities.identity(signer)).or_default();
+                own.push(TitledSource {
+                    id: record.id(),
+                    title: source.body.title.as_str().to_owned(),
+                    signers: record.agents(),
+                });
+            }
+        }
+    }
+    let with_state = |key| (key, identities.state(key));
+    let listed = found.into_iter().map(|(id, sources)| ListedIdentity {
+        id,
+        keys: identities.keys(id).map(with_state).collect(),
+        sources,
+    });
+    page.identities = listed.collect();
+    Ok(page)
+}
+
+/// The newest links about `key`. Those of others cannot crowd out the ones that the key signed.
+fn links_about(key: AgentId, links: &[KnownLink]) -> Vec<KnownLink> {
+    let about = links.iter().rev().filter(|known| known.link.key == key);
+    let (own, others): (Vec<&KnownLink>, Vec<&KnownLink>) =
+        about.partition(|known| known.link.authors.as_slice().contains(&key));
+    let shown = [own, others].map(|some| some.into_iter().take(LINKS_MAX).cloned());
+    let mut shown = Vec::from_iter(shown.into_iter().flatten());
+    shown.sort_by_key(|known| std::cmp::Reverse(known.received_at));
+    shown
+}
