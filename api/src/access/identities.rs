@@ -4,6 +4,7 @@
 use super::guard::GuardedDatabase;
 use crate::database::{IdentityPage, IdentityPlan};
 use crate::problem::RequestFault;
+use model::AgentId;
 
 impl GuardedDatabase<'_> {
     /// Calls [`crate::database::DatabaseReads::identities`] with the key's rights. For a key
@@ -33,5 +34,13 @@ impl GuardedDatabase<'_> {
         (page.identities)
             .retain(|it| !it.sources.is_empty() || key.is_some_and(|key| it.has_key(&key)));
         Ok(page)
+    }
+
+    /// Returns the keys of the identity of `key`, which needs no search for readable sources.
+    pub(crate) async fn linked_keys(self, key: AgentId) -> Result<Vec<AgentId>, RequestFault> {
+        self.reads()?;
+        let page = self.database.identities(IdentityPlan::of_key(key)).await?;
+        let keys = page.identities.into_iter().flat_map(|it| it.keys);
+        Ok(keys.map(|(key, _)| key).collect())
     }
 }

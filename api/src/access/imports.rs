@@ -9,7 +9,7 @@ use crate::problem::RequestFault;
 use api_types::access::SubjectScope;
 use api_types::answer::{ImportList, NextImport};
 use model::lens::Rule;
-use model::record::{Import, Subject, TableEdition};
+use model::record::{Import, KeyLink, Subject, TableEdition};
 use model::{AgentId, RecordBody, RecordId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
@@ -80,9 +80,13 @@ struct ConfinedExport<'a> {
 }
 
 impl ConfinedExport<'_> {
-    /// Whether a record is an import or an edition that decides claims in the scope, or retracts
-    /// one.
+    /// Whether a record is an import, an edition or a key link that decides claims in the scope,
+    /// or retracts one.
     async fn needs(&mut self, body: &RecordBody) -> Result<bool, RequestFault> {
+        if let Some(link) = KeyLink::of(body) {
+            let is_of_source = self.has_claims_of(link.identity).await?;
+            return Ok(is_of_source || self.has_claims_of(link.key).await?);
+        }
         let mut judged = None;
         for _ in 0..RETRACTIONS_IN_A_CHAIN_MAX {
             let RecordBody::Retraction(retraction) = judged.as_ref().unwrap_or(body) else {

@@ -13,6 +13,16 @@ pub struct IdentityPlan {
     pub key: Option<AgentId>,
 }
 
+impl IdentityPlan {
+    /// Plans a look-up of the identity of `key`.
+    pub fn of_key(key: AgentId) -> Self {
+        Self {
+            name: None,
+            key: Some(key),
+        }
+    }
+}
+
 /// The result of a look-up of identities.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct IdentityPage {

@@ -6,13 +6,14 @@
 use super::App;
 use super::rule_reach::why_idle;
 use crate::access::GuardedDatabase;
-use crate::database::{ListedRule, RecordTrace, SubmitError};
+use crate::database::{IdentityPlan, ListedRule, RecordTrace, SubmitError};
 use crate::problem::RequestFault;
 use api_types::access::SubjectScope;
 use api_types::answer::{ReplacedClaim, WriteEffect};
 use model::acts::ClaimEffect;
+use model::identities::KeyState;
 use model::lens::{DECISION_META_KEY, ExclusionReason};
-use model::record::{Object, Predicate, PredicateRule, Retraction, RuleTerms};
+use model::record::{KeyChange, KeyLink, Object, Predicate, PredicateRule, Retraction, RuleTerms};
 use model::{AgentId, Assertion, Envelope, Home, Question, RecordBody, RecordId, RecordKind, Vote};
 
 /// The most claims that are listed as replaced.
@@ -61,7 +62,11 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
                 .await;
             match traced {
                 Err(error) => unknown_target(&error),
-                Ok(traced) => of_retraction(app.database().ok()?, retraction, &traced),
+                Ok(traced) => {
+                    let database = app.database().ok()?;
+                    let own_keys = Box::pin(keys_of(database, authors)).await?;
+                    of_retraction(database, retraction, &traced, &own_keys)
+                }
             }
         }
         RecordBody::Source(_) => Some(WriteEffect::of(true, "Claims can cite this source.")),
@@ -75,6 +80,9 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
                 true,
                 "The edition confirms your claims that it covers.",
             ))
+        }
+        RecordBody::Opaque(_) if KeyLink::of(envelope.body()).is_some() => {
+            of_link(app.database().ok()?, &KeyLink::of(envelope.body())?).await
         }
         RecordBody::Opaque(_) if envelope.body().is_of_an_import() => {
             Some(WriteEffect::of(true, "The record describes your import."))
@@ -104,6 +112,37 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
             Some(effect)
         }
     }
+}
+
+/// Derives the effect of a key link from the state of its key. `None` for an undoing, whose effect
+/// depends on the link that it cancels.
+async fn of_link(database: GuardedDatabase<'_>, link: &KeyLink) -> Option<WriteEffect> {
+    let page = database
+        .identities(IdentityPlan::of_key(link.key))
+        .await
+        .ok()?;
+    let identity = page.identities.first()?;
+    let (_, state) = identity.keys.iter().find(|(key, _)| *key == link.key)?;
+    let is_member = identity.id == link.identity;
+    let explanation = match (link.change, state) {
+        (KeyChange::Undo(_), _) => return None,
+        (KeyChange::Join, _) if is_member => "The key belongs to the identity.",
+        (KeyChange::Retire, KeyState::Retired) => "The key is retired.",
+        (KeyChange::Revoke, KeyState::Revoked) => "The key's later records do not count.",
+        (KeyChange::Join, _) => {
+            return Some(WriteEffect::none(
+                "the key joins once it has signed this link, and so has a key of the identity or a \
+                 curator of all subjects",
+            ));
+        }
+        (KeyChange::Retire | KeyChange::Revoke, _) => {
+            return Some(WriteEffect::none(
+                "only a key of the identity or a curator of all subjects can end one of its keys, \
+                 and the identity must have another",
+            ));
+        }
+    };
+    Some(WriteEffect::of(true, explanation))
 }
 
 /// Returns the effect of a curator's rule if other rules override or limit it.
@@ -208,20 +247,34 @@ fn of_curated(database: GuardedDatabase<'_>, body: &RecordBody) -> Option<WriteE
     Some(WriteEffect::of(true, explanation))
 }
 
+/// The `signers` and all other keys of their identities.
+async fn keys_of(database: GuardedDatabase<'_>, signers: &[AgentId]) -> Option<Vec<AgentId>> {
+    let mut keys = signers.to_vec();
+    for signer in signers {
+        keys.extend(database.linked_keys(*signer).await.ok()?);
+    }
+    Some(keys)
+}
+
 /// Derives the effect of a retraction from its target's trace. `None` if the owner that was asked
 /// does not have the retraction yet.
 fn of_retraction(
     database: GuardedDatabase<'_>,
     retraction: &Retraction,
     traced: &RecordTrace,
+    own_keys: &[AgentId],
 ) -> Option<WriteEffect> {
     let target = traced.record.envelope.body();
     let signers = retraction.authors.as_slice();
+    if KeyLink::of(target).is_some() {
+        let why = "a key link is not retracted: cancel it with `stemedb identity unlink`";
+        return Some(WriteEffect::none(why));
+    }
     let is_ours =
         |body: &RecordBody| matches!(body, RecordBody::Retraction(it) if **it == *retraction);
     let (ours, others): (Vec<_>, Vec<_>) =
         (traced.retractions.iter()).partition(|judged| is_ours(judged.record.envelope.body()));
-    let is_by_author = (target.authors().as_slice().iter()).any(|one| signers.contains(one));
+    let is_by_author = (target.authors().as_slice().iter()).any(|one| own_keys.contains(one));
     if let Some(ours) = ours.iter().find(|judged| judged.counts) {
         let was_retracted = others.iter().any(|other| {
             let is_final = matches!(

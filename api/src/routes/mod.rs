@@ -140,6 +140,7 @@ fn client_routes() -> DescribedRoutes {
         .merge(rules::routes())
         .merge(imports::routes())
         .routes(routes!(merges::merges))
+        .routes(routes!(identities::identities))
         .merge(table::routes())
         .merge(overview::routes())
         .merge(audit::routes())

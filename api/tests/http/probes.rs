@@ -87,6 +87,7 @@ async fn the_document_describes_every_route_and_the_docs_need_no_network() {
         post /v1/gold: 200 201 400 401 403 408 410 413 414 415 422 429 431 500 503 507
         get /v1/health: 200 400 414 431
         get /v1/history: 200 400 401 403 414 422 429 431 500 503
+        get /v1/identities: 200 400 401 403 414 422 429 431 500 503
         get /v1/imports: 200 400 401 403 414 422 429 431 500 503
         get /v1/imports/next: 200 400 401 403 414 422 429 431 500 503
         get /v1/layered: 200 400 401 403 414 422 429 431 500 503

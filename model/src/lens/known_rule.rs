@@ -5,6 +5,7 @@ use super::order::OrderedClaim;
 use crate::canonical::id_of;
 use crate::comparison::{ConflictKind, Quantity, ValueGroups, comparison_key};
 use crate::id::RecordId;
+use crate::identities::Identities;
 use crate::prefix::SubjectPrefix;
 use crate::record::{Brief, PredicateRule, Subject};
 use std::collections::BTreeMap;
@@ -35,6 +36,18 @@ impl KnownRule {
             rule,
             synonym_sets,
         }
+    }
+
+    /// Returns the rule with each preferred key replaced by its identity; `None` if that changes
+    /// nothing. The id stays that of the signed rule.
+    pub fn preferring_identities(&self, identities: &Identities) -> Option<Self> {
+        let signed = &self.rule.terms.sources;
+        let sources = Vec::from_iter(signed.iter().map(|key| identities.identity(*key)));
+        (sources != *signed).then(|| {
+            let mut linked = self.clone();
+            linked.rule.terms.sources = sources;
+            linked
+        })
     }
 
     /// The rule's subject prefix; empty if it applies to all subjects.

@@ -167,8 +167,11 @@ pub struct Claim {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("proposed"))]
     pub lifecycle: Option<Word>,
-    /// The public keys of the claim's authors, ascending.
+    /// The identities of the claim's authors, ascending. An identity is named by its first key.
     pub authors: Vec<String>,
+    /// The keys that signed the claim, if they are other keys of its authors.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub signed_by: Vec<String>,
     /// When its authors made the claim, by their own account, in milliseconds since the Unix epoch.
     pub timestamp: u64,
     /// Present if an edition confirms the claim. `timestamp` and `source_hash` then come from the
@@ -280,6 +283,7 @@ impl Claim {
             authors,
             timestamp,
             confirmed: None,
+            signed_by: Vec::new(),
             edition: None,
             timestamp_counted: None,
             received_at: None,

@@ -170,7 +170,11 @@ pub struct NamedSource {
     /// The tier of the source: no claim that cites it has a stronger one.
     #[schema(value_type = String, examples("expert"))]
     pub source_class: Word,
-    /// The source's signers. Never serialised: the node uses them to decide who may see the name.
+    /// True if several identities have sources of this title. Show the author's id beside it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_namesakes: bool,
+    /// The source's signers and their identities. Never serialised: the node uses them to decide
+    /// who may see the name.
     #[serde(skip)]
     pub authors: Vec<AgentId>,
 }

@@ -216,6 +216,12 @@ fn said(record: &Value, console: &CommandConsole<'_>) -> String {
             format!("refused alias  {} is not {}", text("from"), text("to"))
         }
         "predicate_rule" => format!("rule  for {}  {}", text("predicate"), text("prefix")),
+        "key_link" => format!(
+            "key link  {} {}, of the identity {}",
+            text("change"),
+            id("key"),
+            id("identity")
+        ),
         "edition" => format!("edition  confirms claims on {}…", text("prefix")),
         "import" => format!("import  {}  of {}", strong(&text("name")), text("file")),
         "table_edition" => format!("edition  of the table {}", strong(&text("table"))),

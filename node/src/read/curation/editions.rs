@@ -100,12 +100,12 @@ impl EditionLookup {
         if let Some(known) = self.authors.get(&author) {
             return Ok(Arc::clone(known));
         }
-        let keys = keys_of(view, author);
+        let keys = Vec::from_iter(view.standing.identities.keys(author));
         let admission = &view.standing.admission;
         let may_be_barred = keys.len() > 1 || admission.bar::<AgentId>(&keys, Stamp::MAX).is_some();
         let cached = view.cache.get(view.reader, author, keys)?;
         let editions = match may_be_barred || cached.last_stamp > view.as_of {
-            true => cached.only(|signers, at| counts_for(view, author, signers, at)),
+            true => cached.only(|signers, at| counts(view, signers, at)),
             false => Arc::clone(&cached.all),
         };
         self.authors.insert(author, Arc::clone(&editions));
@@ -296,14 +296,8 @@ pub(crate) fn by_source<'a>(
     by_source
 }
 
-/// The keys that may have signed records for `author`.
-fn keys_of(_view: EditionView<'_>, author: AgentId) -> Vec<AgentId> {
-    vec![author]
-}
-
-/// Whether a record that `signers` signed, and that was accepted `at` that time, counts for
-/// `author`.
-fn counts_for(view: EditionView<'_>, _author: AgentId, signers: &[AgentId], at: Stamp) -> bool {
+/// Whether a record that `signers` signed, and that was accepted `at` that time, counts.
+fn counts(view: EditionView<'_>, signers: &[AgentId], at: Stamp) -> bool {
     at <= view.as_of
         && (view.standing.admission)
             .bar::<AgentId>(signers, at)

@@ -10,6 +10,7 @@ use crate::read::curation::learned::ALL_RUNS;
 use crate::read::curation::rules::ALL_RULES;
 use crate::read::error::to_client_error;
 use api::database::ReadError;
+use model::identities::KnownLink;
 use model::lens::{AuthorStanding, ClaimValue, StoredClaim};
 use model::record::{Edition, Predicate, PredicateAlias, PredicateRule, Subject};
 use model::timeline::HistoryEvents;
@@ -27,6 +28,8 @@ const RECORDS_MAX: usize = 500_000;
 pub(crate) struct ContextPast<'a> {
     pub(crate) reader: &'a StoreReader,
     pub(crate) standing: &'a AuthorStanding,
+    /// All key links up to `as_of`.
+    pub(crate) links: &'a [KnownLink],
     /// The aliases to follow; `None` if the query ignores aliases.
     pub(crate) aliases: Option<&'a FollowedAliases>,
     pub(crate) as_of: Stamp,
@@ -74,11 +77,11 @@ impl ContextPast<'_> {
         events
             .reweighed
             .extend(self.times(ALL_RUNS, ReferenceKind::Opaque)?);
-        let authors = claims
-            .iter()
-            .flat_map(|claim| claim.authors)
-            .map(AgentId::from);
-        for author in BTreeSet::from_iter(authors) {
+        let signers = claims.iter().flat_map(|claim| claim.signers());
+        let keys = signers.flat_map(|signer| self.standing.identities.keys(signer.into()));
+        let keys = BTreeSet::from_iter(keys);
+        sifting.extend(self.relinked_at(&keys));
+        for author in keys {
             let outcomes = self.said((&author).into(), ReferenceKind::Outcome, &[])?;
             events
                 .reweighed
@@ -123,6 +126,16 @@ impl ContextPast<'_> {
             since = (self.with_retractions(said)?.into_iter()).fold(since, Stamp::max);
         }
         Ok(since)
+    }
+
+    /// The time of the last link of any identity to which one of `keys` may have belonged.
+    fn relinked_at(self, keys: &BTreeSet<AgentId>) -> Option<Stamp> {
+        let own = self.links.iter().filter(|it| keys.contains(&it.link.key));
+        let joined = BTreeSet::from_iter(own.map(|it| it.link.identity));
+        let is_concerned = |key| keys.contains(key) || joined.contains(key);
+        let mut links = self.links.iter();
+        let last = links.rfind(|it| is_concerned(&it.link.identity) || is_concerned(&it.link.key));
+        last.map(|it| it.received_at)
     }
 
     /// Returns the predicates whose rules have ever listed a predicate of `names` in `together`.
@@ -190,7 +203,8 @@ impl ContextPast<'_> {
         relation: ReferenceKind,
         authors: &[AgentId],
     ) -> Result<Vec<StoredRecord>, ReadError> {
-        let signers = self.standing.curators.iter().chain(authors);
+        let keys = self.standing.identities.keys_of_all(authors);
+        let signers = self.standing.curators.iter().chain(keys.iter());
         whole(said_by(
             (self.reader, self.standing),
             (to, relation),

@@ -41,15 +41,23 @@ struct LinkedStanding {
 }
 
 impl IdentityCache {
-    /// Returns the stored links. A new link invalidates the reader's watches.
-    pub(crate) fn links(&self, reader: &StoreReader) -> Result<Arc<StoredLinks>, ReadError> {
+    /// Returns the stored links; `None` if there can be none. A new link invalidates the reader's
+    /// watches.
+    pub(crate) fn links(
+        &self,
+        reader: &StoreReader,
+    ) -> Result<Option<Arc<StoredLinks>>, ReadError> {
         let relation = ReferenceKind::Opaque;
         if reader.is_watched() {
             reader.is_referred_to(ALL_LINKS, relation)?;
         }
+        // A store with only claims is spared the watch, which every write would have to check.
+        if reader.has_none(relation)? {
+            return Ok(None);
+        }
         let cached = lock(&self.0).clone();
         if let Some(links) = cached.filter(|it| it.watch.is_current()) {
-            return Ok(links);
+            return Ok(Some(links));
         }
         let (reader, watch) = reader.watched();
         let end = PostingsEnd::Newest;
@@ -72,7 +80,7 @@ impl IdentityCache {
         });
         // The former links are dropped after the lock is released.
         let _former = lock(&self.0).replace(Arc::clone(&links));
-        Ok(links)
+        Ok(Some(links))
     }
 
     /// Returns `ruled` with the identities at `as_of`; `None` if there is no link to add. `ruled`
@@ -86,7 +94,8 @@ impl IdentityCache {
         if !ruled.identities.is_empty() {
             return Ok(None);
         }
-        Ok(self.links(reader)?.applied_to(ruled, as_of))
+        let links = self.links(reader)?;
+        Ok(links.and_then(|links| links.applied_to(ruled, as_of)))
     }
 
     /// Like [`IdentityCache::linked`], but borrows `ruled` if there is no link to add.

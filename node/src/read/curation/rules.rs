@@ -131,6 +131,11 @@ impl RuleLookup {
             for name in view.names(predicate) {
                 rules.extend(view.in_force(curators, name, Some(on_subject))?);
             }
+            for rule in &mut rules {
+                if let Some(linked) = rule.preferring_identities(&view.standing.identities) {
+                    *rule = Arc::new(linked);
+                }
+            }
             rules.sort_by_key(|rule| Reverse(rule.prefix().len()));
             self.in_force.insert(predicate.clone(), rules);
         }

@@ -134,7 +134,7 @@ pub(crate) async fn find_here(
     let is_behind = !store.text.catch_up(store.reader(), since_ms).await;
     let finder = store.text.claims()?.finder;
     let as_of = request.search.until.unwrap_or(Stamp::MAX);
-    let standing = gatherer.node.standing(as_of);
+    let standing = gatherer.linked_standing(as_of).await?;
     let found = store.read(move |reader| {
         let scope = SearchScope {
             homes: &|home| request.homes.contains(home),

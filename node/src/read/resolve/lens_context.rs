@@ -13,18 +13,21 @@ use crate::read::curation::judgements::under_their_targets;
 use crate::read::curation::learned::{LearnedLookup, LearnedView};
 use crate::read::curation::predicates::{DefinedTerms, defined};
 use crate::read::curation::rules::{QuestionRules, RuleLookup, RuleView};
+use crate::read::curation::source_names::NameView;
 use crate::read::error::ContextError;
 use crate::read::scan::{ReadCaches, ScannedQuestion, take};
 use model::basis::{ArchivedClaim, SourceChanges};
 use model::editions::{
     ClaimExclusions, EditedQuestion, EditionEffects, EditionId, SourceClaim, TableCell,
 };
+use model::identities::{Identities, name_with_id};
 use model::lens::{
     AuthorStanding, ClaimRetraction, JointRule, KnownSource, LensContext, LensVersion, Millionths,
     SourceIdentity, StoredClaim, VoteCount, VotePoll,
 };
 use model::record::{Predicate, PredicateRule, SourceClass};
 use model::{AgentId, Home, Question, RecordId, Stamp, Timestamp};
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::slice::from_ref;
 use std::sync::Arc;
@@ -42,11 +45,15 @@ pub(crate) struct ClaimContext<'a> {
     /// The authors' permissions on the subject of the question loaded last. All memoised values
     /// depend on who its curators are.
     standing: Arc<AuthorStanding>,
+    /// Whether the links have been read, and `ruled` and `standing` have their identities.
+    has_identities: bool,
     pub(crate) as_of: Stamp,
     sources: BTreeMap<RecordId, Option<KnownSource>>,
     epochs: BTreeMap<RecordId, Option<RecordId>>,
-    /// The titles of the sources, which may be empty, with their authors.
+    /// The titles of the sources, which may be empty, with the identities of their signers.
     titles: BTreeMap<RecordId, (String, Vec<AgentId>)>,
+    /// Whether other identities have the title of a source too. Looked up when it is shown.
+    has_namesakes: RefCell<BTreeMap<RecordId, bool>>,
     /// The memoised definition of each predicate.
     definitions: BTreeMap<Predicate, DefinedTerms>,
     rules: RuleLookup,
@@ -75,10 +82,12 @@ impl<'a> ClaimContext<'a> {
             caches,
             ruled: Arc::clone(&standing),
             standing,
+            has_identities: false,
             as_of,
             sources: BTreeMap::new(),
             epochs: BTreeMap::new(),
             titles: BTreeMap::new(),
+            has_namesakes: RefCell::default(),
             definitions: BTreeMap::new(),
             rules: RuleLookup::default(),
             trial: &[],
@@ -109,14 +118,31 @@ impl<'a> ClaimContext<'a> {
         self.trust.values().all(Option::is_none)
     }
 
-    /// Builds the lens context for a question. `claims` must be all claims of `found` up to
-    /// `as_of`, in the same order. A claim that an edition keeps gets that edition's source, and
-    /// claims that an edition states together get one timestamp.
-    pub(crate) fn of(
+    /// Returns the identities that links make. The first call adds them to the standing.
+    pub(crate) fn identities(&mut self) -> Result<Identities, ContextError> {
+        if !self.has_identities {
+            let cache = &self.caches.identities;
+            if let Some(linked) = cache.linked(self.reader, &self.ruled, self.as_of)? {
+                self.standing = Arc::clone(&linked);
+                self.ruled = linked;
+            }
+            self.has_identities = true;
+        }
+        Ok(self.ruled.identities.clone())
+    }
+
+    /// Builds the lens context for a question, and gives its claims the identities of their
+    /// signers as authors.
+    ///
+    /// `claims` must be all claims of `found` up to `as_of`, in the same order. A claim that an
+    /// edition keeps gets that edition's source, and claims that an edition states together get one
+    /// timestamp.
+    pub(crate) fn of<'c>(
         &mut self,
-        claims: &mut [StoredClaim<'_>],
-        found: &ScannedQuestion,
+        claims: &mut [StoredClaim<'c>],
+        found: &'c ScannedQuestion,
     ) -> Result<LensContext, ContextError> {
+        found.linked_authors.attribute(claims, &self.identities()?);
         self.turn_to(&found.question);
         let predicate = self.preferred(&found.question.predicate);
         let (cardinality, policy, unit) = self.defined(predicate)?;
@@ -262,22 +288,40 @@ impl<'a> ClaimContext<'a> {
     }
 
     /// Returns the title of a claim's source, if it is loaded and one of the claim's `authors`
-    /// signed it. Anyone can cite any source, so citing alone must not reveal its title.
+    /// signed it. Anyone can cite any source, so citing alone must not reveal its title. A title
+    /// that several identities share is followed by the author's short id.
     pub(crate) fn title(
         &self,
         source: Option<RecordId>,
         mut authors: impl Iterator<Item = AgentId>,
     ) -> Option<String> {
-        let (title, signers) = self.titles.get(&source?)?;
-        (!title.is_empty() && authors.any(|author| signers.contains(&author)))
-            .then(|| title.clone())
+        let source = source?;
+        let (title, signers) = self.titles.get(&source)?;
+        let author = authors.find(|author| !title.is_empty() && signers.contains(author))?;
+        let view = NameView {
+            reader: self.reader,
+            standing: &self.standing,
+            as_of: self.as_of,
+        };
+        // If the namesakes cannot be read, showing the id is the safe side.
+        let look_up = || {
+            self.standing.lenses.version >= LensVersion::V7
+                && view.has_namesakes(title, signers).unwrap_or(true)
+        };
+        let mut known = self.has_namesakes.borrow_mut();
+        Some(match known.entry(source).or_insert_with(look_up) {
+            true => name_with_id(title, author),
+            false => title.clone(),
+        })
     }
 
     /// Whether an edition may attribute claims to `source` that do not cite it themselves.
     pub(crate) fn has_confirmed_claims(&mut self, source: RecordId) -> Result<bool, ContextError> {
+        let identities = self.identities()?;
         let standing = Arc::clone(&self.standing);
         let view = self.edition_view(&standing);
-        for author in self.global(source)?.iter().flat_map(StoredRecord::agents) {
+        for signer in self.global(source)?.iter().flat_map(StoredRecord::agents) {
+            let author = identities.identity(signer);
             if self.editions.names_source(view, author, source)? {
                 return Ok(true);
             }
@@ -348,6 +392,7 @@ impl<'a> ClaimContext<'a> {
             let standing = Arc::new(standing.into_owned());
             *self = Self {
                 ruled: Arc::clone(&self.ruled),
+                has_identities: self.has_identities,
                 aliases: self.aliases,
                 trial: self.trial,
                 ..Self::new((self.reader, self.caches), standing, self.as_of)
@@ -402,6 +447,8 @@ impl<'a> ClaimContext<'a> {
             withdrawn_by,
         });
         let title = signed.map(|signed| signed.body.title.as_str());
+        let identities = &self.standing.identities;
+        let authors = Vec::from_iter(authors.iter().map(|key| identities.identity(*key)));
         self.titles
             .extend(title.map(|title| (id, (title.to_owned(), authors))));
         self.sources.insert(id, known);
@@ -457,7 +504,7 @@ impl<'a> ClaimContext<'a> {
                 .and_then(|signed| claims.get(&RecordId::from(&signed.body.target)));
             target
                 .into_iter()
-                .for_each(|claim| take(&mut ballots, vote, claim));
+                .for_each(|claim| take(&mut ballots, vote, claim, &self.standing));
         }
         if ballots.polls().is_empty() {
             found.polls.clone()
@@ -485,7 +532,8 @@ impl<'a> ClaimContext<'a> {
         relation: ReferenceKind,
         authors: &[AgentId],
     ) -> Result<Option<RecordId>, ContextError> {
-        let counting = self.standing.curators.iter().chain(authors);
+        let keys = self.standing.identities.keys_of_all(authors);
+        let counting = self.standing.curators.iter().chain(keys.iter());
         let said = said_by(
             (self.reader, &self.standing),
             (to, relation),

@@ -82,8 +82,9 @@ impl<'a> StandingClaims<'a> {
             standing: self.standing,
             as_of: self.as_of,
         };
+        let author = self.standing.identities.identity(author.into());
         let own = SourceClaim::new(0, claim, archive);
-        let found = (self.editions).with(view, author.into(), |it| it.is_certainly_latest(own));
+        let found = (self.editions).with(view, author, |it| it.is_certainly_latest(own));
         found.unwrap_or(false)
     }
 

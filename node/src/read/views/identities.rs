@@ -37,7 +37,8 @@ pub(crate) async fn list_identities(
                 standing,
                 as_of,
             };
-            page(view, &plan, links.until(as_of))
+            let links = links.as_ref().map(|it| it.until(as_of));
+            page(view, &plan, links.unwrap_or_default())
         };
         list().map_err(|error| to_client_error(&error))
     });

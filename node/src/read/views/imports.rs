@@ -26,7 +26,7 @@ pub(crate) async fn list_imports(
     plan: ImportsPlan,
 ) -> Result<ImportList, ReadError> {
     gatherer.replica.must_answer()?;
-    let standing = gatherer.node.standing(Stamp::MAX);
+    let standing = gatherer.linked_standing(Stamp::MAX).await?;
     let read = gatherer.read_store(move |reader, caches| {
         let view = EditionView {
             reader,
@@ -54,7 +54,7 @@ pub(crate) async fn next_import(
     plan: NextImportPlan,
 ) -> Result<NextImport, ReadError> {
     gatherer.replica.must_answer()?;
-    let standing = gatherer.node.standing(Stamp::MAX);
+    let standing = gatherer.linked_standing(Stamp::MAX).await?;
     let takes_editions = standing.lenses.version >= LensVersion::V7
         && gatherer.node.control_state().active_version() >= Some(LIFELONG_SINCE);
     let read = gatherer.read_store(move |reader, caches| {

@@ -68,6 +68,8 @@ struct ExportedRecord {
     sequence: u64,
     follows: Option<String>,
     prefixes: Vec<String>,
+    identity: Option<String>,
+    key: Option<String>,
 }
 
 impl ExportedRecord {
@@ -174,6 +176,7 @@ impl<'a> PartSelection<'a> {
         self.cited
             .extend(cited.chain(record.parts).chain(record.import));
         self.authors.extend(record.authors);
+        (self.authors).extend(record.identity.into_iter().chain(record.key));
         self.predicates.extend(record.predicate);
         let outside = record.subject.clone().filter(|it| !self.has_prefix(it));
         self.joined.extend(outside);
@@ -249,6 +252,9 @@ impl<'a> PartSelection<'a> {
             }
             // The claims of such an import are undone by retractions of their own.
             RecordKind::ImportedRecords => false,
+            RecordKind::KeyLink => {
+                (record.identity.iter().chain(&record.key)).any(|key| self.has_author(key))
+            }
             RecordKind::Outcome => self.has_author(&record.agent),
             RecordKind::LearnedRun | RecordKind::MergeAliases | RecordKind::MergeRun => {
                 self.meets(&record.prefix)

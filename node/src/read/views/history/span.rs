@@ -2,6 +2,7 @@
 
 use super::HistoryWalk;
 use crate::read::curation::events::ContextPast;
+use crate::read::error::to_client_error;
 use crate::read::gather::page::GatheredPage;
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
@@ -47,9 +48,15 @@ impl HistorySpan {
         walk: &mut HistoryWalk,
     ) -> Result<SpanEnd, ReadError> {
         let as_of = self.gathered.page.as_of;
+        let unreadable = |error| to_client_error(&error);
+        let identities = &caches.identities;
+        let standing = identities.standing(reader, &self.gathered.standing, as_of);
+        let standing = standing.map_err(unreadable)?;
+        let links = identities.links(reader).map_err(unreadable)?;
         let past = ContextPast {
             reader,
-            standing: &self.gathered.standing.on(&[self.question.subject.as_str()]),
+            standing: &standing.on(&[self.question.subject.as_str()]),
+            links: links.as_ref().map(|it| it.until(as_of)).unwrap_or_default(),
             aliases: Some(&self.gathered.aliases).filter(|_| self.plan.selection.follow_aliases),
             as_of,
         };

@@ -144,11 +144,12 @@ impl StretchShare {
         if aliases.aliased_predicates().next().is_some() {
             request.votes = joinable_votes(request.votes);
         }
+        let standing = &*(caches.identities).standing(reader, &task.standing, task.as_of)?;
         let sweep = ClaimSweep {
             reader,
             caches,
             request: &request,
-            standing: &task.standing,
+            standing,
         };
         let (author, since) = match task.plan.product {
             TableProduct::Rows => (None, None),
@@ -159,7 +160,8 @@ impl StretchShare {
         };
         // A curator's claim may supersede those of the author.
         let curators = task.standing.all_curators().copied();
-        let authors = author.map(|author| Vec::from_iter(curators.chain([author])));
+        let keys = author.map(|author| standing.identities.keys(author));
+        let authors = keys.map(|keys| Vec::from_iter(curators.chain(keys)));
         let terms = ListingTerms {
             authors: authors.as_deref(),
             ..sweep.terms(self.claims, QUESTIONS_MAX)

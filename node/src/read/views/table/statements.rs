@@ -58,6 +58,8 @@ impl<'a> SubjectStatements<'a> {
         is_abridged: bool,
         context: &mut ClaimContext<'_>,
     ) -> Result<(), ContextError> {
+        let identities = &question.context.standing.identities;
+        let author = self.author.map(|key| identities.identity(key));
         let mut cells = Vec::new();
         if self.has_values {
             let counting = question.counting_claims().into_iter();
@@ -67,7 +69,7 @@ impl<'a> SubjectStatements<'a> {
                 ..StatedCell::of(statement)
             }));
         } else if let Some(table) = self.table {
-            for (follows, cell) in question.table_cells(table, self.author, context)? {
+            for (follows, cell) in question.table_cells(table, author, context)? {
                 let statement = cell.statement;
                 cells.push(StatedCell {
                     follows,
@@ -78,7 +80,7 @@ impl<'a> SubjectStatements<'a> {
         } else {
             cells.extend(question.statements().into_iter().map(StatedCell::of));
         }
-        cells.retain(|it| self.author.is_none_or(|of| of == it.statement.author));
+        cells.retain(|it| author.is_none_or(|of| of == it.statement.author));
         for cell in cells.iter_mut().filter(|_| is_abridged) {
             cell.statement.digest = None;
             cell.in_table.iter_mut().for_each(|it| it.series.clear());
@@ -198,7 +200,13 @@ pub(super) async fn mind_aliases(
         }
     }
     for (author, names) in other_names {
-        for name in with_claims(gatherer, author, Vec::from_iter(names.keys().cloned())).await? {
+        let standing = gatherer.linked_standing(as_of).await?;
+        let mut claimed = Vec::new();
+        for key in Vec::from_iter(standing.identities.keys(author)) {
+            claimed
+                .extend(with_claims(gatherer, key, Vec::from_iter(names.keys().cloned())).await?);
+        }
+        for name in claimed {
             for at in names.get(&name).into_iter().flatten() {
                 let cells = statements
                     .get_mut(*at)
