@@ -59,6 +59,7 @@ mod lost_log;
 mod mcp;
 mod merge;
 mod merge_columns;
+mod merge_history;
 mod own_writes;
 #[path = "support/pem.rs"]
 mod pem;
@@ -83,4 +84,5 @@ mod telemetry;
 mod timelines;
 mod units;
 mod upgrade;
+mod upgraded_tables;
 mod whole_exports;

@@ -134,8 +134,8 @@ fn a_new_edition_changes_its_cells_and_a_reused_id_loses_its_alias() {
     let done = node.json("merge atlas.csv guide-2.csv club.json");
     assert_eq!(done["files"][1]["claims"]["created"], 1, "{done}");
     assert_eq!(done["table"]["contested"], json!({"name": 1}));
-    // The only new records are the claim, a retraction, and an edition of each file.
-    assert!(records(&node) <= stored + 5);
+    // The only new records are the claim, an import and an edition of each file, and the result.
+    assert_eq!(records(&node), stored + 8);
     assert!(read(&node, "merged.toml").contains("# mine"));
 
     edit(

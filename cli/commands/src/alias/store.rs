@@ -4,6 +4,7 @@ use crate::acts::decide::no_curator;
 use api_types::ALIASES_MAX;
 use api_types::answer::Receipt;
 use importer::bulk::send_all;
+use model::canonical::{canonical_bytes, id_of};
 use model::record::{
     Brief, DistinctNames, OpaqueKind, Predicate, PredicateAlias, Retraction, RetractionScope,
     Subject, SubjectPair,
@@ -199,7 +200,7 @@ impl AliasWriter<'_> {
     ) -> Result<Vec<RecordId>, CommandFailure> {
         let has_receipt =
             |it: &NamePair| relation == NameRelation::Same && it.kind == AliasKind::Subject;
-        let signed = new.iter().map(|pair| self.signed(relation, pair));
+        let signed = (new.iter()).map(|pair| signed_line(self.body(relation, pair)?, &self.key));
         let signed = signed
             .collect::<Result<Vec<_>, _>>()
             .map_err(|why| refused(&why))?;
@@ -255,11 +256,14 @@ impl AliasWriter<'_> {
         send_all(self.client, lines)
     }
 
-    fn signed(
-        &self,
-        relation: NameRelation,
-        pair: &NamePair,
-    ) -> Result<(RecordId, Vec<u8>), InputRefusal> {
+    /// The ids that [`Self::state`] would give to aliases of these pairs.
+    pub(crate) fn alias_ids(&self, pairs: &[&NamePair]) -> Result<Vec<RecordId>, CommandFailure> {
+        let bodies = pairs.iter().map(|it| self.body(NameRelation::Same, it));
+        let ids = bodies.map(|body| body.map(|body| id_of(&canonical_bytes(&body))));
+        ids.collect::<Result<_, _>>().map_err(|why| refused(&why))
+    }
+
+    fn body(&self, relation: NameRelation, pair: &NamePair) -> Result<RecordBody, InputRefusal> {
         let authors = sole_author(self.key.agent_id())?;
         let timestamp = self.time;
         let body = match pair.kind {
@@ -299,7 +303,7 @@ impl AliasWriter<'_> {
                 }
             }
         };
-        signed_line(body, &self.key)
+        Ok(body)
     }
 }
 

@@ -1,12 +1,15 @@
-//! The journal of what earlier runs of a merge have stored.
+//! The file in which a merge keeps its history until format version 4 is active.
+//!
+//! Earlier releases read and write the same file. Once the database can hold the history, the next
+//! run moves it there and deletes the file.
 
 use super::plan_file::replace_file;
+use super::rows::MatchOutcome;
 use crate::alias::store::NamePair;
-use model::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 use terminal::failure::CommandFailure;
 
 /// The folder of all merges' journals, inside the folder for journals of their database.
@@ -18,36 +21,23 @@ pub(crate) const JOURNAL_FOLDER: &str = "merges";
 pub(super) struct MergeJournal {
     #[serde(skip)]
     path: PathBuf,
-    /// The sources that may have claims from this merge.
+    /// The sources that may have claims from this merge. It is empty if there is no file.
     pub(super) sources: BTreeSet<String>,
     /// A digest of the plan and its files. `edition_ms` is the time when that version was first
     /// merged.
-    fingerprint: Option<String>,
-    edition_ms: u64,
+    pub(super) fingerprint: Option<String>,
+    pub(super) edition_ms: u64,
     /// The aliases that this merge may have created. All other aliases were made by users.
     pub(super) aliases: BTreeSet<NamePair>,
     /// The cached result of row matching. `None` if claims may have changed since.
     pub(super) last_match: Option<MatchOutcome>,
 }
 
-/// The result of matching rows across the files.
-#[derive(Clone, Serialize, Deserialize)]
-pub(super) struct MatchOutcome {
-    /// A digest of the settings, aliases and refused aliases with which rows were matched. The
-    /// cached match is valid only while they are unchanged.
-    pub(super) basis: String,
-    /// For each file, the number of its rows that an alias joins to another row.
-    pub(super) joined: Vec<u64>,
-    /// Number of rows that were joined by a shared key.
-    pub(super) keyed: u64,
-    pub(super) doubtful: u64,
-}
-
 impl MergeJournal {
     pub(super) fn open(folder: &Path, prefix: &str) -> Result<Self, CommandFailure> {
         let name = blake3::hash(prefix.as_bytes());
         let path = folder.join(JOURNAL_FOLDER).join(format!("{name}.json"));
-        let journal = match std::fs::read(&path) {
+        let journal = match fs::read(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Self::default()),
             read => read.and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)),
         };
@@ -56,15 +46,9 @@ impl MergeJournal {
         Ok(Self { path, ..journal })
     }
 
-    /// Returns the timestamp with which the merge imports its files. It stays the same between
-    /// runs, and becomes `now` if `fingerprint` (a digest of the plan and files) has changed or is
-    /// `None`.
-    pub(super) fn edition_ms(&mut self, fingerprint: Option<String>, now: Timestamp) -> u64 {
-        if fingerprint.is_none() || fingerprint != self.fingerprint {
-            self.fingerprint = fingerprint;
-            self.edition_ms = now.ms();
-        }
-        self.edition_ms
+    /// The folder that holds the file.
+    pub(super) fn folder(&self) -> &Path {
+        self.path.parent().unwrap_or(&self.path)
     }
 
     pub(super) fn save(&self) -> Result<(), CommandFailure> {
@@ -72,5 +56,17 @@ impl MergeJournal {
             &self.path,
             &serde_json::to_vec(self).map_err(io::Error::other)?,
         )
+    }
+
+    /// Deletes the file if there is one, and its folder if no other merge has a file there.
+    pub(super) fn delete(self) -> Result<(), CommandFailure> {
+        if self.sources.is_empty() {
+            return Ok(());
+        }
+        let name = self.path.display();
+        fs::remove_file(&self.path)
+            .map_err(|error| CommandFailure::of(format!("cannot delete {name}"), &error))?;
+        fs::remove_dir(self.folder()).ok(); // fails if the folder is not empty
+        Ok(())
     }
 }

@@ -7,6 +7,7 @@ mod agreement;
 mod column_values;
 mod columns;
 mod drafting;
+mod history;
 mod journal;
 mod output;
 mod plan;
@@ -18,23 +19,21 @@ mod tests;
 
 use crate::alias::store::AliasWriter;
 use crate::local::target::NodeTarget;
+use history::{MergeHistory, MergeInputs};
 use importer::report::ImportSummary;
 use importer::{ImportCommand, MergeScope, PruneScope};
 pub(crate) use journal::JOURNAL_FOLDER;
-use journal::MergeJournal;
 use model::Timestamp;
 use plan_file::PlanFile;
 use serde_json::json;
-use signing::key_folder::as_read;
 use signing::options::SigningOptions;
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use stemedb_client::NodeClient;
 use summary::{MergeSummary, print_guesses};
 use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 use terminal::row_writer::RowFormat;
-use terminal::text::{counted, harmless};
+use terminal::text::counted;
 
 /// Arguments of `merge`.
 #[derive(Clone, Debug, clap::Args)]
@@ -92,14 +91,20 @@ impl MergeCommand {
         let keys = &target.keys;
         let (key, time) = self.signing.key_and_time(keys, console.now)?;
         let settings = &file.plan.settings;
-        let mut journal = MergeJournal::open(&target.journal_folder(), &settings.prefix)?;
-        let imports = import_all(file, &mut journal, client, keys, self.allow_erased, console)?;
         let writer = AliasWriter { client, key, time };
-        let matched = rows::join_rows(&file.plan, &mut journal, &writer, console)?;
-        journal.last_match = Some(matched.clone());
-        journal.save()?;
-        let table = output::write_table(client, settings, &file.out(self), console)?;
+        let inputs = MergeInputs {
+            plan: &file.plan,
+            fingerprint: file.fingerprint(),
+            keys,
+            journal_folder: &target.journal_folder(),
+            now: console.now,
+        };
+        let mut history = MergeHistory::begin(&inputs, &writer)?;
+        let imports = import_all(file, &mut history, client, keys, self.allow_erased, console)?;
+        let matched = rows::join_rows(&file.plan, &mut history, &writer, console)?;
         let refused = imports.iter().map(|it| it.refused).sum();
+        history.finish(&matched, refused == 0)?;
+        let table = output::write_table(client, settings, &file.out(self), console)?;
         MergeSummary {
             plan: file,
             database,
@@ -138,59 +143,42 @@ impl MergeCommand {
     }
 }
 
-/// Imports each file as the complete data of its source, and retracts sources that were removed
+/// Imports each file as the complete data of its source, and prunes the sources that were removed
 /// from the plan.
 fn import_all(
     file: &PlanFile,
-    journal: &mut MergeJournal,
+    history: &mut MergeHistory<'_>,
     client: &NodeClient,
     keys: &Path,
     allow_erased: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<Vec<ImportSummary>, CommandFailure> {
-    let sources = BTreeSet::from_iter(file.plan.files.iter().map(|it| as_read(it.source())));
-    // Refuse to run over an unrelated merge, whose claims would all be retracted.
-    if let Some(other) = journal
-        .sources
-        .first()
-        .filter(|_| journal.sources.is_disjoint(&sources))
-    {
-        return Err(CommandFailure::Usage(harmless(&format!(
-            "this database has a merge of other files under {}, such as {other}: name another \
-             --out or --url",
-            file.plan.settings.prefix
-        ))));
-    }
-    let last_match = journal.last_match.take();
-    let edition_ms = journal.edition_ms(file.fingerprint(), console.now);
-    journal.sources.extend(sources.iter().cloned());
-    journal.save()?;
     let mut imports = Vec::new();
     for (planned, place) in file.plan.files.iter().zip(0..) {
         let import = ImportCommand {
             file: file.resolve(&planned.place.path),
             // The newer claim wins a tie, so each file is dated just before its predecessor in the
             // plan.
-            timestamp: Timestamp::from_ms(edition_ms.saturating_sub(place)),
+            timestamp: Timestamp::from_ms(history.claim_time().ms().saturating_sub(place)),
             prune: Some(PruneScope::All),
             allow_erased,
+            table_name: Some(history.table_name()),
             merge: Some(MergeScope {
                 prefix: file.plan.settings.prefix.clone(),
-                former_sources: journal.sources.difference(&sources).cloned().collect(),
+                former_sources: history.former_sources(),
             }),
             table: planned.place.options(Some(planned.mapping.clone())),
             ..ImportCommand::default()
         };
         let summary = import.run(client, keys, console)?;
-        // An import with refused lines prunes nothing, so the former sources stay in the journal.
+        // An import with refused lines prunes nothing, so the next one must try again.
         if summary.refused == 0 {
-            journal.sources.clone_from(&sources);
+            history.note_pruned();
+        }
+        if summary.created + summary.replaced + summary.dropped > 0 {
+            history.note_changed();
         }
         imports.push(summary);
     }
-    let are_unchanged = imports
-        .iter()
-        .all(|it| it.created + it.replaced + it.dropped == 0);
-    journal.last_match = last_match.filter(|_| are_unchanged);
     Ok(imports)
 }

@@ -5,6 +5,7 @@
 use crate::alias::propose::SCORE_SURE;
 use importer::{HeaderLine, TableOptions};
 use intake::{ColumnRule, Mapping};
+use model::editions::ContentDigest;
 use serde::{Deserialize, Serialize};
 use signing::key_folder::as_read;
 use std::collections::BTreeSet;
@@ -102,6 +103,32 @@ impl MergePlan {
         }
         Ok(Self { settings, files })
     }
+
+    /// A digest of the choices that decide the claims and the aliases. It leaves out paths and
+    /// comments, so that it is the same on every machine.
+    pub(super) fn digest(&self) -> blake3::Hash {
+        let MergeSettings {
+            prefix,
+            accept_above,
+            within_sources,
+            ..
+        } = &self.settings;
+        let mut hasher = blake3::Hasher::new();
+        hasher.update(format!("{prefix:?} {accept_above} {within_sources}").as_bytes());
+        for PlannedFile { place, mapping } in &self.files {
+            let layout = TablePlace {
+                path: String::new(),
+                ..place.clone()
+            };
+            hasher.update(format!("{layout:?} {mapping:?}").as_bytes());
+        }
+        hasher.finalize()
+    }
+}
+
+/// Shortens a hash to the length of the digests in a merge's records.
+pub(super) fn short_digest(hash: &blake3::Hash) -> ContentDigest {
+    ContentDigest(hash.as_bytes().first_chunk().copied().unwrap_or_default())
 }
 
 /// Renders the top-level settings of a new plan, with explanatory comments.

@@ -3,10 +3,13 @@
 use super::MergeCommand;
 use super::agreement::{cell_formats, new_periods, set_value_types, text_types};
 use super::drafting::{DraftedFile, PlanDraft, survey_files};
-use super::plan::{MergePlan, PlanAddition, PlanEntry, TablePlace, head, with_entries};
+use super::plan::{
+    MergePlan, PlanAddition, PlanEntry, TablePlace, head, short_digest, with_entries,
+};
 use host::text_input;
 use importer::is_address;
 use intake::is_same_name;
+use model::editions::ContentDigest;
 use std::io::{self, Write as _};
 use std::path::{Component, Path, PathBuf, absolute};
 use terminal::console::{CommandConsole, tell};
@@ -119,15 +122,17 @@ impl PlanFile {
         }
     }
 
-    /// A digest of the plan and the bytes of its files; `None` if one is a folder or a URL.
-    pub(super) fn fingerprint(&self) -> Option<String> {
+    /// A digest of the plan's choices and the bytes of its files, wherever these are; `None` if one
+    /// is a folder or a URL.
+    pub(super) fn fingerprint(&self) -> Option<ContentDigest> {
         let mut hasher = blake3::Hasher::new();
-        hasher.update(self.text.as_bytes());
+        hasher.update(self.plan.digest().as_bytes());
         for planned in &self.plan.files {
             let file = std::fs::File::open(self.resolve(&planned.place.path)).ok()?;
-            hasher.update_reader(file).ok()?;
+            let contents = blake3::Hasher::new().update_reader(file).ok()?.finalize();
+            hasher.update(contents.as_bytes());
         }
-        Some(hasher.finalize().to_string())
+        Some(short_digest(&hasher.finalize()))
     }
 
     /// The path of the merged table: `--out`, or else the plan's `out`.

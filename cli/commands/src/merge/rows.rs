@@ -3,37 +3,46 @@
 //! Matching ignores the aliases that earlier runs created. So a row that now describes something
 //! else loses its alias, while a user's alias or refusal always holds.
 
-use super::journal::{MatchOutcome, MergeJournal};
-use super::plan::MergePlan;
+use super::history::MergeHistory;
+use super::plan::{MergePlan, short_digest};
 use crate::alias::propose::{SCORE_DOUBTFUL, SCORE_SURE, warn_of_suspects};
 use crate::alias::store::{AliasKind, AliasWriter, NamePair, NameRelation, must_fit};
 use crate::alias::twins::{NameVerdicts, TwinSearch, names};
 use matching::{JoinedNames, ProposedAlias};
 use model::RecordId;
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 
-/// Matches rows across the files and updates the aliases, unless the journal's cached result is
-/// still valid.
+/// The result of matching rows across the files.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct MatchOutcome {
+    /// A digest of the settings, aliases and refused aliases with which rows were matched. The
+    /// result is valid only while they are unchanged.
+    pub(super) basis: String,
+    /// For each file, the number of its rows that an alias joins to another row.
+    pub(super) joined: Vec<u64>,
+    /// Number of rows that were joined by a shared key.
+    pub(super) keyed: u64,
+    pub(super) doubtful: u64,
+}
+
+/// Matches rows across the files and updates the aliases, unless the last result is still valid.
 pub(super) fn join_rows(
     plan: &MergePlan,
-    journal: &mut MergeJournal,
+    history: &mut MergeHistory<'_>,
     writer: &AliasWriter<'_>,
     console: &CommandConsole<'_>,
 ) -> Result<MatchOutcome, CommandFailure> {
     let settings = &plan.settings;
     let mut verdicts = NameVerdicts::read(writer.client)?;
-    let last = journal.last_match.take();
+    let last = history.last_match();
     if let Some(last) = last.filter(|it| it.basis == basis(plan, &verdicts)) {
-        return Ok(last);
+        return Ok(last.clone());
     }
     let former_rows = names(&verdicts.aliases, AliasKind::Subject).collect();
-    let own = Vec::from_iter(
-        verdicts
-            .aliases
-            .extract_if(.., |it| journal.aliases.contains(&it.pair)),
-    );
+    let own = Vec::from_iter(verdicts.aliases.extract_if(.., |it| history.has_made(it)));
     let search = TwinSearch {
         prefix: Some(&settings.prefix),
         score_min: settings.accept_above.min(SCORE_DOUBTFUL),
@@ -54,17 +63,14 @@ pub(super) fn join_rows(
     let wanted = aliases(plan, &accepted);
     let all = || verdicts.aliases.iter().map(|it| &it.pair).chain(&wanted);
     must_fit(all())?;
-    journal.aliases.extend(wanted.iter().cloned());
-    journal.save()?;
     let (kept, ended): (Vec<_>, Vec<_>) = own.iter().partition(|it| wanted.contains(&it.pair));
     let kept = BTreeSet::from_iter(kept.iter().map(|it| &it.pair));
+    let new = Vec::from_iter(wanted.iter().filter(|it| !kept.contains(it)));
+    history.note_aliases(&new)?;
     writer.retract(&Vec::from_iter(
         ended.iter().filter_map(|it| RecordId::from_hex(&it.id)),
     ))?;
-    writer.state(
-        NameRelation::Same,
-        &Vec::from_iter(wanted.iter().filter(|it| !kept.contains(it))),
-    )?;
+    writer.state(NameRelation::Same, &new)?;
     let by_people = names(&verdicts.aliases, AliasKind::Subject);
     let by_merge = wanted.iter().map(|it| [&*it.from, &*it.to]);
     let joined = BTreeSet::from_iter(by_people.chain(by_merge).flatten());
@@ -80,7 +86,7 @@ pub(super) fn join_rows(
         keyed: matches.shared_subjects as u64,
         doubtful: open.iter().filter(|it| it.score < SCORE_SURE).count() as u64,
     };
-    journal.aliases = wanted;
+    history.note_all_aliases(wanted);
     Ok(outcome)
 }
 
@@ -124,6 +130,6 @@ fn basis(plan: &MergePlan, verdicts: &NameVerdicts) -> String {
 
 /// Hashes all inputs of row matching except the claims: the plan, the aliases and the refusals.
 fn digest(plan: &MergePlan, aliases: BTreeSet<&NamePair>, verdicts: &NameVerdicts) -> String {
-    let all = format!("{plan:?} {aliases:?} {:?}", verdicts.refusals);
-    blake3::hash(all.as_bytes()).to_string()
+    let all = format!("{} {aliases:?} {:?}", plan.digest(), verdicts.refusals);
+    short_digest(&blake3::hash(all.as_bytes())).to_string()
 }

@@ -1,8 +1,8 @@
 //! Says what a merge guessed, what matched, what is disputed, and what to do next.
 
-use super::journal::MatchOutcome;
 use super::output::WrittenTable;
 use super::plan_file::PlanFile;
+use super::rows::MatchOutcome;
 use importer::report::ImportSummary;
 use serde_json::{Value, json};
 use std::cmp::Reverse;
