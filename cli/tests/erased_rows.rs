@@ -33,7 +33,7 @@ fn rows_with(node: &NodeFolder, text: &str) -> Vec<String> {
 }
 
 #[test]
-fn erasing_one_subject_of_a_row_names_the_others_and_the_history() {
+fn erasing_one_subject_of_a_row_names_the_others_and_leaves_no_history() {
     let node = merged_people();
     let [subject] = rows_with(&node, "Riga").try_into().unwrap();
     let preview = node.prints(&format!("record|erase|--subject|{subject}"));
@@ -43,17 +43,38 @@ fn erasing_one_subject_of_a_row_names_the_others_and_the_history() {
     let left = rows_with(&node, "Riga");
     assert_eq!(left.len(), 2);
     assert!(left.iter().all(|it| said.contains(it)), "{said}");
-    assert!(
-        said.contains("imports/crm-1.import") && said.contains("merges/"),
-        "{said}"
-    );
-    assert!(!said.contains("erp-1.import"), "{said}");
+    assert!(!said.contains("The history of imports"), "{said}");
 
     let [one, other] = left.try_into().unwrap();
     node.run(&format!(
         "record|erase|--subject|{one}|--subject|{other}|--yes"
     ));
     assert!(!node.prints("record export").contains("Quixwort"));
+    for entry in std::fs::read_dir(node.folder.path().join("keys")).unwrap() {
+        let text = std::fs::read_to_string(entry.unwrap().path()).unwrap();
+        assert!(!text.contains("Quixwort"), "{text}");
+    }
+}
+
+#[test]
+fn history_that_is_named_after_a_person_is_listed_and_keeps_pruning_other_rows() {
+    let node = NodeFolder::start();
+    let import = "import zebulon.csv --subject p://{id} --header 1 --source staff --prune";
+    for rows in ["zebulon,Riga\nbob,Oslo\ncy,Graz", "zebulon,Riga\ncy,Graz"] {
+        node.write("zebulon.csv", &format!("id,city\n{rows}\n"));
+        node.run(import);
+    }
+    let said = node.prints("record erase --subject p://zebulon --yes");
+    assert!(said.contains("  import  zebulon.csv\n"), "{said}");
+    assert_eq!(rows_with(&node, "p://"), ["p://cy"]);
+
+    let preview = node.json("record erase --subject p://zebulon");
+    for record in preview["named_in_history"]["records"].as_array().unwrap() {
+        let id = record["id"].as_str().unwrap();
+        assert!(said.contains(id), "{said}");
+        node.run(&format!("record erase {id} --yes"));
+    }
+    assert!(!node.prints("record export").contains("zebulon"));
 }
 
 #[test]

@@ -1,13 +1,17 @@
-//! The remains of a subject's erasure: joined subjects, and files outside the database.
+//! Names the data that the erasure of a subject leaves: joined subjects, the history of imports,
+//! and files outside the database.
 
 use crate::local::target::NodeTarget;
-use api_types::admin::SubjectErasure;
+use api_types::admin::{HistoryMentions, SubjectErasure};
 use serde_json::Value;
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader};
 use std::path::Path;
 use terminal::console::warn;
-use terminal::text::{counted, harmless, shell_word};
+use terminal::text::{counted, grouped, harmless, shell_word};
+
+/// Maximum number of records of the history that are printed. `--json` lists more.
+const MENTIONS_SHOWN_MAX: usize = 20;
 
 /// Says which subjects of the same row are not erased, and how to erase them. `more_flags` are
 /// those that the printed command must share with this one.
@@ -42,26 +46,47 @@ pub(super) fn joined_note(
     })
 }
 
+/// Lists the records of imports and merges that may name the subjects, and says how to erase them.
+pub(super) fn history_note(mentions: &HistoryMentions, more_flags: &str) -> Option<String> {
+    let shown = mentions.records.iter().take(MENTIONS_SHOWN_MAX);
+    let lines = shown.map(|it| harmless(&format!("{}  {}  {}", it.id, it.kind, it.text)));
+    let mut lines = Vec::from_iter(lines);
+    let count = mentions.records.len() as u64 + mentions.unlisted;
+    let more = count - lines.len() as u64;
+    lines.extend((more > 0).then(|| format!("and {} more; see --json", grouped(more))));
+    (count > 0).then(|| {
+        format!(
+            "The history of imports keeps {} with a similar name, and no values:\n  {}\nTo erase \
+             one: stemedb record erase ID --yes{more_flags}\nWithout a table_edition, the rows \
+             that it pruned can return: import its table again with --prune.",
+            counted(count, "record"),
+            lines.join("\n  ")
+        )
+    })
+}
+
 /// Says what else may still name the subjects. `history` lists the files that are known to.
 pub(super) fn notes(history: &[String]) -> Vec<String> {
     let files = String::from_iter(history.iter().map(|it| format!("\n  {}", harmless(it))));
     let history = (!history.is_empty()).then(|| {
         format!(
-            "The history of imports and merges on this machine keeps the subjects' names, but no \
-             values. Deleting a file also ends the undo of its import:{files}"
+            "These journals from before format version 4 keep the subjects' names, but no values. \
+             Once that version is active, the next import or merge moves its journals into the \
+             database, without names. Deleting one earlier ends the undo of its import:{files}"
         )
     });
     let general = [
         "Subjects below an erased subject stay, and so do sources and other claims that mention \
          it: `stemedb search` finds them.",
-        "Files are not touched: imported and merged tables, exports, and the import history in \
-         other key folders.",
+        "Files are not touched: imported and merged tables, exports, and journals from before \
+         format version 4 in other key folders.",
     ];
     let general = general.into_iter().map(str::to_owned);
     history.into_iter().chain(general).collect()
 }
 
-/// Lists the journals of imports and merges in the command's key folder that name a subject.
+/// Lists the journals of imports and merges in the command's key folder that name a subject. They
+/// exist only until their history has moved into the database.
 pub(super) fn history_files(target: &NodeTarget, subjects: &[String]) -> Vec<String> {
     if subjects.is_empty() {
         return Vec::new();

@@ -127,9 +127,11 @@ impl EraseCommand {
             false => self.show(&name, &answer, console)?,
         }
         if is_subject {
-            let joined =
-                leftovers::joined_note(&answer.report, is_preview, &self.more_flags(client));
-            for line in joined.into_iter().chain(leftovers::notes(&history)) {
+            let flags = self.more_flags(client);
+            let joined = leftovers::joined_note(&answer.report, is_preview, &flags);
+            let named = leftovers::history_note(&answer.report.named_in_history, &flags);
+            let notes = joined.into_iter().chain(named);
+            for line in notes.chain(leftovers::notes(&history)) {
                 console.line(line)?;
             }
         }
