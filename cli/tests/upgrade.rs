@@ -12,7 +12,7 @@ use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -70,11 +70,7 @@ fn a_released_cluster_means_the_same_after_it_activates_version_3_under_writes()
 #[test]
 #[ignore = "needs earlier releases"]
 fn a_released_cluster_means_the_same_after_it_activates_version_4_under_writes() {
-    let speaks_3 = |release: &Path| {
-        let version = Command::new(release).arg("--version").output().unwrap();
-        String::from_utf8_lossy(&version.stdout).contains("formats 1 to 3")
-    };
-    for release in released().iter().filter(|release| speaks_3(release)) {
+    for release in &releases_with_format_3() {
         let mut cluster = ProcessCluster::prepare(NODES);
         for node in 0..NODES {
             cluster.install(node, release);
@@ -394,8 +390,18 @@ fn fetch(cluster: &ProcessCluster, id: &str) -> Value {
         .unwrap()
 }
 
+/// The earlier releases whose newest format version is 3.
+pub(crate) fn releases_with_format_3() -> Vec<PathBuf> {
+    let mut releases = released();
+    releases.retain(|release| {
+        let version = Command::new(release).arg("--version").output().unwrap();
+        String::from_utf8_lossy(&version.stdout).contains("formats 1 to 3")
+    });
+    releases
+}
+
 /// Waits until every node uses the format `version`.
-fn until_all_go_by(cluster: &ProcessCluster, version: u16) {
+pub(crate) fn until_all_go_by(cluster: &ProcessCluster, version: u16) {
     until("all nodes use the version", || {
         let said: Vec<_> = (0..NODES)
             .map(|node| cluster.clients[node].format_version().ok())

@@ -1,0 +1,218 @@
+//! The tables that a release with format version 3 has imported and merged stay the same through an
+//! upgrade, and both programs can go on with them afterwards.
+
+use crate::merge_history::{Workplace, expected};
+use crate::support::cluster::{ProcessCluster, pause_between_writes, until};
+use crate::support::program;
+use crate::upgrade::{releases_with_format_3, replace, until_all_go_by, write_during};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::fs;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::path::Path;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+
+const NODES: usize = 3;
+const ROWS: u64 = 12;
+
+/// A source that publishes editions of one table, with a size for each row.
+struct Publisher {
+    place: Workplace,
+    /// The name of the source, of its file and of its subjects' scheme.
+    name: &'static str,
+    is_dated: bool,
+    /// The editions that are not undone, the oldest first.
+    editions: Vec<BTreeMap<u64, u64>>,
+    imports: u64,
+}
+
+impl Publisher {
+    fn new(cluster: &ProcessCluster, name: &'static str, is_dated: bool) -> Self {
+        Self {
+            place: Workplace::new(cluster.clients[0].url(), Some(cluster.admins[0].url())),
+            name,
+            is_dated,
+            editions: Vec::new(),
+            imports: 0,
+        }
+    }
+
+    /// Imports the next edition, in which one row changes, one is dropped and one is added. Row 0
+    /// never changes. Returns how many claims were signed.
+    fn publish(&mut self, commands: &Path, flags: &str) -> u64 {
+        self.imports += 1;
+        let first = || (0..ROWS).map(|row| (row, row)).collect();
+        let mut rows: BTreeMap<_, _> = self.editions.last().cloned().unwrap_or_else(first);
+        let oldest = *rows.keys().nth(1).unwrap();
+        rows.remove(&oldest);
+        *rows.values_mut().nth(3).unwrap() = 1_000 * self.imports;
+        rows.insert(ROWS + self.imports, 7);
+        let lines = String::from_iter(rows.iter().map(|(row, size)| format!("r{row},{size}\n")));
+        let name = self.name;
+        let file = self.place.path(&format!("{name}.csv"));
+        fs::write(file, format!("id,size\n{lines}")).unwrap();
+        self.editions.push(rows);
+        let date = match self.is_dated {
+            true => format!(" --date {}-01-01", 2000 + 2 * self.imports),
+            false => String::new(),
+        };
+        let mapping = format!("--subject {name}://{{id}} --header 1");
+        let line = format!("import {name}.csv {mapping} --prune --json{date}{flags}");
+        let [said, _] = self.place.run_with(commands, &line);
+        let summary: Value = said.lines().last().unwrap().parse().unwrap();
+        summary["created"].as_u64().unwrap()
+    }
+
+    fn undo(&mut self, commands: &Path) {
+        let line = format!("import --undo {}-{}", self.name, self.imports);
+        self.place.run_with(commands, &line);
+        self.editions.pop();
+    }
+
+    /// Checks that a node shows the rows of the latest edition to this program.
+    #[track_caller]
+    fn check(&self, commands: &Path, url: &str) {
+        let name = self.name;
+        let line = format!("show table --prefix {name}:// --url {url}");
+        let rows = self.editions.last().unwrap().iter();
+        let mut rows = Vec::from_iter(rows.map(|(row, size)| format!("{name}://r{row},{size}")));
+        rows.sort();
+        // A released command may read from a replica that is a moment behind.
+        until(&format!("{url} shows {rows:?}"), || {
+            let output = self.place.output(commands, &line);
+            let table = String::from_utf8_lossy(&output.stdout);
+            let mut shown = Vec::from_iter(table.lines().skip(1));
+            shown.sort_unstable();
+            (shown == rows).then_some(()).ok_or(format!("{output:?}"))
+        });
+    }
+}
+
+#[test]
+#[ignore = "needs earlier releases"]
+fn a_released_cluster_keeps_its_tables_while_it_upgrades_under_imports() {
+    for release in &releases_with_format_3() {
+        upgrade_cluster(release);
+    }
+}
+
+fn upgrade_cluster(release: &Path) {
+    let present = &program();
+    let mut cluster = ProcessCluster::prepare(NODES);
+    for node in 0..NODES {
+        cluster.install(node, release);
+        cluster.run(node);
+    }
+    until("the released nodes are one cluster", || cluster.whole());
+    let urls = Vec::from_iter(cluster.clients.iter().map(|it| it.url().to_owned()));
+    let mut publishers = [("town", true), ("lake", false)]
+        .map(|(name, is_dated)| Publisher::new(&cluster, name, is_dated));
+    for publisher in &mut publishers {
+        for _ in 0..3 {
+            publisher.publish(release, "");
+        }
+        publisher.undo(release);
+        publisher.publish(release, "");
+    }
+    // This claim is newer than the first edition of the towns. It loses the tie only while the
+    // later editions give their dates to the unchanged row.
+    let rival = &publishers[0].place;
+    fs::write(rival.path("rival.csv"), "id,size\nr0,555\n").unwrap();
+    let line = "import rival.csv --subject town://{id} --header 1 --date 2003-01-01";
+    rival.run_with(release, line);
+    let check_all = |publishers: &[Publisher], commands: &Path| {
+        for publisher in publishers {
+            urls.iter().for_each(|url| publisher.check(commands, url));
+        }
+    };
+    check_all(&publishers, release);
+
+    let mut busy = Publisher::new(&cluster, "hill", false);
+    write_during(&mut cluster, |cluster, away| {
+        import_during(&mut busy, release, &urls, away, || {
+            for node in 0..NODES {
+                replace(cluster, node, present.to_str().unwrap(), away);
+                check_all(&publishers, release);
+            }
+            until("version 4 is activated", || {
+                let done = cluster.command(2, &["node", "activate", "4"]);
+                (done.status.success().then_some(())).ok_or(format!("{done:?}"))
+            });
+            until_all_go_by(cluster, 4);
+        });
+    });
+    assert!(busy.imports > 1, "only {} imports", busy.imports);
+    busy.check(present, &urls[1]);
+    check_all(&publishers, present);
+
+    // The programs take turns, so each continues the editions of the other.
+    for commands in [present.as_path(), release, present, release] {
+        for publisher in &mut publishers {
+            let signed = publisher.publish(commands, "");
+            assert!(commands == release || signed == 2, "{signed} claims");
+        }
+        check_all(&publishers, present);
+        check_all(&publishers, release);
+    }
+    cluster.stop();
+}
+
+/// Runs `work` while the publisher imports editions through the nodes that are not restarting.
+fn import_during(
+    publisher: &mut Publisher,
+    commands: &Path,
+    urls: &[String],
+    away: &Mutex<usize>,
+    work: impl FnOnce(),
+) {
+    let is_done = AtomicBool::new(false);
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            for turn in (0..).take_while(|_| !is_done.load(Ordering::SeqCst)) {
+                pause_between_writes();
+                // No node begins to restart while the lock is held.
+                let away = away.lock().unwrap();
+                let node = (turn..).map(|it| it % NODES).find(|it| *it != *away);
+                publisher.publish(commands, &format!(" --url {}", urls[node.unwrap()]));
+            }
+        });
+        let worked = catch_unwind(AssertUnwindSafe(work));
+        is_done.store(true, Ordering::SeqCst);
+        worked.unwrap_or_else(|panic| resume_unwind(panic));
+    });
+}
+
+#[test]
+#[ignore = "needs earlier releases"]
+fn a_released_folder_keeps_its_merge_and_upgrades_with_the_command_that_is_printed() {
+    let present = &program();
+    for release in &releases_with_format_3() {
+        let place = Workplace::new("./db", None);
+        let wait_for_stop = || {
+            let lock = fs::File::open(place.path("db/local-node/node.lock")).unwrap();
+            until("the folder's node has stopped", || lock.try_lock());
+        };
+        place.write_files(&[0, 1, 2, 3]);
+        place.run_with(release, "merge a.csv b.csv c.csv");
+        let table = place.read("merged.csv");
+        wait_for_stop();
+
+        let [_, warned] = place.run_with(present, "merge merged.toml");
+        assert_eq!(place.read("merged.csv"), table);
+        let (_, command) = warned.split_once("run once: stemedb ").unwrap();
+        place.run_with(present, command.lines().next().unwrap());
+        assert!(place.path("db/signing-keys/merges").exists());
+        let [_, warned] = place.run_with(present, "merge merged.toml");
+        assert!(!warned.contains("activate"), "{warned}");
+        assert_eq!(place.read("merged.csv"), table);
+        assert!(!place.path("db/signing-keys/merges").exists());
+
+        // Ids now stand for other firms, so the released program's aliases must go.
+        place.write_files(&[4, 2, 1]);
+        place.run_with(present, "merge merged.toml");
+        assert_eq!(place.staff(), expected(&[4, 2, 1], 6));
+        wait_for_stop();
+    }
+}
