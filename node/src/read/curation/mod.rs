@@ -8,6 +8,7 @@ pub(crate) mod editions;
 pub(crate) mod events;
 pub(crate) mod gold;
 pub(crate) mod identities;
+pub(crate) mod imports;
 pub(crate) mod incremental_cache;
 pub(crate) mod judgements;
 pub(crate) mod learned;

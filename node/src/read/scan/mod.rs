@@ -17,6 +17,7 @@ use crate::read::curation::curated::{CuratedOutcomes, RETRACTIONS_MAX, last_said
 use crate::read::curation::decisions::depends_on_sources;
 use crate::read::curation::editions::EditionCache;
 use crate::read::curation::identities::IdentityCache;
+use crate::read::curation::imports::ImportCache;
 use crate::read::curation::judgements::is_under;
 use crate::read::curation::learned::LearnedCache;
 use crate::read::curation::predicates::has_one_value;
@@ -111,6 +112,7 @@ pub(crate) struct ReadCaches {
     pub(crate) learned: LearnedCache,
     pub(crate) aliases: AliasCache,
     pub(crate) editions: EditionCache,
+    pub(crate) imports: ImportCache,
     pub(crate) rules: RuleCache,
     pub(crate) identities: IdentityCache,
     /// The largest share of [`ScanLimits::ALONE`] that the needed claims of a question have taken.
@@ -127,6 +129,7 @@ impl Default for ReadCaches {
             learned: LearnedCache::default(),
             aliases: AliasCache::default(),
             editions: EditionCache::default(),
+            imports: ImportCache::default(),
             rules: RuleCache::default(),
             identities: IdentityCache::default(),
             largest_question: UsedShare::default(),
