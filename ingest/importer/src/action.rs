@@ -5,6 +5,7 @@
 use super::report::ImportSummary;
 use super::{ImportCommand, ImportsCommand};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
+use std::path::PathBuf;
 use terminal::failure::CommandFailure;
 use terminal::text::grouped;
 
@@ -31,12 +32,19 @@ impl Args for ImportAction {
             .long("history")
             .action(ArgAction::SetTrue)
             .conflicts_with("undo")
-            .help("Lists the imports made from this machine, the latest first");
+            .help("Lists the database's imports, the latest first");
         let undo = Arg::new("undo")
             .long("undo")
             .value_name("NAME")
             .help("Retracts what an import created, and restores what it replaced");
-        let flags = [history, undo].map(|flag| flag.help_heading(None));
+        let key = Arg::new("key")
+            .long("key")
+            .value_name("FILE")
+            .value_parser(clap::value_parser!(PathBuf))
+            .requires("undo")
+            .conflicts_with("history")
+            .help("With --undo: signs with this key file or identity, such as a curator's");
+        let flags = [history, undo, key].map(|flag| flag.help_heading(None));
         command.args(flags.map(|flag| flag.conflicts_with_all(&of_file)))
     }
 
@@ -48,7 +56,10 @@ impl Args for ImportAction {
 impl FromArgMatches for ImportAction {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         Ok(match matches.get_one::<String>("undo").cloned() {
-            Some(name) => Self::Past(ImportsCommand::Undo { name }),
+            Some(name) => {
+                let key = matches.get_one::<PathBuf>("key").cloned();
+                Self::Past(ImportsCommand::Undo { name, key })
+            }
             None if matches.get_flag("history") => Self::Past(ImportsCommand::List),
             None => Self::File(Box::new(ImportCommand::from_arg_matches(matches)?)),
         })

@@ -4,6 +4,7 @@
 //! before the claims they date are sent, and the same claim yields the same record. Lines that are
 //! already signed are sent unchanged.
 
+mod access_rights;
 mod action;
 pub mod bulk;
 mod cell_summary;
@@ -13,8 +14,9 @@ mod counts;
 mod download;
 mod edition;
 mod guesses;
+mod history;
 pub mod input;
-mod journal;
+mod journals;
 mod known_claims;
 pub mod ledger;
 mod ledger_index;
@@ -44,8 +46,8 @@ pub use edition::PruneScope;
 use edition::{DroppedSummary, FileEdition};
 use host::stop::StopRequest;
 use input::ImportInput;
-use journal::ImportJournal;
-pub use journal::journals;
+use journals::ImportJournal;
+pub use journals::journals;
 use ledger::ImportLedger;
 pub use merging::{MergeScope, TableDraft};
 use model::Timestamp;

@@ -3,7 +3,7 @@
 //! Lines that fail temporarily are retried with backoff. That is always safe, since the same claim
 //! is the same record. The import fails once [`RETRIES`] allows no further attempt.
 
-use super::journal::{ImportJournal, OwnRecord};
+use super::journals::{ImportJournal, OwnRecord};
 use super::lock;
 use super::report::{ImportReport, RefusedLine};
 use super::stated::{SourceQuestion, StatedClaim};

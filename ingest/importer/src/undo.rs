@@ -1,117 +1,117 @@
-//! `stemedb imports`: lists and undoes the imports made with the keys of this machine.
+//! `stemedb import --undo`: retracts an import's records, one for each of its sources.
 //!
-//! A claim that a later edition confirms belongs to both imports, since the later one did not sign
-//! it again. It is retracted when the last of these imports is undone.
+//! The node does the rest: the claims that the import replaced count again, and those that a later
+//! edition keeps stay.
 
-use super::journal::{OwnRecord, PastImport};
-use super::known_claims::{ask_each, confirmed_claims};
-use super::report::ImportReport;
-use super::send::{BatchSender, SendItem, SendPayload};
-use super::stated_questions::{StatedQuestions, no_temporary_file};
-use super::{BATCH_LINES_MAX, lock};
-use api_types::access::SubjectScope;
+use crate::access_rights::AccessRights;
+use crate::history::list_imports;
+use crate::journals::{MigratedUndo, OwnShare, migrate, undo_from_journal};
+use crate::report::ImportReport;
+use crate::send::{BatchSender, SendItem, SendPayload};
+use crate::{BATCH_LINES_MAX, lock};
+use api_types::answer::{ImportShare, ListedImport};
 use host::stop::StopRequest;
-use model::record::{Brief, Retraction, Subject};
-use model::{AgentId, RecordId, SubjectPrefix, Timestamp};
+use model::record::{Brief, Import, OpaqueKind as _, Retraction, Subject};
+use model::{RecordId, Timestamp};
 use serde_json::json;
 use signing::key_folder::{KeyFolder, NamedKey};
+use signing::options::SigningOptions;
 use signing::{refused, signed_line, sole_author};
-use std::collections::{BTreeMap, BTreeSet};
-use std::io;
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use stemedb_client::NodeClient;
-use terminal::console::{CommandConsole, warn};
+use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
-use terminal::sorter::EntrySorter;
-use terminal::text::{ago, grouped, harmless};
+use terminal::text::{ago, counted, grouped, harmless};
+
+/// Maximum number of imports that the refusal of an ambiguous name lists.
+const NAMESAKES_MAX: usize = 20;
 
 /// Commands for past imports.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum ImportsCommand {
-    /// Shows the imports that created anything, the latest first
+    /// Shows the database's imports, the latest first
     List,
-    /// Retracts the records that an import created; the claims that it replaced count again
+    /// Undoes an import; the claims that it replaced count again
     Undo {
         /// The import, as `import --history` names it
         name: String,
+        /// The key file or identity to sign with: a key of the source, or of a curator
+        #[arg(long, value_name = "FILE")]
+        key: Option<PathBuf>,
     },
 }
 
+/// The effect of an undo.
+pub(crate) struct UndoOutcome {
+    /// Number of records that the undo withdrew.
+    pub retracted: u64,
+    /// Number of claims that stay for later editions, and are not among those; `None` if the node
+    /// decides that for each answer.
+    pub kept: Option<u64>,
+}
+
+/// The reason and the time that the retractions of one undo share.
+#[derive(Clone, Copy)]
+pub(crate) struct UndoTerms<'a> {
+    /// The name of the import.
+    pub name: &'a str,
+    pub at: Timestamp,
+}
+
 impl ImportsCommand {
-    /// Lists the imports recorded in the key folder `keys`, or undoes one.
+    /// Lists the database's imports, or undoes one with a key from the folder `keys`.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Refused`] if there is no such import or a record is refused,
-    /// [`CommandFailure::Failed`] if a disk or node fails.
+    /// [`CommandFailure::Refused`] if there is no such import, no key may undo it, or a record is
+    /// refused; [`CommandFailure::Failed`] if a disk or node fails.
     pub fn run(
         &self,
         client: &NodeClient,
         keys: &Path,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
-        let Self::Undo { name } = self else {
-            let imports = PastImport::all(keys).map_err(|error| unreadable(&error))?;
-            return list(&imports, console);
-        };
-        let import = PastImport::find(keys, name).map_err(|error| unreadable(&error))?;
-        let Some(mut import) = import else {
-            let name = harmless(name);
-            return Err(CommandFailure::Refused(format!(
-                "there is no import {name}: `stemedb import --history` lists them"
-            )));
-        };
-        let readable = &readable_subjects(client)?;
-        // A different cluster would accept the retractions, while the claims stayed in force in
-        // their own.
-        if !is_known(&import, client)? {
-            let or_hidden = readable
-                .prefixes()
-                .map_or("", |_| ", or the access key cannot read it");
-            return Err(CommandFailure::Refused(format!(
-                "{} does not have this import{or_hidden}: it went to {}, which --url can name",
-                client.url(),
-                harmless(&import.node)
-            )));
+        let has_history = client.format_version()? >= Import::SINCE;
+        if has_history {
+            migrate(client, keys);
         }
-        let mut earlier = Vec::new();
-        for other in kept_for(&import, keys).map_err(|error| unreadable(&error))? {
-            earlier.extend(is_known(&other, client)?.then_some(other));
-        }
-        must_see_confirmations(&import, &earlier, readable, keys)?;
-        super::resume::forget(keys)?;
-        let stop = &StopRequest::default();
-        let retracted = stop.on_interrupt(|| {
-            let undo = |import: &mut PastImport| {
-                let undoing = Undoing {
-                    client,
-                    stop,
-                    readable,
-                    keys: KeyFolder::new(keys, false).all_by_agent(),
-                    reason: format!("the import {} is undone", import.name),
-                    at: import
-                        .begin_undo(console.now)
-                        .map_err(|error| unreadable(&error))?,
-                    confirmed: BTreeMap::new(),
-                };
-                undoing.run(import)
-            };
-            undo(&mut import)?;
-            let mut retracted = import.records - import.kept;
-            for mut earlier in earlier {
-                let kept = earlier.kept;
-                undo(&mut earlier)?;
-                retracted += kept.saturating_sub(earlier.kept);
+        let Self::Undo { name, key } = self else {
+            return list_imports(client, keys, has_history, console);
+        };
+        let now = console.now;
+        let stored = has_history.then(|| find(client, name, now));
+        let outcome = match stored.transpose()?.flatten() {
+            Some(import) => {
+                let signers = choose_signers(client, keys, key.as_deref(), &import)?;
+                let stop = &StopRequest::default();
+                Some(stop.on_interrupt(|| undo(client, stop, &import, &signers, now))?)
             }
-            Ok::<_, CommandFailure>(retracted)
-        })?;
+            None => undo_from_journal(client, keys, name, now)?,
+        };
+        let shown = harmless(name);
+        let Some(UndoOutcome { retracted, kept }) = outcome else {
+            return Err(CommandFailure::Refused(format!(
+                "there is no import {shown}: `stemedb import --history` lists them"
+            )));
+        };
         let mut json = json!({"import": name, "retracted": retracted});
-        let mut line = format!("{} retracted", grouped(retracted));
-        if let Some(fields) = json.as_object_mut().filter(|_| import.kept > 0) {
-            fields.insert("kept".to_owned(), import.kept.into());
-            line += &format!(", {} kept for a later edition", grouped(import.kept));
+        if let (Some(fields), Some(kept @ 1..)) = (json.as_object_mut(), kept) {
+            fields.insert("kept".to_owned(), kept.into());
         }
+        let line = match kept {
+            None => format!(
+                "{shown} is undone: {} retracted, unless a later edition keeps them",
+                counted(retracted, "claim")
+            ),
+            Some(0) => format!("{} retracted", grouped(retracted)),
+            Some(kept) => format!(
+                "{} retracted, {} kept for a later edition",
+                grouped(retracted),
+                grouped(kept)
+            ),
+        };
         Ok(if console.is_json {
             console.json(&json)
         } else {
@@ -120,235 +120,201 @@ impl ImportsCommand {
     }
 }
 
-/// Whether `client` is connected to the cluster that received the import.
-fn is_known(import: &PastImport, client: &NodeClient) -> Result<bool, CommandFailure> {
-    let first = import
-        .own_records()
-        .and_then(|mut all| all.next().transpose());
-    let first = first.map_err(|error| unreadable(&error))?;
-    let Some(first) = first.filter(|_| import.node != client.url()) else {
-        return Ok(true);
-    };
-    let reply = client.get_in_turn(&format!("/v1/records/{}", first.id), &[])?;
-    if reply.is_worth_retrying() {
-        return Err(reply.refusal().into());
-    }
-    Ok(reply.status != 404)
-}
-
-/// Finds the undone imports that may have kept claims because this import's editions confirm them.
-fn kept_for(import: &PastImport, keys: &Path) -> io::Result<Vec<PastImport>> {
-    if import.edition_authors.is_empty() {
-        return Ok(Vec::new());
-    }
-    let mut others = PastImport::all(keys)?;
-    others.retain(|it| {
-        it.kept > 0 && it.name != import.name && !it.authors.is_disjoint(&import.edition_authors)
-    });
-    Ok(others)
-}
-
-/// Fetches the subjects that the access key may read. A node too old to report them has no editions
-/// either.
-fn readable_subjects(client: &NodeClient) -> Result<SubjectScope, CommandFailure> {
-    let reply = client.get("/v1/access", &[])?;
-    if matches!(reply.status, 403 | 404) {
-        return Ok(SubjectScope::of([]));
-    }
-    let rights = reply.taken()?;
-    let listed = rights
-        .get("read")
-        .and_then(|it| it.as_array())
-        .into_iter()
-        .flatten();
-    let prefixes = Vec::from_iter(listed.filter_map(|it| SubjectPrefix::parse(it.as_str()?)));
-    Ok(SubjectScope::of(&prefixes))
-}
-
-/// Refuses if a later edition may confirm a claim that the access key cannot read. The node would
-/// show no confirmation, and that edition would lose the claim.
-fn must_see_confirmations(
-    undone: &PastImport,
-    earlier: &[PastImport],
-    readable: &SubjectScope,
-    keys: &Path,
-) -> Result<(), CommandFailure> {
-    if readable.prefixes().is_none() {
-        return Ok(());
-    }
-    let mut standing = PastImport::all(keys).map_err(|error| unreadable(&error))?;
-    standing.retain(|it| !it.is_undone && it.name != undone.name && !it.edition_authors.is_empty());
-    let mut has_unreadable = false;
-    for import in [undone].into_iter().chain(earlier) {
-        for record in import.own_records().map_err(|error| unreadable(&error))? {
-            let OwnRecord { agent, subject, .. } = record.map_err(|error| unreadable(&error))?;
-            let mut later = standing.iter().filter(|it| it.at >= import.at);
-            let unread = subject.filter(|it| !readable.contains(it));
-            has_unreadable |= unread.is_some();
-            if let Some(subject) = unread
-                && let Some(edition) = later.find(|it| it.edition_authors.contains(&agent))
-            {
-                return Err(CommandFailure::Refused(harmless(&format!(
-                    "the edition {} may confirm claims of {}, which must then stay: use an access \
-                     key that also reads their subjects, such as {subject}",
-                    edition.name, import.name
-                ))));
-            }
-        }
-    }
-    if has_unreadable {
-        warn(
-            "the access key cannot see which claims are confirmed: if a later edition was \
-             imported with another key folder, import it again",
-        );
-    }
-    Ok(())
-}
-
-fn unreadable(error: &io::Error) -> CommandFailure {
-    CommandFailure::of("cannot use the journal of imports", error)
-}
-
-fn list(imports: &[PastImport], console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
-    if console.is_json {
-        let imports: Vec<_> = imports.iter().map(as_json).collect();
-        return Ok(console.json(&json!({ "imports": imports }))?);
-    }
-    if imports.is_empty() {
-        return Ok(console.line("nothing was imported with the keys of this machine")?);
-    }
-    let mut table = console.table(&["import", "when", "records", "file", "node", ""]);
-    for import in imports {
-        let state = match (import.is_undone, import.undo) {
-            (true, _) => "undone",
-            (false, Some(_)) => "undone in part",
-            (false, None) => "",
-        };
-        table.add_row([
-            import.name.clone(),
-            ago(import.at, console.now),
-            grouped(import.records),
-            harmless(&import.file),
-            harmless(&import.node),
-            state.to_owned(),
-        ]);
-    }
-    Ok(console.line(table)?)
-}
-
-fn as_json(import: &PastImport) -> serde_json::Value {
-    json!({
-        "import": import.name,
-        "at": import.at.ms(),
-        "records": import.records,
-        "file": import.file,
-        "node": import.node,
-        "undone": import.is_undone,
-    })
-}
-
-/// The state of an undo, which retracts the records of one earlier import.
-struct Undoing<'a> {
-    client: &'a NodeClient,
-    stop: &'a StopRequest,
-    keys: BTreeMap<AgentId, Arc<NamedKey>>,
-    reason: String,
-    at: Timestamp,
-    /// The subjects that the access key may read. Claims on others count as unconfirmed.
-    readable: &'a SubjectScope,
-    /// The confirmed claims on the subjects of the last batch, by subject and author.
-    confirmed: BTreeMap<(Subject, AgentId), BTreeSet<RecordId>>,
-}
-
-impl Undoing<'_> {
-    /// Retracts the import's records. Safe to stop and repeat, since it signs identical
-    /// retractions.
-    fn run(mut self, import: &mut PastImport) -> Result<(), CommandFailure> {
-        // Retract the import's own editions first, or they would keep its claims confirmed.
-        let mut sorter = EntrySorter::default();
-        for record in import.own_records().map_err(|error| unreadable(&error))? {
-            let record = record.map_err(|error| unreadable(&error))?;
-            match record.subject {
-                Some(_) => sorter.push(record.packed()).map_err(no_temporary_file)?,
-                None => self.retract(&[record])?,
-            }
-        }
-        let mut sorted = sorter.sorted().map_err(no_temporary_file)?;
-        let mut kept = 0;
-        while sorted.peek().is_some() {
-            let packed = std::iter::from_fn(|| sorted.pop().transpose()).take(BATCH_LINES_MAX);
-            let batch =
-                packed.map(|it| OwnRecord::parse(&it?).ok_or(io::ErrorKind::InvalidData.into()));
-            kept +=
-                self.retract_unconfirmed(Result::from_iter(batch).map_err(no_temporary_file)?)?;
-        }
-        import.end_undo(kept).map_err(|error| unreadable(&error))
-    }
-
-    /// Retracts the records of a sorted batch that no edition confirms. Returns how many were kept.
-    fn retract_unconfirmed(&mut self, batch: Vec<OwnRecord>) -> Result<u64, CommandFailure> {
-        let place = |it: &OwnRecord| Some((it.subject.clone()?, it.agent));
-        let mut unknown = BTreeSet::from_iter(batch.iter().filter_map(place));
-        self.confirmed.retain(|known, _| unknown.remove(known));
-        unknown.retain(|(subject, _)| self.readable.contains(subject));
-        let unknown = Vec::from_iter(unknown);
-        let found = ask_each(&unknown, |(subject, agent)| {
-            confirmed_claims(self.client, *agent, subject)
-        })?;
-        self.confirmed.extend(unknown.into_iter().zip(found));
-        let (kept, others): (Vec<_>, Vec<_>) = batch.into_iter().partition(|record| {
-            let confirmed = place(record).and_then(|it| self.confirmed.get(&it));
-            confirmed.is_some_and(|ids| ids.contains(&record.id))
-        });
-        self.retract(&others)?;
-        Ok(kept.len() as u64)
-    }
-
-    fn retract(&self, records: &[OwnRecord]) -> Result<(), CommandFailure> {
-        let report = Mutex::new(ImportReport::default());
-        let sender = BatchSender {
-            client: self.client,
-            dry_run: false,
-            report: &report,
-            stated: &Mutex::new(StatedQuestions::default()),
-            journal: None,
-            stop: self.stop,
-        };
-        if !records.is_empty() {
-            sender.deliver(Result::from_iter(
-                records.iter().map(|it| self.retraction(it)),
-            )?)?;
-        }
-        if let Some(refused) = lock(&report).take_refused().first() {
-            let why = format!("a retraction was refused: {}", refused.text());
-            return Err(CommandFailure::Refused(why));
-        }
-        if self.stop.is_asked() {
-            let again = "interrupted; run the same command again to resume";
-            return Err(CommandFailure::Failed(again.to_owned()));
-        }
-        Ok(())
-    }
-
-    fn retraction(&self, record: &OwnRecord) -> Result<SendItem, CommandFailure> {
-        let OwnRecord { agent, id, subject } = record;
-        let Some(key) = self.keys.get(agent) else {
-            return Err(CommandFailure::Refused(format!(
-                "the key of {agent}, which signed the import, is no longer in the key folder"
-            )));
-        };
+impl UndoTerms<'_> {
+    /// Signs the retraction of the record `target`, and returns it as a line of JSON.
+    pub(crate) fn retraction(
+        self,
+        key: &NamedKey,
+        target: RecordId,
+        subject: Option<Subject>,
+    ) -> Result<Vec<u8>, CommandFailure> {
+        // An import's name may take all the room that a reason has.
+        let reason = Brief::new(format!("the import {} is undone", self.name));
         let signed = || {
             let retraction = Retraction {
-                authors: sole_author(*agent)?,
+                authors: sole_author(key.agent_id())?,
                 timestamp: self.at,
-                target: *id,
-                scope: subject.clone().into(),
-                reason: Brief::new(self.reason.as_str())?,
+                target,
+                scope: subject.into(),
+                reason: reason.or_else(|_| Brief::new("the import is undone"))?,
             };
             signed_line(retraction.into(), key)
         };
-        let (_, line) = signed().map_err(|refusal| refused(&refusal))?;
-        let payload = SendPayload::Envelope(line);
-        Ok(SendItem { line: 0, payload })
+        Ok(signed().map_err(|refusal| refused(&refusal))?.1)
     }
+}
+
+/// Stores one batch of signed records, and returns how many were new. Fails if any is refused.
+pub(crate) fn send_signed(
+    client: &NodeClient,
+    stop: &StopRequest,
+    lines: Vec<Vec<u8>>,
+) -> Result<u64, CommandFailure> {
+    let report = Mutex::new(ImportReport::default());
+    let sender = BatchSender {
+        client,
+        dry_run: false,
+        report: &report,
+        journal: None,
+        stop,
+    };
+    let payloads = lines.into_iter().map(SendPayload::Envelope);
+    sender.deliver(
+        payloads
+            .map(|payload| SendItem { line: 0, payload })
+            .collect(),
+    )?;
+    let mut report = lock(&report);
+    if let Some(refused) = report.take_refused().first() {
+        let why = format!("a record was refused: {}", refused.text());
+        return Err(CommandFailure::Refused(why));
+    }
+    match stop.is_asked() {
+        true => Err(interrupted()),
+        false => Ok(report.summary.created),
+    }
+}
+
+/// The failure of an undo that was asked to stop.
+pub(crate) fn interrupted() -> CommandFailure {
+    CommandFailure::Failed("interrupted; run the same command again to resume".to_owned())
+}
+
+/// Finds an import by its name, or by the id of one of its records.
+fn find(
+    client: &NodeClient,
+    name: &str,
+    now: Timestamp,
+) -> Result<Option<ListedImport>, CommandFailure> {
+    let by = RecordId::from_hex(name).map_or("name", |_| "id");
+    let mut found = client.imports(&[(by, name.to_owned())])?;
+    if found.len() < 2 {
+        return Ok(found.pop());
+    }
+    let lines = found.iter().take(NAMESAKES_MAX).map(|import| {
+        let id = import.sources.first().map_or("", |it| &it.id);
+        let when = ago(Timestamp::from_ms(import.timestamp).unwrap_or(now), now);
+        let state = if import.is_undone { ", undone" } else { "" };
+        format!(
+            "\n  {}  {}, {when}{state}",
+            harmless(id),
+            harmless(&import.file)
+        )
+    });
+    Err(CommandFailure::Refused(format!(
+        "{} imports are named {}: give the id of one instead; the latest are{}",
+        found.len(),
+        harmless(name),
+        String::from_iter(lines)
+    )))
+}
+
+/// Chooses the key that undoes each share, by the share's id: the `given` key, else one of the
+/// source, else the folder's own key. Any but a source's key must be that of a curator.
+fn choose_signers(
+    client: &NodeClient,
+    keys: &Path,
+    given: Option<&Path>,
+    import: &ListedImport,
+) -> Result<BTreeMap<String, Arc<NamedKey>>, CommandFailure> {
+    let options = SigningOptions {
+        key: given.map(Path::to_owned),
+        timestamp: None,
+    };
+    let (candidates, fallback) = match given {
+        Some(_) => {
+            let key = options.key(keys)?;
+            (vec![key.clone()], Some(key))
+        }
+        None => {
+            let stored = KeyFolder::new(keys, true).stored().into_iter();
+            (stored.map(|it| it.key).collect(), options.key(keys).ok())
+        }
+    };
+    let candidates = candidates.into_iter().map(Arc::new);
+    let candidates = BTreeMap::from_iter(candidates.map(|it| (it.agent_id().to_string(), it)));
+    let curates = AccessRights::fetch(client, fallback.as_ref().map(NamedKey::agent_id))?.curates;
+    let fallback = fallback.map(Arc::new);
+    let choose = |share: &ImportShare| {
+        let prefixes = share.prefixes.iter().map(String::as_str).map(Subject::new);
+        let is_curated = curates.contains_table(&prefixes.flatten().collect());
+        let own = share.keys.iter().find_map(|key| candidates.get(key));
+        match own.or(fallback.as_ref().filter(|_| is_curated)) {
+            Some(key) => Ok((share.id.clone(), Arc::clone(key))),
+            None => Err(CommandFailure::Refused(harmless(&format!(
+                "{} can be undone only with a key of its source {:.8}, or of a curator of its \
+                 subjects: name the folder that has the source's key with --key-dir, or a \
+                 curator's key with --key",
+                import.name, share.agent
+            )))),
+        }
+    };
+    import.sources.iter().map(choose).collect()
+}
+
+/// Undoes an import of the database's history. Every check comes before the first write.
+fn undo(
+    client: &NodeClient,
+    stop: &StopRequest,
+    import: &ListedImport,
+    signers: &BTreeMap<String, Arc<NamedKey>>,
+    now: Timestamp,
+) -> Result<UndoOutcome, CommandFailure> {
+    let readable = &AccessRights::fetch(client, None)?.read;
+    let migrated = MigratedUndo {
+        client,
+        stop,
+        readable,
+    };
+    let terms = UndoTerms {
+        name: &import.name,
+        at: now,
+    };
+    let mut listed = BTreeMap::new();
+    let mut lines = Vec::new();
+    for own in own_shares(import, signers) {
+        listed.insert(own.share.id.as_str(), migrated.prepare(own)?);
+        let standing = RecordId::from_hex(&own.share.id).filter(|_| own.share.undone_by.is_none());
+        if let Some(target) = standing {
+            lines.push(terms.retraction(own.key, target, None)?);
+        }
+    }
+    for batch in lines.chunks(BATCH_LINES_MAX) {
+        send_signed(client, stop, batch.to_vec())?;
+    }
+    let id = import.sources.first().map_or("", |it| &it.id);
+    let Some(undone) = find(client, id, now)?.filter(|it| it.is_undone) else {
+        return Err(CommandFailure::Refused(format!(
+            "the retraction of {} is stored, but does not count, as its key is blocked or not \
+             admitted: name a curator's key with --key",
+            harmless(&import.name)
+        )));
+    };
+    let mut outcome = UndoOutcome {
+        retracted: 0,
+        kept: None,
+    };
+    for own in own_shares(&undone, signers) {
+        if own.share.migrated.is_some() {
+            let records = listed.remove(own.share.id.as_str()).unwrap_or_default();
+            let count = records.len() as u64;
+            let kept = migrated.retract(own, records)?;
+            outcome.retracted += count - kept;
+            *outcome.kept.get_or_insert(0) += kept;
+        } else {
+            outcome.retracted += own.share.signed;
+        }
+        outcome.retracted += migrated.release(own)?;
+    }
+    Ok(outcome)
+}
+
+fn own_shares<'a>(
+    import: &'a ListedImport,
+    signers: &'a BTreeMap<String, Arc<NamedKey>>,
+) -> impl Iterator<Item = OwnShare<'a>> {
+    import.sources.iter().filter_map(move |share| {
+        let key = signers.get(&share.id)?;
+        Some(OwnShare { import, share, key })
+    })
 }

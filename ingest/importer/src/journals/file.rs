@@ -4,26 +4,25 @@
 //! the node, every new record that the import signed, and finally whether it was undone. The file
 //! is created with the first such record. A torn line counts as never written.
 
+use super::name_stem;
 use model::record::Subject;
 use model::{AgentId, RecordId, Timestamp};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder, File, OpenOptions};
-use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
+use std::io::{self, BufBufReader, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use terminal::failure::CommandFailure;
 
 const FOLDER: &str = "imports";
 const EXTENSION: &str = "import";
-/// Maximum characters of the file name used in an import's name.
-const NAME_CHARS_MAX: usize = 40;
 /// Upper bound of the numeric suffix that distinguishes imports of the same name.
 const NUMBER_MAX: u32 = 100_000;
 
 /// A record that an import signed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct OwnRecord {
+pub(crate) struct OwnRecord {
     pub agent: AgentId,
     pub id: RecordId,
     /// The record's subject; `None` for an edition.
@@ -50,7 +49,7 @@ impl OwnRecord {
 
 /// A log of the records that a running import creates, so that it can be undone.
 #[derive(Debug)]
-pub(super) struct ImportJournal {
+pub(crate) struct ImportJournal {
     folder: PathBuf,
     stem: String,
     heading: String,
@@ -61,50 +60,19 @@ pub(super) struct ImportJournal {
 
 impl ImportJournal {
     /// Creates the journal for an import from `source` to `node`. Nothing is written yet.
-    pub(super) fn new(keys: &Path, source: &Path, node: &str, now: Timestamp) -> Self {
-        let name = source.file_name().unwrap_or_default().to_string_lossy();
-        let letters = name.split('.').next().unwrap_or_default().chars();
-        let letters = letters.filter(|letter| letter.is_alphanumeric() || "-_".contains(*letter));
-        let stem: String = letters.take(NAME_CHARS_MAX).collect();
-        let stem = match stem.trim_matches('-') {
-            "" => "import",
-            stem => stem,
-        };
+    pub(crate) fn new(keys: &Path, source: &Path, node: &str, now: Timestamp) -> Self {
         let [file, node] = [&source.to_string_lossy(), node].map(Value::from);
         Self {
             folder: keys.join(FOLDER),
-            stem: stem.to_owned(),
+            stem: name_stem(source),
             heading: format!("file {file}\nnode {node}\nat {}\n", now.ms()),
             begun: None,
             agent: None,
         }
     }
 
-    /// Reopens the journal with the same heading, if there is one, so that an interrupted import
-    /// keeps its name.
-    ///
-    /// # Errors
-    ///
-    /// [`CommandFailure::Failed`] if a journal cannot be opened.
-    pub(super) fn resume(&mut self, keys: &Path) -> Result<(), CommandFailure> {
-        let failed =
-            |error| CommandFailure::of(format!("cannot use {}", self.folder.display()), &error);
-        for path in journals(keys).map_err(failed)? {
-            let file = OpenOptions::new().read(true).append(true).open(&path);
-            let mut file = file.map_err(failed)?;
-            let mut heading = vec![0; self.heading.len()];
-            if file.read_exact(&mut heading).is_ok() && heading == self.heading.as_bytes() {
-                file.write_all(b"\n").map_err(failed)?; // ends a torn line
-                let name = path.file_stem().unwrap_or_default().to_string_lossy();
-                self.begun = Some((file, name.into_owned()));
-                break;
-            }
-        }
-        Ok(())
-    }
-
     /// The name of the import, if it created anything.
-    pub(super) fn name(&self) -> Option<&str> {
+    pub(crate) fn name(&self) -> Option<&str> {
         self.begun.as_ref().map(|(_, name)| name.as_str())
     }
 
@@ -113,7 +81,7 @@ impl ImportJournal {
     /// # Errors
     ///
     /// [`CommandFailure::Failed`] if the journal cannot be written.
-    pub(super) fn note(&mut self, records: &[OwnRecord]) -> Result<(), CommandFailure> {
+    pub(crate) fn note(&mut self, records: &[OwnRecord]) -> Result<(), CommandFailure> {
         if records.is_empty() {
             return Ok(());
         }
@@ -160,8 +128,8 @@ fn begin(folder: &Path, stem: &str) -> io::Result<(File, String)> {
 
 /// A finished or interrupted import, as read from its journal.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct PastImport {
-    path: PathBuf,
+pub(crate) struct PastImport {
+    pub path: PathBuf,
     pub name: String,
     /// The imported file.
     pub file: String,
@@ -223,7 +191,7 @@ impl PastImport {
     /// # Errors
     ///
     /// Fails if a journal cannot be read.
-    pub(super) fn all(keys: &Path) -> io::Result<Vec<Self>> {
+    pub(crate) fn all(keys: &Path) -> io::Result<Vec<Self>> {
         let imports = journals(keys)?.into_iter().map(Self::read);
         let mut imports: Vec<_> = imports.collect::<io::Result<_>>()?;
         imports.sort_by(|a, b| b.at.cmp(&a.at).then_with(|| a.name.cmp(&b.name)));
@@ -241,7 +209,8 @@ impl PastImport {
         found.map(Self::read).transpose()
     }
 
-    fn read(path: PathBuf) -> io::Result<Self> {
+    /// Reads the journal at `path`.
+    pub(super) fn read(path: PathBuf) -> io::Result<Self> {
         let name = path.file_stem().unwrap_or_default().to_string_lossy();
         let mut import = Self {
             name: name.into_owned(),
@@ -339,6 +308,44 @@ impl PastImport {
     }
 }
 
+/// The beginning of a journal, which is enough to tell which database it belongs to.
+#[derive(Debug)]
+pub(super) struct JournalHeading {
+    pub path: PathBuf,
+    /// The URL of the node that received the import.
+    pub node: String,
+    pub at: Timestamp,
+    /// The first record that the import created.
+    pub first: Option<RecordId>,
+}
+
+impl JournalHeading {
+    /// Reads the journal at `path` up to its first record.
+    pub(super) fn read(path: PathBuf) -> io::Result<Self> {
+        let (mut node, mut at, mut first) = (String::new(), Timestamp::EPOCH, None);
+        for line in lines(&path)? {
+            match line? {
+                JournalLine::Node(url) => node = url,
+                JournalLine::At(time) => at = time,
+                JournalLine::Record(id, _) => {
+                    first = Some(id);
+                    break;
+                }
+                JournalLine::File(_)
+                | JournalLine::Agent(_)
+                | JournalLine::Undo(_)
+                | JournalLine::Undone(_) => {}
+            }
+        }
+        Ok(Self {
+            path,
+            node,
+            at,
+            first,
+        })
+    }
+}
+
 /// Lists the journal files; empty if nothing was ever imported.
 ///
 /// # Errors
@@ -373,25 +380,6 @@ mod tests {
             id: RecordId([id; 32]),
             subject: Subject::new("a thing://x").ok().filter(|_| id != 2),
         }
-    }
-
-    #[test]
-    fn an_import_that_goes_on_keeps_its_name() {
-        let keys = tempfile::tempdir().unwrap();
-        let journal = |ms| {
-            let began = Timestamp::from_ms(ms).unwrap();
-            let mut journal = ImportJournal::new(keys.path(), Path::new("a"), "http://n", began);
-            journal.resume(keys.path()).unwrap();
-            journal
-        };
-        let mut first = journal(5);
-        first.note(&[record(1, 1)]).unwrap();
-        first.begun.unwrap().0.write_all(b"record 01").unwrap();
-        journal(5).note(&[record(1, 2)]).unwrap();
-        journal(50).note(&[record(1, 3)]).unwrap();
-        let past = PastImport::all(keys.path()).unwrap();
-        let past: Vec<_> = past.iter().map(|one| (&*one.name, one.records)).collect();
-        assert_eq!(past, [("a-2", 1), ("a-1", 2)]);
     }
 
     #[test]

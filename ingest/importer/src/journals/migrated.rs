@@ -1,0 +1,202 @@
+//! Undoes an import whose journal was moved into the database.
+//!
+//! The retraction of its `Import` record comes first, and gives its time to the retractions of the
+//! listed records. A repeated undo therefore signs identical records.
+
+use super::retractions::{RecordRetractor, RetractionTally};
+use super::{OwnRecord, may_be_relied_on};
+use crate::known_claims::ask_each;
+use crate::undo::UndoTerms;
+use api_types::access::SubjectScope;
+use api_types::answer::{ImportShare, ListedImport};
+use api_types::json::parse_envelope;
+use host::stop::StopRequest;
+use model::record::{ImportedRecords, Subject};
+use model::{AgentId, RecordBody, RecordId};
+use signing::key_folder::NamedKey;
+use std::sync::Arc;
+use stemedb_client::NodeClient;
+use terminal::console::warn;
+use terminal::failure::CommandFailure;
+use terminal::text::harmless;
+
+/// A share of an import, with the key that undoes it.
+#[derive(Clone, Copy)]
+pub(crate) struct OwnShare<'a> {
+    pub import: &'a ListedImport,
+    pub share: &'a ImportShare,
+    pub key: &'a Arc<NamedKey>,
+}
+
+/// The part of an undo that concerns migrated imports.
+pub(crate) struct MigratedUndo<'a> {
+    pub client: &'a NodeClient,
+    pub stop: &'a StopRequest,
+    /// The subjects that the access key may read.
+    pub readable: &'a SubjectScope,
+}
+
+impl MigratedUndo<'_> {
+    /// Checks that a share can be undone, and returns the records that are to be retracted one by
+    /// one: none unless it is migrated.
+    pub(crate) fn prepare(&self, own: OwnShare<'_>) -> Result<Vec<OwnRecord>, CommandFailure> {
+        let OwnShare { import, share, .. } = own;
+        if share.migrated.is_none() {
+            return Ok(Vec::new());
+        }
+        let relies = |later: &ListedImport| {
+            later.timestamp > import.timestamp
+                && later.sources.iter().any(|it| {
+                    it.undone_by.is_none() && it.migrated.iter().any(|it| !it.has_editions)
+                })
+        };
+        if share.undone_by.is_none()
+            && let Some(later) = self.imports_of(share)?.into_iter().find(relies)
+        {
+            let next = self
+                .client
+                .next_import("import", AgentId::from_hex(&share.agent))?;
+            if next.tables.is_empty() {
+                let way_on = "import the newest file again";
+                return Err(may_be_relied_on(&import.name, &later.name, way_on));
+            }
+        }
+        self.records(own)
+    }
+
+    /// Retracts `records`, once the share is marked as undone. Returns how many of them stay,
+    /// because later editions confirm them.
+    pub(crate) fn retract(
+        &self,
+        own: OwnShare<'_>,
+        records: Vec<OwnRecord>,
+    ) -> Result<u64, CommandFailure> {
+        Ok(self.run(own, records)?.kept)
+    }
+
+    /// Retracts the claims that earlier undos spared for the edition that is now undone. Returns
+    /// their number.
+    pub(crate) fn release(&self, undone: OwnShare<'_>) -> Result<u64, CommandFailure> {
+        let mut created = 0;
+        let earlier = self.imports_of(undone.share)?;
+        for import in earlier
+            .iter()
+            .filter(|it| it.timestamp < undone.import.timestamp)
+        {
+            for share in import.sources.iter().filter(|it| it.undone_by.is_some()) {
+                let own = OwnShare {
+                    import,
+                    share,
+                    ..undone
+                };
+                match self.records(own) {
+                    Ok(records) => created += self.run(own, records)?.created,
+                    Err(CommandFailure::Refused(why)) => warn(format_args!(
+                        "claims that were kept for this import may still count: {why}"
+                    )),
+                    Err(failure) => return Err(failure),
+                }
+            }
+        }
+        Ok(created)
+    }
+
+    fn run(
+        &self,
+        own: OwnShare<'_>,
+        records: Vec<OwnRecord>,
+    ) -> Result<RetractionTally, CommandFailure> {
+        let (Some(first), Some(undo)) = (records.first(), &own.share.undone_by) else {
+            return Ok(RetractionTally::default());
+        };
+        let Some(RecordBody::Retraction(undo)) = self.fetch(undo)? else {
+            return Err(lacks(undo));
+        };
+        let retractor = RecordRetractor {
+            client: self.client,
+            stop: self.stop,
+            keys: [(first.agent, Arc::clone(own.key))].into(),
+            terms: UndoTerms {
+                name: &own.import.name,
+                at: undo.timestamp,
+            },
+            readable: self.readable,
+        };
+        retractor.run(records.into_iter().map(Ok))
+    }
+
+    /// The migrated imports of a share's source, the latest first.
+    fn imports_of(&self, share: &ImportShare) -> Result<Vec<ListedImport>, CommandFailure> {
+        let parameters = [
+            ("agent", share.agent.clone()),
+            ("migrated", "true".to_owned()),
+        ];
+        Ok(self.client.imports(&parameters)?)
+    }
+
+    /// Fetches the listed records, for their subjects. Erased records are left out.
+    fn records(&self, own: OwnShare<'_>) -> Result<Vec<OwnRecord>, CommandFailure> {
+        let OwnShare { import, share, key } = own;
+        let name = harmless(&import.name);
+        let prefixes = share
+            .prefixes
+            .iter()
+            .filter_map(|it| Subject::new(it.as_str()).ok());
+        if !self.readable.contains_table(&prefixes.collect()) {
+            return Err(CommandFailure::Refused(format!(
+                "{name} was imported before format version 4, so its claims must be looked up: \
+                 undo it with an access key that reads all their subjects"
+            )));
+        }
+        let is_source = share.keys.contains(&key.agent_id().to_string());
+        let agent = AgentId::from_hex(&share.agent).ok_or_else(|| lacks(&share.agent))?;
+        let look_up = |id: &RecordId| {
+            let Some(body) = self.fetch(&id.to_string())? else {
+                return Ok(None);
+            };
+            if !is_source && matches!(body, RecordBody::Retraction(_)) {
+                return Err(CommandFailure::Refused(format!(
+                    "{name} retracted claims, which only their source can bring back: undo it \
+                     with a key of the source, which `stemedb identity link` can authorise"
+                )));
+            }
+            let [subject, _] = body.subjects().map(Option::<&Subject>::cloned);
+            // Anybody can list any id, and a curator's retraction would count against it.
+            let is_own = body.authors().as_slice() == [agent];
+            Ok(is_own.then_some(OwnRecord {
+                agent,
+                id: *id,
+                subject,
+            }))
+        };
+        let mut records = Vec::new();
+        for id in share.migrated.iter().flat_map(|it| &it.lists) {
+            let list = self.fetch(id)?.and_then(|it| it.view::<ImportedRecords>());
+            let list = list.ok_or_else(|| lacks(id))?;
+            let ids = Vec::from_iter(list.editions.into_iter().chain(list.claims));
+            records.extend(ask_each(&ids, look_up)?.into_iter().flatten());
+        }
+        Ok(records)
+    }
+
+    fn fetch(&self, id: &str) -> Result<Option<RecordBody>, CommandFailure> {
+        if self.stop.is_asked() {
+            return Err(crate::undo::interrupted());
+        }
+        let reply = self.client.get_in_turn(&format!("/v1/records/{id}"), &[])?;
+        match reply.status {
+            404 | 410 => Ok(None),
+            200 => match parse_envelope(&reply.body, None) {
+                Ok(envelope) => Ok(Some(envelope.into_parts().0)),
+                Err(error) => Err(CommandFailure::of("cannot read a stored record", &error)),
+            },
+            _ => Err(reply.refusal().into()),
+        }
+    }
+}
+
+fn lacks(id: &str) -> CommandFailure {
+    CommandFailure::Failed(harmless(&format!(
+        "the node does not have the record {id}, which the history of imports names"
+    )))
+}

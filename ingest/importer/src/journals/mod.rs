@@ -1,0 +1,50 @@
+//! Imports whose records do not name them: those made before format version 4 was active.
+//!
+//! The list of such an import's records is kept in a journal file beside the keys, until the
+//! database can hold it. Undoing the import retracts these records one by one.
+
+mod file;
+mod migrated;
+mod migration;
+mod retractions;
+mod undo;
+
+pub use file::journals;
+pub(crate) use file::{ImportJournal, OwnRecord, PastImport};
+pub(crate) use migrated::{MigratedUndo, OwnShare};
+pub(crate) use migration::migrate;
+pub(crate) use undo::undo_from_journal;
+
+use std::io;
+use std::path::Path;
+use terminal::failure::CommandFailure;
+use terminal::text::harmless;
+
+/// Maximum characters of the file name used in an import's name.
+const NAME_CHARS_MAX: usize = 40;
+
+/// The name of an import of `file`, without its number.
+pub(crate) fn name_stem(file: &Path) -> String {
+    let name = file.file_name().unwrap_or_default().to_string_lossy();
+    let letters = name.split('.').next().unwrap_or_default().chars();
+    let letters = letters.filter(|letter| letter.is_alphanumeric() || "-_".contains(*letter));
+    let stem: String = letters.take(NAME_CHARS_MAX).collect();
+    match stem.trim_matches('-') {
+        "" => "import".to_owned(),
+        stem => stem.to_owned(),
+    }
+}
+
+/// The failure to read or write a journal.
+pub(crate) fn unreadable(error: &io::Error) -> CommandFailure {
+    CommandFailure::of("cannot use the journal of imports", error)
+}
+
+/// The refusal to undo the import `name`, because the import `later` of the same source signed only
+/// what had changed, and does not say which of the earlier claims it relies on.
+fn may_be_relied_on(name: &str, later: &str, way_on: &str) -> CommandFailure {
+    CommandFailure::Refused(harmless(&format!(
+        "the later import {later} may rely on claims of {name}, and was made before imports said \
+         which ones: undo {later} first, or {way_on} and then repeat this command"
+    )))
+}
