@@ -91,7 +91,7 @@ impl MigratedUndo<'_> {
                 };
                 match self.records(own) {
                     Ok(records) => created += self.run(own, records)?.created,
-                    Err(CommandFailure::Refused(why)) => warn(format_args!(
+                    Err(CommandFailure::Refused(why)) => warn(&format!(
                         "claims that were kept for this import may still count: {why}"
                     )),
                     Err(failure) => return Err(failure),

@@ -33,7 +33,7 @@ const LISTS_A_BATCH: usize = 16;
 /// must be active. A journal that cannot be moved stays usable, so a failure is only a warning.
 pub(crate) fn migrate(client: &NodeClient, keys: &Path) {
     if let Err(failure) = migrate_all(client, keys) {
-        warn(format_args!(
+        warn(&format!(
             "the history of earlier imports stays in the key folder for now: {failure}"
         ));
     }
