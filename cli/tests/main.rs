@@ -44,6 +44,7 @@ mod hang_ups;
 mod hostile_text;
 mod https;
 mod identity;
+mod import_history;
 mod judgements;
 mod key_life;
 mod kills;

@@ -43,7 +43,7 @@ impl Args for ImportAction {
             .value_parser(clap::value_parser!(PathBuf))
             .requires("undo")
             .conflicts_with("history")
-            .help("With --undo: signs with this key file or identity, such as a curator's");
+            .help("With --undo: signs with this key, such as a curator's");
         let flags = [history, undo, key].map(|flag| flag.help_heading(None));
         command.args(flags.map(|flag| flag.conflicts_with_all(&of_file)))
     }
