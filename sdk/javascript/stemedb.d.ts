@@ -66,6 +66,8 @@ export interface Claim {
   id: string;
   object: { type: "Text" | "Number" | "Boolean" | "Reference"; value: string | number | boolean };
   authors: string[];
+  /** The keys that signed the claim, if they are other keys of its authors. */
+  signed_by?: string[];
   confidence: number;
   timestamp: number;
   received_at: string;

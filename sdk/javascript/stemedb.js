@@ -730,7 +730,7 @@ async function checkDrafts(sent, drafts) {
   check(BASIS.test(drafts.basis ?? "1"), "basis");
   const { subjects = [], predicates = [] } = request.aliases === "ignore" ? {} : drafts;
   const isOwn = (/** @type {any} */ { kind, authors, subject, predicate }) =>
-    kind === "assertion" && String(authors) === agent &&
+    kind === "assertion" && [agent, ...drafts.keys ?? []].includes(String(authors)) &&
     [request.subject, ...subjects].includes(subject) &&
     [request.predicate ?? predicate, ...predicates].includes(predicate);
   check(!follows || await verify(follows) && isOwn(follows), "follows");
@@ -1296,6 +1296,12 @@ const KINDS = {
   predicate_alias: { from: PREDICATE, to: PREDICATE },
   distinct_subjects: { from: SUBJECT, to: SUBJECT },
   distinct_predicates: { from: PREDICATE, to: PREDICATE },
+  key_link: {
+    change: word("join", "retire", "revoke", "undo"),
+    identity: ID,
+    key: ID,
+    "link?": ID,
+  },
   predicate_rule: {
     predicate: PREDICATE,
     "prefix?": SUBJECT,

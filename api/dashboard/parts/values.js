@@ -149,14 +149,25 @@ export function tier(name) {
  * @param {Meta} meta
  */
 export function who({ authors: [author], source_hash = "", cites }, meta) {
-  const title = meta.sources?.[source_hash]?.title;
+  const source = meta.sources?.[source_hash];
   const name = agentName(author, meta.agents?.[author]);
-  return title && cites ? `${name}, citing ${title}` : title || name;
+  if (!source?.title) return name;
+  return cites ? `${name}, citing ${source.title}` : sourceName(author, source);
 }
 
 /** @param {Author} author */
 export function authorName({ agent_id, name, source }) {
-  return name || !source?.title ? agentName(agent_id, name) : source.title;
+  return name || !source?.title ? agentName(agent_id, name) : sourceName(agent_id, source);
+}
+
+/**
+ * The title of an author's source, with the author's key if others have that title too.
+ *
+ * @param {string} id
+ * @param {{ title: string, has_namesakes?: boolean }} source
+ */
+function sourceName(id, { title, has_namesakes }) {
+  return has_namesakes ? agentName(id, title) : title;
 }
 
 /**

@@ -39,6 +39,7 @@ use arguments::{
     AddRecordCommand, AgentRoleCommand, CliArguments, CliCommand, ClusterCommand, IdentityCommand,
     KeyOrLoginCommand, NodeTaskCommand, RecordCommand, ShowCommand,
 };
+use identity::links::LinkCommand;
 use importer::ImportAction;
 use key::login::LoginPlace;
 pub use key::lookup::machine_key;
@@ -236,6 +237,13 @@ fn act(
         }
         Identity(IdentityCommand::Manage(it)) | Former(Old::Keys(it)) => {
             it.run(client, &target.writable_keys()?, console)
+        }
+        Identity(IdentityCommand::Link(it @ LinkCommand::Whois { .. })) => {
+            it.run(&reader()?, &keys, console)
+        }
+        Identity(IdentityCommand::Link(it)) => {
+            target.must_exist()?;
+            it.run(&client()?, &keys, console)
         }
         Agent(Admission(it)) => it.run(&admin()?, &keys, console),
         Agent(Curator(it)) | Former(Old::Curator(it)) => it.run(&admin()?, &reader, &keys, console),

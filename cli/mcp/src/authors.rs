@@ -42,6 +42,9 @@ impl AuthorNames<'_> {
         });
         let who = match title.filter(|title| !title.is_empty() && **title != authors) {
             Some(title) if is_named || claim.cites => format!("{authors} citing {}", quoted(title)),
+            Some(title) if source.is_some_and(|it| it.has_namesakes) => {
+                format!("source {} of {authors}", quoted(title))
+            }
             Some(title) => format!("source {}", quoted(title)),
             None => authors,
         };

@@ -9,9 +9,9 @@ use host::text_input::{self, composed};
 use model::record::{Brief, Content, Source, SourceClass};
 use model::{AgentId, Timestamp, hex};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, DirBuilder};
+use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
+use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use terminal::failure::CommandFailure;
@@ -185,6 +185,32 @@ pub fn write_synced(path: &Path, text: &str) -> io::Result<()> {
     file.finish()
 }
 
+/// Writes a key file in `folder` durably, and returns true, unless the file exists. Of several
+/// processes that try at once, one succeeds.
+fn write_first(folder: &Path, path: &Path, key: &NamedKey) -> io::Result<bool> {
+    create_folder(folder)?;
+    let half = folder.join(format!("{}.part", key.agent_id()));
+    let write = || {
+        let mut options = OpenOptions::new();
+        let mut file = options
+            .write(true)
+            .create_new(true)
+            .mode(0o600)
+            .open(&half)?;
+        file.write_all(key.print().as_bytes())?;
+        file.sync_all()?;
+        match fs::hard_link(&half, path) {
+            Ok(()) => Ok(true),
+            Err(_) if path.exists() => Ok(false),
+            // Some file systems have no hard links.
+            Err(_) => fs::rename(&half, path).map(|()| true),
+        }
+    };
+    let is_written = write();
+    fs::remove_file(&half).ok();
+    File::open(folder)?.sync_all().and(is_written)
+}
+
 fn create_folder(folder: &Path) -> io::Result<()> {
     if folder.is_dir() {
         Ok(())
@@ -279,9 +305,29 @@ impl KeyFolder {
         if let Some(key) = self.known.get(source) {
             return Ok(Arc::clone(key));
         }
-        let key = self.read_or_create(source)?;
+        let key = match self.read(source)? {
+            Some(key) => key,
+            None => self.create(source)?,
+        };
         self.known.insert(source.to_owned(), Arc::clone(&key));
         Ok(key)
+    }
+
+    /// The key of `source`, if the folder has one. Creates nothing.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the key file cannot be read: see [`NamedKey::read`].
+    pub fn existing(&mut self, source: &str) -> Result<Option<Arc<NamedKey>>, CommandFailure> {
+        match self.known.get(source) {
+            Some(key) => Ok(Some(Arc::clone(key))),
+            None => self.read(source),
+        }
+    }
+
+    /// The path of the folder, which need not exist.
+    pub fn path(&self) -> &Path {
+        &self.path
     }
 
     /// Whether this instance created the agent's key, so that the agent has no earlier claims.
@@ -319,15 +365,12 @@ impl KeyFolder {
     }
 
     /// Finds a source's key by its exact name, then by its NFC form, then ignoring case and
-    /// spacing. Creates a key if none matches.
-    fn read_or_create(&mut self, source: &str) -> Result<Arc<NamedKey>, CommandFailure> {
+    /// spacing.
+    fn read(&mut self, source: &str) -> Result<Option<Arc<NamedKey>>, CommandFailure> {
         let composed = composed(source);
-        let [as_it_stands, path] = [source, &composed].map(|name| self.path.join(file_name(name)));
-        if let Some(path) = [as_it_stands, path.clone()]
-            .iter()
-            .find(|path| path.exists())
-        {
-            return NamedKey::read(path).map(Arc::new);
+        let paths = [source, &composed].map(|name| self.path.join(file_name(name)));
+        if let Some(path) = paths.iter().find(|path| path.exists()) {
+            return Ok(Some(Arc::new(NamedKey::read(path)?)));
         }
         let path_of_keys = &self.path;
         let by_reading = self.by_reading.get_or_insert_with(|| {
@@ -335,18 +378,27 @@ impl KeyFolder {
             keys.map(|key| (as_read(&key.name), Arc::new(key)))
                 .collect()
         });
-        if let Some(key) = by_reading.get(&as_read(&composed)) {
-            return Ok(Arc::clone(key));
-        }
+        Ok(by_reading.get(&as_read(&composed)).cloned())
+    }
+
+    /// Creates the key of a source. If another process has just done so, returns that key.
+    fn create(&mut self, source: &str) -> Result<Arc<NamedKey>, CommandFailure> {
+        let composed = composed(source);
+        let path = self.path.join(file_name(&composed));
         let key = Arc::new(NamedKey {
             source_since: self.sources_since,
             import_format: self.import_format,
             ..NamedKey::generate(&composed)?
         });
-        if !self.ephemeral {
-            key.write(&path)?;
+        let unwritable = |error: io::Error| {
+            CommandFailure::of(format!("cannot write the key {}", path.display()), &error)
+        };
+        if !self.ephemeral && !write_first(&self.path, &path, &key).map_err(unwritable)? {
+            return NamedKey::read(&path).map(Arc::new);
         }
-        by_reading.insert(as_read(&composed), Arc::clone(&key));
+        if let Some(by_reading) = &mut self.by_reading {
+            by_reading.insert(as_read(&composed), Arc::clone(&key));
+        }
         self.made.insert(key.agent_id());
         Ok(key)
     }
@@ -386,8 +438,7 @@ fn stored_in(folder: &Path) -> Vec<StoredKey> {
 
 /// Normalises a source's name for comparison: NFC, lower case and single spaces.
 pub fn as_read(name: &str) -> String {
-    let words: Vec<_> = name.split_whitespace().collect();
-    composed(&words.join(" ")).to_lowercase()
+    model::identities::comparable_name(name)
 }
 
 /// Derives a key's file name, which is safe on every file system and unique to the source.

@@ -7,6 +7,7 @@
     reason = "callers only print an error, which names the next step"
 )]
 
+pub mod identities;
 pub mod key_folder;
 pub mod options;
 pub mod schemes;

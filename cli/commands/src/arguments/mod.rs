@@ -20,6 +20,7 @@ use crate::demo::DemoCommand;
 use crate::gold::GoldCommand;
 use crate::identity::KeysCommand;
 use crate::identity::keygen::KeygenCommand;
+use crate::identity::links::LinkCommand;
 use crate::key::KeyCommand;
 use crate::key::login::LoginCommand;
 use crate::learn::LearnCommand;
@@ -255,6 +256,9 @@ pub enum IdentityCommand {
     /// Subcommands that manage existing identities.
     #[command(flatten)]
     Manage(KeysCommand),
+    /// Subcommands that link keys in the database.
+    #[command(flatten)]
+    Link(LinkCommand),
 }
 
 /// Subcommands of `agent`.

@@ -3,7 +3,9 @@
 //! An export is a concatenation of key files, each followed by its file name. An import never
 //! overwrites a key.
 
+mod directory;
 pub(crate) mod keygen;
+pub(crate) mod links;
 pub(crate) mod secrets;
 
 use crate::assert::AssertCommand;

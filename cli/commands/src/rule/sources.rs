@@ -1,10 +1,11 @@
 //! The names of the sources in rules.
 //!
-//! A rule stores public keys, since anybody can claim a name. A name resolves to the local key of
-//! that name, or else to the only author of that name in the cluster.
+//! A rule stores identities, since anybody can claim a name. A name resolves to the identity of the
+//! local key of that name, or else to the only identity of that name in the cluster.
 
 use api_types::answer::AuthorList;
 use model::AgentId;
+use signing::identities::{IdentityLookup, identity_of, look_up};
 use signing::key_folder::{KeyFolder, as_read};
 use std::path::Path;
 use stemedb_client::NodeClient;
@@ -86,16 +87,40 @@ impl<'a> SourceNames<'a> {
     fn keys_named(&mut self, name: &str) -> Result<Vec<String>, CommandFailure> {
         let among = |all: &[NamedAuthor]| {
             let named = all.iter().filter(|it| as_read(&it.name) == as_read(name));
-            let mut keys = Vec::from_iter(named.map(|it| it.key.clone()));
-            keys.sort();
-            keys.dedup();
-            keys
+            Vec::from_iter(named.map(|it| it.key.clone()))
         };
-        let local = among(&self.local);
-        Ok(match local.is_empty() {
-            true => among(self.of_cluster()?),
-            false => local,
-        })
+        let mut keys = Vec::new();
+        let mut holders = self.holders(name, None)?;
+        for key in among(&self.local)
+            .iter()
+            .flat_map(|it| AgentId::from_hex(it))
+        {
+            keys.push(identity_of(self.client, key)?.to_string());
+            // The list of a name's holders is limited, but it includes a key that is asked for.
+            holders.extend(self.holders(name, Some(key))?);
+        }
+        if keys.is_empty() {
+            keys = among(self.of_cluster()?);
+            keys.extend(holders);
+        } else if !keys.iter().any(|key| holders.contains(key)) {
+            // The local key has never signed under the name, so it may be just another namesake.
+            keys.extend(holders);
+        }
+        keys.sort();
+        keys.dedup();
+        Ok(keys)
+    }
+
+    /// The identities that have signed a source with this title.
+    fn holders(&self, name: &str, key: Option<AgentId>) -> Result<Vec<String>, CommandFailure> {
+        let IdentityLookup::Found(found) = look_up(self.client, Some(name), key)? else {
+            return Ok(Vec::new());
+        };
+        let holders = found
+            .identities
+            .into_iter()
+            .filter(|it| !it.names.is_empty());
+        Ok(holders.map(|it| it.id).collect())
     }
 
     fn of_cluster(&mut self) -> Result<&[NamedAuthor], CommandFailure> {

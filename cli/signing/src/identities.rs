@@ -1,0 +1,78 @@
+//! Asks a node which identities have a name or a key, and spells the commands that link keys.
+
+use api_types::answer::{IdentityList, ShownIdentity};
+use model::AgentId;
+use std::path::Path;
+use stemedb_client::NodeClient;
+use terminal::failure::CommandFailure;
+use terminal::text::{harmless, shell_word};
+
+/// The route that looks up identities.
+pub const IDENTITIES: &str = "/v1/identities";
+
+/// The result of a look-up that a command can do without.
+#[derive(Debug)]
+pub enum IdentityLookup {
+    /// The node's answer.
+    Found(IdentityList),
+    /// The node cannot tell, for this reason.
+    Unknown(&'static str),
+}
+
+/// Looks up the identities that have `name`, and that of `key`. With neither, lists all.
+pub fn look_up(
+    client: &NodeClient,
+    name: Option<&str>,
+    key: Option<AgentId>,
+) -> Result<IdentityLookup, CommandFailure> {
+    let name = name.map(|name| ("name", name.to_owned()));
+    let key = key.map(|key| ("key", key.to_string()));
+    let reply = client.get_in_turn(IDENTITIES, &Vec::from_iter(name.into_iter().chain(key)))?;
+    Ok(match reply.status {
+        403 => IdentityLookup::Unknown("the access key may not read"),
+        404 => IdentityLookup::Unknown("the node runs an earlier release"),
+        // No source can have a name that is not a valid title.
+        400 if reply.refuses("name") => IdentityLookup::Found(IdentityList::default()),
+        _ => IdentityLookup::Found(reply.parsed()?),
+    })
+}
+
+/// The identity for which `key` signs. It is the key itself if the node knows no link, or cannot
+/// tell.
+pub fn identity_of(client: &NodeClient, key: AgentId) -> Result<AgentId, CommandFailure> {
+    let IdentityLookup::Found(found) = look_up(client, None, Some(key))? else {
+        return Ok(key);
+    };
+    let own = with_key(&found.identities, key);
+    Ok(own.and_then(|it| AgentId::from_hex(&it.id)).unwrap_or(key))
+}
+
+/// Finds the identity that has `key`.
+pub fn with_key(identities: &[ShownIdentity], key: AgentId) -> Option<&ShownIdentity> {
+    let key = key.to_string();
+    identities.iter().find(|it| it.state_of(&key).is_some())
+}
+
+/// Spells a `stemedb identity` command for the database behind `client`. With `keys`, it names this
+/// machine's key folder too.
+pub fn command(words: &[&str], client: &NodeClient, keys: Option<&Path>) -> String {
+    let folder = keys.map(Path::to_string_lossy);
+    let folder = folder
+        .iter()
+        .flat_map(|folder| ["--key-dir", folder.as_ref()]);
+    let words = words.iter().copied().chain(["--url", client.url()]);
+    let words = Vec::from_iter(words.chain(folder).map(shell_word));
+    harmless(&format!("stemedb identity {}", words.join(" ")))
+}
+
+/// Tells how to admit `key`, which has asked to join `identity`.
+pub fn how_to_admit(key: AgentId, identity: &str, client: &NodeClient) -> String {
+    let key = key.to_string();
+    let [link, succeed] = ["link", "succeed"]
+        .map(|verb| command(&[verb, &key, "--identity", identity], client, None));
+    format!(
+        "Where a key of that identity is, or as a curator (who adds --key NAME), run one of:\n  \
+         to use both keys:\n    {link}\n  to replace a key that is lost or no longer used:\n    \
+         {succeed}"
+    )
+}

@@ -1,0 +1,336 @@
+//! Chooses the key with which a source signs, and refuses one that would make it its own rival.
+//!
+//! The database decides whether a name is known, never the key folder. So a key file that an
+//! earlier attempt left behind silences nothing, and a refusal creates none.
+
+use api_types::answer::{IdentityList, ShownIdentity};
+use host::lock;
+use model::AgentId;
+use model::identities::KeyState;
+pub(crate) use signing::identities::identity_of;
+use signing::identities::{IdentityLookup, command, how_to_admit, look_up, with_key};
+use signing::key_folder::{KeyFolder, NamedKey, as_read};
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+use stemedb_client::NodeClient;
+use terminal::console::warn;
+use terminal::failure::CommandFailure;
+use terminal::text::{harmless, shell_word};
+
+/// After this many look-ups of single names, all identities are fetched at once.
+const SINGLE_LOOKUPS_MAX: usize = 16;
+/// Maximum number of namesakes for which a refusal prints a command.
+const NAMESAKES_SHOWN_MAX: usize = 5;
+
+/// How an import treats a source whose name the database knows under another key.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct IdentityChoice {
+    /// Imports as a separate source, even if another key already uses its name
+    #[arg(long)]
+    pub namesake: bool,
+    /// The look-ups so far, which clones share.
+    #[arg(skip)]
+    known: Arc<Mutex<KnownNames>>,
+}
+
+/// The key that signs for a source.
+#[derive(Clone, Debug)]
+pub(crate) struct SourceKey {
+    pub(crate) key: Arc<NamedKey>,
+    /// The identity for which the key signs.
+    pub(crate) identity: AgentId,
+    /// False only if the identity certainly has no stored claims.
+    pub(crate) has_past: bool,
+}
+
+/// Returns the key of the source `name`, and creates it if the source is new.
+///
+/// # Errors
+///
+/// [`CommandFailure::Refused`], with the ways on, if other identities have the name and the key's
+/// does not, or if the key is retired or revoked.
+pub(crate) fn source_key(
+    client: &NodeClient,
+    keys: &mut KeyFolder,
+    name: &str,
+    choice: &IdentityChoice,
+) -> Result<SourceKey, CommandFailure> {
+    let identity = choice.check(client, keys, name)?;
+    let key = keys.key_of(name)?;
+    Ok(SourceKey {
+        identity: identity.unwrap_or_else(|| key.agent_id()),
+        has_past: !keys.is_new(key.agent_id()),
+        key,
+    })
+}
+
+impl IdentityChoice {
+    /// Checks that the key folder may sign for the sources `names`, and creates no key.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure::Refused`], with the ways on, for the first source that it may not sign for.
+    pub fn check_all<'a>(
+        &self,
+        client: &NodeClient,
+        keys: &Path,
+        names: impl IntoIterator<Item = &'a str>,
+    ) -> Result<(), CommandFailure> {
+        let mut keys = KeyFolder::new(keys, true);
+        let mut names = names.into_iter();
+        names.try_for_each(|name| self.check(client, &mut keys, name).map(drop))
+    }
+
+    /// Checks one name, and returns the identity of its key if the node knows that.
+    fn check(
+        &self,
+        client: &NodeClient,
+        keys: &mut KeyFolder,
+        name: &str,
+    ) -> Result<Option<AgentId>, CommandFailure> {
+        let key = keys.existing(name)?.map(|key| key.agent_id());
+        let found = lock(&self.known).about(client, name, key)?;
+        let own = key.and_then(|key| with_key(&found.identities, key));
+        let refusal = NameRefusal {
+            client,
+            keys,
+            name,
+            found: &found,
+        };
+        if let Some((key, own)) = key.zip(own)
+            && let Some(state) = own.state_of(&key.to_string())
+            && state != KeyState::Active.as_str()
+        {
+            return Err(refusal.of_ended_key(own, state));
+        }
+        let has_name = own.is_some_and(|own| !own.names.is_empty());
+        if !has_name && !self.namesake && refusal.holders().next().is_some() {
+            return Err(refusal.of_unknown_key(key));
+        }
+        Ok(own.and_then(|own| AgentId::from_hex(&own.id)))
+    }
+}
+
+/// The state of the look-ups of one command.
+#[derive(Debug, Default)]
+struct KnownNames {
+    single_lookups: usize,
+    /// All identities, if they have been fetched.
+    all: Option<AllIdentities>,
+    /// Why the node cannot look up names, once it has said so.
+    obstacle: Option<&'static str>,
+    has_warned: bool,
+}
+
+#[derive(Debug, Default)]
+struct AllIdentities {
+    by_name: BTreeMap<String, Vec<Arc<ShownIdentity>>>,
+    by_key: BTreeMap<String, Arc<ShownIdentity>>,
+}
+
+impl KnownNames {
+    /// The identities that have `name`, and that of `key`, each with no other name. Warns once if a
+    /// new key's name cannot be checked in full.
+    fn about(
+        &mut self,
+        client: &NodeClient,
+        name: &str,
+        key: Option<AgentId>,
+    ) -> Result<IdentityList, CommandFailure> {
+        if let Some(all) = &self.all {
+            return Ok(all.about(name, key));
+        }
+        let found = match self.obstacle {
+            Some(why) => IdentityLookup::Unknown(why),
+            None => look_up(client, Some(name), key)?,
+        };
+        let found = match found {
+            IdentityLookup::Found(found) => found,
+            IdentityLookup::Unknown(why) => {
+                self.obstacle = Some(why);
+                IdentityList::default()
+            }
+        };
+        let hidden = "the access key may read only some sources";
+        let unchecked = self.obstacle.or(found.names_hidden.then_some(hidden));
+        if let Some(why) = unchecked.filter(|_| key.is_none() && !self.has_warned) {
+            self.has_warned = true;
+            let name = harmless(name);
+            warn(&format!(
+                "this machine has no key for {name}, and another key may already use the name: \
+                 {why}"
+            ));
+        }
+        self.single_lookups += 1;
+        if self.single_lookups == SINGLE_LOOKUPS_MAX
+            && unchecked.is_none()
+            && let IdentityLookup::Found(all) = look_up(client, None, None)?
+        {
+            self.all = all.complete.then(|| AllIdentities::of(all.identities));
+        }
+        Ok(found)
+    }
+}
+
+impl AllIdentities {
+    fn of(identities: Vec<ShownIdentity>) -> Self {
+        let mut all = Self::default();
+        for mut identity in identities {
+            let names = std::mem::take(&mut identity.names);
+            let identity = Arc::new(identity);
+            for name in names {
+                let named = all.by_name.entry(as_read(&name)).or_default();
+                named.push(Arc::clone(&identity));
+            }
+            for key in &identity.keys {
+                all.by_key.insert(key.key.clone(), Arc::clone(&identity));
+            }
+        }
+        all
+    }
+
+    /// Answers as the node does for one name and key.
+    fn about(&self, name: &str, key: Option<AgentId>) -> IdentityList {
+        let own = key.and_then(|key| self.by_key.get(&key.to_string()));
+        let own = own.map(|own| (&own.id, ShownIdentity::clone(own)));
+        let mut by_id = BTreeMap::from_iter(own);
+        for named in self.by_name.get(&as_read(name)).into_iter().flatten() {
+            let mut identity = ShownIdentity::clone(named);
+            identity.names.push(name.to_owned());
+            by_id.insert(&named.id, identity);
+        }
+        IdentityList {
+            identities: by_id.into_values().collect(),
+            ..IdentityList::default()
+        }
+    }
+}
+
+/// Words the refusal of a source's key, with a command for each way on.
+struct NameRefusal<'a> {
+    client: &'a NodeClient,
+    keys: &'a KeyFolder,
+    name: &'a str,
+    found: &'a IdentityList,
+}
+
+impl NameRefusal<'_> {
+    /// The identities that have the name.
+    fn holders(&self) -> impl Iterator<Item = &ShownIdentity> {
+        (self.found.identities.iter()).filter(|it| !it.names.is_empty())
+    }
+
+    fn of_unknown_key(&self, key: Option<AgentId>) -> CommandFailure {
+        let name = harmless(self.name);
+        let mut asked = self
+            .holders()
+            .filter(|it| self.found.requests.contains(&it.id));
+        if let Some((key, asked)) = key.zip(asked.next()) {
+            return CommandFailure::Refused(format!(
+                "this machine's key has asked to sign for {name}, and is not admitted yet, so \
+                 nothing of that source is imported.\n{}",
+                how_to_admit(key, &asked.id, self.client)
+            ));
+        }
+        let joins = self.holders().take(NAMESAKES_SHOWN_MAX);
+        let joins = Vec::from_iter(joins.map(|holder| self.join(holder))).join("\n    ");
+        let which = match self.holders().nth(1) {
+            Some(_) => format!(
+                "\n  several identities have this name; to see them:\n    {}",
+                command(&["whois", self.name], self.client, None)
+            ),
+            None => String::new(),
+        };
+        let typed = Vec::from_iter(std::env::args_os().skip(1));
+        let typed = Vec::from_iter(typed.iter().map(|word| word.to_string_lossy().into_owned()));
+        CommandFailure::Refused(format!(
+            "the source {name} is known under a key that this machine does not have, so nothing \
+             of it is imported: with a new key, it would become its own rival.\n\
+             If it is the same source, do one of these, and then run this command again:\n  \
+             bring its key over from the machine that has it:\n{}\n  \
+             or ask that a new key of this machine may sign for it, which its key or a curator \
+             then confirms:\n    {joins}{which}\n\
+             If it is a different source:\n  {}\n  \
+             or keep the name, and be shown with an id beside it:\n    {} --namesake",
+            self.bring_over(),
+            self.rename(&typed),
+            spelled(&typed)
+        ))
+    }
+
+    fn of_ended_key(&self, own: &ShownIdentity, state: &str) -> CommandFailure {
+        let stored = self.keys.stored();
+        let is_it = |key: &NamedKey| as_read(&key.name) == as_read(self.name);
+        let file = stored.iter().find(|it| is_it(&it.key));
+        let file = file.map_or(self.keys.path(), |it| &it.path);
+        CommandFailure::Refused(format!(
+            "this machine's key for {} is {}, so nothing of that source is imported.\n\
+             Delete the file {}, and do one of these:\n  \
+             bring the present key over from the machine that has it:\n{}\n  \
+             or ask that a new key of this machine may sign for the source:\n    {}",
+            harmless(self.name),
+            harmless(state),
+            file.display(),
+            self.bring_over(),
+            self.join(own)
+        ))
+    }
+
+    fn bring_over(&self) -> String {
+        const FILE: &str = "source.keys";
+        let export = command(&["export", self.name, "--out", FILE], self.client, None);
+        let import = command(&["import", FILE], self.client, Some(self.keys.path()));
+        format!("    {export}    # there\n    {import}    # here")
+    }
+
+    fn join(&self, identity: &ShownIdentity) -> String {
+        let words = ["join", self.name, "--identity", &identity.id];
+        command(&words, self.client, Some(self.keys.path()))
+    }
+
+    /// Repeats the `typed` command under another name, if it has the name in `--source`.
+    fn rename(&self, typed: &[String]) -> String {
+        let mut words = typed.to_vec();
+        let flag = typed.iter().position(|word| word == "--source");
+        let Some(name) = flag.and_then(|place| words.get_mut(place + 1)) else {
+            return "give it another name: with --source, or in its file, mapping or merge plan"
+                .to_owned();
+        };
+        name.push_str(" 2");
+        format!("give it another name:\n    {}", spelled(&words))
+    }
+}
+
+/// Spells a command line so that a shell reads the same words.
+fn spelled(words: &[String]) -> String {
+    let words = Vec::from_iter(words.iter().map(String::as_str).map(shell_word));
+    harmless(&format!("stemedb {}", words.join(" ")))
+}
+
+#[test]
+fn the_list_of_all_identities_answers_like_a_single_look_up() {
+    let [first, second, other] = [1, 2, 3].map(|byte| AgentId([byte; 32]));
+    let identity = |keys: &[AgentId], names: &[&str]| {
+        let state = |key: &AgentId| serde_json::json!({"key": key.to_string(), "state": "active"});
+        let id = keys.first().map(ToString::to_string);
+        let keys = Vec::from_iter(keys.iter().map(state));
+        let shown = serde_json::json!({"id": id, "names": names, "keys": keys});
+        serde_json::from_value::<ShownIdentity>(shown).unwrap()
+    };
+    let all = AllIdentities::of(vec![
+        identity(&[first, second], &["The Shop", "the  shop"]),
+        identity(&[other], &["Other"]),
+    ]);
+    let about = |name, key| {
+        let found = all.about(name, key).identities;
+        Vec::from_iter(found.into_iter().map(|it| (it.id, it.names.len())))
+    };
+    let [first_id, other_id] = [first, other].map(|key| key.to_string());
+    assert_eq!(about("THE SHOP", Some(second)), [(first_id.clone(), 1)]);
+    assert_eq!(
+        about("the shop", Some(other)),
+        [(first_id, 1), (other_id, 0)]
+    );
+    assert!(about("New", None).is_empty());
+}
