@@ -21,9 +21,10 @@ use crate::alias::store::AliasWriter;
 use crate::local::target::NodeTarget;
 use history::{MergeHistory, MergeInputs};
 use importer::report::ImportSummary;
-use importer::{ImportCommand, MergeScope, PruneScope};
+use importer::{IdentityChoice, ImportCommand, MergeScope, PruneScope};
 pub(crate) use journal::JOURNAL_FOLDER;
 use model::Timestamp;
+use plan::PlannedFile;
 use plan_file::PlanFile;
 use serde_json::json;
 use signing::options::SigningOptions;
@@ -56,6 +57,9 @@ pub struct MergeCommand {
     /// Also stores rows whose subjects an operator has erased
     #[arg(long)]
     pub allow_erased: bool,
+    /// How to treat a source whose name another key already uses.
+    #[command(flatten)]
+    pub identity: IdentityChoice,
     /// A curator's key, for the aliases.
     #[command(flatten)]
     pub signing: SigningOptions,
@@ -91,6 +95,8 @@ impl MergeCommand {
         let keys = &target.keys;
         let (key, time) = self.signing.key_and_time(keys, console.now)?;
         let settings = &file.plan.settings;
+        let sources = file.plan.files.iter().map(PlannedFile::source);
+        self.identity.check_all(client, keys, sources)?;
         let writer = AliasWriter { client, key, time };
         let inputs = MergeInputs {
             plan: &file.plan,
@@ -100,7 +106,7 @@ impl MergeCommand {
             now: console.now,
         };
         let mut history = MergeHistory::begin(&inputs, &writer)?;
-        let imports = import_all(file, &mut history, client, keys, self.allow_erased, console)?;
+        let imports = import_all(self, file, &mut history, client, keys, console)?;
         let matched = rows::join_rows(&file.plan, &mut history, &writer, console)?;
         let refused = imports.iter().map(|it| it.refused).sum();
         history.finish(&matched, refused == 0)?;
@@ -146,11 +152,11 @@ impl MergeCommand {
 /// Imports each file as the complete data of its source, and prunes the sources that were removed
 /// from the plan.
 fn import_all(
+    command: &MergeCommand,
     file: &PlanFile,
     history: &mut MergeHistory<'_>,
     client: &NodeClient,
     keys: &Path,
-    allow_erased: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<Vec<ImportSummary>, CommandFailure> {
     let mut imports = Vec::new();
@@ -161,7 +167,8 @@ fn import_all(
             // plan.
             timestamp: Timestamp::from_ms(history.claim_time().ms().saturating_sub(place)),
             prune: Some(PruneScope::All),
-            allow_erased,
+            allow_erased: command.allow_erased,
+            identity: command.identity.clone(),
             table_name: Some(history.table_name()),
             merge: Some(MergeScope {
                 prefix: file.plan.settings.prefix.clone(),
