@@ -1351,6 +1351,17 @@ const KINDS = {
     "claim_ids?": list(ID, 1000),
     "edition_ids?": list(ID, 1000),
   },
+  merge_aliases: { prefix: SUBJECT, aliases: list(ID, 1024) },
+  merge_run: {
+    prefix: SUBJECT,
+    editions: BRIEF,
+    "fingerprint?": BRIEF,
+    claim_time: COUNT,
+    basis: BRIEF,
+    joined: list(COUNT, Infinity),
+    keyed: COUNT,
+    doubtful: COUNT,
+  },
   learned_part: { data: checkModelData },
   learned_run: {
     method: BRIEF,
