@@ -163,6 +163,7 @@ export interface Source {
   title: string;
   url?: string;
   source_class: string;
+  has_namesakes?: boolean;
 }
 
 /** What names the authors and sources of an answer. */

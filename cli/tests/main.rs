@@ -52,6 +52,7 @@ mod learning;
 mod lens_settings;
 mod lifetime;
 mod limits;
+mod linked_keys;
 mod lists;
 mod local_folder;
 mod login;

@@ -71,7 +71,9 @@ export function termList(visit, by, terms, linkTo) {
   const entry = ({ name, title, claims }) => {
     const isSubject = by === "prefix" && !name.endsWith("/");
     const href = isSubject ? addressOf("subject", { subject: name }) : linkTo({ [by]: name });
-    const label = { prefix: name, predicate: words(name), source: title || shortId(name) }[by];
+    const isShared = terms.some((other) => other.name !== name && other.title === title);
+    const source = title && isShared ? `${title} (${shortId(name)})` : title || shortId(name);
+    const label = { prefix: name, predicate: words(name), source }[by];
     return h(
       "a.term",
       { href, title: title ?? name, "--share": claims / sorted[0].claims },

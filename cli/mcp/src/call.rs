@@ -4,7 +4,8 @@ use super::AgentMemory;
 use super::answers::AgentReply;
 use super::authors::AuthorNames;
 use answers::source_titles::SourceTitles;
-use api_types::answer::{Claim, Meta, QueryAnswer};
+use answers::survey::counting;
+use api_types::answer::{Answer, Meta, QueryAnswer};
 use host::clock::NodeClock as _;
 use model::Timestamp;
 use serde::de::DeserializeOwned;
@@ -47,9 +48,15 @@ impl ToolCall<'_> {
         Some(lock.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Whether the agent alone signed a claim.
-    pub(super) fn is_own(&self, claim: &Claim) -> bool {
-        claim.authors == [self.memory.key.agent_id().to_string()]
+    /// The authors that the agent's own claims have in `answer`: its key, or the identity to which
+    /// that key is linked.
+    pub(super) fn own_authors(&self, answer: &Answer) -> [String; 1] {
+        let key = [self.memory.key.agent_id().to_string()];
+        let excluded = answer.excluded().iter().map(|it| &it.claim);
+        let mut claims = counting(answer).into_iter().chain(excluded);
+        let linked = claims.find(|claim| claim.signed_by == key);
+        let identity = linked.and_then(|claim| claim.authors.first().cloned());
+        identity.map_or(key, |identity| [identity])
     }
 
     /// Returns a formatter for a page's answers.

@@ -24,15 +24,16 @@ pub(super) fn outcome(
 ) -> Vec<String> {
     let new: BTreeSet<_> = receipt.stated.iter().map(|claim| &claim.id).collect();
     let mention = |list: &[&Claim]| values(list, MENTION_BYTES_MAX);
+    let own_authors = call.own_authors(answer);
     let own = in_order(
         counting(answer)
             .into_iter()
-            .filter(|it| call.is_own(it))
+            .filter(|it| it.authors == own_authors)
             .collect(),
     );
     let ranked = ranked(answer);
-    let (lost, rivals): (Vec<_>, Vec<_>) =
-        (ranked.overruled.into_iter()).partition(|list| list.iter().all(|it| call.is_own(it)));
+    let (lost, rivals): (Vec<_>, Vec<_>) = (ranked.overruled.into_iter())
+        .partition(|list| list.iter().all(|it| it.authors == own_authors));
     let lost = lost.concat();
     let excluded = answer
         .excluded()
@@ -65,7 +66,7 @@ pub(super) fn outcome(
         );
     } else {
         let is_own_value = |claim: &Claim| {
-            call.is_own(claim)
+            claim.authors == own_authors
                 || own
                     .iter()
                     .any(|it| it.value_row.is_some() && it.value_row == claim.value_row)
@@ -138,7 +139,8 @@ pub(super) fn remaining(call: &ToolCall<'_>, page: &QueryAnswer) -> Vec<String> 
     let line = |answer: &Answer| {
         let ranked = ranked(answer);
         let lost = ranked.overruled.iter().flatten().copied();
-        let lost: Vec<_> = lost.filter(|claim| call.is_own(claim)).collect();
+        let own_authors = call.own_authors(answer);
+        let lost: Vec<_> = lost.filter(|claim| claim.authors == own_authors).collect();
         let yours = match lost.is_empty() {
             true => String::new(),
             false => format!(", against your {}", values(&lost, MENTION_BYTES_MAX)),

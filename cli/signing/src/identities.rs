@@ -9,6 +9,8 @@ use terminal::text::{harmless, shell_word};
 
 /// The route that looks up identities.
 pub const IDENTITIES: &str = "/v1/identities";
+/// Maximum number of namesakes for which a command is spelled.
+const NAMESAKES_SHOWN_MAX: usize = 5;
 
 /// The result of a look-up that a command can do without.
 #[derive(Debug)]
@@ -55,7 +57,7 @@ pub fn with_key(identities: &[ShownIdentity], key: AgentId) -> Option<&ShownIden
 
 /// Spells a `stemedb identity` command for the database behind `client`. With `keys`, it names this
 /// machine's key folder too.
-pub fn command(words: &[&str], client: &NodeClient, keys: Option<&Path>) -> String {
+fn command(words: &[&str], client: &NodeClient, keys: Option<&Path>) -> String {
     let folder = keys.map(Path::to_string_lossy);
     let folder = folder
         .iter()
@@ -63,6 +65,31 @@ pub fn command(words: &[&str], client: &NodeClient, keys: Option<&Path>) -> Stri
     let words = words.iter().copied().chain(["--url", client.url()]);
     let words = Vec::from_iter(words.chain(folder).map(shell_word));
     harmless(&format!("stemedb identity {}", words.join(" ")))
+}
+
+/// Tells how the folder `keys` gets a key of the source `name`, which is one of `identities`.
+pub fn how_to_get_a_key(
+    name: &str,
+    identities: &[&str],
+    client: &NodeClient,
+    keys: &Path,
+) -> String {
+    const FILE: &str = "source.keys";
+    let export = command(&["export", name, "--out", FILE], client, None);
+    let import = command(&["import", FILE], client, Some(keys));
+    let join = |id: &&str| command(&["join", name, "--identity", *id], client, Some(keys));
+    let joins = Vec::from_iter(identities.iter().take(NAMESAKES_SHOWN_MAX).map(join));
+    let mut text = format!(
+        "  bring its key over from the machine that has it:\n    {export}    # there\n    \
+         {import}    # here\n  \
+         or ask that a new key may sign for it, which its key or a curator then confirms:\n    {}",
+        joins.join("\n    ")
+    );
+    if identities.len() > 1 {
+        text.push_str("\n  several identities have this name; to see them:\n    ");
+        text.push_str(&command(&["whois", name], client, None));
+    }
+    text
 }
 
 /// Tells how to admit `key`, which has asked to join `identity`.

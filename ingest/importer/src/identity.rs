@@ -8,7 +8,7 @@ use host::lock;
 use model::AgentId;
 use model::identities::KeyState;
 pub(crate) use signing::identities::identity_of;
-use signing::identities::{IdentityLookup, command, how_to_admit, look_up, with_key};
+use signing::identities::{IdentityLookup, how_to_admit, how_to_get_a_key, look_up, with_key};
 use signing::key_folder::{KeyFolder, NamedKey, as_read};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -20,8 +20,6 @@ use terminal::text::{harmless, shell_word};
 
 /// After this many look-ups of single names, all identities are fetched at once.
 const SINGLE_LOOKUPS_MAX: usize = 16;
-/// Maximum number of namesakes for which a refusal prints a command.
-const NAMESAKES_SHOWN_MAX: usize = 5;
 
 /// How an import treats a source whose name the database knows under another key.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -70,7 +68,7 @@ impl IdentityChoice {
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Refused`], with the ways on, for the first source that it may not sign for.
+    /// [`CommandFailure::Refused`], with the ways on, for the first source that fails the check.
     pub fn check_all<'a>(
         &self,
         client: &NodeClient,
@@ -233,27 +231,16 @@ impl NameRefusal<'_> {
                 how_to_admit(key, &asked.id, self.client)
             ));
         }
-        let joins = self.holders().take(NAMESAKES_SHOWN_MAX);
-        let joins = Vec::from_iter(joins.map(|holder| self.join(holder))).join("\n    ");
-        let which = match self.holders().nth(1) {
-            Some(_) => format!(
-                "\n  several identities have this name; to see them:\n    {}",
-                command(&["whois", self.name], self.client, None)
-            ),
-            None => String::new(),
-        };
+        let holders = Vec::from_iter(self.holders().map(|holder| holder.id.as_str()));
         let typed = Vec::from_iter(std::env::args_os().skip(1));
         let typed = Vec::from_iter(typed.iter().map(|word| word.to_string_lossy().into_owned()));
         CommandFailure::Refused(format!(
             "the source {name} is known under a key that this machine does not have, so nothing \
              of it is imported: with a new key, it would become its own rival.\n\
-             If it is the same source, do one of these, and then run this command again:\n  \
-             bring its key over from the machine that has it:\n{}\n  \
-             or ask that a new key of this machine may sign for it, which its key or a curator \
-             then confirms:\n    {joins}{which}\n\
+             If it is the same source, do one of these, and then run this command again:\n{}\n\
              If it is a different source:\n  {}\n  \
              or keep the name, and be shown with an id beside it:\n    {} --namesake",
-            self.bring_over(),
+            how_to_get_a_key(self.name, &holders, self.client, self.keys.path()),
             self.rename(&typed),
             spelled(&typed)
         ))
@@ -266,27 +253,12 @@ impl NameRefusal<'_> {
         let file = file.map_or(self.keys.path(), |it| &it.path);
         CommandFailure::Refused(format!(
             "this machine's key for {} is {}, so nothing of that source is imported.\n\
-             Delete the file {}, and do one of these:\n  \
-             bring the present key over from the machine that has it:\n{}\n  \
-             or ask that a new key of this machine may sign for the source:\n    {}",
+             Delete the file {}, and do one of these:\n{}",
             harmless(self.name),
             harmless(state),
             file.display(),
-            self.bring_over(),
-            self.join(own)
+            how_to_get_a_key(self.name, &[own.id.as_str()], self.client, self.keys.path())
         ))
-    }
-
-    fn bring_over(&self) -> String {
-        const FILE: &str = "source.keys";
-        let export = command(&["export", self.name, "--out", FILE], self.client, None);
-        let import = command(&["import", FILE], self.client, Some(self.keys.path()));
-        format!("    {export}    # there\n    {import}    # here")
-    }
-
-    fn join(&self, identity: &ShownIdentity) -> String {
-        let words = ["join", self.name, "--identity", &identity.id];
-        command(&words, self.client, Some(self.keys.path()))
     }
 
     /// Repeats the `typed` command under another name, if it has the name in `--source`.

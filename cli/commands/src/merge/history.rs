@@ -14,7 +14,7 @@ use importer::bulk::send_all;
 use model::editions::ContentDigest;
 use model::record::{MERGES_SINCE, MergeAliases, MergeRun, OpaqueKind, Subject, merge_table};
 use model::{AgentId, RecordBody, RecordId, Timestamp};
-use signing::identities::command;
+use signing::identities::how_to_get_a_key;
 use signing::key_folder::{KeyFolder, as_read};
 use signing::{refused, signed_line, sole_author};
 use std::collections::BTreeSet;
@@ -351,17 +351,12 @@ fn missing_key(
     let listed: IdentityList = understood(reply.taken()?)?;
     let mut names = listed.identities.iter().flat_map(|it| &it.names);
     let name = names.next().unwrap_or(&id);
-    let file = "source.keys";
     Ok(CommandFailure::Refused(format!(
         "the merge has rows of the source {}, whose key this machine does not have, so nothing is \
          stored. It needs that key to update the rows, or to prune them.\n\
-         Do one of these, and then merge again:\n  \
-         bring the key over from the machine that has it:\n    {}    # there\n    {}    # here\n  \
-         or ask that a new key of this machine may sign for the source:\n    {}",
+         Do one of these, and then merge again:\n{}",
         harmless(name),
-        command(&["export", name, "--out", file], client, None),
-        command(&["import", file], client, Some(keys)),
-        command(&["join", name, "--identity", &id], client, Some(keys)),
+        how_to_get_a_key(name, &[id.as_str()], client, keys)
     )))
 }
 

@@ -25,7 +25,7 @@ pub(crate) async fn stored_merge(
     question: MergeQuestion,
 ) -> Result<StoredMerge, ReadError> {
     gatherer.replica.must_answer()?;
-    let standing = gatherer.node.standing(Stamp::MAX);
+    let standing = gatherer.linked_standing(Stamp::MAX).await?;
     let aliases = gatherer.aliases_within(&SubjectScope::Every, Stamp::MAX);
     let aliases = aliases.await?.set;
     let read = gatherer.read_store(move |reader, caches| {

@@ -10,6 +10,8 @@ use crate::alias::twins::names;
 use answers::record_name::{RecordName, whole_id};
 use api_types::export::ExportNotice;
 use host::text_input::composed;
+use model::AgentId;
+use signing::identities::{IdentityLookup, look_up};
 use std::io::{self, BufWriter, Seek as _, Write as _};
 use stemedb_client::NodeClient;
 use terminal::console::tell;
@@ -57,6 +59,18 @@ impl ExportPart {
         })
     }
 
+    /// All keys of the identity that `--agent` names; none without that filter.
+    fn agent_keys(&self, client: &NodeClient) -> Result<Vec<String>, CommandFailure> {
+        let mut keys = Vec::from_iter(self.agent.clone());
+        if let Some(key) = self.agent.as_deref().and_then(AgentId::from_hex)
+            && let IdentityLookup::Found(found) = look_up(client, None, Some(key))?
+        {
+            let linked = found.identities.into_iter().flat_map(|it| it.keys);
+            keys.extend(linked.map(|it| it.key));
+        }
+        Ok(keys)
+    }
+
     /// Writes the lines that belong to this part, in their order.
     pub(super) fn copy(
         &self,
@@ -66,7 +80,8 @@ impl ExportPart {
     ) -> Result<(), CommandFailure> {
         let no_spool = |error: io::Error| CommandFailure::of("cannot use a temporary file", &error);
         let aliases = listed(client, NameRelation::Same)?.unwrap_or_default();
-        let mut selection = PartSelection::new(self, names(&aliases, AliasKind::Subject).collect());
+        let aliased = names(&aliases, AliasKind::Subject).collect();
+        let mut selection = PartSelection::new(self, aliased, self.agent_keys(client)?);
         let mut spool = tempfile::tempfile().map_err(no_spool)?;
         let mut buffered = BufWriter::new(&spool);
         let mut spooled = ExportWriter::new(&mut buffered, false);

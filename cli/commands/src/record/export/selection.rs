@@ -18,6 +18,8 @@ use terminal::failure::CommandFailure;
 /// are not claims.
 pub(super) struct PartSelection<'a> {
     part: &'a ExportPart,
+    /// The keys of the identity whose claims are selected; empty for all.
+    agent_keys: Vec<String>,
     /// The groups of subjects that the aliases in force join.
     rows: JoinedNames,
     /// The representatives of the groups that have a subject under the prefix.
@@ -82,13 +84,18 @@ impl ExportedRecord {
 
 impl<'a> PartSelection<'a> {
     /// Starts a selection. `aliases` are the pairs of subjects that the aliases in force join.
-    pub(super) fn new(part: &'a ExportPart, aliases: Vec<[&str; 2]>) -> Self {
+    pub(super) fn new(
+        part: &'a ExportPart,
+        aliases: Vec<[&str; 2]>,
+        agent_keys: Vec<String>,
+    ) -> Self {
         let rows = JoinedNames::from_iter(aliases.iter().copied());
         let prefix = part.prefix.as_deref().unwrap_or_default();
         let aliased = aliases.iter().flatten();
         let in_part = aliased.filter(|name| name.starts_with(prefix));
         Self {
             part,
+            agent_keys,
             rows_in_part: in_part.map(|name| rows.root(name).to_owned()).collect(),
             rows,
             undecided: Vec::new(),
@@ -204,7 +211,8 @@ impl<'a> PartSelection<'a> {
         record.subject.is_some()
             && is(&part.predicate, &record.predicate)
             && is(&part.source, &record.source_hash)
-            && part.agent.iter().all(|it| record.authors.contains(it))
+            && (part.agent.is_none()
+                || self.agent_keys.iter().any(|it| record.authors.contains(it)))
     }
 
     fn bears_on_selected(&self, record: &ExportedRecord) -> bool {

@@ -1,0 +1,258 @@
+//! Sources and agents whose keys change, and strangers who take their names.
+//!
+//! Each machine is a key folder: `old` has the first key of the source Shop, and `keys` has only
+//! that of the curator `cat`.
+
+use crate::support::folder::NodeFolder;
+use serde_json::{Value, json};
+
+const FIRST: &str = "sku,price\na,10\nb,20\nc,30\n";
+const SECOND: &str = "sku,price\na,15\nb,20\n";
+
+/// The command that imports `p.csv` as Shop's edition of this month of 2025.
+fn import(month: u8, machine: &str) -> String {
+    format!(
+        "import p.csv --subject p://{{sku}} --source Shop --date 2025-0{month}-01 --prune \
+         --key-dir {machine}"
+    )
+}
+
+/// A database with Shop's first edition, and the id of Shop. Its second edition is in `p.csv`.
+fn with_shop() -> (NodeFolder, String) {
+    let node = NodeFolder::start();
+    node.add_curator();
+    node.write("p.csv", FIRST);
+    node.run(&import(1, "old"));
+    node.write("p.csv", SECOND);
+    let shop = key_of(&node, "Shop", "old");
+    (node, shop)
+}
+
+fn key_of(node: &NodeFolder, name: &str, machine: &str) -> String {
+    let shown = node.json(&format!("identity show {name} --key-dir {machine}"));
+    shown["agent_id"].as_str().unwrap().to_owned()
+}
+
+/// Makes a key for Shop on `machine`, which asks to join. Returns that key.
+fn join(node: &NodeFolder, machine: &str) -> String {
+    node.run(&format!("identity join Shop --key-dir {machine}"));
+    key_of(node, "Shop", machine)
+}
+
+fn prices(node: &NodeFolder, flags: &str) -> String {
+    let line = format!("show table --prefix p:// --csv {flags}");
+    Vec::from_iter(node.prints(line.trim_end()).lines().skip(1)).join(" ")
+}
+
+fn answer(node: &NodeFolder, question: &str) -> Value {
+    node.json(&format!("query {question}"))["result"]["answers"][0].clone()
+}
+
+/// Runs a command that must be refused, and returns its message.
+fn refused(node: &NodeFolder, line: &str) -> String {
+    let output = node.output(line);
+    assert_eq!(output.status.code(), Some(3), "{line}: {output:?}");
+    String::from_utf8(output.stderr).unwrap()
+}
+
+/// The printed command that contains `words`, without the program's name, quotes and comment.
+fn printed(message: &str, words: &str) -> String {
+    let commands = message.lines();
+    let mut commands = commands.filter_map(|line| line.strip_prefix("    stemedb "));
+    let line = commands.find(|line| line.contains(words)).expect(message);
+    line.split("    #").next().unwrap().replace('\'', "")
+}
+
+#[test]
+fn an_unknown_key_writes_nothing_and_the_sources_key_can_be_brought_over() {
+    let (node, _) = with_shop();
+    let stored = node.prints("record export");
+    let message = refused(&node, &import(6, "new"));
+    assert_eq!(refused(&node, &import(6, "new")), message);
+    assert_eq!(node.prints("record export"), stored);
+    assert_eq!(node.json("identity list --key-dir new")["keys"], json!([]));
+
+    node.run(&format!("{} --key-dir old", printed(&message, "export")));
+    node.run(&printed(&message, "identity import"));
+    node.run(&import(6, "new"));
+    assert_eq!(prices(&node, ""), "p://a,15 p://b,20");
+}
+
+#[test]
+fn a_curator_replaces_a_lost_key_and_claims_and_rules_carry_over() {
+    let (node, shop) = with_shop();
+    node.write("other.csv", "sku,price\na,11\n");
+    node.run("import other.csv --subject p://{sku} --source Other --date 2025-09-01 --key-dir x");
+    node.run("predicate rule set price --prefer Shop --key cat");
+    let first = "p://a,10 p://b,20 p://c,30";
+    assert_eq!(prices(&node, ""), first);
+    let before = node.json("query p://a price")["meta"]["as_of"].clone();
+
+    let asked = node.run(&printed(&refused(&node, &import(6, "new")), "join"));
+    let waiting = refused(&node, &import(6, "new"));
+    assert_eq!(printed(&waiting, "succeed"), printed(&asked, "succeed"));
+    node.run(&format!("{} --key cat", printed(&asked, "succeed")));
+    node.run(&import(6, "new"));
+    let second = "p://a,15 p://b,20";
+    assert_eq!(prices(&node, ""), second);
+    let as_of = format!("--as-of {}", before.as_str().unwrap());
+    assert_eq!(prices(&node, &as_of), first);
+
+    let new = key_of(&node, "Shop", "new");
+    let winner = &answer(&node, "p://a price")["winner"];
+    assert_eq!(winner["authors"], json!([shop]));
+    assert_eq!(winner["signed_by"], json!([new]));
+    for key in [&shop, &new] {
+        for (subject, price) in [("p://a", 15), ("p://b", 20)] {
+            let own = answer(&node, &format!("{subject} price --agent {key}"));
+            assert_eq!(own["winner"]["object"]["value"], price);
+        }
+    }
+    assert!(refused(&node, &import(7, "old")).contains("is retired"));
+
+    // Another cluster gets the records backwards: the links come before the claims that they join.
+    let other = NodeFolder::start();
+    other.run(&format!(
+        "agent curator add {}",
+        key_of(&node, "cat", "keys")
+    ));
+    let records = node.prints("record export");
+    other.write(
+        "all.ndjson",
+        &Vec::from_iter(records.lines().rev()).join("\n"),
+    );
+    other.run("import all.ndjson");
+    assert_eq!(prices(&other, ""), second);
+}
+
+#[test]
+fn a_second_key_needs_consent_and_authority_and_can_be_unlinked() {
+    let (node, shop) = with_shop();
+    node.run("identity add --name eve --key-dir eve");
+    let eve = key_of(&node, "eve", "eve");
+    let annex = format!("identity link {shop} --identity {eve} --key-dir eve");
+    assert!(refused(&node, &annex).contains("has not asked"));
+    let new = join(&node, "new");
+    let by_stranger = format!("identity link {new} --key eve --key-dir eve");
+    assert!(refused(&node, &by_stranger).contains("no effect"));
+
+    node.run("retract p://c price --key Shop --key-dir old");
+    node.run("assert p://d price 40 --key Shop --key-dir old");
+    let claim = answer(&node, "p://d price")["winner"]["id"].clone();
+    node.output(&format!(
+        "retract {} --key Shop --key-dir new",
+        claim.as_str().unwrap()
+    ));
+    // The second query fills the cache of answers, which the link must then clear.
+    for _ in 0..2 {
+        assert_eq!(answer(&node, "p://d price")["winner"]["id"], claim);
+    }
+    node.run(&format!("identity link {new} --key-dir old"));
+    assert_eq!(answer(&node, "p://d price")["winner"], Value::Null);
+    node.run("retract p://b price --key Shop --key-dir new");
+    assert_eq!(prices(&node, ""), "p://a,10");
+
+    node.run(&format!("identity unlink {new} --key-dir old"));
+    assert_eq!(prices(&node, ""), "p://a,10 p://b,20 p://d,40");
+}
+
+#[test]
+fn a_leaked_key_keeps_its_past_and_can_change_nothing_more() {
+    let (node, shop) = with_shop();
+    let new = join(&node, "new");
+    node.run(&format!("identity succeed {new} --leaked --key cat"));
+    let thief = "--key Shop --key-dir old";
+    node.output(&format!("assert p://a price 1 {thief}"));
+    node.output(&format!("retract p://b price {thief}"));
+    refused(&node, &format!("identity revoke {new} {thief}"));
+    refused(&node, &format!("identity link {shop} {thief}"));
+    assert_eq!(prices(&node, ""), "p://a,10 p://b,20 p://c,30");
+    assert_eq!(
+        answer(&node, "p://a price")["excluded"][0]["reason"],
+        "blocked"
+    );
+    node.run(&import(6, "new"));
+    assert_eq!(prices(&node, ""), "p://a,15 p://b,20");
+}
+
+#[test]
+fn a_key_that_is_linked_to_a_curator_is_no_curator() {
+    let (node, _) = with_shop();
+    node.run("decide p://a price 12 --reason invoice --key cat");
+    let cat = key_of(&node, "cat", "keys");
+    node.run(&format!(
+        "identity join kitten --identity {cat} --key-dir new"
+    ));
+    node.run(&format!("identity link {}", key_of(&node, "kitten", "new")));
+    let kitten = "--key kitten --key-dir new";
+    for subject in ["p://a", "p://b"] {
+        let claim = answer(&node, &format!("{subject} price"))["winner"]["id"].clone();
+        node.output(&format!("retract {} {kitten}", claim.as_str().unwrap()));
+    }
+    node.output(&format!("assert p://a price 13 {kitten}"));
+    assert_eq!(prices(&node, ""), "p://a,12 p://b,20 p://c,30");
+}
+
+#[test]
+fn a_namesake_gains_nothing_and_is_told_apart() {
+    let (node, shop) = with_shop();
+    node.run("predicate rule set price --prefer Shop --key cat");
+    let message = refused(&node, &import(6, "new"));
+    node.run(&printed(&message, "--namesake"));
+    let namesake = key_of(&node, "Shop", "new");
+    assert_eq!(prices(&node, ""), "p://a,10 p://b,20 p://c,30");
+    // Neither source stops the other's next import.
+    node.run(&import(7, "new"));
+    node.write("p.csv", FIRST);
+    node.run(&import(2, "old"));
+
+    let table = node.prints("show table --prefix p:// --sources --csv");
+    let shown = node.prints("query p://a price");
+    for key in [&shop, &namesake] {
+        assert!(table.contains(&format!("Shop ({key:.8})")), "{table}");
+        assert!(shown.contains(&format!("{key:.8}")), "{shown}");
+    }
+    let sources = &node.json("query p://a price")["meta"]["sources"];
+    let sources = Vec::from_iter(sources.as_object().unwrap().values());
+    assert!(sources.len() >= 2 && sources.iter().all(|it| it["has_namesakes"] == true));
+    for line in [
+        "predicate rule set size --prefer Shop --key cat",
+        "identity join Shop --key-dir third",
+    ] {
+        let message = refused(&node, line);
+        assert!(
+            message.contains(&shop) && message.contains(&namesake),
+            "{message}"
+        );
+    }
+}
+
+#[test]
+fn a_file_with_many_sources_is_checked_to_its_last() {
+    let (node, _) = with_shop();
+    let rows = String::from_iter((0..40).map(|number| format!("z,{number},Agency {number}\n")));
+    node.write("many.csv", &format!("sku,price,by\n{rows}a,99,SHOP\n"));
+    let line = "import many.csv --subject p://{sku} --source {by} --key-dir new";
+    assert!(refused(&node, line).contains("the source SHOP is known"));
+    assert_eq!(answer(&node, "p://a price")["runners_up"], json!([]));
+}
+
+#[test]
+fn a_colleague_merges_the_next_editions_once_her_keys_are_linked() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    node.write("a.csv", "name,city\nAlder Tools,Leeds\nDune Cycles,Bath\n");
+    node.write("b.csv", "name,staff\nAlder Tools,5\n");
+    node.run("merge a.csv b.csv --on name --key cat");
+    node.write("a.csv", "name,city\nAlder Tools,York\n");
+    node.run("identity add --name bob --key-dir bob");
+    node.run("agent curator add bob --key-dir bob");
+    let merge = "merge merged.toml --key bob --key-dir bob";
+    for _source in ["a", "b"] {
+        let asked = node.run(&printed(&refused(&node, merge), "join"));
+        node.run(&printed(&asked, "identity link"));
+    }
+    node.run(merge);
+    let table = std::fs::read_to_string(node.folder.path().join("merged.csv")).unwrap();
+    assert!(table.contains("York") && !table.contains("Dune"), "{table}");
+}
