@@ -63,7 +63,6 @@ pub fn send_envelopes(
         client,
         dry_run,
         report: &report,
-        stated: &Mutex::default(),
         journal: None,
         stop: &StopRequest::default(),
     };

@@ -7,7 +7,6 @@ use api_types::answer::{IdentityList, ShownIdentity};
 use host::lock;
 use model::AgentId;
 use model::identities::KeyState;
-pub(crate) use signing::identities::identity_of;
 use signing::identities::{IdentityLookup, how_to_admit, how_to_get_a_key, look_up, with_key};
 use signing::key_folder::{KeyFolder, NamedKey, as_read};
 use std::collections::BTreeMap;

@@ -3,7 +3,6 @@
 use api_types::answer::{Answer, Claim, QueryAnswer};
 use host::text_input::composed;
 use intake::PERIOD_META_KEY;
-use model::lens::POSITION_META_KEY;
 use model::record::Subject;
 use model::{AgentId, RecordId, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,8 +26,6 @@ pub(crate) struct KnownClaim {
     pub value: String,
     /// Whether the claim has a `valid_from` or a `valid_to`.
     pub has_validity: bool,
-    /// Whether the claim has a position in a list.
-    pub has_position: bool,
     /// The named period that the claim is about, like `2019`.
     pub period: Option<String>,
     /// Whether the claim counts in answers, and if not, why.
@@ -202,7 +199,6 @@ fn known_claim(claim: &Claim, state: ClaimState) -> Option<(AgentId, KnownClaim)
         )?,
         value: claim.object.to_string(),
         has_validity,
-        has_position: claim.meta.contains_key(POSITION_META_KEY),
         period: claim
             .meta
             .get(PERIOD_META_KEY)

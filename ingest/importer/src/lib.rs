@@ -1,8 +1,7 @@
 //! `stemedb import`: claims from a file, signed and sent in batches.
 //!
-//! An import can safely be stopped and repeated: keys are created once, timestamps are recorded
-//! before the claims they date are sent, and the same claim yields the same record. Lines that are
-//! already signed are sent unchanged.
+//! An import can safely be stopped and repeated: keys are created once, and the database knows
+//! which import is unfinished. Lines that are already signed are sent unchanged.
 
 mod access_rights;
 mod action;
@@ -13,29 +12,27 @@ pub mod claim;
 mod counts;
 mod download;
 mod edition;
+mod format_3;
 mod guesses;
 mod history;
+mod identity;
 pub mod input;
 mod journals;
 mod known_claims;
-pub mod ledger;
-mod ledger_index;
 mod merging;
 mod places;
 mod preview;
 mod progress;
 mod renamed;
 pub mod report;
-mod resume;
 mod rulings;
 mod run;
 mod send;
-mod settle;
+mod shares;
 mod sign;
 pub mod sources;
-mod stated;
-mod stated_questions;
 mod table;
+mod temporary;
 mod undo;
 pub mod units;
 
@@ -43,14 +40,16 @@ pub use action::ImportAction;
 use changed_answers::{ChangedAnswers, ImportedSubjects, cluster_time};
 use counts::{RefusalKinds, SharedQuestions, SourceCounts};
 pub use edition::PruneScope;
-use edition::{DroppedSummary, FileEdition};
+use edition::{DroppedSummary, EditionOptions, FileEdition};
+use format_3::Corrections;
 use host::stop::StopRequest;
+pub use identity::IdentityChoice;
 use input::ImportInput;
 use journals::ImportJournal;
 pub use journals::journals;
-use ledger::ImportLedger;
 pub use merging::{MergeScope, TableDraft};
 use model::Timestamp;
+use model::editions::ContentDigest;
 pub use places::is_address;
 use places::{ImportFile, ImportFiles};
 use progress::ImportProgress;
@@ -58,11 +57,11 @@ use report::{ImportReport, ImportSummary};
 use rulings::{ClusterAdmin, ExportedRulings, RulingChanges};
 use run::ImportRun;
 use send::BatchSender;
+use shares::ImportShares;
 use sign::LineSigner;
 use signing::key_folder::KeyFolder;
 use signing::schemes::SchemeChoice;
 use sources::KnownSources;
-use stated_questions::StatedQuestions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -76,6 +75,8 @@ use units::UnitConverter;
 
 /// A batch is sent once it has this many lines.
 const BATCH_LINES_MAX: usize = 1024;
+/// A batch is sent once it has this many bytes of input.
+const BATCH_BYTES_MAX: usize = 1024 * 1024;
 
 /// The input and the options of an import.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -95,7 +96,7 @@ pub struct ImportCommand {
     /// Keeps the sources' earlier claims instead of replacing them
     #[arg(long)]
     pub add: bool,
-    /// Retracts what a new edition lacks; `all`: any predicate, period
+    /// Drops what a new edition lacks; `all`: any predicate, period
     #[arg(
         long,
         value_name = "SCOPE",
@@ -107,6 +108,12 @@ pub struct ImportCommand {
     /// Signs all claims of a new edition, also the unchanged ones
     #[arg(long)]
     pub whole: bool,
+    /// The table of which this is an edition [default: the source's most similar one]
+    #[arg(long = "edition-of", value_name = "TABLE", value_parser = table_name)]
+    pub table_name: Option<String>,
+    /// How to treat a source whose name the database knows under another key.
+    #[command(flatten)]
+    pub identity: IdentityChoice,
     /// Also applies an export's curators, tiers, blocks and settings
     #[arg(long)]
     pub apply_rulings: bool,
@@ -116,8 +123,8 @@ pub struct ImportCommand {
     /// Shows what would change; stores nothing and creates no key
     #[arg(long)]
     pub dry_run: bool,
-    /// Whether the dated claims are known to be newer than all earlier claims of their authors. The
-    /// node then outdates the earlier ones by itself, which saves a query for each question.
+    /// Whether the dated claims are known to be newer than all earlier claims of their authors.
+    /// They are then sent without a comparison.
     #[arg(skip)]
     pub is_newest: bool,
     /// The merge that this import is part of, if any.
@@ -132,7 +139,7 @@ pub struct ImportCommand {
 struct ImportInputs<'a> {
     first: (&'a ImportFile, ImportInput),
     others: &'a [ImportFile],
-    fingerprint: Option<String>,
+    digest: Option<ContentDigest>,
     stop: Arc<StopRequest>,
     /// The admin listener, for the rulings of an export.
     admin: Option<&'a NodeClient>,
@@ -193,7 +200,7 @@ impl ImportCommand {
                 let inputs = ImportInputs {
                     first: (file, input),
                     others: files.as_slice(),
-                    fingerprint: resume::fingerprint(self, &found.files, client.url()),
+                    digest: shares::input_digest(self, &found.files),
                     stop,
                     admin,
                 };
@@ -219,7 +226,7 @@ impl ImportCommand {
         &self,
         client: &NodeClient,
         keys: &std::path::Path,
-        fingerprint: Option<String>,
+        shares: ImportShares,
         now: Timestamp,
     ) -> Result<LineSigner, CommandFailure> {
         let format = client.format_version()?;
@@ -228,38 +235,72 @@ impl ImportCommand {
             .as_deref()
             .map(KnownSources::read)
             .transpose()?;
-        // The ledger's lock also protects the resume marker from other imports.
-        let ledger = ImportLedger::open(keys, self.dry_run)?;
-        if !ledger.is_kept() && !self.dry_run {
-            terminal::console::warn(&format!(
-                "{} is read-only: this import cannot be undone or resumed, and cannot create a key \
-                 for a new source. --key-dir names another folder",
-                keys.display()
-            ));
-        }
-        let resumed = match ledger.is_kept() {
-            true => resume::begin(keys, fingerprint, now)?,
-            false => None,
+        let options = EditionOptions {
+            table: self.table_name.clone(),
+            prune: self.prune,
+            add: self.add,
+            whole: self.whole,
+            dry_run: self.dry_run,
         };
-        Ok(LineSigner {
+        let mut signer = LineSigner {
             sources: sources.unwrap_or_default(),
-            keys: KeyFolder::new(keys, self.dry_run).of_sources(resumed.unwrap_or(now), format),
+            client: client.clone(),
+            keys: KeyFolder::new(keys, self.dry_run).of_sources(now, format),
+            identity: self.identity.clone(),
+            by_name: BTreeMap::new(),
+            by_key: BTreeMap::new(),
+            shares,
+            corrections: Corrections::default(),
+            add: self.add,
             format,
             sources_met: BTreeMap::new(),
             source_counts: SourceCounts::default(),
             shared_questions: SharedQuestions::default(),
             subjects: ImportedSubjects::default(),
-            edition: (!self.add).then(FileEdition::default),
+            edition: FileEdition::new(client, options),
             without_value: 0,
             unread: BTreeSet::new(),
-            ledger,
             schemes: self.schemes.clone(),
             units: UnitConverter::new(client),
             timestamp: self.timestamp,
             is_newest: self.is_newest,
             now,
-            resumed,
-        })
+        };
+        if let Some(merge) = &self.merge {
+            let former = merge.former_sources.iter();
+            let former = former.map(|name| Ok(signer.source_key(name)?.identity));
+            let former = former.collect::<Result<_, CommandFailure>>()?;
+            signer.edition.widen(&merge.prefix, former);
+        }
+        Ok(signer)
+    }
+
+    /// Moves the key folder's journals into the database if that takes editions. If it does not,
+    /// returns the journal that this import must keep instead.
+    fn journal(
+        &self,
+        client: &NodeClient,
+        keys: &std::path::Path,
+        file: &std::path::Path,
+        signer: &LineSigner,
+    ) -> Option<Mutex<ImportJournal>> {
+        if self.dry_run {
+            return None;
+        }
+        if signer.shares.takes_editions {
+            journals::migrate(client, keys);
+            return None;
+        }
+        if keys.is_dir() && tempfile::tempfile_in(keys).is_err() {
+            terminal::console::warn(&format!(
+                "{} is read-only: this import cannot be undone, and cannot create a key for a new \
+                 source. --key-dir names another folder",
+                keys.display()
+            ));
+            return None;
+        }
+        let journal = ImportJournal::new(keys, file, client.url(), signer.now);
+        Some(Mutex::new(journal))
     }
 
     /// Imports all files as one unit, so that no file replaces the claims of another.
@@ -272,22 +313,10 @@ impl ImportCommand {
     ) -> Result<ImportSummary, CommandFailure> {
         let stop = inputs.stop;
         let progress = ImportProgress::new(console.progress);
-        let mut signer = self.signer(client, keys, inputs.fingerprint, console.now)?;
-        // A stream may have no end, so its claims are sent as they come.
-        let holds_back = !self.whole && inputs.first.1.bytes_total().is_some();
-        if let Some(edition) = signer.edition.as_mut().filter(|_| holds_back) {
-            edition.hold_back(client);
-        }
-        if let Some((edition, merge)) = signer.edition.as_mut().zip(self.merge.as_ref()) {
-            let agent = |name: &String| signer.keys.key_of(name).map(|key| key.agent_id());
-            let former = merge.former_sources.iter().map(agent);
-            edition.widen(&merge.prefix, former.collect::<Result<_, _>>()?);
-        }
         let is_alone = self.merge.is_none();
         let has_notes = is_alone && !console.is_json;
         let counts_answers = !self.dry_run && !self.is_newest && is_alone;
         let cluster_began = counts_answers.then(|| cluster_time(client)).flatten();
-        let keeps_notes = signer.ledger.is_kept();
         let is_one_file = inputs.others.is_empty();
         let name = if is_one_file {
             &inputs.first.0.name
@@ -295,19 +324,14 @@ impl ImportCommand {
             &self.file
         };
         let report = Mutex::new(ImportReport::default());
-        let stated = Mutex::new(StatedQuestions::default());
-        let began = signer.resumed.unwrap_or(console.now);
-        let mut journal = ImportJournal::new(keys, name, client.url(), began);
-        if signer.resumed.is_some() {
-            journal.resume(keys)?;
-        }
-        let journal = Mutex::new(journal);
+        let shares = ImportShares::new(client, name, inputs.digest, console.now)?;
+        let signer = self.signer(client, keys, shares, console.now)?;
+        let journal = self.journal(client, keys, name, &signer);
         let sender = BatchSender {
             client,
             dry_run: self.dry_run,
             report: &report,
-            stated: &stated,
-            journal: keeps_notes.then_some(&journal),
+            journal: journal.as_ref(),
             stop: &stop,
         };
         let mut run = ImportRun {
@@ -320,8 +344,6 @@ impl ImportCommand {
             dropped: DroppedSummary::default(),
             signed_editions: Vec::new(),
             rulings: ExportedRulings::default(),
-            add: self.add,
-            began: cluster_began.as_deref(),
             console,
         };
         let result = stop.on_interrupt(|| {
@@ -362,6 +384,11 @@ impl ImportCommand {
             ..lock(&report).summary
         };
         let dropped = std::mem::take(&mut run.dropped);
+        let in_journal = journal
+            .as_ref()
+            .and_then(|it| lock(it).name().map(str::to_owned));
+        let in_database = run.signer.shares.name().filter(|_| !self.dry_run);
+        let undo = in_database.or(in_journal.as_deref()).map(str::to_owned);
         let (units, subjects) = (run.signer.units, run.signer.subjects);
         let since = cluster_began.filter(|_| result.is_ok() && !stop.is_asked());
         let outcome = ImportOutcome {
@@ -374,7 +401,13 @@ impl ImportCommand {
         if is_alone {
             self.print_summary(&outcome, &units, console)?;
         }
-        if let Some(name) = lock(&journal).name().filter(|_| has_notes) {
+        if in_journal.is_some() && has_notes {
+            tell(format_args!(
+                "only this key folder knows the import; to keep the history in the database: {}",
+                terminal::upgrade::activation_command(client)
+            ));
+        }
+        if let Some(name) = undo.filter(|_| has_notes) {
             // Scripts parse the name after `imports undo`, so only a terminal gets the newer
             // spelling.
             let command = match console.progress {
@@ -388,9 +421,6 @@ impl ImportCommand {
             return Err(CommandFailure::Failed(
                 "interrupted; run the same command again to resume".to_owned(),
             ));
-        }
-        if keeps_notes {
-            resume::forget(keys)?;
         }
         if let Some(hint) = hint.filter(|_| has_notes && !self.dry_run) {
             tell(hint);
@@ -535,6 +565,15 @@ impl ImportCommand {
         ))?;
         answers.iter().map(ChangedAnswers::note).for_each(tell);
         Ok(())
+    }
+}
+
+/// Parses the name of a table.
+fn table_name(text: &str) -> Result<String, &'static str> {
+    let name = host::text_input::composed(text.trim());
+    match name.is_empty() || name.len() > model::record::Brief::BYTES_MAX {
+        true => Err("expected a name of 1 to 1,024 bytes"),
+        false => Ok(name),
     }
 }
 

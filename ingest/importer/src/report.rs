@@ -214,7 +214,6 @@ pub struct ImportReport {
     /// The first erased subjects whose records were left out.
     erased_subjects: BTreeSet<String>,
     unprinted: Vec<RefusedLine>,
-    counted: BTreeSet<RecordId>,
     replaced: Vec<ReplacedClaim>,
 }
 
@@ -249,32 +248,11 @@ impl ImportReport {
         self.unprinted.push(refused);
     }
 
-    /// Clears the set of already counted claims before the next batch of questions.
-    pub fn begin_questions(&mut self) {
-        self.counted.clear();
-    }
-
-    /// Counts a replaced claim, ignoring duplicates. The first `SHOWN_MAX` are kept for display.
-    pub fn replace(&mut self, replaced: ReplacedClaim) {
-        if self.counted.insert(replaced.id) {
-            self.summary.replaced += 1;
-            if self.replaced.len() < SHOWN_MAX {
-                self.replaced.push(replaced);
-            }
+    /// Keeps a replaced claim for display, unless `SHOWN_MAX` are kept already.
+    pub fn show_replaced(&mut self, replaced: ReplacedClaim) {
+        if self.replaced.len() < SHOWN_MAX {
+            self.replaced.push(replaced);
         }
-    }
-
-    /// Moves one line from `existing` to `created`: its claim no longer counted, and was re-signed.
-    pub fn recount_as_created(&mut self) {
-        if let Some(others) = self.summary.existing.checked_sub(1) {
-            self.summary.existing = others;
-            self.summary.created += 1;
-        }
-    }
-
-    /// Counts a claim of the file that a curator retracted, ignoring duplicates.
-    pub fn overrule(&mut self, claim: RecordId) {
-        self.summary.overruled += u64::from(self.counted.insert(claim));
     }
 
     /// The first [`SHOWN_MAX`] claims that were replaced.

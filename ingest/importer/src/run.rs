@@ -1,33 +1,33 @@
 //! An import under way: one thread reads lines, and others sign and send them in batches.
 
 use super::counts::RefusalKinds;
-use super::edition::{ComparedFile, DroppedSummary, HeldClaim, HeldClaims, ListingEnd, PruneScope};
+use super::edition::{
+    ClosingTerms, ComparedFile, DroppedSummary, HeldClaim, HeldClaims, HeldFate, ListingEnd,
+    PruneScope,
+};
 use super::input::{self, ImportInput, InputLine};
 use super::progress::ImportProgress;
 use super::report::RefusedLine;
 use super::rulings::ExportedRulings;
-use super::send::{BatchSender, SendItem, SendPayload, refused};
-use super::settle::FileSettler;
+use super::send::{BatchSender, OwnRecords, SendItem, SendPayload, refused};
 use super::sign::{LineSigner, UnsentReason};
-use super::stated_questions::no_temporary_file;
-use super::{BATCH_LINES_MAX, lock};
+use super::temporary::no_temporary_file;
+use super::{BATCH_BYTES_MAX, BATCH_LINES_MAX, lock};
 use api_types::export::{ExportCheck, ExportFault, ExportNotice};
-use model::editions::ClaimFate;
-use model::{AgentId, InputRefusal, RefusalCode};
-use std::collections::BTreeSet;
+use model::editions::ClaimRole;
+use model::{InputRefusal, RefusalCode};
 use std::path::Path;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
 use terminal::console::{CommandConsole, tell};
 use terminal::failure::CommandFailure;
 use terminal::text::{grouped, harmless};
 
-/// A batch is sent once it has this many bytes of input.
-const BATCH_BYTES_MAX: usize = 1024 * 1024;
 /// How many batches are signed and sent at a time.
 const SENDERS: usize = 2;
-/// Maximum held claims looked up by scanning the ledger. Larger sets use its index.
-const LOOKED_UP_MAX: u64 = 100_000;
+/// A stream may have no end, so after this time its claims are sent as they come.
+const STREAM_HOLD_MAX: Duration = Duration::from_secs(30);
 /// Maximum signed editions deferred until the end of the input.
 const EDITIONS_MAX: usize = 10_000;
 
@@ -48,10 +48,6 @@ pub(super) struct ImportRun<'a, 'c> {
     pub(super) signed_editions: Vec<SendItem>,
     /// The rulings and settings of the exports that were read.
     pub(super) rulings: ExportedRulings,
-    /// Whether to keep the sources' earlier claims instead of replacing them (`--add`).
-    pub(super) add: bool,
-    /// The time of the cluster before anything was sent.
-    pub(super) began: Option<&'a str>,
     pub(super) console: &'a mut CommandConsole<'c>,
 }
 
@@ -127,7 +123,6 @@ impl ImportRun<'_, '_> {
         sender: &BatchSender<'_>,
         batch: Vec<SendItem>,
     ) -> Result<(), CommandFailure> {
-        self.signer.ledger.sync()?;
         sender.deliver(batch)?;
         self.print_refused()
     }
@@ -165,10 +160,15 @@ impl ImportRun<'_, '_> {
         self.print_refused()
     }
 
-    /// Sends the held claims that changed, confirms the unchanged ones, and retracts replaced or
-    /// pruned claims.
+    /// Compares the held claims with the node's, sends those that changed, and completes the
+    /// edition.
     pub(super) fn finish(&mut self, prune: Option<PruneScope>) -> Result<(), CommandFailure> {
-        let BatchSender { client, stop, .. } = *self.sender;
+        let BatchSender {
+            client,
+            stop,
+            report,
+            ..
+        } = *self.sender;
         for edition in self
             .signed_editions
             .drain(..)
@@ -176,146 +176,131 @@ impl ImportRun<'_, '_> {
         {
             self.sender.deliver(vec![edition])?;
         }
-        let Some(edition) = self.signer.edition.take().filter(|_| !stop.is_asked()) else {
-            return self.settle();
-        };
-        let mut compared = edition.compare(client, self.began, prune, stop)?;
-        let refused_before = {
-            let summary = &mut lock(self.sender.report).summary;
-            summary.existing += compared.held.count(ClaimFate::Existing);
-            summary.overruled += compared.overruled;
-            summary.refused
-        };
-        self.send_held(&mut compared.held, ClaimFate::Changed, |_| true)?;
-        self.settle()?;
-        let were_all_taken = lock(self.sender.report).summary.refused == refused_before;
-        self.confirm(&mut compared, were_all_taken)?;
-        // The claims of a refused row would look as if the file no longer had them.
-        let is_whole = lock(self.sender.report).summary.refused == 0;
-        if !is_whole && prune.is_some() {
-            tell("nothing is pruned, since lines were refused");
-        }
-        if !is_whole || stop.is_asked() || !compared.is_new_edition() {
+        if stop.is_asked() {
             return Ok(());
         }
+        let edition = std::mem::take(&mut self.signer.edition);
+        let mut compared = edition.compare(client, &self.signer.shares, stop)?;
+        self.look_at_changed(&mut compared)?;
+        if stop.is_asked() {
+            return Ok(());
+        }
+        compared.place(&mut self.signer.shares)?;
+        let refused_before = {
+            let summary = &mut lock(report).summary;
+            summary.existing += compared.held.count(HeldFate::Existing);
+            summary.overruled += compared.overruled;
+            summary.replaced += compared.replaced;
+            summary.refused
+        };
+        let held = &mut compared.held;
+        let count = held.count(HeldFate::Changed) + held.count(HeldFate::Extending);
+        if count > 0 {
+            self.progress.begin(Some(count));
+            self.file = None; // held claims may come from any file
+            self.send_batches(|run, queue| run.queue_held(held, queue))?;
+        }
+        // At the storage limit, the import stays unfinished. The same command completes it later.
+        if stop.is_asked() || lock(report).is_out_of_storage {
+            return Ok(());
+        }
+        // The claims of a refused row would look as if the file no longer had them.
+        let refused = lock(report).summary.refused;
+        if refused > 0 && prune.is_some() {
+            tell("nothing is pruned, since lines were refused");
+        }
         match compared.end {
-            ListingEnd::Left => {}
+            _ if refused > 0 || !compared.is_new_edition() => {}
+            ListingEnd::Whole => self.dropped = std::mem::take(&mut compared.summary),
             ListingEnd::TooLong => tell(
                 "the file was not compared with all earlier claims of its sources; `--prune \
                  --dry-run` shows the claims that the file no longer has",
             ),
-            ListingEnd::Whole => {
-                if prune.is_some() && !self.sender.dry_run {
-                    self.signer.subjects.reach_further |= compared.summary.claims > 0;
-                    self.settler().prune(compared.dropped)?;
-                }
-                self.dropped = compared.summary;
-            }
+            ListingEnd::Left | ListingEnd::Refused => {}
         }
-        Ok(())
+        let terms = ClosingTerms {
+            prune: prune.filter(|_| refused == 0),
+            were_all_taken: refused == refused_before,
+        };
+        self.close(compared, terms)
     }
 
-    /// Sends an edition for each source. If that is not possible, sends its confirmable claims
-    /// instead.
-    fn confirm(
-        &mut self,
-        compared: &mut ComparedFile,
-        were_all_taken: bool,
-    ) -> Result<(), CommandFailure> {
-        let mut unconfirmed = BTreeSet::new();
-        for (agent, claims, edition) in compared.editions(self.signer.now, were_all_taken) {
-            let edition = edition.filter(|_| !self.sender.stop.is_asked());
-            let sent = edition.map(|edition| self.settler().confirm(agent, edition));
-            if sent.transpose()? == Some(true) {
-                let summary = &mut lock(self.sender.report).summary;
-                summary.existing += claims;
-                summary.confirmed += claims;
-                self.signer.subjects.reach_further = true;
-            } else {
-                unconfirmed.insert(agent);
+    /// Fetches the stored claims that a dry run shows, or that must be retracted in a cluster
+    /// without editions.
+    fn look_at_changed(&mut self, compared: &mut ComparedFile) -> Result<(), CommandFailure> {
+        let sender = self.sender;
+        let signer = &mut self.signer;
+        let changed = std::mem::take(&mut compared.changed);
+        changed.fetch(sender.client, sender.stop, |cell| {
+            let takes_editions = signer.shares.takes_editions;
+            for replaced in cell.replaced().filter(|_| !signer.add) {
+                compared.replaced += u64::from(!takes_editions);
+                lock(sender.report).show_replaced(replaced);
             }
-        }
-        if !unconfirmed.is_empty() {
-            let is_meant = |agent| unconfirmed.contains(&agent);
-            self.send_held(&mut compared.held, ClaimFate::Confirmable, is_meant)?;
-            self.settle()?;
-        }
-        Ok(())
-    }
-
-    /// Sends the buffered claims whose comparison with the node gave `fate`, and whose author
-    /// passes `is_meant`.
-    fn send_held(
-        &mut self,
-        held: &mut HeldClaims,
-        fate: ClaimFate,
-        is_meant: impl Fn(AgentId) -> bool,
-    ) -> Result<(), CommandFailure> {
-        let count = held.count(fate);
-        if count == 0 {
-            return Ok(());
-        }
-        if count <= LOOKED_UP_MAX {
-            let mut sought = Vec::new();
-            for claim in held.read(fate).map_err(no_temporary_file)? {
-                let read = claim.map_err(no_temporary_file)?.read;
-                sought.extend([read.saying(), read.line_key]);
+            match takes_editions {
+                true => Ok(()),
+                false => signer.corrections.plan(cell, signer.add),
             }
-            self.signer.ledger.look_up(sought)?;
-        }
-        self.progress.begin(Some(count));
-        self.file = None; // held claims may come from any file
-        let keys = self.signer.keys.by_agent();
-        let claims = held.read(fate).map_err(no_temporary_file)?;
-        self.send_batches(|run, queue| {
-            let (mut batch, mut bytes) = (Vec::new(), 0);
-            let stop = run.sender.stop;
-            for (claim, done) in claims.zip(1..).take_while(|_| !stop.is_asked()) {
-                let HeldClaim {
-                    line,
-                    read,
-                    bytes: length,
-                } = claim.map_err(no_temporary_file)?;
-                let author = read.assertion.authors.as_slice().first().copied();
-                if let Some(key) = author
-                    .filter(|it| is_meant(*it))
-                    .and_then(|it| keys.get(&it))
-                {
-                    bytes += length;
-                    let payload = run.signer.dated(read, Arc::clone(key))?;
-                    batch.push(SendItem { line, payload });
-                }
-                if batch.len() >= BATCH_LINES_MAX || bytes >= BATCH_BYTES_MAX {
-                    run.hand_over(queue, std::mem::take(&mut batch))?;
-                    run.progress.show(done, lock(run.sender.report).summary);
-                    bytes = 0;
-                }
-            }
-            run.hand_over(queue, batch)
         })
     }
 
-    /// Reconciles the sent claims with their sources' earlier claims.
-    fn settle(&mut self) -> Result<(), CommandFailure> {
-        // At the storage limit, the node would accept the retractions but not the claims that
-        // replace them. Repeating the import reconciles them once there is room.
-        if lock(self.sender.report).is_out_of_storage {
-            return Ok(());
+    /// Sends the editions that complete the import, or the retractions that take their place.
+    fn close(&mut self, compared: ComparedFile, terms: ClosingTerms) -> Result<(), CommandFailure> {
+        let BatchSender { client, report, .. } = *self.sender;
+        let confirmed = compared.held.count(HeldFate::Confirmable);
+        let signer = &mut self.signer;
+        if !self.sender.dry_run {
+            let mut records = OwnRecords::new(*self.sender);
+            if signer.shares.takes_editions {
+                let reaches_further = compared.reaches_other_answers(terms);
+                let send = |line| records.push(SendPayload::Envelope(line));
+                compared.close(client, &mut signer.shares, terms, send)?;
+                signer.subjects.reach_further |= reaches_further;
+            } else {
+                let corrections = std::mem::take(&mut signer.corrections);
+                let prunes = terms.prune.is_some();
+                signer.subjects.reach_further |=
+                    corrections.retract(&signer.shares, prunes, &mut records)?;
+            }
+            records.flush()?;
         }
-        let questions = std::mem::take(&mut *lock(self.sender.stated));
-        let has_only_retracted = self.settler().settle(questions)?;
-        self.signer.subjects.reach_further |= has_only_retracted;
+        let summary = &mut lock(report).summary;
+        summary.existing += confirmed;
+        summary.confirmed += confirmed;
         Ok(())
     }
 
-    fn settler(&mut self) -> FileSettler<'_> {
-        FileSettler {
-            sender: self.sender,
-            keys: self.signer.keys.by_agent(),
-            ledger: &mut self.signer.ledger,
-            add: self.add,
-            now: self.signer.now,
+    /// Queues the buffered claims that must be sent.
+    fn queue_held(
+        &mut self,
+        held: &mut HeldClaims,
+        queue: &SyncSender<Vec<SendItem>>,
+    ) -> Result<(), CommandFailure> {
+        let mut batch = Vec::new();
+        let mut batch_bytes = 0;
+        let stop = self.sender.stop;
+        let claims = held.read_changed().map_err(no_temporary_file)?;
+        for (claim, done) in claims.zip(1..).take_while(|_| !stop.is_asked()) {
+            let HeldClaim {
+                line,
+                read,
+                fate,
+                bytes,
+            } = claim.map_err(no_temporary_file)?;
+            let role = match fate == HeldFate::Extending {
+                true => ClaimRole::Extends,
+                false => ClaimRole::Replaces,
+            };
+            let payloads = self.signer.marked(read, role)?;
+            batch.extend(payloads.map(|payload| SendItem { line, payload }));
+            batch_bytes += bytes;
+            if batch.len() >= BATCH_LINES_MAX || batch_bytes >= BATCH_BYTES_MAX {
+                self.hand_over(queue, std::mem::take(&mut batch))?;
+                self.progress.show(done, lock(self.sender.report).summary);
+                batch_bytes = 0;
+            }
         }
+        self.hand_over(queue, batch)
     }
 
     fn read_all(
@@ -329,6 +314,17 @@ impl ImportRun<'_, '_> {
             let Some((line, content)) = self.next_line(input)? else {
                 return self.hand_over(queue, batch);
             };
+            if input.bytes_total().is_none()
+                && self.progress.elapsed() > STREAM_HOLD_MAX
+                && let Some(mut held) = self.signer.edition.release()
+            {
+                tell(
+                    "the input has not ended, so its claims are sent as they come, also the \
+                     unchanged ones; the values that they replace are not counted",
+                );
+                self.hand_over(queue, std::mem::take(&mut batch))?;
+                self.queue_held(&mut held, queue)?;
+            }
             let before = batch.len();
             bytes += self.take(line, content, &mut batch)?;
             if batch.len() > before && self.signed_editions.len() < EDITIONS_MAX {
@@ -392,14 +388,12 @@ impl ImportRun<'_, '_> {
         }
     }
 
-    /// Syncs the ledger, then queues the batch: timestamps must be durable before their claims are
-    /// sent.
+    /// Queues a batch for the sending threads.
     fn hand_over(
         &mut self,
         queue: &SyncSender<Vec<SendItem>>,
         batch: Vec<SendItem>,
     ) -> Result<(), CommandFailure> {
-        self.signer.ledger.sync()?;
         self.print_refused()?;
         // The receiver only goes away after a failure, which is reported instead of this error.
         queue.send(batch).or(Err(CommandFailure::Failed(

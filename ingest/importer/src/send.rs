@@ -4,10 +4,8 @@
 //! is the same record. The import fails once [`RETRIES`] allows no further attempt.
 
 use super::journals::{ImportJournal, OwnRecord};
-use super::lock;
 use super::report::{ImportReport, RefusedLine};
-use super::stated::{SourceQuestion, StatedClaim};
-use super::stated_questions::StatedQuestions;
+use super::{BATCH_BYTES_MAX, BATCH_LINES_MAX, lock};
 use api_types::ERASED_SUBJECT_CODE;
 use host::clock::{NodeClock as _, SystemClock};
 use host::stop::StopRequest;
@@ -44,9 +42,10 @@ pub(super) struct SendItem {
 pub(super) enum SendPayload {
     /// A signed envelope from the input, sent unchanged.
     Envelope(Vec<u8>),
-    /// An envelope that the import generated itself, such as a retraction or an edition.
+    /// An envelope that the import generated itself, and that belongs into its journal.
     Own(OwnRecord, Vec<u8>),
-    /// The signed source record that a line cites. It is not counted in the import's summary.
+    /// A signed record that a line refers to: its source, or the beginning of its import. It is
+    /// not counted in the import's summary.
     Source(Vec<u8>),
     /// A claim that must be signed before it is sent.
     Claim(Box<ImportedClaim>),
@@ -57,8 +56,6 @@ pub(super) enum SendPayload {
 pub(super) struct ImportedClaim {
     pub claim: Box<Assertion>,
     pub key: Arc<NamedKey>,
-    /// The data for reconciling this claim with its source's earlier ones; `None` for a new source.
-    pub stated: Option<(SourceQuestion, StatedClaim)>,
 }
 
 /// Sends batches; shared by the threads of an import.
@@ -70,8 +67,6 @@ pub(super) struct BatchSender<'a> {
     pub dry_run: bool,
     /// Collects the outcome of each line.
     pub report: &'a Mutex<ImportReport>,
-    /// Collects the accepted claims, for reconciliation with earlier ones.
-    pub stated: &'a Mutex<StatedQuestions>,
     /// Logs newly created records; `None` if the import keeps no journal.
     pub journal: Option<&'a Mutex<ImportJournal>>,
     /// Interrupts the wait between retries.
@@ -84,24 +79,54 @@ struct SignedLine {
     is_counted: bool,
     /// The record's journal entry, if the import signed it.
     own: Option<OwnRecord>,
-    stated: Option<(SourceQuestion, StatedClaim)>,
 }
 
-/// Bookkeeping for the lines that the node accepted.
-#[derive(Default)]
-struct TakenLines {
-    /// Records that the import signed and that were new to the node.
-    created: Vec<OwnRecord>,
-    stated: Vec<(SourceQuestion, StatedClaim)>,
+/// Sends records that an import generates besides its claims, such as editions. They do not count
+/// as lines of the file.
+#[derive(Debug)]
+pub(super) struct OwnRecords<'a> {
+    sender: BatchSender<'a>,
+    batch: Vec<SendItem>,
+    bytes: usize,
 }
 
-impl TakenLines {
-    fn add(&mut self, line: &mut SignedLine, is_new: bool) {
-        self.created.extend(line.own.take().filter(|_| is_new));
-        if let Some((question, claim)) = line.stated.take() {
-            self.stated
-                .push((question, StatedClaim { is_new, ..claim }));
+impl<'a> OwnRecords<'a> {
+    pub(super) fn new(sender: BatchSender<'a>) -> Self {
+        Self {
+            sender,
+            batch: Vec::new(),
+            bytes: 0,
         }
+    }
+
+    /// Queues a signed record, and sends the batch once it is full.
+    pub(super) fn push(&mut self, payload: SendPayload) -> Result<(), CommandFailure> {
+        if let SendPayload::Envelope(line) | SendPayload::Own(_, line) = &payload {
+            self.bytes += line.len();
+        }
+        self.batch.push(SendItem { line: 0, payload });
+        match self.batch.len() >= BATCH_LINES_MAX || self.bytes >= BATCH_BYTES_MAX {
+            true => self.flush(),
+            false => Ok(()),
+        }
+    }
+
+    /// Sends the queued records, and fails if the node refuses any.
+    pub(super) fn flush(&mut self) -> Result<(), CommandFailure> {
+        let report = Mutex::new(ImportReport::default());
+        let sender = BatchSender {
+            report: &report,
+            ..self.sender
+        };
+        self.bytes = 0;
+        sender.deliver(std::mem::take(&mut self.batch))?;
+        let refusals = lock(&report).take_refused();
+        refusals.first().map_or(Ok(()), |first| {
+            let RefusedLine { expected, code, .. } = first;
+            Err(CommandFailure::Refused(format!(
+                "the node refused a record that completes the import: expected {expected} ({code})"
+            )))
+        })
     }
 }
 
@@ -183,11 +208,11 @@ impl BatchSender<'_> {
             Err(failure) => return Attempt::failed(Err(failure), None),
         };
         let before = pending.len();
-        let mut taken = TakenLines::default();
+        let mut created = Vec::new();
         let has_failed_over = self.client.pinned().address() != first.node.address();
         let own_since_ms = (is_retry || has_failed_over).then_some(first.wall_ms);
-        let why = self.sort_out(&reply, own_since_ms, pending, &mut taken);
-        match self.note(taken) {
+        let why = self.sort_out(&reply, own_since_ms, pending, &mut created);
+        match self.journal.map_or(Ok(()), |it| lock(it).note(&created)) {
             Ok(()) if !pending.is_empty() => Attempt::Retry {
                 outcome: Err(why),
                 made_progress: pending.len() < before,
@@ -204,7 +229,6 @@ impl BatchSender<'_> {
                 bytes,
                 is_counted,
                 own,
-                stated: None,
             })
         };
         match item.payload {
@@ -212,17 +236,15 @@ impl BatchSender<'_> {
             SendPayload::Own(own, bytes) => as_it_stands(bytes, true, Some(own)),
             SendPayload::Source(bytes) => as_it_stands(bytes, false, None),
             SendPayload::Claim(claim) => {
-                let ImportedClaim { claim, key, stated } = *claim;
+                let ImportedClaim { claim, key } = *claim;
                 let agent = key.agent_id();
-                let subject = Some(claim.subject.clone());
+                let subject = self.journal.map(|_| claim.subject.clone());
                 match signed_line(RecordBody::Assertion(claim), &key) {
                     Ok((id, bytes)) => Some(SignedLine {
                         line: item.line,
                         bytes,
                         is_counted: true,
                         own: Some(OwnRecord { agent, id, subject }),
-                        stated: stated
-                            .map(|(question, claim)| (question, StatedClaim { id, ..claim })),
                     }),
                     Err(refusal) => {
                         self.count(|report| report.refuse(refused(item.line, &refusal)));
@@ -251,13 +273,13 @@ impl BatchSender<'_> {
     }
 
     /// Counts the lines with a final outcome, and leaves the others in `pending`. Returns the
-    /// reason for retrying those.
+    /// reason for retrying those. The import's own new records are added to `created`.
     fn sort_out(
         &self,
         reply: &NodeReply,
         own_since_ms: Option<u64>,
         pending: &mut Vec<SignedLine>,
-        taken: &mut TakenLines,
+        created: &mut Vec<OwnRecord>,
     ) -> CommandFailure {
         let mut why = "the node stopped in the middle of its response".to_owned();
         let mut answers = reply
@@ -273,12 +295,11 @@ impl BatchSender<'_> {
             pending.retain_mut(|signed| match answers.next() {
                 Some(LineOutcome::Created) => {
                     report.summary.created += u64::from(signed.is_counted);
-                    taken.add(signed, true);
+                    created.extend(signed.own.take());
                     false
                 }
                 Some(LineOutcome::Exists) => {
                     report.summary.existing += u64::from(signed.is_counted);
-                    taken.add(signed, false);
                     false
                 }
                 Some(LineOutcome::ErasedSubject(subject)) => {
@@ -307,15 +328,6 @@ impl BatchSender<'_> {
             });
         });
         CommandFailure::Failed(why)
-    }
-
-    fn note(&self, taken: TakenLines) -> Result<(), CommandFailure> {
-        if let Some(journal) = self.journal {
-            lock(journal).note(&taken.created)?;
-        }
-        let mut questions = lock(self.stated);
-        let mut stated = taken.stated.into_iter();
-        stated.try_for_each(|(question, claim)| questions.push(&question, claim))
     }
 
     fn count(&self, change: impl FnOnce(&mut ImportReport)) {

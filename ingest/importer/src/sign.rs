@@ -5,37 +5,42 @@ use super::changed_answers::ImportedSubjects;
 use super::claim::{self, ImportLine};
 use super::counts::{SharedQuestions, SourceCounts};
 use super::edition::FileEdition;
-use super::ledger::{ImportLedger, line_key};
+use super::format_3::Corrections;
+use super::identity::{IdentityChoice, SourceKey, source_key};
 use super::send::{ImportedClaim, SendPayload};
+use super::shares::ImportShares;
 use super::sources::KnownSources;
-use super::stated::{Saying, SourceQuestion, StatedClaim, value_key};
 use super::units::UnitConverter;
-use intake::PERIOD_META_KEY;
-use model::canonical::CanonicalBody as _;
-use model::lens::POSITION_META_KEY;
-use model::record::{Object, SourceClass, Validity};
+use model::editions::{ClaimRole, EditionMark};
+use model::record::SourceClass;
 use model::{AgentId, Assertion, InputRefusal, RecordId, Timestamp};
 use signing::key_folder::{KeyFolder, NamedKey};
 use signing::schemes::SchemeChoice;
 use signing::{not_ahead, signed_line};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use stemedb_client::NodeClient;
 use terminal::failure::CommandFailure;
 
-/// Maximum characters of a value kept for reporting replacements.
-const VALUE_LETTERS: usize = 60;
 /// Maximum unknown field names remembered for the summary.
 const UNREAD_MAX: usize = 20;
-/// Initial buffer capacity, enough for the canonical bytes of a typical claim.
-const SAID_BYTES: usize = 512;
-/// Placeholder timestamp of an undated claim until the ledger assigns one.
+/// Placeholder timestamp of an undated claim until it is signed.
 const UNDATED: Timestamp = Timestamp::EPOCH;
 
 /// Turns input lines into records to send.
 pub(super) struct LineSigner {
     pub(super) sources: KnownSources,
+    pub(super) client: NodeClient,
     pub(super) keys: KeyFolder,
-    pub(super) ledger: ImportLedger,
+    pub(super) identity: IdentityChoice,
+    /// The key of each source name met so far.
+    pub(super) by_name: BTreeMap<String, Arc<SourceKey>>,
+    /// The same keys, by their ids.
+    pub(super) by_key: BTreeMap<AgentId, Arc<SourceKey>>,
+    pub(super) shares: ImportShares,
+    pub(super) corrections: Corrections,
+    /// Whether the claims join their sources' earlier ones instead of replacing them (`--add`).
+    pub(super) add: bool,
     pub(super) schemes: SchemeChoice,
     pub(super) units: UnitConverter,
     pub(super) timestamp: Option<Timestamp>,
@@ -44,8 +49,6 @@ pub(super) struct LineSigner {
     pub(super) format: u16,
     /// Whether dated claims are known to be newer than all earlier claims of their authors.
     pub(super) is_newest: bool,
-    /// When this import first began, if it was interrupted.
-    pub(super) resumed: Option<Timestamp>,
     /// How many lines were left out because they have no value.
     pub(super) without_value: u64,
     /// Names of the unknown fields seen so far.
@@ -54,20 +57,18 @@ pub(super) struct LineSigner {
     pub(super) source_counts: SourceCounts,
     pub(super) shared_questions: SharedQuestions,
     pub(super) subjects: ImportedSubjects,
-    /// Collects the claims of known sources for comparison; `None` with `--add`.
-    pub(super) edition: Option<FileEdition>,
+    /// Collects the file's claims, and holds back those of known sources.
+    pub(super) edition: FileEdition,
     /// Cache of source record ids, keyed by agent, source title and tier.
     pub(super) sources_met: BTreeMap<(AgentId, String, SourceClass), Option<RecordId>>,
 }
 
-/// The claim of a line, before the ledger has dated it.
+/// The claim of a line, before it is dated and marked.
 #[derive(Debug)]
 pub(super) struct ReadClaim {
     /// The claim. Its timestamp is the date from the input, or else `UNDATED`.
     pub assertion: Assertion,
     pub is_dated: bool,
-    /// The line's ledger key in the older format.
-    pub line_key: Saying,
 }
 
 /// The reason why a line of an import is not sent to the node.
@@ -97,9 +98,14 @@ impl LineSigner {
         self.units
             .convert(&mut claim)
             .map_err(UnsentReason::Failed)?;
+        let author = self
+            .sources
+            .edition(&claim.source)
+            .map(|it| it.author.clone());
+        let author = self.source_key(author.as_ref().unwrap_or(&claim.source));
+        let author = author.map_err(UnsentReason::Failed)?;
+        let key = &author.key;
         let edition = self.sources.edition(&claim.source);
-        let author = edition.map_or(&claim.source, |edition| &edition.author);
-        let key = self.keys.key_of(author).map_err(UnsentReason::Failed)?;
         let title = edition.map_or(&key.name, |edition| &edition.title).clone();
         let mut defaults = self.sources.defaults(&claim.source);
         let listed_class = defaults.source_class;
@@ -128,8 +134,14 @@ impl LineSigner {
         let class = assertion.source_class;
         let class = listed_class.map_or(class, |listed| listed.min(class));
         let (rests_on, source) = self
-            .source_of(&key, &title, class)
+            .source_of(key, &title, class)
             .map_err(UnsentReason::Refused)?;
+        let mut sources = Vec::from_iter(source);
+        // The database knows a source by the titles of its records, so an author needs one too.
+        if title != key.name && !sources.is_empty() {
+            let named = self.source_of(key, &key.name, class);
+            sources.extend(named.map_err(UnsentReason::Refused)?.1);
+        }
         assertion.source_hash = assertion.source_hash.or(rests_on);
         self.source_counts
             .count(agent, &title, assertion.source_class);
@@ -142,53 +154,71 @@ impl LineSigner {
         let read = ReadClaim {
             assertion,
             is_dated: date.is_some(),
-            line_key: line_key(agent, line),
         };
-        let is_new = self.is_new(&key, &read);
-        if let Some(edition) = self.edition.as_mut().filter(|_| !is_new) {
-            (edition.note(number, agent, &read)).map_err(UnsentReason::Failed)?;
-            if edition.holds_back {
-                return Ok(Vec::from_iter(source));
-            }
+        let has_past = (self.shares.get(author.identity)).is_some_and(|it| it.has_past);
+        let is_compared = has_past && !(self.is_newest && read.is_dated);
+        let is_held =
+            (self.edition).note(number, author.identity, &read, is_compared, &self.shares);
+        let mut payloads = sources;
+        if !is_held.map_err(UnsentReason::Failed)? {
+            let sent = self.marked(read, ClaimRole::Replaces);
+            payloads.extend(sent.map_err(UnsentReason::Failed)?);
         }
-        let claim = self.dated(read, key).map_err(UnsentReason::Failed)?;
-        Ok(source.into_iter().chain([claim]).collect())
+        Ok(payloads)
     }
 
-    /// Assigns a claim its timestamp using the ledger, and prepares it for signing with `key`.
-    pub(super) fn dated(
+    /// The key that signs for the source `name`. On first use, it is checked against the node.
+    pub(super) fn source_key(&mut self, name: &str) -> Result<Arc<SourceKey>, CommandFailure> {
+        if let Some(known) = self.by_name.get(name) {
+            return Ok(Arc::clone(known));
+        }
+        let source = Arc::new(source_key(
+            &self.client,
+            &mut self.keys,
+            name,
+            &self.identity,
+        )?);
+        self.shares.add(&source)?;
+        self.by_name.insert(name.to_owned(), Arc::clone(&source));
+        self.by_key
+            .insert(source.key.agent_id(), Arc::clone(&source));
+        Ok(source)
+    }
+
+    /// Dates a claim and marks it as part of its source's edition. Returns it ready for signing,
+    /// after the record that begins the edition if this is its first claim.
+    pub(super) fn marked(
         &mut self,
         read: ReadClaim,
-        key: Arc<NamedKey>,
-    ) -> Result<SendPayload, CommandFailure> {
-        let (saying, is_new) = (read.saying(), self.is_new(&key, &read));
-        if !is_new && !self.ledger.has_looked_up(&saying) {
-            self.ledger.load()?;
-        }
+        role: ClaimRole,
+    ) -> Result<impl Iterator<Item = SendPayload> + use<>, CommandFailure> {
         let mut claim = Box::new(read.assertion);
-        let date = read.is_dated.then_some(claim.timestamp);
-        let now = self.resumed.filter(|_| is_new).unwrap_or(self.now);
-        claim.timestamp = match date {
-            Some(date) => self.ledger.known_time(&saying)?.unwrap_or(date),
-            None => self.ledger.time_of(saying, &read.line_key, now)?,
-        };
-        let stated = (!is_new).then(|| stated(&claim, (key.agent_id(), date, saying)));
-        Ok(SendPayload::Claim(Box::new(ImportedClaim {
-            claim,
-            key,
-            stated,
-        })))
+        let author = claim.authors.as_slice().first();
+        let source = (author.and_then(|it| self.by_key.get(it)))
+            .unwrap_or_else(|| unreachable!("a claim is made with its source's key"));
+        let (share, beginning) = self.shares.begin(source.identity)?;
+        if !read.is_dated {
+            claim.timestamp = share.began;
+        }
+        let role = if self.add { ClaimRole::Adds } else { role };
+        let mark = share.edition().map(|edition| EditionMark { edition, role });
+        claim.meta.set_mark(mark);
+        if mark.is_none() && share.has_past {
+            self.corrections.apply(source.identity, &mut claim);
+        }
+        share.signed += 1;
+        share.earliest = share.earliest.into_iter().chain([claim.timestamp]).min();
+        let key = Arc::clone(&source.key);
+        let claim = SendPayload::Claim(Box::new(ImportedClaim { claim, key }));
+        Ok(beginning
+            .map(SendPayload::Source)
+            .into_iter()
+            .chain([claim]))
     }
 
     fn as_it_stands(&mut self, envelope: Vec<u8>) -> Vec<SendPayload> {
-        self.edition.iter_mut().for_each(FileEdition::note_envelope);
+        self.edition.cancel_prefetch();
         vec![SendPayload::Envelope(envelope)]
-    }
-
-    /// Whether the claim's source has no earlier claims that it must be compared with.
-    fn is_new(&self, key: &NamedKey, read: &ReadClaim) -> bool {
-        let is_resumed = self.resumed.is_some() && key.source_since == self.resumed;
-        is_resumed || (self.is_newest && read.is_dated) || self.keys.is_new(key.agent_id())
     }
 
     /// Returns the id of the source record for this key, title and tier. On first use, also returns
@@ -216,53 +246,5 @@ impl LineSigner {
         let (id, line) = signed.transpose()?.unzip();
         self.sources_met.insert(met, id);
         Ok((id, line.map(SendPayload::Source)))
-    }
-}
-
-/// Extracts the data needed to reconcile a claim with its source's earlier claims.
-fn stated(
-    claim: &Assertion,
-    (agent, date, saying): (AgentId, Option<Timestamp>, Saying),
-) -> (SourceQuestion, StatedClaim) {
-    let question = SourceQuestion {
-        agent,
-        subject: claim.subject.as_str().into(),
-        predicate: claim.predicate.as_str().into(),
-    };
-    let value = value_text(&claim.object);
-    let has_validity = claim.validity != Validity::default();
-    let period = claim
-        .meta
-        .pairs()
-        .find(|(key, _)| has_validity && *key == PERIOD_META_KEY);
-    let claim = StatedClaim {
-        id: RecordId([0; 32]), // known once it is signed
-        timestamp: claim.timestamp,
-        date,
-        saying,
-        is_new: true,
-        listed_value: (claim.meta.get(POSITION_META_KEY)).map(|_| value_key(&value)),
-        value: value.chars().take(VALUE_LETTERS).collect(),
-        period: period.map(|(_, period)| period.to_owned()),
-    };
-    (question, claim)
-}
-
-impl ReadClaim {
-    /// Hashes the claim's content. The hash covers the date only if the input gives one.
-    pub(super) fn saying(&self) -> Saying {
-        let mut said = Vec::with_capacity(SAID_BYTES);
-        said.push(u8::from(self.is_dated));
-        self.assertion.write_canonical(&mut said);
-        blake3::derive_key("stemedb import: what is said", &said)
-    }
-}
-
-fn value_text(object: &Object) -> String {
-    match object {
-        Object::Text(text) => text.as_str().to_owned(),
-        Object::Number(number) => number.get().to_string(),
-        Object::Boolean(value) => value.to_string(),
-        Object::Reference(subject) => subject.as_str().to_owned(),
     }
 }

@@ -146,15 +146,16 @@ fn counts(created: u64, existing: u64, refused: u64) -> ImportSummary {
 }
 
 #[test]
-fn a_repeated_import_creates_nothing_whatever_the_time() {
+fn a_repeated_import_of_a_dated_file_creates_nothing_whatever_the_time() {
     let node = FakeNode::start(PlayedNode::default());
     let folder = tempfile::tempdir().unwrap();
     let lines: String = (0..3000)
         .map(|number| claim(&format!("s{number}"), ""))
         .collect();
-    let (first, _) = node.import(folder.path(), &lines, 1000, &[]);
+    let dated = ["--timestamp", "1970-01-01T00:00:01Z"];
+    let (first, _) = node.import(folder.path(), &lines, 1500, &dated);
     assert_eq!(first.unwrap(), counts(3000, 0, 0));
-    let (second, printed) = node.import(folder.path(), &lines, 2000, &[]);
+    let (second, printed) = node.import(folder.path(), &lines, 2000, &dated);
     assert_eq!(second.unwrap(), counts(0, 3000, 0));
     assert_eq!(
         printed,
@@ -165,7 +166,7 @@ fn a_repeated_import_creates_nothing_whatever_the_time() {
 }
 
 #[test]
-fn a_time_is_the_lines_else_the_sources_else_the_flags_else_the_ledgers() {
+fn a_time_is_the_lines_else_the_sources_else_the_flags_else_the_imports() {
     let node = FakeNode::start(PlayedNode::default());
     let folder = tempfile::tempdir().unwrap();
     let table = folder.path().join("sources.toml");
@@ -221,7 +222,7 @@ fn the_editions_of_an_author_share_a_key_and_have_their_own_titles_and_dates() {
         .collect();
     assert_eq!(
         Vec::from_iter(titles),
-        ["Atlas 1 at 1000", "Atlas 2 at 2000"]
+        ["Atlas 1 at 1000", "Atlas 2 at 2000", "Atlas at 4000"]
     );
 }
 
@@ -263,15 +264,11 @@ fn envelopes_are_sent_as_they_stand() {
         counts(1, 0, 0)
     );
     assert!(lock(&node.played).lines.contains(envelope));
-    assert_eq!(
-        fs::read_dir(folder.path().join("keys")).unwrap().count(),
-        1,
-        "no key is made, only the ledger"
-    );
+    assert!(!folder.path().join("keys").exists(), "no key is made");
 }
 
 #[test]
-fn a_dry_run_makes_no_key_and_no_ledger() {
+fn a_dry_run_makes_no_key() {
     let node = FakeNode::start(PlayedNode::default());
     let folder = tempfile::tempdir().unwrap();
     assert_eq!(

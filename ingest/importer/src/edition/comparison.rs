@@ -1,16 +1,21 @@
 //! Compares the sorted claims of a file with the statements that a node lists, subject by subject.
 
-use super::dropped::{DroppedCells, DroppedSummary};
+use super::cells::{CellVerdict, Keeping, KnownCell};
+use super::changed::ChangedCells;
+use super::dropped::DroppedSummary;
 use super::early_pages::{FetchedPages, ListTerms};
-use super::held::HeldClaims;
-use super::{CLAIMS_FOR_A_PAGE, FileEdition, FileEntry, PruneScope, SourceExtent, until_zero};
-use crate::stated_questions::no_temporary_file;
-use api_types::answer::{ListedCell, ListedStatement, StatementList};
+use super::extent::SourceExtent;
+use super::held::{HeldClaims, HeldFate};
+use super::{CLAIMS_FOR_A_PAGE, EditionOptions, FileEdition, FileEntry, PruneScope, until_zero};
+use crate::known_claims::ask_each;
+use crate::report::SHOWN_MAX;
+use crate::shares::{ImportShares, overtaken};
+use crate::temporary::{damaged_temporary_file, no_temporary_file};
+use api_types::answer::{ListedStatement, StatementList, TableMeta};
 use host::stop::StopRequest;
-use model::editions::{ClaimFate, ContentDigest, StoredCell};
-use model::record::{CellKey, ClaimCell, Edition, Subject};
+use model::editions::EditionId;
+use model::record::{CellKey, ClaimCell, EditionDating};
 use model::{AgentId, Timestamp};
-use signing::sole_author;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::mpsc::{SyncSender, sync_channel};
@@ -20,27 +25,33 @@ use terminal::failure::CommandFailure;
 use terminal::sorter::SortedEntries;
 
 /// Extra pages of stored statements to fetch once fetching has cost as much as resending the file.
-/// Fetching then stops, unless `--prune` is given.
+/// The file's remaining subjects are then looked up one by one, unless `--prune` is given.
 const SPARE_PAGES: u64 = 5;
+/// Number of subjects that are looked up at once.
+const SUBJECTS_AT_ONCE: usize = 256;
 
 /// The result of comparing a file with the node's stored claims.
 #[derive(Debug)]
 pub(crate) struct ComparedFile {
     pub(crate) held: HeldClaims,
     pub(crate) end: ListingEnd,
-    pub(crate) dropped: DroppedCells,
+    /// The cells whose stored claims must be fetched.
+    pub(crate) changed: ChangedCells,
     pub(crate) summary: DroppedSummary,
-    /// Number of the existing claims that a curator has retracted.
+    /// Number of the file's claims that a curator has overruled.
     pub(crate) overruled: u64,
-    prune: Option<PruneScope>,
-    prefix: Option<Subject>,
-    sources: BTreeMap<AgentId, ComparedSource>,
-    takes_editions: bool,
-    /// Whether the most recent page of the node's list was complete and up to date.
-    is_current: bool,
+    /// Number of stored values that the file replaces; 0 if the cluster has no editions.
+    pub(crate) replaced: u64,
+    pub(super) options: EditionOptions,
+    pub(super) table: String,
+    pub(super) prefix: String,
+    pub(super) sources: BTreeMap<AgentId, ComparedSource>,
+    /// Whether all pages of the node's list were complete and up to date.
+    pub(super) is_current: bool,
     /// Number of the file's cells on questions that their source had answered before.
-    repeated_cells: u64,
+    pub(super) repeated_cells: u64,
     dropped_cells: u64,
+    takes_editions: bool,
 }
 
 /// Why the import stopped reading the node's list of stored statements.
@@ -49,21 +60,39 @@ pub(crate) enum ListingEnd {
     Whole,
     /// Stopped at the page limit: the node has too many other claims under the file's prefix.
     TooLong,
-    /// Stopped early: the remaining pages are not needed, or the node does not provide them.
+    /// Stopped early, since the remaining pages are not needed.
     Left,
+    /// The access key is write-only, or the node runs a release without the list.
+    Refused,
 }
 
+/// One source's cells, sorted by what its edition says about them. A key takes 8 bytes.
 #[derive(Debug)]
-struct ComparedSource {
-    extent: SourceExtent,
-    /// Number of this source's claims that are [`ClaimFate::Confirmable`].
-    confirmable: u64,
-    /// Whether a stored, unchanged claim cites a different source record than the file does.
-    changes_source: bool,
-    /// Stored cells within `extent` that the file lacks. This list and `changed` stop growing once
-    /// they exceed the number of exceptions that an edition record can hold.
-    lacking: Vec<CellKey>,
-    changed: Vec<CellKey>,
+pub(super) struct ComparedSource {
+    pub extent: SourceExtent,
+    keeping: Keeping,
+    /// The table's latest edition.
+    pub follows: Option<EditionId>,
+    /// Whether `follows` comes from the node's list, which the comparison rests on.
+    is_listed: bool,
+    /// The latest timestamp of the source's claims that name no edition.
+    pub loose_until: Option<Timestamp>,
+    /// Whether a kept claim gets a new date or source.
+    pub confirms: bool,
+    /// Whether a kept claim cites a different source record than the file does.
+    pub changes_source: bool,
+    /// The unchanged cells that the table has.
+    pub unchanged: Vec<CellKey>,
+    /// The unchanged cells that the table has lacked.
+    pub returning: Vec<CellKey>,
+    /// The table's cells in which the file has new claims.
+    pub changed: Vec<CellKey>,
+    /// The table's cells within `extent` that the file lacks.
+    pub lacking: Vec<CellKey>,
+    /// The cells with claims that `--prune` drops.
+    pub dropped: Vec<CellKey>,
+    /// The cells in which a curator has overruled all of the file's claims.
+    pub emptied: Vec<CellKey>,
 }
 
 /// Why a page of the node's stored statements could not be read.
@@ -72,20 +101,17 @@ enum ListingFailure {
     File(io::Error),
 }
 
-/// A stored cell (one source's values for a question and period), from the node's statement list.
-#[derive(Clone, Copy)]
-struct KnownCell<'a> {
-    statement: &'a ListedStatement,
-    cell: &'a ListedCell,
-    stored: StoredCell,
-}
-
 /// A subject's stored cells not yet matched in the file, keyed by author, predicate and period.
 type KnownCells<'a> = BTreeMap<(AgentId, &'a str, &'a str), KnownCell<'a>>;
 
+/// A subject of the file, with its packed entries.
+struct SubjectEntries {
+    subject: String,
+    packed: Vec<Vec<u8>>,
+}
+
 impl FileEdition {
-    /// Compares the file with the statements that the node lists under its prefix. If the claims
-    /// were not held back they are stored by now, so the list is read as of `began`.
+    /// Compares the file with the statements that the node lists under its prefix.
     ///
     /// # Errors
     ///
@@ -93,42 +119,64 @@ impl FileEdition {
     pub(crate) fn compare(
         self,
         client: &NodeClient,
-        began: Option<&str>,
-        prune: Option<PruneScope>,
+        shares: &ImportShares,
         stop: &StopRequest,
     ) -> Result<ComparedFile, CommandFailure> {
-        let prefix = self.subject_prefix();
-        let mut terms = self.list_terms();
-        terms.extend(
-            began
-                .filter(|_| !self.holds_back)
-                .map(|it| ("as_of", it.to_owned())),
-        );
+        let table = self.table(shares);
+        let terms = self.list_terms(shares);
         let early = self.early.and_then(|early| early.end(&terms));
-        let sources = self.sources.into_iter();
+        let is_needed = self.sources.values().any(|it| it.is_compared);
+        let source = |(identity, extent): (AgentId, SourceExtent)| {
+            let head = shares.get(identity).and_then(|it| it.head(&table));
+            let keeping = match extent.dating() {
+                _ if !shares.takes_editions => Keeping::WithoutEdition,
+                _ if self.options.add => Keeping::Adding {
+                    is_repeated: head.is_some_and(|it| extent.is_that_of(it)),
+                },
+                EditionDating::Dated(_) if !self.options.whole => Keeping::AtNewDate,
+                dating => Keeping::AsSigned(dating),
+            };
+            let follows = head.and_then(|it| EditionId::parse(&it.edition));
+            (identity, ComparedSource::of(extent, keeping, follows))
+        };
+        let sources = self.sources.into_iter().map(source).collect();
         let mut compared = ComparedFile {
             held: self.held,
             end: ListingEnd::Left,
-            dropped: DroppedCells::default(),
+            changed: ChangedCells::default(),
             summary: DroppedSummary::default(),
-            prune,
-            prefix,
-            sources: (sources.map(|(agent, it)| (agent, ComparedSource::of(it)))).collect(),
-            takes_editions: true,
-            is_current: true,
             overruled: 0,
+            replaced: 0,
+            options: self.options,
+            table,
+            prefix: self.prefix.unwrap_or_default(),
+            sources,
+            is_current: true,
             repeated_cells: 0,
             dropped_cells: 0,
+            takes_editions: shares.takes_editions,
         };
-        if !compared.sources.is_empty() {
-            let pages_max = SPARE_PAGES + self.claims / CLAIMS_FOR_A_PAGE;
-            compared.end = std::thread::scope(|scope| {
-                let (queue, pages) = sync_channel(2);
-                scope.spawn(move || list_pages(client, terms, early, &queue));
-                let entries = self.entries.sorted().map_err(no_temporary_file)?;
-                let pages = pages.into_iter().take_while(|_| !stop.is_asked());
-                compared.walk(entries, pages, pages_max)
-            })?;
+        if !is_needed {
+            return Ok(compared);
+        }
+        let mut entries = self.entries.sorted().map_err(no_temporary_file)?;
+        let pages_max = SPARE_PAGES + self.claims / CLAIMS_FOR_A_PAGE;
+        compared.end = std::thread::scope(|scope| {
+            let (queue, pages) = sync_channel(2);
+            let terms = terms.clone();
+            scope.spawn(move || list_pages(client, terms, early, &queue));
+            let pages = pages.into_iter().take_while(|_| !stop.is_asked());
+            compared.walk(&mut entries, pages, pages_max)
+        })?;
+        match compared.end {
+            ListingEnd::Whole => compared.compare_until(&mut entries, None)?,
+            ListingEnd::TooLong => {
+                while entries.peek().is_some() && !stop.is_asked() {
+                    compared.look_up_next(&mut entries, client, &terms)?;
+                }
+            }
+            ListingEnd::Refused => compared.recognise(&mut entries, shares)?,
+            ListingEnd::Left => {}
         }
         Ok(compared)
     }
@@ -158,114 +206,164 @@ fn list_pages(
     pages.try_for_each(|page| queue.send(page).ok());
 }
 
-impl ComparedFile {
-    /// Whether the file overlaps its sources' earlier claims enough to count as a new edition of
-    /// them.
-    pub(crate) fn is_new_edition(&self) -> bool {
-        self.prune.is_some()
-            || (self.repeated_cells > 0 && self.dropped_cells <= self.repeated_cells)
+/// Fetches the page of the list that has `subject`.
+fn list_subject(
+    client: &NodeClient,
+    terms: &ListTerms,
+    subject: &str,
+) -> Result<Option<StatementList>, CommandFailure> {
+    // Nodes that know no tables can select only by prefix. The subject itself then comes first.
+    let knows_tables = terms.iter().any(|(name, _)| *name == "table");
+    let mut terms = terms.clone();
+    terms.retain(|(name, _)| *name != "prefix");
+    terms.push((
+        if knows_tables { "subject" } else { "prefix" },
+        subject.to_owned(),
+    ));
+    let mut last = None;
+    for page in client.statements(&terms) {
+        if !last.insert(page?).result.statements.is_empty() {
+            break;
+        }
     }
+    Ok(last)
+}
 
-    /// Yields each source that has confirmable claims, their count, and an edition that confirms
-    /// them if one is possible. `were_all_taken` is true if the node accepted all changed claims.
-    pub(crate) fn editions(
-        &self,
-        now: Timestamp,
-        were_all_taken: bool,
-    ) -> impl Iterator<Item = (AgentId, u64, Option<Edition>)> {
-        let edition = move |agent: AgentId, source: &ComparedSource| {
-            let origin = source.extent.origin?;
-            let changed = source.changed.iter().filter(|_| !were_all_taken);
-            let edition = Edition {
-                authors: sole_author(agent).ok()?,
-                timestamp: now,
-                date: origin.date?,
-                source_hash: origin.source.filter(|_| source.changes_source),
-                prefix: self.prefix.clone(),
-                predicates: source.extent.predicates.clone(),
-                periods: source.extent.periods.clone(),
-                except: source.lacking.iter().chain(changed).copied().collect(),
-            };
-            let is_known = self.takes_editions && self.end == ListingEnd::Whole;
-            (is_known && edition.is_well_formed()).then_some(edition)
-        };
-        let confirming = self.sources.iter().filter(|(_, it)| it.confirmable > 0);
-        confirming.map(move |(agent, it)| (*agent, it.confirmable, edition(*agent, it)))
+impl ComparedFile {
+    /// Whether the file overlaps its sources' earlier claims enough to count as a whole edition of
+    /// their table, and not as a correction or an addition.
+    pub(crate) fn is_new_edition(&self) -> bool {
+        let overlaps = self.repeated_cells > 0 && self.dropped_cells <= self.repeated_cells;
+        self.options.prune.is_some() || (overlaps && !self.options.add)
     }
 
     fn walk(
         &mut self,
-        mut entries: SortedEntries,
+        entries: &mut SortedEntries,
         pages: impl Iterator<Item = Result<StatementList, ListingFailure>>,
         pages_max: u64,
     ) -> Result<ListingEnd, CommandFailure> {
+        let prunes = self.options.prune.is_some();
         for (page, count) in pages.zip(1..) {
             let StatementList { result, meta } = match page {
-                // The access key is write-only, or the node runs an older release.
                 Err(ListingFailure::Node(ClientError::Problem {
                     status: 403 | 404, ..
-                })) if self.prune.is_none() => break,
+                })) if !prunes => return Ok(ListingEnd::Refused),
                 Err(ListingFailure::Node(error)) => return Err(error.into()),
                 Err(ListingFailure::File(error)) => return Err(no_temporary_file(error)),
                 Ok(page) => page,
             };
-            if self.prune.is_some() {
+            if prunes {
                 refuse_damaged(&meta.gaps)?;
             }
-            self.is_current = !meta.may_be_incomplete && !meta.stale && meta.freshness_ms.is_some();
-            self.takes_editions &= result.takes_editions && self.is_current && meta.gaps.is_empty();
+            let is_current = self.note_state(&meta);
             let statements = &result.statements;
             for listed in statements.chunk_by(|one, next| one.subject == next.subject) {
-                self.compare_subject(&mut entries, listed)?;
+                let subject = listed.first().map_or("", |it| it.subject.as_str());
+                self.compare_until(entries, Some(subject))?;
+                let own = next_subject(entries, |next| next == subject)?;
+                let packed = own.map(|it| it.packed).unwrap_or_default();
+                self.compare_subject(&packed, listed, is_current)?;
             }
             if meta.cursor.is_none() {
                 return Ok(ListingEnd::Whole);
             }
-            let confirms = self.sources.values().any(|it| it.confirmable > 0);
-            if entries.peek().is_none() && !self.is_new_edition() && !confirms {
+            if entries.peek().is_none() && !self.is_new_edition() {
                 break;
             }
-            if self.prune.is_none() && count >= pages_max {
+            if !prunes && count >= pages_max {
                 return Ok(ListingEnd::TooLong);
             }
         }
         Ok(ListingEnd::Left)
     }
 
-    /// Advances `entries` to the subject of `listed`, and compares the file's claims on that
-    /// subject.
-    fn compare_subject(
+    /// Returns whether the statements of a page are up to date.
+    fn note_state(&mut self, meta: &TableMeta) -> bool {
+        let is_current = !meta.may_be_incomplete && !meta.stale && meta.freshness_ms.is_some();
+        self.is_current &= is_current && meta.gaps.is_empty();
+        is_current
+    }
+
+    /// Handles the file's subjects before `end`, on which the node has no statement.
+    fn compare_until(
         &mut self,
         entries: &mut SortedEntries,
-        listed: &[ListedStatement],
+        end: Option<&str>,
     ) -> Result<(), CommandFailure> {
-        let subject = listed.first().map_or("", |it| it.subject.as_str());
-        let mut packed = Vec::new();
-        while let Some((next, _)) = entries.peek().and_then(until_zero)
-            && next <= subject
-        {
-            let is_on_it = next == subject;
-            let entry = entries.pop().map_err(no_temporary_file)?;
-            packed.extend(entry.filter(|_| is_on_it));
+        while let Some(own) = next_subject(entries, |next| end.is_none_or(|end| next < end))? {
+            self.compare_subject(&own.packed, &[], true)?;
         }
+        Ok(())
+    }
+
+    /// Compares the file's next subjects, with one request for each.
+    fn look_up_next(
+        &mut self,
+        entries: &mut SortedEntries,
+        client: &NodeClient,
+        terms: &ListTerms,
+    ) -> Result<(), CommandFailure> {
+        let subjects = std::iter::from_fn(|| next_subject(entries, |_| true).transpose());
+        let subjects: Vec<_> = subjects.take(SUBJECTS_AT_ONCE).collect::<Result<_, _>>()?;
+        let pages = ask_each(&subjects, |it| list_subject(client, terms, &it.subject))?;
+        for (own, page) in subjects.iter().zip(pages) {
+            let is_current = page.as_ref().is_some_and(|it| self.note_state(&it.meta));
+            let mut listed = page.map(|it| it.result.statements).unwrap_or_default();
+            listed.retain(|it| it.subject == own.subject);
+            self.compare_subject(&own.packed, &listed, is_current)?;
+        }
+        Ok(())
+    }
+
+    /// Without the list, a source's claims are known to be stored only if its latest import had
+    /// exactly the same.
+    fn recognise(
+        &mut self,
+        entries: &mut SortedEntries,
+        shares: &ImportShares,
+    ) -> Result<(), CommandFailure> {
+        let repeated = self.sources.iter().filter(|(identity, source)| {
+            shares.get(**identity).is_some_and(|share| {
+                let head = share
+                    .head(&self.table)
+                    .filter(|it| source.extent.is_that_of(it));
+                head.is_some_and(|it| share.latest_import.as_ref() == Some(&it.import))
+            })
+        });
+        let repeated = BTreeSet::from_iter(repeated.map(|(identity, _)| *identity));
+        while let Some(packed) = entries.pop().map_err(no_temporary_file)? {
+            let entry = FileEntry::parse(&packed).ok_or_else(damaged_temporary_file)?;
+            if repeated.contains(&entry.agent) {
+                self.held.set_fate(entry.facts.number, HeldFate::Existing);
+            }
+        }
+        Ok(())
+    }
+
+    /// Compares the file's claims on one subject with the node's statements on it.
+    fn compare_subject(
+        &mut self,
+        packed: &[Vec<u8>],
+        listed: &[ListedStatement],
+        is_current: bool,
+    ) -> Result<(), CommandFailure> {
         let claims: Option<Vec<_>> = packed.iter().map(|it| FileEntry::parse(it)).collect();
-        let claims = claims.ok_or_else(|| no_temporary_file(io::ErrorKind::InvalidData.into()))?;
-        let mut known = self.known_cells(listed);
-        let is_one_question = |one: &FileEntry<'_>, next: &FileEntry<'_>| {
-            (one.agent, one.predicate) == (next.agent, next.predicate)
-        };
-        for question in claims.chunk_by(is_one_question) {
-            self.compare_question(question, &mut known);
+        let claims = claims.ok_or_else(damaged_temporary_file)?;
+        let mut known = self.known_cells(listed, is_current)?;
+        for question in claims.chunk_by(|one, next| one.is_on_the_question_of(next)) {
+            self.compare_question(question, &mut known)?;
         }
         // Agents for which this subject was already counted as dropped.
         let mut counted = BTreeSet::new();
         for ((agent, predicate, period), known) in known {
+            let subject = known.statement.subject.as_str();
             let cell = ClaimCell {
                 subject,
                 predicate,
                 period,
             };
-            if !self.drop_cell(agent, cell, known.cell.claims)? {
+            if !self.drop_cell(agent, cell, known)? {
                 continue;
             }
             if claims.binary_search_by_key(&agent, |it| it.agent).is_ok() {
@@ -278,79 +376,131 @@ impl ComparedFile {
         Ok(())
     }
 
-    fn known_cells<'a>(&self, listed: &'a [ListedStatement]) -> KnownCells<'a> {
+    fn known_cells<'a>(
+        &mut self,
+        listed: &'a [ListedStatement],
+        is_current: bool,
+    ) -> Result<KnownCells<'a>, CommandFailure> {
         let mut known = KnownCells::new();
         for statement in listed {
             let agent = AgentId::from_hex(&statement.author);
-            let Some(agent) = agent.filter(|it| self.sources.contains_key(it)) else {
+            let source = agent.and_then(|it| self.sources.get_mut(&it));
+            let Some((agent, source)) = agent.zip(source.filter(|it| it.extent.is_compared)) else {
                 continue;
             };
-            known.extend(statement.stored_cells().map(|(cell, stored)| {
-                let known = KnownCell {
+            let follows = statement.follows.as_deref().and_then(EditionId::parse);
+            if std::mem::replace(&mut source.is_listed, true) && follows != source.follows {
+                return Err(overtaken());
+            }
+            source.follows = follows;
+            for (cell, mut stored) in statement.stored_cells() {
+                let loose_until = cell.loose_until.and_then(Timestamp::from_ms);
+                source.loose_until = source.loose_until.max(loose_until);
+                stored.digest.take_if(|_| !is_current);
+                let key = (agent, cell.predicate.as_str(), cell.period.as_str());
+                let cell = KnownCell {
                     statement,
                     cell,
                     stored,
                 };
-                (
-                    (agent, cell.predicate.as_str(), cell.period.as_str()),
-                    known,
-                )
-            }));
+                known.insert(key, cell);
+            }
         }
-        known
+        Ok(known)
     }
 
-    /// Assigns a `ClaimFate` to one source's claims on a question, and removes their cells from
-    /// `known`.
-    fn compare_question<'a>(&mut self, claims: &[FileEntry<'a>], known: &mut KnownCells<'a>) {
-        let Some(&FileEntry {
-            subject,
-            agent,
-            predicate,
-            ..
-        }) = claims.first()
-        else {
-            return;
+    /// Assigns a fate to one source's claims on a question, and removes their cells from `known`.
+    fn compare_question<'a>(
+        &mut self,
+        claims: &[FileEntry<'a>],
+        known: &mut KnownCells<'a>,
+    ) -> Result<(), CommandFailure> {
+        let Some(first) = claims.first() else {
+            return Ok(());
         };
-        let Some(source) = self.sources.get_mut(&agent) else {
-            return;
+        let Some(keeping) = self.sources.get(&first.agent).map(|it| it.keeping) else {
+            return Ok(());
         };
-        let first_known = known.range((agent, predicate, "")..).next();
-        let was_answered = first_known.is_some_and(|(key, _)| (key.0, key.1) == (agent, predicate));
+        let question = (first.agent, first.predicate);
+        let first_known = known.range((first.agent, first.predicate, "")..).next();
+        let was_answered = first_known.is_some_and(|(key, _)| (key.0, key.1) == question);
         let cells = claims.chunk_by(|one, next| one.period == next.period);
         let cells = Vec::from_iter(cells.filter_map(|cell| {
-            let period = cell.first()?.period;
-            let known = known.remove(&(agent, predicate, period));
-            let fate = (known.filter(|_| self.is_current))
-                .map_or(ClaimFate::Changed, |known| fate_of(cell, known));
-            Some((cell, period, known, fate))
+            let known = known.remove(&(first.agent, first.predicate, cell.first()?.period));
+            let verdict = known.map(|it| it.judge(cell, keeping));
+            Some((
+                cell,
+                known,
+                verdict.unwrap_or_else(|| CellVerdict::changed(cell)),
+            ))
         }));
         self.repeated_cells += if was_answered { cells.len() as u64 } else { 0 };
-        let least = cells.iter().map(|it| it.3).max();
-        let least = least.filter(|_| cells.len() > 1 && are_tied(claims));
-        for (cell, period, known, fate) in cells {
-            let fate = least.map_or(fate, |least| least.max(fate));
-            cell.iter()
-                .for_each(|it| self.held.set_fate(it.number, fate));
-            let Some(known) = known else { continue };
-            if fate == ClaimFate::Changed {
-                let cell = ClaimCell {
-                    subject,
-                    predicate,
-                    period,
-                };
-                push_key(&mut source.changed, cell);
-                continue;
-            }
-            if self.held.len() > 0 {
-                source.confirmable += u64::from(fate == ClaimFate::Confirmable) * cell.len() as u64;
-                self.overruled += known.cell.overruled;
-            }
-            source.changes_source |= known.statement.names_other_source
-                || cell
-                    .iter()
-                    .any(|it| it.origin.source != known.stored.source);
+        let is_any_signed = cells.iter().any(|(.., verdict)| verdict.signs_any());
+        let are_all_signed = !self.takes_editions && is_any_signed && are_tied(claims);
+        for (cell, known, verdict) in cells {
+            let verdict = match are_all_signed {
+                true => CellVerdict::changed(cell),
+                false => verdict,
+            };
+            self.note_cell(cell, known, &verdict)?;
         }
+        Ok(())
+    }
+
+    fn note_cell(
+        &mut self,
+        claims: &[FileEntry<'_>],
+        known: Option<KnownCell<'_>>,
+        verdict: &CellVerdict,
+    ) -> Result<(), CommandFailure> {
+        for (claim, fate) in claims.iter().zip(&verdict.fates) {
+            self.held.set_fate(claim.facts.number, *fate);
+        }
+        self.overruled += verdict.overruled;
+        let replaces = !verdict.is_kept && !self.options.add;
+        let replaced = known
+            .filter(|_| replaces)
+            .map_or(0, |it| it.replaced_by(claims));
+        let is_shown = self.options.dry_run && replaced > 0 && self.replaced < SHOWN_MAX as u64;
+        self.replaced += replaced;
+        if is_shown || (!self.takes_editions && verdict.signs_any()) {
+            for mut claim in claims.iter().copied() {
+                claim.facts.is_overruled = known.is_some_and(|it| it.stored.is_overruled);
+                self.changed.push(&claim)?;
+            }
+        }
+        let Some((first, known)) = claims.first().zip(known) else {
+            return Ok(());
+        };
+        let Some(source) = self.sources.get_mut(&first.agent) else {
+            return Ok(());
+        };
+        let key = first.cell().key();
+        if verdict.is_kept {
+            source.confirms |= verdict.fates.contains(&HeldFate::Confirmable);
+            source.changes_source |=
+                known.statement.names_other_source || first.origin().source != known.stored.source;
+            match known.cell.outside_table {
+                true => source.returning.push(key),
+                false => source.unchanged.push(key),
+            }
+        } else if verdict.signs_any() {
+            let is_new = !verdict.fates.contains(&HeldFate::Extending);
+            source
+                .changed
+                .extend((is_new && !known.cell.outside_table).then_some(key));
+        } else if verdict.fates.len() as u64 > verdict.overruled && replaces {
+            // The stored series stays, and a curator has overruled all that the file adds to it.
+            source.unchanged.push(key);
+        } else if replaces {
+            source
+                .lacking
+                .extend((!known.cell.outside_table).then_some(key));
+            source
+                .emptied
+                .extend((known.cell.claims > 0).then_some(key));
+        }
+        Ok(())
     }
 
     /// Notes a cell that the file lacks. Returns whether it counts as dropped.
@@ -358,67 +508,88 @@ impl ComparedFile {
         &mut self,
         agent: AgentId,
         cell: ClaimCell<'_>,
-        claims: u64,
+        known: KnownCell<'_>,
     ) -> Result<bool, CommandFailure> {
         let Some(source) = self.sources.get_mut(&agent) else {
             return Ok(false);
         };
-        let has_predicate = source.extent.predicates.contains(cell.predicate);
-        let is_in_extent = has_predicate && source.extent.periods.contains(cell.period);
-        if is_in_extent {
-            push_key(&mut source.lacking, cell);
+        let is_in_extent = source.extent.has(cell);
+        if is_in_extent && !known.cell.outside_table {
+            source.lacking.push(cell.key());
         }
-        if claims == 0 {
+        if known.cell.claims == 0 {
             return Ok(false);
         }
-        if !is_in_extent && self.prune != Some(PruneScope::All) {
-            let lacked = if has_predicate {
-                cell.period
-            } else {
-                cell.predicate
+        if !is_in_extent && self.options.prune != Some(PruneScope::All) {
+            let lacked = match source.extent.predicates.contains(cell.predicate) {
+                true => cell.period,
+                false => cell.predicate,
             };
             self.summary.leave_untouched(lacked);
             return Ok(false);
         }
         self.dropped_cells += 1;
-        self.summary.claims += claims;
-        if self.prune.is_some() {
-            self.dropped.push(agent, cell)?;
+        self.summary.claims += known.cell.claims;
+        if self.options.prune.is_some() {
+            source.dropped.push(cell.key());
+            if !self.takes_editions && !self.options.dry_run {
+                let mut entry = FileEntry::of(agent, cell);
+                entry.facts.is_dropped = true;
+                self.changed.push(&entry)?;
+            }
         }
         Ok(true)
     }
 }
 
 impl ComparedSource {
-    fn of(extent: SourceExtent) -> Self {
+    fn of(extent: SourceExtent, keeping: Keeping, follows: Option<EditionId>) -> Self {
         Self {
             extent,
-            confirmable: 0,
+            keeping,
+            follows,
+            is_listed: false,
+            loose_until: None,
+            confirms: false,
             changes_source: false,
-            lacking: Vec::new(),
+            unchanged: Vec::new(),
+            returning: Vec::new(),
             changed: Vec::new(),
+            lacking: Vec::new(),
+            dropped: Vec::new(),
+            emptied: Vec::new(),
         }
     }
 }
 
-fn push_key(keys: &mut Vec<CellKey>, cell: ClaimCell<'_>) {
-    if keys.len() <= Edition::EXCEPTIONS_MAX {
-        keys.push(cell.key());
+/// Takes the entries of the file's next subject, if there is one and it `is_wanted`.
+fn next_subject(
+    entries: &mut SortedEntries,
+    is_wanted: impl Fn(&str) -> bool,
+) -> Result<Option<SubjectEntries>, CommandFailure> {
+    let Some(next) = entries.peek() else {
+        return Ok(None);
+    };
+    let (subject, _) = until_zero(next).ok_or_else(damaged_temporary_file)?;
+    if !is_wanted(subject) {
+        return Ok(None);
     }
+    let subject = subject.to_owned();
+    let mut packed = Vec::new();
+    while (entries.peek().and_then(until_zero)).is_some_and(|(next, _)| next == subject) {
+        packed.extend(entries.pop().map_err(no_temporary_file)?);
+    }
+    Ok(Some(SubjectEntries { subject, packed }))
 }
 
-/// Classifies the claims of one cell against the stored cell, ignoring the question's other cells.
-fn fate_of(claims: &[FileEntry<'_>], known: KnownCell<'_>) -> ClaimFate {
-    let origin = claims.first().map(|it| it.origin);
-    let origin = origin.filter(|first| claims.iter().all(|it| it.origin == *first));
-    let digest = ContentDigest::of_set(&mut Vec::from_iter(claims.iter().map(|it| it.digest)));
-    origin.map_or(ClaimFate::Changed, |it| known.stored.fate_of(digest, it))
-}
-
-/// Whether a question's claims must be sent all together or not at all. This holds if their periods
-/// overlap or one is unnamed, since a new claim could then replace those of another period.
+/// Whether a question's claims must be sent all together where no edition keeps them together. This
+/// holds if their periods overlap or one is unnamed, since a new claim could then replace those of
+/// another period.
 fn are_tied(claims: &[FileEntry<'_>]) -> bool {
-    let mut spans = Vec::from_iter(claims.iter().map(|it| (it.from_ms, it.to_ms, it.period)));
+    let spans = claims
+        .iter()
+        .map(|it| (it.facts.from_ms, it.facts.to_ms, it.period));
+    let mut spans = Vec::from_iter(spans);
     spans.sort_unstable();
     spans.dedup();
     let overlap = |[(_, end, _), (begin, ..)]: &[(i64, i64, &str); 2]| end > begin;

@@ -9,11 +9,25 @@ use tempfile::SpooledTempFile;
 const MEMORY_BYTES_MAX: usize = 4 << 20;
 const BUFFER_BYTES: usize = 256 << 10;
 
+/// The outcome of the comparison for one buffered claim.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum HeldFate {
+    /// The node has the claim, with the same date and source.
+    Existing,
+    /// The node has the claim, and the edition gives it its date and source.
+    Confirmable,
+    /// The claim is new or changed, and must be sent.
+    Changed,
+    /// The claim is new in a series of dated claims whose others the node has, and must be sent.
+    Extending,
+}
+
 /// A claim that was buffered until the comparison with the node.
 pub(crate) struct HeldClaim {
     /// The claim's line number in the input.
     pub line: u64,
     pub read: ReadClaim,
+    pub fate: HeldFate,
     /// Approximate size of the claim.
     pub bytes: usize,
 }
@@ -22,7 +36,17 @@ pub(crate) struct HeldClaim {
 #[derive(Debug)]
 pub(crate) struct HeldClaims {
     file: BufWriter<SpooledTempFile>,
-    fates: Vec<ClaimFate>,
+    fates: Vec<HeldFate>,
+}
+
+impl From<ClaimFate> for HeldFate {
+    fn from(fate: ClaimFate) -> Self {
+        match fate {
+            ClaimFate::Existing => Self::Existing,
+            ClaimFate::Confirmable => Self::Confirmable,
+            ClaimFate::Changed => Self::Changed,
+        }
+    }
 }
 
 impl Default for HeldClaims {
@@ -46,29 +70,28 @@ impl HeldClaims {
         read: &ReadClaim,
         archive: &ClaimArchive,
     ) -> io::Result<()> {
-        self.fates.push(ClaimFate::Changed);
+        self.fates.push(HeldFate::Changed);
         let (line, is_dated) = (line.to_le_bytes(), [u8::from(read.is_dated)]);
-        let parts: [&[u8]; 4] = [&line, &is_dated, &read.line_key, archive.bytes()];
+        let parts: [&[u8]; 3] = [&line, &is_dated, archive.bytes()];
         let length = parts.iter().map(|part| part.len()).sum::<usize>();
         self.file.write_all(&length.to_le_bytes())?;
         parts.iter().try_for_each(|part| self.file.write_all(part))
     }
 
-    pub(super) fn set_fate(&mut self, number: usize, fate: ClaimFate) {
+    pub(super) fn set_fate(&mut self, number: usize, fate: HeldFate) {
         if let Some(held) = self.fates.get_mut(number) {
             *held = fate;
         }
     }
 
     /// Counts the buffered claims with the given `fate`.
-    pub(crate) fn count(&self, fate: ClaimFate) -> u64 {
+    pub(crate) fn count(&self, fate: HeldFate) -> u64 {
         self.fates.iter().filter(|it| **it == fate).count() as u64
     }
 
-    /// Reads back the buffered claims with the given `fate`.
-    pub(crate) fn read(
+    /// Reads back the buffered claims that must be sent.
+    pub(crate) fn read_changed(
         &mut self,
-        fate: ClaimFate,
     ) -> io::Result<impl Iterator<Item = io::Result<HeldClaim>>> {
         self.file.flush()?;
         self.file.rewind()?;
@@ -77,8 +100,8 @@ impl HeldClaims {
         Ok(self.fates.iter().filter_map(move |held| {
             let read = read_entry(&mut file, &mut entry);
             let damaged = || io::Error::from(io::ErrorKind::InvalidData);
-            (*held == fate || read.is_err())
-                .then(|| read.and_then(|()| parse(&entry).ok_or_else(damaged)))
+            (matches!(held, HeldFate::Changed | HeldFate::Extending) || read.is_err())
+                .then(|| read.and_then(|()| parse(&entry, *held).ok_or_else(damaged)))
         }))
     }
 }
@@ -90,18 +113,17 @@ fn read_entry(file: &mut impl Read, entry: &mut Vec<u8>) -> io::Result<()> {
     file.read_exact(entry)
 }
 
-fn parse(entry: &[u8]) -> Option<HeldClaim> {
+fn parse(entry: &[u8], fate: HeldFate) -> Option<HeldClaim> {
     let (line, rest) = entry.split_first_chunk()?;
-    let (is_dated, rest) = rest.split_first()?;
-    let (line_key, archive) = rest.split_first_chunk()?;
+    let (is_dated, archive) = rest.split_first()?;
     let read = ReadClaim {
         assertion: ClaimArchive::decode(archive)?,
         is_dated: *is_dated != 0,
-        line_key: *line_key,
     };
     Some(HeldClaim {
         line: u64::from_le_bytes(*line),
         read,
+        fate,
         bytes: entry.len(),
     })
 }

@@ -1,33 +1,44 @@
-//! Finds the claims that a new file from known sources repeats, changes and drops.
+//! Makes a file the next edition of its sources' tables.
 //!
-//! A **cell** holds a source's claims on a question for one named period, or for none. The file's
-//! claims are held back and sorted on disk, so memory use stays flat. `comparison` then checks them
-//! against the node's digests, and only the cells that differ are signed.
+//! A **cell** holds a source's claims on a question for one named period, or for none. The claims
+//! of known sources are held back and sorted on disk. `comparison` checks them against the node's
+//! digests, `cells` decides which must be signed, and `closing` writes down what else the file has.
 
+mod cells;
+mod changed;
+mod closing;
 mod comparison;
 mod dropped;
 mod early_pages;
+mod extent;
 mod held;
 
+pub(super) use changed::{ChangedCell, ChangedCells};
+pub(super) use closing::ClosingTerms;
 pub(super) use comparison::{ComparedFile, ListingEnd};
-pub(super) use dropped::{DroppedCells, DroppedSummary};
-pub(super) use held::{HeldClaim, HeldClaims};
+pub(super) use dropped::DroppedSummary;
+pub(super) use held::{HeldClaim, HeldClaims, HeldFate};
 
+use super::shares::ImportShares;
 use super::sign::ReadClaim;
-use super::stated_questions::no_temporary_file;
+use super::temporary::no_temporary_file;
 use early_pages::{EarlyPages, ListTerms};
-use model::editions::{ClaimArchive, ClaimOrigin, ContentDigest, cell_of};
-use model::record::{Edition, Predicate, Subject};
+use extent::SourceExtent;
+use model::editions::{ClaimArchive, ClaimOrigin, ContentDigest, ValueKey, cell_of};
+use model::lens::ClaimValue;
+use model::record::{ClaimCell, Edition, Subject};
 use model::{AgentId, RecordId, Timestamp, ValidTime};
-use std::collections::{BTreeMap, BTreeSet};
+use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use stemedb_client::NodeClient;
 use terminal::failure::CommandFailure;
 use terminal::sorter::EntrySorter;
 
-/// How many predicates and periods of a source are remembered. Further ones are never pruned.
-const NAMES_MAX: usize = 100_000;
 /// Fetching one page of stored statements costs about as much as sending this many claims.
 const CLAIMS_FOR_A_PAGE: u64 = 1_000;
+/// Maximum characters of a value that a dry run shows.
+const VALUE_LETTERS: usize = 60;
 
 /// Which earlier claims `--prune` retracts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -40,114 +51,135 @@ pub enum PruneScope {
     All,
 }
 
-/// Collects a file's claims from previously known sources, for comparison with the node.
+/// The flags of an import that bear on its edition.
+#[derive(Clone, Debug, Default)]
+pub(super) struct EditionOptions {
+    /// The name of the table, if the user gave one.
+    pub table: Option<String>,
+    pub prune: Option<PruneScope>,
+    pub add: bool,
+    pub whole: bool,
+    pub dry_run: bool,
+}
+
+/// Collects a file's claims, for comparison with the node.
 #[derive(Debug, Default)]
 pub(super) struct FileEdition {
+    options: EditionOptions,
     /// Whether claims are buffered until the file has been compared with the stored claims. If not,
     /// they are sent at once.
-    pub(super) holds_back: bool,
+    holds_back: bool,
     /// The client for prefetching the statement list; `None` once that has started or is ruled out.
     client: Option<NodeClient>,
     early: Option<EarlyPages>,
     entries: EntrySorter,
     held: HeldClaims,
+    /// The extent of each source, by identity.
     sources: BTreeMap<AgentId, SourceExtent>,
     /// The common prefix of all subjects.
     prefix: Option<String>,
+    /// Number of claims to compare.
     claims: u64,
 }
 
-/// The predicates and periods that one source covers in the file.
-#[derive(Debug, Default)]
-struct SourceExtent {
-    predicates: BTreeSet<Predicate>,
-    periods: BTreeSet<String>,
-    /// The origin shared by all of the source's claims; `None` if they differ or `NAMES_MAX` was
-    /// reached.
-    origin: Option<ClaimOrigin>,
-}
-
 /// The sort entry for one claim of the file. The first four fields are the sort key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 struct FileEntry<'a> {
     subject: &'a str,
     agent: AgentId,
     predicate: &'a str,
     period: &'a str,
-    /// The claim's index in `HeldClaims`.
-    number: usize,
-    digest: ContentDigest,
-    /// Start of the claim's validity, in milliseconds; `to_ms` is the end.
-    from_ms: i64,
-    to_ms: i64,
-    origin: ClaimOrigin,
+    facts: EntryFacts<'a>,
 }
 
 /// The fields of a [`FileEntry`] that are not part of its sort key.
-type PackedEntry = (usize, [u8; 16], i64, i64, Option<u64>, Option<[u8; 32]>);
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+struct EntryFacts<'a> {
+    /// The claim's index in `HeldClaims`.
+    number: usize,
+    digest: [u8; 16],
+    value_key: [u8; 6],
+    /// The start of the value; empty unless this is a dry run.
+    value: &'a str,
+    /// Start of the claim's validity, in milliseconds; `to_ms` is the end.
+    from_ms: i64,
+    to_ms: i64,
+    date_ms: Option<u64>,
+    source: Option<[u8; 32]>,
+    /// Whether a curator has overruled a stored claim of the cell; set by the comparison.
+    is_overruled: bool,
+    /// Whether this stands for no claim, but for a stored cell that the file lacks.
+    is_dropped: bool,
+}
 
 impl FileEdition {
-    /// Buffers all further claims until they are compared with the node behind `client`.
-    pub(super) fn hold_back(&mut self, client: &NodeClient) {
-        self.holds_back = true;
-        self.client = Some(client.clone());
+    /// Begins an edition whose claims are buffered until they are compared with the node behind
+    /// `client`.
+    pub(super) fn new(client: &NodeClient, options: EditionOptions) -> Self {
+        Self {
+            options,
+            holds_back: true,
+            client: Some(client.clone()),
+            ..Self::default()
+        }
+    }
+
+    /// Stops buffering claims, and returns those that were buffered; `None` if there are none.
+    pub(super) fn release(&mut self) -> Option<HeldClaims> {
+        (self.held.len() > 0).then(|| {
+            self.holds_back = false;
+            self.cancel_prefetch();
+            std::mem::take(&mut self.held)
+        })
     }
 
     /// Extends the comparison to all subjects under `prefix`, and to `silent_sources`, which have
     /// no claims in this file.
     pub(super) fn widen(&mut self, prefix: &str, silent_sources: Vec<AgentId>) {
         self.prefix = Some(prefix.to_owned());
-        let silent = silent_sources
-            .into_iter()
-            .map(|agent| (agent, SourceExtent::default()));
-        self.sources.extend(silent);
+        for identity in silent_sources {
+            self.sources.entry(identity).or_default().is_compared = true;
+        }
     }
 
-    /// Cancels the prefetch of stored statements when the input has an already signed record. That
-    /// record is sent at once, so prefetched pages could miss it.
-    pub(super) fn note_envelope(&mut self) {
+    /// Cancels the prefetch of stored statements. Its pages could miss records that are sent now.
+    pub(super) fn cancel_prefetch(&mut self) {
         (self.client, self.early) = (None, None);
     }
 
-    /// Records a line's claim for the comparison, and buffers it if `holds_back` is set.
+    /// Records a line's claim. Returns whether it is buffered, which needs `is_compared`.
     pub(super) fn note(
         &mut self,
         line: u64,
-        agent: AgentId,
+        identity: AgentId,
         read: &ReadClaim,
-    ) -> Result<(), CommandFailure> {
+        is_compared: bool,
+        shares: &ImportShares,
+    ) -> Result<bool, CommandFailure> {
         let claim = &read.assertion;
         let archive = ClaimArchive::of(claim);
-        let archived = archive.claim();
-        let cell = cell_of(archived);
-        let origin = ClaimOrigin {
-            date: read.is_dated.then_some(claim.timestamp),
-            source: claim.source_hash,
-        };
-        let extent = self.sources.entry(agent).or_insert_with(|| SourceExtent {
-            predicates: BTreeSet::new(),
-            periods: BTreeSet::new(),
-            origin: Some(origin),
-        });
-        let has_room = extent.predicates.len() + extent.periods.len() < NAMES_MAX;
-        extent.origin.take_if(|it| *it != origin || !has_room);
-        if has_room && !extent.predicates.contains(cell.predicate) {
-            extent.predicates.insert(claim.predicate.clone());
-        }
-        if has_room && !extent.periods.contains(cell.period) {
-            extent.periods.insert(cell.period.to_owned());
-        }
+        let cell = cell_of(archive.claim());
+        let mut entry = FileEntry::of(identity, cell);
+        entry.facts.digest = ContentDigest::of(archive.claim()).0;
+        entry.facts.date_ms = read.is_dated.then_some(claim.timestamp.ms());
+        entry.facts.source = claim.source_hash.map(|id| id.0);
+        let extent = self.sources.entry(identity).or_default();
+        extent.add(&entry, &claim.predicate);
+        extent.is_compared |= is_compared;
         narrow_prefix(&mut self.prefix, cell.subject);
-        let entry = FileEntry {
-            subject: cell.subject,
-            agent,
-            predicate: cell.predicate,
-            period: cell.period,
+        if !is_compared {
+            return Ok(false);
+        }
+        let value = ClaimValue::from(&claim.object);
+        let shown = self.options.dry_run.then(|| value.typed());
+        let shown = String::from_iter(shown.iter().flat_map(|it| it.chars().take(VALUE_LETTERS)));
+        entry.facts = EntryFacts {
             number: self.held.len(),
-            digest: ContentDigest::of(archived),
+            value_key: ValueKey::of(value).0,
+            value: &shown,
             from_ms: claim.validity.from().map_or(i64::MIN, ValidTime::ms),
             to_ms: claim.validity.to().map_or(i64::MAX, ValidTime::ms),
-            origin,
+            ..entry.facts
         };
         self.claims += 1;
         self.entries
@@ -158,33 +190,77 @@ impl FileEdition {
         }
         if self.claims.is_multiple_of(CLAIMS_FOR_A_PAGE) {
             match self.client.take() {
-                Some(client) => self.early = EarlyPages::begin(client, self.list_terms()),
+                Some(client) => self.early = EarlyPages::begin(client, self.list_terms(shares)),
                 None => self.early.iter().for_each(EarlyPages::permit_page),
             }
         }
-        Ok(())
+        Ok(self.holds_back)
     }
 
-    fn subject_prefix(&self) -> Option<Subject> {
-        Subject::new(self.prefix.as_ref()?).ok()
+    /// The table of which the file is an edition: the one that the user named, or else the stored
+    /// table that is most like the file, or else a new one.
+    fn table(&self, shares: &ImportShares) -> String {
+        let prefix = self.prefix.as_deref().unwrap_or_default();
+        let alike = self.sources.iter().flat_map(|(identity, extent)| {
+            let heads = shares.get(*identity).into_iter().flat_map(|it| &it.tables);
+            heads.map(move |head| (extent.overlap(head, prefix), head.table.as_str()))
+        });
+        let new = shares.new_table();
+        let alike = alike.filter(|(overlap, _)| *overlap > 0);
+        let best = alike.min_by_key(|(overlap, name)| (*name != new, Reverse(*overlap)));
+        let guessed = || best.map_or(new, |(_, name)| name).to_owned();
+        self.options.table.clone().unwrap_or_else(guessed)
     }
 
     /// Builds the parameters of the statement list that covers the claims read so far.
-    fn list_terms(&self) -> ListTerms {
-        let only = (self.sources.keys().next()).filter(|_| self.sources.len() == 1);
-        let prefix = self.subject_prefix().map(|it| ("prefix", it.to_string()));
-        Vec::from_iter(
-            prefix
-                .into_iter()
-                .chain(only.map(|it| ("agent", it.to_string()))),
-        )
+    fn list_terms(&self, shares: &ImportShares) -> ListTerms {
+        let mut compared = self.sources.iter().filter(|(_, it)| it.is_compared);
+        let only = compared.next().filter(|_| compared.next().is_none());
+        let prefix = self.prefix.as_ref().and_then(|it| Subject::new(it).ok());
+        let terms = [
+            prefix.map(|it| ("prefix", it.to_string())),
+            only.map(|(identity, _)| ("agent", identity.to_string())),
+            shares.takes_editions.then(|| ("table", self.table(shares))),
+        ];
+        terms.into_iter().flatten().collect()
     }
 }
 
 impl<'a> FileEntry<'a> {
+    fn of(agent: AgentId, cell: ClaimCell<'a>) -> Self {
+        Self {
+            subject: cell.subject,
+            agent,
+            predicate: cell.predicate,
+            period: cell.period,
+            facts: EntryFacts::default(),
+        }
+    }
+
+    fn cell(&self) -> ClaimCell<'a> {
+        ClaimCell {
+            subject: self.subject,
+            predicate: self.predicate,
+            period: self.period,
+        }
+    }
+
+    fn origin(&self) -> ClaimOrigin {
+        ClaimOrigin {
+            date: self.facts.date_ms.and_then(Timestamp::from_ms),
+            source: self.facts.source.map(RecordId),
+        }
+    }
+
+    fn is_on_the_question_of(&self, other: &FileEntry<'_>) -> bool {
+        self.subject == other.subject
+            && self.agent == other.agent
+            && self.predicate == other.predicate
+    }
+
     fn packed(&self) -> Vec<u8> {
         // Subjects and predicates cannot contain a zero byte; the period is length-prefixed.
-        let mut entry = Vec::with_capacity(128 + self.subject.len() + self.predicate.len());
+        let mut entry = Vec::with_capacity(144 + self.subject.len() + self.predicate.len());
         for part in [
             self.subject.as_bytes(),
             &[0],
@@ -196,15 +272,7 @@ impl<'a> FileEntry<'a> {
         ] {
             entry.extend_from_slice(part);
         }
-        let rest: PackedEntry = (
-            self.number,
-            self.digest.0,
-            self.from_ms,
-            self.to_ms,
-            self.origin.date.map(Timestamp::ms),
-            self.origin.source.map(|id| id.0),
-        );
-        postcard::to_extend(&rest, entry)
+        postcard::to_extend(&self.facts, entry)
             .unwrap_or_else(|error| unreachable!("it is plain values: {error}"))
     }
 
@@ -214,21 +282,12 @@ impl<'a> FileEntry<'a> {
         let (predicate, rest) = until_zero(rest)?;
         let (length, rest) = rest.split_first_chunk()?;
         let (period, rest) = rest.split_at_checked(u64::from_be_bytes(*length).try_into().ok()?)?;
-        let (number, digest, from_ms, to_ms, date, source): PackedEntry =
-            postcard::from_bytes(rest).ok()?;
         Some(Self {
             subject,
             agent: AgentId(*agent),
             predicate,
             period: str::from_utf8(period).ok()?,
-            number,
-            digest: ContentDigest(digest),
-            from_ms,
-            to_ms,
-            origin: ClaimOrigin {
-                date: date.and_then(Timestamp::from_ms),
-                source: source.map(RecordId),
-            },
+            facts: postcard::from_bytes(rest).ok()?,
         })
     }
 }

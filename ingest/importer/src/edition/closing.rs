@@ -1,0 +1,262 @@
+//! Signs the editions that complete an import: for each source, which cells its file has.
+
+use super::comparison::{ComparedFile, ComparedSource, ListingEnd};
+use super::{PruneScope, narrow_prefix};
+use crate::access_rights::AccessRights;
+use crate::shares::ImportShares;
+use api_types::access::SubjectScope;
+use model::record::{
+    Brief, Edition, EditionDating, EditionLists, KeptCells, OpaqueKind as _, PrunedCells, Subject,
+    TableEdition,
+};
+use model::search::SubjectPart;
+use model::{AgentId, SubjectPrefix};
+use signing::{refused, signed_line, sole_author};
+use std::collections::BTreeSet;
+use stemedb_client::NodeClient;
+use terminal::failure::CommandFailure;
+
+/// How the sending of the claims went.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ClosingTerms {
+    /// The cells to prune; `None` also if lines were refused.
+    pub prune: Option<PruneScope>,
+    /// Whether the node accepted all changed claims.
+    pub were_all_taken: bool,
+}
+
+/// The subjects that an edition may speak about.
+struct EditionReach {
+    prefixes: BTreeSet<Subject>,
+    /// Whether the comparison has seen exactly the subjects under `prefixes`.
+    is_compared: bool,
+}
+
+impl ComparedFile {
+    /// Signs the edition of each source whose table the import changes, and passes the records to
+    /// `send`.
+    pub(crate) fn close(
+        mut self,
+        client: &NodeClient,
+        shares: &mut ImportShares,
+        terms: ClosingTerms,
+        mut send: impl FnMut(Vec<u8>) -> Result<(), CommandFailure>,
+    ) -> Result<(), CommandFailure> {
+        self.start_table_if_unrelated(shares);
+        let mut sources = std::mem::take(&mut self.sources);
+        sources.retain(|identity, source| self.changes_table(*identity, source, shares, terms));
+        if sources.is_empty() {
+            return Ok(());
+        }
+        let Some(reach) = EditionReach::of(client, &self.prefix)? else {
+            return Ok(()); // the node has refused every claim
+        };
+        let is_whole = self.end == ListingEnd::Whole && reach.is_compared;
+        for (identity, source) in sources {
+            let keeps_scope =
+                is_whole && self.is_current && self.is_new_edition() && !source.extent.is_cut;
+            let pruning = match terms.prune.filter(|_| is_whole) {
+                Some(PruneScope::Cells) => PrunedCells::Scope,
+                Some(PruneScope::All) => PrunedCells::Prefixes,
+                None => PrunedCells::Listed,
+            };
+            let (share, beginning) = shares.begin(identity)?;
+            beginning.into_iter().try_for_each(&mut send)?;
+            let Some(import) = share.import else {
+                continue;
+            };
+            let dating = source.extent.dating();
+            let new_source = source.changes_source && matches!(dating, EditionDating::Dated(_));
+            let signed = || {
+                let edition = TableEdition {
+                    authors: sole_author(share.key.agent_id())?,
+                    timestamp: share.began,
+                    import,
+                    sequence: share.sequence,
+                    table: Brief::new(self.table.as_str())?,
+                    follows: source.follows,
+                    prefixes: reach.prefixes.clone(),
+                    dating,
+                    source_hash: source
+                        .extent
+                        .origin
+                        .filter(|_| new_source)
+                        .and_then(|it| it.source),
+                    adopts_until: source.loose_until,
+                    keeping: if keeps_scope {
+                        KeptCells::Scope
+                    } else {
+                        KeptCells::Listed
+                    },
+                    pruning,
+                    contents: source.extent.contents(),
+                    signed: share.signed,
+                    earliest: share.earliest,
+                    part: 1,
+                    parts: 1,
+                    lists: source.into_lists(keeps_scope, pruning, terms),
+                };
+                let parts = edition.into_parts().into_iter();
+                let lines = parts.map(|it| signed_line(it.into_opaque().into(), &share.key));
+                lines.collect::<Result<Vec<_>, _>>()
+            };
+            for (_, line) in signed().map_err(|refusal| refused(&refusal))? {
+                send(line)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the editions may change the answers on questions that get no new claim.
+    pub(crate) fn reaches_other_answers(&self, terms: ClosingTerms) -> bool {
+        self.sources
+            .values()
+            .any(|it| it.affects_stored_cells(terms))
+    }
+
+    /// Places each source's share after the edition with which its claims were compared.
+    pub(crate) fn place(&self, shares: &mut ImportShares) -> Result<(), CommandFailure> {
+        let mut followed = (self.sources.iter()).filter_map(|(id, it)| Some((*id, it.follows?)));
+        followed.try_for_each(|(identity, edition)| shares.follow(identity, edition))
+    }
+
+    /// A file that answers none of the questions of the guessed table begins a table of its own.
+    fn start_table_if_unrelated(&mut self, shares: &ImportShares) {
+        let name = shares.new_table();
+        let mut sharing = self.sources.keys().filter_map(|it| shares.get(*it));
+        let is_taken = sharing.any(|it| it.head(name).is_some());
+        let is_guessed = self.options.table.is_none() && self.options.prune.is_none();
+        if is_guessed && !is_taken && self.repeated_cells == 0 && self.end != ListingEnd::Refused {
+            self.table = name.to_owned();
+            self.sources.values_mut().for_each(|it| it.follows = None);
+        }
+    }
+
+    /// Whether an edition would say more than the table's latest one. A file with other contents
+    /// does, even if the node has all its claims: they must outlast the undo of an earlier import.
+    fn changes_table(
+        &self,
+        identity: AgentId,
+        source: &ComparedSource,
+        shares: &ImportShares,
+        terms: ClosingTerms,
+    ) -> bool {
+        let Some(share) = shares.get(identity) else {
+            return false;
+        };
+        let head = share.head(&self.table);
+        let is_followed =
+            head.map(|it| &it.edition) == source.follows.map(|it| it.to_string()).as_ref();
+        let is_repeated = match head {
+            Some(head) => is_followed && source.extent.is_that_of(head),
+            None => source.extent.origin.is_none(),
+        };
+        share.import.is_some() || !is_repeated || source.affects_stored_cells(terms)
+    }
+}
+
+impl ComparedSource {
+    /// Whether the edition dates or ends claims in cells where it signs none.
+    fn affects_stored_cells(&self, terms: ClosingTerms) -> bool {
+        let prunes = terms.prune.is_some() && !self.dropped.is_empty();
+        self.confirms || prunes || !self.emptied.is_empty()
+    }
+
+    fn into_lists(
+        self,
+        keeps_scope: bool,
+        pruning: PrunedCells,
+        terms: ClosingTerms,
+    ) -> EditionLists {
+        let mut lists = EditionLists {
+            predicates: self.extent.predicates,
+            periods: self.extent.periods,
+            kept: self.returning.into_iter().collect(),
+            lacking: BTreeSet::new(),
+            ended: self.emptied.into_iter().collect(),
+        };
+        if !keeps_scope {
+            lists.kept.extend(self.unchanged);
+        } else if terms.were_all_taken {
+            lists.lacking.extend(self.lacking);
+        } else {
+            // Where the node refused the new claim, the old one must not get the new date.
+            lists
+                .lacking
+                .extend(self.lacking.into_iter().chain(self.changed));
+        }
+        if terms.prune.is_some() && pruning == PrunedCells::Listed {
+            lists.ended.extend(self.dropped);
+        }
+        lists
+    }
+}
+
+impl EditionReach {
+    /// The subjects under `prefix` that the access key may write and, if there are any such, also
+    /// read. `None` if it may write none.
+    fn of(client: &NodeClient, prefix: &str) -> Result<Option<Self>, CommandFailure> {
+        // A merge's prefix need not end with a separator, but that of an edition does.
+        let is_separated = prefix.is_empty() || prefix.ends_with(Edition::SEPARATORS);
+        let mut separated = None;
+        narrow_prefix(&mut separated, prefix);
+        let separated = separated.and_then(|it| Subject::new(it).ok());
+        let AccessRights { read, write, .. } = AccessRights::fetch(client, None)?;
+        let visible = prefixes_in(&intersection(&read, &write), separated.as_ref());
+        let is_visible = visible.is_some();
+        let prefixes = visible.or_else(|| prefixes_in(&write, separated.as_ref()));
+        Ok(prefixes.map(|prefixes| Self {
+            is_compared: is_visible && is_separated && prefixes.len() <= TableEdition::PREFIXES_MAX,
+            prefixes: prefixes
+                .into_iter()
+                .take(TableEdition::PREFIXES_MAX)
+                .collect(),
+        }))
+    }
+}
+
+/// The prefixes of the subjects under `prefix` that lie in `scope`; `None` if there are none.
+fn prefixes_in(scope: &SubjectScope, prefix: Option<&Subject>) -> Option<BTreeSet<Subject>> {
+    let Some(parts) = scope.parts(prefix) else {
+        return Some(prefix.into_iter().cloned().collect());
+    };
+    let mut prefixes = BTreeSet::<Subject>::new();
+    for SubjectPart::One(part) | SubjectPart::Beginning(part) in parts {
+        let covers = |it: &Subject| TableEdition::prefix_covers(it.as_str(), part.as_str());
+        if !prefixes.iter().any(covers) {
+            prefixes.insert(part);
+        }
+    }
+    Some(prefixes).filter(|it| !it.is_empty())
+}
+
+fn intersection(one: &SubjectScope, other: &SubjectScope) -> SubjectScope {
+    let (Some(ones), Some(others)) = (one.prefixes(), other.prefixes()) else {
+        return if one.prefixes().is_some() { one } else { other }.clone();
+    };
+    let lies_in = |inner: &SubjectPrefix, outer: &[SubjectPrefix]| {
+        outer.iter().any(|it| it.covers(inner.as_str()))
+    };
+    let first = ones.iter().filter(|it| lies_in(it, others));
+    SubjectScope::of(first.chain(others.iter().filter(|it| lies_in(it, ones))))
+}
+
+#[test]
+fn an_edition_covers_the_subjects_that_its_key_may_both_read_and_write() {
+    let scope = |prefixes: &[&str]| {
+        let parse = |text: &&str| SubjectPrefix::parse(text).unwrap();
+        SubjectScope::of(&Vec::from_iter(prefixes.iter().map(parse)))
+    };
+    let covered = |read: &[&str], write: &[&str]| {
+        let both = intersection(&scope(read), &scope(write));
+        let prefixes = prefixes_in(&both, Subject::new("t://").ok().as_ref())?;
+        Some(Vec::from_iter(prefixes.iter().map(Subject::as_str)).join(" "))
+    };
+    assert_eq!(covered(&["*"], &["*"]).unwrap(), "t://");
+    assert_eq!(covered(&["*"], &["t://a", "u://"]).unwrap(), "t://a");
+    assert_eq!(
+        covered(&["t://a/", "t://b"], &["t://a/x/", "t://b"]).unwrap(),
+        "t://a/x/ t://b"
+    );
+    assert_eq!(covered(&["u://"], &["*"]), None);
+}

@@ -1,0 +1,132 @@
+//! Imports into a cluster that has not activated format version 4, and so stores no editions.
+//!
+//! There a source's claims replace each other only by their timestamps. So the import retracts the
+//! claims that its file replaces or drops, and moves a date by a millisecond where a claim that the
+//! source had retracted must come back.
+
+use super::edition::ChangedCell;
+use super::journals::OwnRecord;
+use super::known_claims::{ClaimState, KnownClaim};
+use super::send::{OwnRecords, SendPayload};
+use super::shares::ImportShares;
+use super::temporary::{damaged_temporary_file, no_temporary_file};
+use model::canonical::{canonical_bytes, id_of};
+use model::editions::{ClaimArchive, SAME_DATE_MS, cell_of};
+use model::record::{Brief, CellKey, Subject};
+use model::{AgentId, Assertion, RecordId, Timestamp};
+use signing::signed_retraction;
+use std::collections::{BTreeMap, BTreeSet};
+use terminal::failure::CommandFailure;
+use terminal::sorter::EntrySorter;
+
+/// The reason stored in an import's retractions.
+const REASON: &str = "its source no longer lists it";
+
+/// The timestamps and retractions that make a file replace its sources' earlier claims.
+#[derive(Debug, Default)]
+pub(super) struct Corrections {
+    /// The cells whose claims get another timestamp than the file gives them.
+    timestamps: BTreeMap<(AgentId, CellKey), Timestamp>,
+    /// The claims that the import has signed, which it must not retract.
+    signed: BTreeSet<RecordId>,
+    replaced: EntrySorter,
+    dropped: EntrySorter,
+}
+
+impl Corrections {
+    /// Plans the corrections for one cell. With `add`, the file's claims join the stored ones.
+    pub(super) fn plan(
+        &mut self,
+        changed: &ChangedCell<'_>,
+        add: bool,
+    ) -> Result<(), CommandFailure> {
+        let timestamp = match add {
+            true => changed.counting().map(|it| it.timestamp).max(),
+            false => stored_timestamp(changed).filter(|_| !changed.is_dropped),
+        };
+        let cell = (changed.agent, changed.cell.key());
+        self.timestamps.extend(timestamp.map(|it| (cell, it)));
+        let timestamp = timestamp.or(changed.common_date().flatten());
+        // An outdated claim counts again once the newer ones are gone, or at another valid time.
+        let competes = |claim: &&&KnownClaim| match claim.state {
+            ClaimState::Counts => !add,
+            ClaimState::Outdated(_) => {
+                let is_newer = timestamp.is_some_and(|it| claim.timestamp >= it);
+                !add && (changed.is_dropped || claim.has_validity || is_newer)
+            }
+            ClaimState::Retracted(_) | ClaimState::Excluded => false,
+        };
+        let sorter = match changed.is_dropped {
+            true => &mut self.dropped,
+            false => &mut self.replaced,
+        };
+        for claim in changed.known.iter().filter(competes) {
+            let record = OwnRecord {
+                agent: changed.agent,
+                id: claim.id,
+                subject: Subject::new(changed.cell.subject).ok(),
+            };
+            sorter.push(record.packed()).map_err(no_temporary_file)?;
+        }
+        Ok(())
+    }
+
+    /// Gives a claim of a known source its planned timestamp, and remembers it.
+    pub(super) fn apply(&mut self, agent: AgentId, claim: &mut Assertion) {
+        let archive = ClaimArchive::of(claim);
+        let planned = self
+            .timestamps
+            .get(&(agent, cell_of(archive.claim()).key()));
+        claim.timestamp = planned.copied().unwrap_or(claim.timestamp);
+        self.signed
+            .insert(id_of(&canonical_bytes(&claim.clone().into())));
+    }
+
+    /// Retracts the replaced claims and, with `prunes`, the dropped ones. Returns whether there
+    /// were any.
+    pub(super) fn retract(
+        self,
+        shares: &ImportShares,
+        prunes: bool,
+        records: &mut OwnRecords<'_>,
+    ) -> Result<bool, CommandFailure> {
+        let mut has_retracted = false;
+        for sorter in [self.replaced]
+            .into_iter()
+            .chain(prunes.then_some(self.dropped))
+        {
+            let mut targets = sorter.sorted().map_err(no_temporary_file)?;
+            while let Some(packed) = targets.pop().map_err(no_temporary_file)? {
+                let target = OwnRecord::parse(&packed).ok_or_else(damaged_temporary_file)?;
+                let share = shares
+                    .get(target.agent)
+                    .filter(|_| !self.signed.contains(&target.id));
+                let Some((share, subject)) = share.zip(target.subject.as_ref()) else {
+                    continue;
+                };
+                let about = (target.id, subject.as_str());
+                let (id, line) =
+                    signed_retraction(&share.key, share.began, about, Brief::new(REASON))?;
+                records.push(SendPayload::Own(OwnRecord { id, ..target }, line))?;
+                has_retracted = true;
+            }
+        }
+        Ok(has_retracted)
+    }
+}
+
+/// The timestamp that stored claims give to the file's claims in a cell, if any: their own, so that
+/// an equal claim is not stored twice, or a later one if they are retracted.
+fn stored_timestamp(changed: &ChangedCell<'_>) -> Option<Timestamp> {
+    let Some(date) = changed.common_date()? else {
+        let latest = changed.counting().map(|it| it.timestamp).max();
+        return latest.filter(|_| changed.has_the_same_values());
+    };
+    let same_date = date.ms()..date.ms() + SAME_DATE_MS;
+    let known = changed.known.iter();
+    let known = known.filter(|it| same_date.contains(&it.timestamp.ms()));
+    let latest = known.clone().map(|it| it.timestamp).max()?;
+    let mut repeated = known.filter(|it| it.timestamp == latest && changed.repeats(it));
+    let was_retracted = repeated.any(|it| matches!(it.state, ClaimState::Retracted(_)));
+    Timestamp::from_ms(latest.ms() + u64::from(was_retracted && !changed.is_overruled))
+}
