@@ -9,11 +9,11 @@ use crate::{AgentId, Assertion};
 use rkyv::rancor::Error;
 use rkyv::util::AlignedVec;
 
-fn at(ms: u64) -> Timestamp {
+pub(super) fn at(ms: u64) -> Timestamp {
     Timestamp::from_ms(ms).unwrap()
 }
 
-fn claim(author: u8, value: &str, ms: u64) -> Assertion {
+pub(super) fn claim(author: u8, value: &str, ms: u64) -> Assertion {
     Assertion {
         authors: Authors::new(vec![AgentId([author; 32])]).unwrap(),
         timestamp: at(ms),
@@ -33,7 +33,7 @@ fn claim(author: u8, value: &str, ms: u64) -> Assertion {
     }
 }
 
-fn archives(claims: &[Assertion]) -> Vec<AlignedVec> {
+pub(super) fn archives(claims: &[Assertion]) -> Vec<AlignedVec> {
     let archive = |claim: &Assertion| {
         let stored = StoredBody {
             body: claim.clone(),
@@ -72,7 +72,7 @@ fn edition(date: u64, accepted_ms: u64) -> KnownEdition {
     }
 }
 
-fn digest(claim: &Assertion) -> ContentDigest {
+pub(super) fn digest(claim: &Assertion) -> ContentDigest {
     ContentDigest::of(ClaimArchive::of(claim).claim())
 }
 
@@ -117,7 +117,7 @@ fn a_confirmed_claim_competes_with_its_new_date_and_replaces_nothing_by_it() {
 }
 
 #[test]
-fn a_digest_leaves_out_the_date_and_the_source_and_nothing_else() {
+fn a_digest_leaves_out_the_date_the_source_and_the_edition_and_nothing_else() {
     let plain = claim(1, "Ann", 10);
     let changed = |change: fn(&mut Assertion)| {
         let mut other = plain.clone();
@@ -126,6 +126,9 @@ fn a_digest_leaves_out_the_date_and_the_source_and_nothing_else() {
     };
     assert!(!changed(|it| it.timestamp = at(11)));
     assert!(!changed(|it| it.source_hash = Some(RecordId([1; 32]))));
+    assert!(!changed(|it| it
+        .meta
+        .set_mark(EditionMark::parse("7.0a0b0c0d"))));
     let changes: [fn(&mut Assertion); 11] = [
         |it| it.object = Object::Text(Text::new("ann").unwrap()),
         |it| it.object = Object::Reference(Subject::new("Ann").unwrap()),
