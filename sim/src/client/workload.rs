@@ -77,6 +77,7 @@ pub async fn run(
             on: Arc::clone(&on),
             history: history.clone(),
             log,
+            tables_since: None,
         };
         tokio::spawn(user.run());
     }

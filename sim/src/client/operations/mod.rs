@@ -23,6 +23,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 pub enum UserOperation {
     /// Imports an edition of a source's table.
     Import(Arc<ImportedFile>),
+    /// Undoes an earlier import, if that was made under format version 4.
+    Undo(Arc<ImportedFile>),
     /// Stores a curator's record: an alias, its retraction, or a rule.
     Curate(Arc<Record>),
 }

@@ -2,10 +2,11 @@
 //!
 //! A registry publishes three editions for each town. The second closes most shops, and the third
 //! opens them again, so a replica that missed the second finds the third unchanged. No
-//! later import touches the town, and so none repairs a wrong cell.
+//! later import touches the town, and so none repairs a wrong cell. Sometimes the first two
+//! editions are undone, whose claims the third may keep; or a fourth is imported and undone.
 //!
 //! A survey disputes one shop under another name, which an alias joins. It is dated between the
-//! last two editions: unless a rule prefers it, it loses only if the last edition's date counts.
+//! second and the third edition: unless a rule prefers it, it loses only if a later date counts.
 
 use super::UserOperation;
 use super::import::ImportedFile;
@@ -13,10 +14,11 @@ use crate::chance::SimRng;
 use crate::client::SigningAuthor;
 use crate::world::EPOCH_MS;
 use model::record::{
-    Alias, Authors, Brief, OpaqueKind as _, Predicate, PredicateAlias, PredicateRule, Retraction,
-    RuleTerms, Subject, SubjectPair,
+    Alias, Authors, Brief, Import, OpaqueKind as _, Predicate, PredicateAlias, PredicateRule,
+    Retraction, RuleTerms, Subject, SubjectPair,
 };
-use model::{InputRefusal, RecordBody, Timestamp};
+use model::{Assertion, InputRefusal, RecordBody, Timestamp};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 /// The prefix of all imported subjects.
@@ -35,6 +37,10 @@ const STATE: &str = "state";
 pub(super) struct OperationPlan {
     chance: SimRng,
     round: u64,
+    /// The number of imports drawn so far.
+    imports: u64,
+    /// The first editions of the towns that have no others yet, the oldest first.
+    first_editions: VecDeque<Arc<ImportedFile>>,
     registry: SigningAuthor,
     survey: SigningAuthor,
     steward: SigningAuthor,
@@ -45,6 +51,8 @@ impl OperationPlan {
         Self {
             chance,
             round: 0,
+            imports: 0,
+            first_editions: VecDeque::new(),
             registry: SigningAuthor::numbered(1_000),
             survey: SigningAuthor::numbered(1_001),
             steward: SigningAuthor::steward(),
@@ -61,19 +69,36 @@ impl OperationPlan {
     }
 
     fn draw(&mut self, now: Timestamp) -> Result<Vec<UserOperation>, InputRefusal> {
-        let mut operations = vec![self.edition(self.round, 4, "open")?];
+        let first = self.edition(self.round, 5, "open")?;
+        self.first_editions.push_back(Arc::clone(&first));
+        let mut operations = vec![UserOperation::Import(first)];
         if let Some(town) = self.round.checked_sub(ROUNDS_AHEAD) {
-            let mut parts = [
-                vec![
-                    self.edition(town, 3, "closed")?,
-                    self.edition(town, 1, "open")?,
-                ],
-                self.dispute(town, now)?,
-            ];
+            // Imports are drawn in the order in which they run, since that gives their sequences.
             if self.one_in(4) {
-                parts.reverse();
+                operations.extend(self.dispute(town, now)?);
+                operations.extend(self.later_editions(town)?);
+            } else {
+                operations.extend(self.later_editions(town)?);
+                operations.extend(self.dispute(town, now)?);
             }
-            operations.extend(parts.into_iter().flatten());
+        }
+        Ok(operations)
+    }
+
+    /// The second and third edition of a town, and sometimes undos that leave the third in force.
+    fn later_editions(&mut self, town: u64) -> Result<Vec<UserOperation>, InputRefusal> {
+        let first = self.first_editions.pop_front();
+        let second = self.edition(town, 4, "closed")?;
+        let mut operations = vec![
+            UserOperation::Import(Arc::clone(&second)),
+            UserOperation::Import(self.edition(town, 2, "open")?),
+        ];
+        if self.one_in(4) {
+            operations.extend(first.into_iter().chain([second]).map(UserOperation::Undo));
+        } else if self.one_in(3) {
+            let fourth = self.edition(town, 1, "closed")?;
+            operations.push(UserOperation::Import(Arc::clone(&fourth)));
+            operations.push(UserOperation::Undo(fourth));
         }
         Ok(operations)
     }
@@ -84,7 +109,7 @@ impl OperationPlan {
         town: u64,
         age_days: u64,
         usual: &str,
-    ) -> Result<UserOperation, InputRefusal> {
+    ) -> Result<Arc<ImportedFile>, InputRefusal> {
         let prefix = format!("{SHOPS_PREFIX}{town}/registry/");
         let date_ms = EPOCH_MS - age_days * DAY_MS;
         let mut claims = Vec::new();
@@ -97,11 +122,34 @@ impl OperationPlan {
                 date_ms,
             )?);
         }
-        Ok(UserOperation::Import(Arc::new(ImportedFile {
-            source: self.registry.clone(),
+        self.file(self.registry.clone(), town, &prefix, claims)
+    }
+
+    /// Numbers the next import. Each town is a table of its own; `claims` must not be empty.
+    fn file(
+        &mut self,
+        source: SigningAuthor,
+        town: u64,
+        prefix: &str,
+        claims: Vec<Assertion>,
+    ) -> Result<Arc<ImportedFile>, InputRefusal> {
+        self.imports += 1;
+        let date = claims.first().map_or(Timestamp::EPOCH, |it| it.timestamp);
+        let import = Import {
+            authors: Authors::new(vec![source.agent()])?,
+            timestamp: date,
+            sequence: self.imports,
+            name: Brief::new(format!("shops-{}", self.imports))?,
+            file: Brief::new(format!("town-{town}"))?,
+            input: None,
+        };
+        Ok(Arc::new(ImportedFile {
+            source,
             prefix: Subject::new(prefix)?,
+            import,
+            date,
             claims,
-        })))
+        }))
     }
 
     /// The import of the survey, its aliases, and sometimes a rule or the retraction of an alias.
@@ -119,7 +167,7 @@ impl OperationPlan {
             &format!("{prefix}0"),
             &column,
             "moved",
-            EPOCH_MS - 2 * DAY_MS,
+            EPOCH_MS - 3 * DAY_MS,
         )?;
         let shop = Subject::new(format!("{SHOPS_PREFIX}{town}/registry/0"))?;
         let authors = Authors::new(vec![self.steward.agent()])?;
@@ -130,11 +178,7 @@ impl OperationPlan {
         };
         let alias = Arc::new(self.steward.sign(alias.into()));
         let mut operations = vec![
-            UserOperation::Import(Arc::new(ImportedFile {
-                source: self.survey.clone(),
-                prefix: Subject::new(prefix)?,
-                claims: vec![claim],
-            })),
+            UserOperation::Import(self.file(self.survey.clone(), town, &prefix, vec![claim])?),
             UserOperation::Curate(Arc::clone(&alias)),
         ];
         if column != STATE {

@@ -6,7 +6,7 @@ use super::{OperationLog, UserOperation};
 use crate::chance::SimRng;
 use crate::client::{HttpAnswer, HttpClient, HttpRequest, NodeChoice, Workload, write};
 use crate::history::RunHistory;
-use api_types::answer::StatementList;
+use api_types::answer::{NextImport, StatementList};
 use model::Record;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -33,6 +33,9 @@ pub(crate) struct OperatingUser {
     pub(crate) on: Arc<AtomicBool>,
     pub(crate) history: RunHistory,
     pub(crate) log: OperationLog,
+    /// The sequence of the first import that the cluster stored as the edition of a table. All
+    /// later ones are such editions too.
+    pub(crate) tables_since: Option<u64>,
 }
 
 impl OperatingUser {
@@ -56,9 +59,23 @@ impl OperatingUser {
     async fn carry_out(&mut self, operation: UserOperation) -> bool {
         match operation {
             UserOperation::Import(file) => {
-                for record in file.records(&self.statements(&file).await) {
+                if self.tables_since.is_none() && self.next_import().await.takes_editions {
+                    self.tables_since = Some(file.import.sequence);
+                }
+                let pages = self.statements(&file).await;
+                let records = match self.tables_since {
+                    Some(_) => file.records(&pages),
+                    None => file.earlier_records(&pages),
+                };
+                for record in records {
                     self.store(&record).await;
                 }
+            }
+            UserOperation::Undo(file) => {
+                if (self.tables_since).is_none_or(|first| file.import.sequence < first) {
+                    return false;
+                }
+                self.store(&file.undo()).await;
             }
             UserOperation::Curate(record) => {
                 if self.active_version().await < u64::from(record.body().since()) {
@@ -74,7 +91,7 @@ impl OperatingUser {
         let mut pages = Vec::new();
         let mut next = Some(String::new());
         while let Some(cursor) = next {
-            let path = file.listing_path() + &cursor;
+            let path = file.listing_path(self.tables_since.is_some()) + &cursor;
             let page: StatementList = self
                 .read(&path, |it| serde_json::from_slice(&it.body).ok())
                 .await;
@@ -82,6 +99,12 @@ impl OperatingUser {
             pages.push(page);
         }
         pages
+    }
+
+    async fn next_import(&mut self) -> NextImport {
+        let path = "/v1/imports/next?stem=shops";
+        self.read(path, |it| serde_json::from_slice(&it.body).ok())
+            .await
     }
 
     async fn active_version(&mut self) -> u64 {
