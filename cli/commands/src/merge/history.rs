@@ -236,13 +236,13 @@ impl<'a> MergeHistory<'a> {
         self.journal.save()
     }
 
-    /// The time of this run's claims, given the fingerprint and the time of the last run. New
-    /// inputs get a later time, even if this machine's clock is behind that of the last run.
+    /// The time of this run's claims, given the fingerprint and the time of the last run. With new
+    /// inputs, every file gets a later time, even if this machine's clock is behind.
     fn time_after(&self, fingerprint: Option<&str>, last_ms: u64) -> Timestamp {
         let last = fingerprint.and_then(ContentDigest::from_hex);
         let ms = match last.is_some() && last == self.fingerprint {
             true => last_ms,
-            false => last_ms.saturating_add(1).max(self.claim_time.ms()),
+            false => (last_ms.saturating_add(self.planned.len() as u64)).max(self.claim_time.ms()),
         };
         Timestamp::from_ms(ms).unwrap_or(self.claim_time)
     }
