@@ -163,7 +163,7 @@ fn an_edition_with_a_new_date_signs_what_changed_and_confirms_the_rest() {
     assert_eq!(counts, [1, 4, 4]);
     // Bay has another value, and the tie on Ash goes the other way.
     assert_eq!(done["answers"]["changed"], 2, "{done}");
-    assert_eq!(office.json("import --history")["imports"][0]["records"], 2);
+    assert_eq!(office.json("import --history")["imports"][0]["records"], 1);
     assert_eq!(winner(&office, "t://Ash people"), 1);
     let claim = winning_claim(&office, "t://Ash area");
     assert_eq!(claim["timestamp"], 30 * DAY_MS);
@@ -230,7 +230,7 @@ fn confirmed_claims_rest_on_the_source_of_their_edition() {
 }
 
 #[test]
-fn an_edition_is_signed_whole_where_confirming_would_not_do_the_same() {
+fn an_edition_wins_under_an_alias_and_only_a_new_date_overrides_a_curator() {
     let office = NodeFolder::start();
     office.add_curator();
     let on = |day: u8, table: &str| {
@@ -244,7 +244,7 @@ fn an_edition_is_signed_whole_where_confirming_would_not_do_the_same() {
     on(12, "Town,People\nAsh-on-Sea,9\n");
     office.run("alias add t://Ash-on-Sea t://Ash --key cat");
     let again = on(13, FIRST);
-    assert_eq!([&again["created"], &again["confirmed"]], [2, 6]);
+    assert_eq!([&again["created"], &again["confirmed"]], [0, 8]);
     assert_eq!(winner(&office, "t://Ash people"), 1);
 
     // Reimporting the same edition does not restore a claim that a curator retracted. A later
@@ -266,7 +266,7 @@ fn an_edition_is_signed_whole_where_confirming_would_not_do_the_same() {
     office.run(&format!(
         "assert t://Bay people 7 --parent {parent} --key cat"
     ));
-    assert_eq!(on(15, FIRST)["created"], 3); // includes the two aliased claims
+    assert_eq!(on(15, FIRST)["created"], 1);
 
     let elsewhere = NodeFolder::start();
     elsewhere.write(
@@ -293,8 +293,7 @@ fn an_undone_import_leaves_what_later_editions_confirm_until_those_are_undone() 
             &format!("--date {year}-01-01"),
         );
     }
-    let told = office.prints("import --undo towns-1");
-    assert_eq!(told, "2 retracted, 1 kept for a later edition\n");
+    office.run("import --undo towns-1");
     assert_eq!(people(), json!([7, 5, null]));
     office.run("import --undo towns-3");
     assert_eq!(people(), json!([1, 5, null]));
@@ -303,33 +302,169 @@ fn an_undone_import_leaves_what_later_editions_confirm_until_those_are_undone() 
 }
 
 #[test]
-fn a_key_that_cannot_read_undoes_an_import_only_if_no_later_edition_needs_it() {
-    for reads in ["", "--read other://", "--read t://Ash"] {
-        let office = NodeFolder::start();
-        import(&office, FIRST, "--date 2001-01-01");
-        import(&office, SECOND, "--date 2002-01-01");
-        let first = office
-            .command("key add root --root --out root.key")
-            .env("STEMEDB_DATA_DIR", "data")
-            .output();
-        assert!(first.unwrap().status.success());
-        office.run(&format!(
-            "key add w --access-key root.key --out w.key --write * {reads}"
-        ));
-        let people = || winner(&office, "t://Dell people --access-key root.key");
-        let undo = |name: &str| format!("import --undo {name} --access-key w.key");
+fn a_key_that_cannot_read_repeats_and_undoes_imports_without_harm_to_later_editions() {
+    let office = NodeFolder::start();
+    import(&office, FIRST, "");
+    import(&office, SECOND, "");
+    let first = office
+        .command("key add root --root --out root.key")
+        .env("STEMEDB_DATA_DIR", "data")
+        .output();
+    assert!(first.unwrap().status.success());
+    office.run("key add w --access-key root.key --out w.key --write *");
+    let people = |town: &str| winner(&office, &format!("t://{town} people --access-key root.key"));
 
-        let refusal = office.warns(&undo("towns-1"));
-        assert!(
-            refusal.contains("the edition towns-2 may confirm"),
-            "{refusal}"
-        );
-        assert!(!office.prints("import --history").contains("undone"));
-        assert_eq!(people(), 4);
-        office.run(&undo("towns-2"));
-        assert!(office.run(&undo("towns-1")).contains("another key folder"));
-        assert_eq!(people(), Value::Null);
+    let again = import(&office, SECOND, "--access-key w.key");
+    assert!(again.contains("0 created, 5 existing"), "{again}");
+    office.run("import --undo towns-1 --access-key w.key");
+    assert_eq!([people("Dell"), people("Cove")], [json!(4), Value::Null]);
+    import(
+        &office,
+        "Town,People\nDell,7\n",
+        "--access-key w.key --date 2001-01-01",
+    );
+    assert_eq!(people("Dell"), 7);
+}
+
+#[test]
+fn an_undone_undated_import_leaves_all_that_a_later_file_states() {
+    let office = NodeFolder::start();
+    import(&office, FIRST, "");
+    import(&office, &FIRST.replace("Ash,1,", "Ash,9,"), "");
+    let before = office.prints("show table");
+    office.run("import --undo towns-1");
+    assert_eq!(office.prints("show table"), before);
+    let again = import(&office, &FIRST.replace("Bay,2,", "Bay,9,"), "");
+    assert!(again.contains("2 created, 6 existing"), "{again}");
+}
+
+#[test]
+fn the_records_of_editions_give_the_same_table_in_any_order() {
+    let office = NodeFolder::start();
+    import(&office, FIRST, "--date 2003-01-01");
+    import(&office, SECOND, "--date 2001-01-01 --prune");
+    import(
+        &office,
+        &FIRST.replace("Ash,1,", "Ash,9,"),
+        "--date 2002-01-01",
+    );
+    import(&office, "Town,People\nBay,7\n", "--add");
+    import(&office, "Town,People\nAsh,9\nDell,4\n", "--date 2004-01-01");
+    office.run("import --undo towns-3");
+    let table = office.prints("show table --csv --lens recency");
+    let values = ["t://Ash people", "t://Ash area", "t://Cove people"];
+    assert_eq!(
+        json!(values.map(|it| winner(&office, it))),
+        json!([9, 10, null])
+    );
+
+    let records = office.prints("record export --records-only");
+    let mut records = Vec::from_iter(records.lines());
+    let mut chance = TestRng(79);
+    for _ in 0..3 {
+        for last in (1..records.len()).rev() {
+            records.swap(last, chance.below(last + 1));
+        }
+        let elsewhere = NodeFolder::start();
+        elsewhere.write("shuffled.ndjson", &records.join("\n"));
+        elsewhere.run("import shuffled.ndjson");
+        assert_eq!(elsewhere.prints("show table --csv --lens recency"), table);
     }
+}
+
+#[test]
+fn joined_rows_of_one_edition_tie_as_they_do_in_a_whole_file() {
+    let cells = ["", "--whole"].map(|flag| {
+        let office = NodeFolder::start();
+        office.add_curator();
+        import(
+            &office,
+            "Town,Mayor\nAsh,Ames\nBay,Boyd\n",
+            "--date 2001-01-01",
+        );
+        office.run("alias add t://Old t://Ash --key cat");
+        let later = "Town,Mayor\nAsh,Ames\nBay,Boyd\nOld,Cole\n";
+        import(&office, later, &format!("--date 2002-01-01 {flag}"));
+        let client = stemedb_client::NodeClient::new(&office.node.url).unwrap();
+        get(&client, "/v1/table", "prefix=t://")["result"]["rows"][0]["cells"]["mayor"]["tie"]
+            .take()
+    });
+    assert_eq!(cells, [true, true]);
+}
+
+#[test]
+fn a_series_of_dated_readings_grows_by_its_new_lines() {
+    let office = NodeFolder::start();
+    let import = |days: std::ops::Range<u64>| {
+        let lines = days.map(|day| {
+            let claim = json!({
+                "subject": "t://Ash",
+                "predicate": "rain",
+                "object": {"type": "Number", "value": day},
+                "source": "Office",
+                "timestamp": (20_000 + day) * DAY_MS,
+                "valid_from": (20_000 + day) * DAY_MS,
+                "valid_to": (20_001 + day) * DAY_MS,
+            });
+            claim.to_string() + "\n"
+        });
+        let done = summary(&office.given("import - --json", &String::from_iter(lines)));
+        [&done["created"], &done["existing"]].map(|count| count.as_u64().unwrap())
+    };
+    let counts = [0..1, 0..3, 0..4, 0..4, 1..4].map(import);
+    assert_eq!(counts, [[1, 0], [2, 1], [1, 3], [0, 4], [3, 0]]);
+    let rain = |day: &str| winner(&office, &format!("t://Ash rain --valid-at 2024-10-{day}"));
+    assert_eq!(json!(["04", "05", "07"].map(rain)), json!([null, 1, 3]));
+}
+
+#[test]
+fn a_value_that_a_curator_retracted_stays_out_while_its_list_changes() {
+    let office = NodeFolder::start();
+    office.add_curator();
+    let tags = |tags: &str| {
+        let table = format!("Town,Tags\nAsh,{tags}\n");
+        let done = summary(&import(
+            &office,
+            &table,
+            "--list Tags=; --header 1 --separator , --json",
+        ));
+        [&done["created"], &done["overruled"]].map(|count| count.as_u64().unwrap())
+    };
+    assert_eq!(tags("old;wet"), [2, 0]);
+    let claims = || office.json("query t://Ash tags --lens none")["result"]["answers"][0].take();
+    let stated = claims();
+    let mut stated = stated["candidates"].as_array().unwrap().iter();
+    let wet = stated.find(|it| it["object"]["value"] == "wet").unwrap();
+    office.run(&format!(
+        "retract {} --key cat",
+        wet["id"].as_str().unwrap()
+    ));
+    assert_eq!(tags("old;wet;big"), [2, 1]);
+    assert_eq!(tags("old;wet;big"), [0, 1]);
+    assert_eq!(claims()["candidates"].as_array().unwrap().len(), 2);
+}
+
+#[test]
+fn files_of_other_rows_are_other_tables_and_repeating_them_stores_nothing() {
+    let office = NodeFolder::start();
+    office.write("north-2026.csv", "Town,People\nAsh,1\n");
+    office.write("south.csv", "Town,People\nBay,2\n");
+    office.write("next.csv", "Town,People\nAsh,3\n");
+    let import = |file: &str| {
+        office.run(&format!(
+            "import {file} --subject t://{{Town}} --source Office"
+        ))
+    };
+    for file in ["north-2026.csv", "south.csv", "north-2026.csv", "south.csv"] {
+        import(file);
+    }
+    import("next.csv --edition-of north");
+    let client = stemedb_client::NodeClient::new(&office.node.url).unwrap();
+    let history = get(&client, "/v1/imports", "limit=10");
+    let shares = Vec::from_iter((0..4).map(|at| &history["imports"][at]["sources"][0]));
+    let tables = Vec::from_iter(shares.iter().map(|it| it["table"].as_str()));
+    assert_eq!(tables, [Some("north"), Some("south"), Some("north"), None]);
+    assert_eq!(shares[0]["follows"], shares[2]["edition"]);
 }
 
 /// A randomly changing table: values keyed by subject, predicate and year (0 for none).
