@@ -253,6 +253,7 @@ impl ImportCommand {
             corrections: Corrections::default(),
             add: self.add,
             format,
+            named: BTreeSet::new(),
             sources_met: BTreeMap::new(),
             source_counts: SourceCounts::default(),
             shared_questions: SharedQuestions::default(),

@@ -59,6 +59,8 @@ pub(super) struct LineSigner {
     pub(super) subjects: ImportedSubjects,
     /// Collects the file's claims, and holds back those of known sources.
     pub(super) edition: FileEdition,
+    /// The keys for which a source record with only their name was sent.
+    pub(super) named: BTreeSet<AgentId>,
     /// Cache of source record ids, keyed by agent, source title and tier.
     pub(super) sources_met: BTreeMap<(AgentId, String, SourceClass), Option<RecordId>>,
 }
@@ -137,10 +139,8 @@ impl LineSigner {
             .source_of(key, &title, class)
             .map_err(UnsentReason::Refused)?;
         let mut sources = Vec::from_iter(source);
-        // The database knows a source by the titles of its records, so an author needs one too.
-        if title != key.name && !sources.is_empty() {
-            let named = self.source_of(key, &key.name, class);
-            sources.extend(named.map_err(UnsentReason::Refused)?.1);
+        if self.shares.takes_editions && (title != key.name || rests_on.is_none()) {
+            sources.extend(self.name_of(key, class).map_err(UnsentReason::Refused)?);
         }
         assertion.source_hash = assertion.source_hash.or(rests_on);
         self.source_counts
@@ -219,6 +219,27 @@ impl LineSigner {
     fn as_it_stands(&mut self, envelope: Vec<u8>) -> Vec<SendPayload> {
         self.edition.cancel_prefetch();
         vec![SendPayload::Envelope(envelope)]
+    }
+
+    /// The database knows a source by the titles of its source records. If a key's claims cite none
+    /// with its name, this returns such a record, on first use.
+    fn name_of(
+        &mut self,
+        key: &NamedKey,
+        class: SourceClass,
+    ) -> Result<Option<SendPayload>, InputRefusal> {
+        if !self.named.insert(key.agent_id()) {
+            return Ok(None);
+        }
+        let dated = NamedKey {
+            source_since: key.source_since.or(Some(Timestamp::EPOCH)),
+            ..key.clone()
+        };
+        let source = dated.source(None, class);
+        let signed = source.map(|source| signed_line(source.into(), key));
+        Ok(signed
+            .transpose()?
+            .map(|(_, line)| SendPayload::Source(line)))
     }
 
     /// Returns the id of the source record for this key, title and tier. On first use, also returns

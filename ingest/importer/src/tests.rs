@@ -222,7 +222,7 @@ fn the_editions_of_an_author_share_a_key_and_have_their_own_titles_and_dates() {
         .collect();
     assert_eq!(
         Vec::from_iter(titles),
-        ["Atlas 1 at 1000", "Atlas 2 at 2000", "Atlas at 4000"]
+        ["Atlas 1 at 1000", "Atlas 2 at 2000"]
     );
 }
 
