@@ -90,9 +90,14 @@ impl ImportShares {
             true => next_import(&self.client, &self.stem, Some(source.identity))?,
             false => NextImport::default(),
         };
-        let after_latest = latest
-            .as_ref()
-            .map_or(0, |it| it.sequence.saturating_add(1));
+        // Undone imports do not count, so a stolen key cannot use the numbers up.
+        let standing = latest
+            .iter()
+            .filter(|it| !it.is_undone)
+            .map(|it| it.sequence);
+        let heads = tables.iter().filter_map(|it| EditionId::parse(&it.edition));
+        let last = standing.chain(heads.map(|it| it.sequence)).max();
+        let after_latest = last.map_or(0, |it| it.saturating_add(1));
         let mut share = SourceShare {
             key: Arc::clone(&source.key),
             has_past: source.has_past,
