@@ -133,9 +133,14 @@ impl TableEdition {
     }
 
     /// Whether the edition can change an answer in which none of its own claims takes part, or in
-    /// which claims without an edition do. The first edition of a new source cannot.
+    /// which claims without an edition do. The first edition of a simple table cannot.
     pub fn reaches_other_claims(&self) -> bool {
-        self.follows.is_some() || self.adopts_until.is_some() || self.pruning != PrunedCells::Listed
+        // A claim for a named period replaces one without, also in another table.
+        let has_periods = self.lists.periods.iter().any(|it| !it.is_empty());
+        self.follows.is_some()
+            || self.adopts_until.is_some()
+            || self.pruning != PrunedCells::Listed
+            || has_periods
     }
 
     /// Whether the edition's fields are within their limits.
