@@ -51,8 +51,8 @@ impl CuratedOutcomes {
         Self(IncrementalCache::with(outcomes_min, OUTCOMES_MAX))
     }
 
-    /// Returns an identity's trust at `as_of`, or `None` if no outcome has changed it. The inner error
-    /// is the position of a damaged outcome. If the agent's outcomes are cached, only new ones are
+    /// Returns an identity's trust at `as_of`, or `None` if no outcome has changed it. The inner
+    /// error is the position of a damaged outcome. If its outcomes are cached, only new ones are
     /// read.
     pub(crate) fn trust(
         &self,
