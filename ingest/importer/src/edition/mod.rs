@@ -13,7 +13,7 @@ mod early_pages;
 mod extent;
 mod held;
 
-pub(super) use changed::{ChangedCell, ChangedCells};
+pub(super) use changed::ChangedCell;
 pub(super) use closing::ClosingTerms;
 pub(super) use comparison::{ComparedFile, ListingEnd};
 pub(super) use dropped::DroppedSummary;

@@ -10,7 +10,7 @@ use model::{AgentId, RecordId, Timestamp};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder, File, OpenOptions};
-use std::io::{self, BufBufReader, Write as _};
+use std::io::{self, BufReader, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use terminal::failure::CommandFailure;
@@ -31,12 +31,12 @@ pub(crate) struct OwnRecord {
 
 impl OwnRecord {
     /// Encodes the record as bytes that sort by subject, then by agent.
-    pub(super) fn packed(&self) -> Vec<u8> {
+    pub(crate) fn packed(&self) -> Vec<u8> {
         let subject = self.subject.as_ref().map_or("", Subject::as_str);
         [subject.as_bytes(), &[0], &self.agent.0, &self.id.0].concat()
     }
 
-    pub(super) fn parse(packed: &[u8]) -> Option<Self> {
+    pub(crate) fn parse(packed: &[u8]) -> Option<Self> {
         let (rest, id) = packed.split_last_chunk()?;
         let (rest, agent) = rest.split_last_chunk()?;
         Some(Self {
