@@ -8,10 +8,12 @@
 //! | `ranges` | the part of the file that a request wants, by the rules of HTTP |
 //! | `delivery` | the response: from memory if it is short, and else streamed |
 //! | `readers` | precautions for DuckDB and polars |
+//! | `gzip` | CSV for polars, in a form that reveals a mix of two versions |
 //! | `budget` | the limits that all downloads share |
 
 mod budget;
 mod delivery;
+mod gzip;
 mod pass;
 mod ranges;
 mod readers;
@@ -31,8 +33,9 @@ use axum::http::Method;
 use axum::http::request::Parts;
 use axum::response::{AppendHeaders, IntoResponse as _, Response};
 use futures_util::stream;
+use gzip::gzipped;
 use pass::TableFile;
-use readers::{TableReader, gzipped};
+use readers::TableReader;
 use serde::Serialize;
 use std::convert::Infallible;
 use survey::TableSurvey;
