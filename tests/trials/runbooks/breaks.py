@@ -289,7 +289,7 @@ def restore_from_backup(trial):
     """A byte of a claim changes on every disk of three nodes that has it; then a node alone loses a
     segment of its log."""
     site = trial.found(more=encrypted_backups(trial, trial.name))
-    time.sleep(2 * BACKUP_EVERY_S)
+    trial.wait_for_backups()
     subject = json.loads(trial.envelopes[0])["subject"].encode()
     for node in range(3):
         damage(site.folder(node) / "data/wal", subject)
@@ -309,13 +309,13 @@ def restore_from_backup(trial):
     more |= {"STEMEDB_LOG_SEGMENT_BYTES_MAX": "1MiB"}
     site = trial.found(1, more, alone)
     trial.fill(MANY)
-    time.sleep(2 * BACKUP_EVERY_S)
+    trial.wait_for_backups()
     site.stop_unit(0)
     sorted((site.folder(0) / "data/wal").glob("*.log"))[1].unlink()
     site.start_unit(0, waits=False)
     port = site.ports[0]["BIND"]
     trial.wait("it listens", lambda: None if get(port, "/v1/health")[0] == 200 else "no")
-    time.sleep(2 * BACKUP_EVERY_S)  # its newest backup lacks the segment, too
+    trial.wait_for_backups()  # its newest backup lacks the segment, too
     trial.follow({"the node": 0}, alone_section)
     trial.follow({"each node": [0]}, "Proof")
     trial.settle()

@@ -197,6 +197,22 @@ class Trial:
             for said in metrics
         }
 
+    def wait_for_backups(self):
+        """Waits until each node has completed a backup that began after this call, and so has all
+        records that the node holds now."""
+        begun = time.monotonic()
+
+        def lack(node):
+            waited_s = time.monotonic() - begun
+            metrics = get(self.site.ports[node]["ADMIN"], "/metrics")[1].decode()
+            age = re.search(r"^stemedb_backup_age_seconds (.+)", metrics, re.MULTILINE)
+            if not age:
+                return "it has none"
+            return None if float(age[1]) < waited_s else f"its newest is {age[1]} s old"
+
+        for node in self.site.living():
+            self.wait(f"node {node + 1} has a new backup", lambda: lack(node))
+
     def wait(self, what, missing, patience_s=PATIENCE_S):
         begun = time.monotonic()
         while lack := missing():
