@@ -113,10 +113,16 @@ def erased():
     return envelope, name
 
 
+def is_unseen(case, status):
+    """Whether the case's operation has not answered with this status yet. A short run has too few
+    valid cases to leave the statuses that run.sh demands to chance."""
+    return not tally[case.operation.method.upper(), case.operation.path, status]
+
+
 def sign_body(case, kind):
     """Signs what was generated, or sends again what is there or was erased."""
     again = draws.random()
-    if again < 0.05 and kind == "assertion":
+    if kind == "assertion" and (again < 0.05 or is_unseen(case, 410)):
         case.body = erased()[0]
     elif again < 0.15 and stored:
         case.body = next(
@@ -154,6 +160,12 @@ def ask_what_is_there(case):
     case.query = query | {"subject": draws.choice(SUBJECTS), "predicate": draws.choice(PREDICATES)}
 
 
+def ask_for_record(case, record):
+    """Names a record that the node knows, given as its envelope and id."""
+    case.path_parameters = {"id": record[1]}
+    case.query = {}
+
+
 @schemathesis.hook
 def before_call(context, case, kwargs):
     if case.meta is None or case.meta.generation.mode != schemathesis.GenerationMode.POSITIVE:
@@ -167,9 +179,12 @@ def before_call(context, case, kwargs):
             sign_body(case, "alias")
         case "POST", "/v1/records" if draws.random() < 0.8:
             send_lines(case)
+        case "GET", "/v1/records/{id}" if is_unseen(case, 410):
+            ask_for_record(case, erased())
+        case "GET", "/v1/records/{id}" if is_unseen(case, 200):
+            ask_for_record(case, store("to be read"))
         case "GET", "/v1/records/{id}" if draws.random() < 0.6:
-            case.path_parameters = {"id": draws.choice([erased(), store("to be read")])[1]}
-            case.query = {}
+            ask_for_record(case, draws.choice([erased(), store("to be read")]))
         case "GET", "/v1/query" | "/v1/skeptic" | "/v1/layered" if draws.random() < 0.6:
             ask_what_is_there(case)
         case "POST", "/v1/admin/erase" if draws.random() < 0.6:
