@@ -103,16 +103,19 @@ def a_node_killed(world):
     start_again(world, leader)
 
 
+# Under writes, this node would also be 5 to 8 s behind each time, and StemeDBReplicationLag would
+# rightly fire. Flapping must not suppress that alert, because missed scrapes look like flapping.
 @fault(
     "StemeDBNodeFlapping",
-    "a node stands still for 4 s out of 8",
+    "a node stands still for 4 s out of 8, while nobody writes",
     "StemeDBErrors",
     "StemeDBFinding",
     "StemeDBFsyncSlow",
     "StemeDBQueriesSlow",
 )
 def a_node_that_comes_and_goes(world):
-    with stuttering(world.cluster.pid((world.cluster.leader() + 1) % NODES), stands_s=4, runs_s=4):
+    follower = world.cluster.pid((world.cluster.leader() + 1) % NODES)
+    with without_writes(world), stuttering(follower, stands_s=4, runs_s=4):
         yield
 
 
@@ -191,11 +194,8 @@ def a_node_cut_off_from_the_start(world):
     "StemeDBRepairStalled", "a node cut off while nobody writes", "StemeDBErrors", "StemeDBFinding"
 )
 def a_node_cut_off_at_rest(world):
-    world.has_writes = False
-    time.sleep(5)  # until every record has its copies
-    with cut_off(world, world.cluster.by_id()[-1]):
+    with without_writes(world), cut_off(world, world.cluster.by_id()[-1]):
         yield
-    world.has_writes = True
 
 
 # --- zones
@@ -422,6 +422,15 @@ def start_again(world, node):
     count them."""
     (world.cluster.folder(node) / "crashes").unlink(missing_ok=True)
     world.cluster.start(node)
+
+
+@contextlib.contextmanager
+def without_writes(world):
+    """Has the client only read."""
+    world.has_writes = False
+    time.sleep(5)  # until every record has its copies
+    yield
+    world.has_writes = True
 
 
 @contextlib.contextmanager
