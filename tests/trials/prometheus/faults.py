@@ -11,8 +11,9 @@ With --quiet nothing is broken and nothing shortened, and no alert may even be s
 
 Exits 1 if an alert did not fire or did not end, or if another one fired; 2 if nothing could be
 tried. All alerts take about half an hour. Wants root, since it mounts disks, cuts connections and
-slows system calls down, of its own nodes alone, and says how to get programs that are missing. A
-node that is built already can be named with STEMEDB.
+slows system calls down, of its own nodes alone, and says how to get programs that are missing.
+StemeDBCpuHigh needs a machine that is otherwise idle. A node that is built already can be named
+with STEMEDB.
 """
 
 import argparse
@@ -252,11 +253,18 @@ def a_busy_node(world):
     port = world.cluster.ports[1]["BIND"]
     sorts = itertools.repeat(("GET", "/v1/table?order=number&limit=1", None, b""))
     cores = [str(core) for core in os.sched_getaffinity(0)]
-    pin = ("taskset", "--all-tasks", "--cpu-list", "--pid")
-    run(*pin, cores[-1], world.cluster.pid(1))
+
+    def pin(node, allowed):
+        taskset = ("taskset", "--all-tasks", "--cpu-list", "--pid")
+        run(*taskset, ",".join(allowed), world.cluster.pid(node))
+
+    # The other nodes resolve their share of the rows, and must not take the busy node's core.
+    for node in range(NODES):
+        pin(node, cores[-1:] if node == 1 else cores[:-1] or cores)
     with Client(lambda: connect(port, FIRES_S_MAX), sorts, rate=10_000):
         yield
-    run(*pin, ",".join(cores), world.cluster.pid(1))
+    for node in range(NODES):
+        pin(node, cores)
 
 
 @fault("StemeDBMemoryHigh", "a node sees a machine with no more memory than the node uses")
