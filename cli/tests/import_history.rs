@@ -295,6 +295,14 @@ fn the_journals_of_a_release_move_into_their_database_and_are_undone_from_anywhe
 
     cat.run("identity add --name cat");
     cat.run("agent curator add cat");
+    // Editions of the source's other tables do not say which of these claims are needed.
+    ann.import(
+        "other.csv",
+        ["Eve", "Flo"],
+        "--subject u://{Town} --source Office",
+    );
+    fs::write(ann.path("areas.csv"), "Town,Area\nAsh,1\nBay,2\n").unwrap();
+    ann.run(&format!("import areas.csv {OFFICE}"));
     let refusal = cat.refusal("import --undo towns-1");
     assert!(
         refusal.contains("import the newest file again"),

@@ -8,11 +8,11 @@ use super::{OwnRecord, may_be_relied_on};
 use crate::known_claims::ask_each;
 use crate::undo::UndoTerms;
 use api_types::access::SubjectScope;
-use api_types::answer::{ImportShare, ListedImport};
+use api_types::answer::{ImportShare, ListedImport, TableHead};
 use api_types::json::parse_envelope;
 use host::stop::StopRequest;
-use model::record::{ImportedRecords, Subject};
-use model::{AgentId, RecordBody, RecordId};
+use model::record::{ImportedRecords, Subject, TableEdition};
+use model::{AgentId, Assertion, RecordBody, RecordId};
 use signing::key_folder::NamedKey;
 use std::sync::Arc;
 use stemedb_client::NodeClient;
@@ -50,18 +50,21 @@ impl MigratedUndo<'_> {
                     it.undone_by.is_none() && it.migrated.iter().any(|it| !it.has_editions)
                 })
         };
-        if share.undone_by.is_none()
-            && let Some(later) = self.imports_of(share)?.into_iter().find(relies)
-        {
-            let next = self
-                .client
-                .next_import("import", AgentId::from_hex(&share.agent))?;
-            if next.tables.is_empty() {
-                let way_on = "import the newest file again";
-                return Err(may_be_relied_on(&import.name, &later.name, way_on));
+        let others = share.undone_by.is_none().then(|| self.imports_of(share));
+        let Some(later) = others.transpose()?.into_iter().flatten().find(relies) else {
+            return self.records(own, |_| Ok(()));
+        };
+        // Only a table that has an edition says which of its claims it relies on.
+        let source = AgentId::from_hex(&share.agent);
+        let tables = self.client.next_import("import", source)?.tables;
+        self.records(own, |claim| {
+            if tables.iter().any(|table| is_in_table(claim, table)) {
+                return Ok(());
             }
-        }
-        self.records(own)
+            let (subject, predicate) = (&claim.subject, &claim.predicate);
+            let way_on = format!("import the newest file again that has {subject} {predicate},");
+            Err(may_be_relied_on(&import.name, &later.name, &way_on))
+        })
     }
 
     /// Retracts `records`, once the share is marked as undone. Returns how many of them stay,
@@ -89,7 +92,7 @@ impl MigratedUndo<'_> {
                     share,
                     ..undone
                 };
-                match self.records(own) {
+                match self.records(own, |_| Ok(())) {
                     Ok(records) => created += self.run(own, records)?.created,
                     Err(CommandFailure::Refused(why)) => warn(&format!(
                         "claims that were kept for this import may still count: {why}"
@@ -134,8 +137,13 @@ impl MigratedUndo<'_> {
         Ok(self.client.imports(&parameters)?)
     }
 
-    /// Fetches the listed records, for their subjects. Erased records are left out.
-    fn records(&self, own: OwnShare<'_>) -> Result<Vec<OwnRecord>, CommandFailure> {
+    /// Fetches the listed records, for their subjects. Erased records are left out. Fails if
+    /// `check` fails for a claim.
+    fn records(
+        &self,
+        own: OwnShare<'_>,
+        check: impl Fn(&Assertion) -> Result<(), CommandFailure> + Sync,
+    ) -> Result<Vec<OwnRecord>, CommandFailure> {
         let OwnShare { import, share, key } = own;
         let name = harmless(&import.name);
         let prefixes = share
@@ -160,6 +168,7 @@ impl MigratedUndo<'_> {
                      with a key of the source, which `stemedb identity link` can authorise"
                 )));
             }
+            body.assertion().map_or(Ok(()), &check)?;
             let [subject, _] = body.subjects().map(Option::<&Subject>::cloned);
             // Anybody can list any id, and a curator's retraction would count against it.
             let is_own = body.authors().as_slice() == [agent];
@@ -193,6 +202,16 @@ impl MigratedUndo<'_> {
             _ => Err(reply.refusal().into()),
         }
     }
+}
+
+/// Whether a claim lies within the prefixes and predicates of a table. A full list of predicates
+/// may have been cut, so it stands for all.
+fn is_in_table(claim: &Assertion, table: &TableHead) -> bool {
+    let covers = |prefix: &String| TableEdition::prefix_covers(prefix, claim.subject.as_str());
+    let predicates = &table.predicates;
+    (table.prefixes.is_empty() || table.prefixes.iter().any(covers))
+        && (predicates.len() >= TableHead::PREDICATES_MAX
+            || predicates.iter().any(|it| it == claim.predicate.as_str()))
 }
 
 fn lacks(id: &str) -> CommandFailure {

@@ -6,6 +6,7 @@
 use super::OwnRecord;
 use crate::BATCH_LINES_MAX;
 use crate::known_claims::{ask_each, confirmed_claims};
+use crate::temporary::no_temporary_file;
 use crate::undo::{UndoTerms, send_signed};
 use api_types::access::SubjectScope;
 use host::stop::StopRequest;
@@ -55,17 +56,17 @@ impl RecordRetractor<'_> {
         for record in records {
             let record = record?;
             match record.subject {
-                Some(_) => sorter.push(record.packed()).map_err(cannot_sort)?,
+                Some(_) => sorter.push(record.packed()).map_err(no_temporary_file)?,
                 None => tally.created += self.retract(&[record])?,
             }
         }
-        let mut sorted = sorter.sorted().map_err(cannot_sort)?;
+        let mut sorted = sorter.sorted().map_err(no_temporary_file)?;
         let mut confirmed = ConfirmedClaims::new();
         while sorted.peek().is_some() {
             let packed = std::iter::from_fn(|| sorted.pop().transpose()).take(BATCH_LINES_MAX);
             let batch =
                 packed.map(|it| OwnRecord::parse(&it?).ok_or(io::ErrorKind::InvalidData.into()));
-            let mut batch: Vec<_> = Result::from_iter(batch).map_err(cannot_sort)?;
+            let mut batch: Vec<_> = Result::from_iter(batch).map_err(no_temporary_file)?;
             let before = batch.len();
             self.spare_confirmed(&mut batch, &mut confirmed)?;
             tally.kept += (before - batch.len()) as u64;
@@ -107,13 +108,4 @@ impl RecordRetractor<'_> {
         });
         send_signed(self.client, self.stop, lines.collect::<Result<_, _>>()?)
     }
-}
-
-fn cannot_sort(error: io::Error) -> CommandFailure {
-    let folder = std::env::temp_dir();
-    let what = format!(
-        "cannot use a temporary file in {} (set TMPDIR to use another folder)",
-        folder.display()
-    );
-    CommandFailure::of(what, &error)
 }

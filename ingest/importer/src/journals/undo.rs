@@ -88,16 +88,11 @@ fn must_not_be_relied_on(
     }
     let all = PastImport::all(keys).map_err(|error| unreadable(&error))?;
     for later in all.iter().filter(|it| it.at > import.at && !it.is_undone) {
-        let silent = later.authors.difference(&later.edition_authors);
-        for source in silent.filter(|it| import.authors.contains(*it)) {
-            let has_edition = !client
-                .next_import("import", Some(*source))?
-                .tables
-                .is_empty();
-            if !has_edition && is_known(later, client)? {
-                let way_on = "import the newest file again once format version 4 is active,";
-                return Err(may_be_relied_on(&import.name, &later.name, way_on));
-            }
+        let mut silent = later.authors.difference(&later.edition_authors);
+        if silent.any(|it| import.authors.contains(it)) && is_known(later, client)? {
+            let way_on = "import the newest file again, with format version 4 active and an access \
+                          key that reads its subjects,";
+            return Err(may_be_relied_on(&import.name, &later.name, way_on));
         }
     }
     Ok(())
