@@ -165,7 +165,7 @@ impl MigratedUndo<'_> {
             if !is_source && matches!(body, RecordBody::Retraction(_)) {
                 return Err(CommandFailure::Refused(format!(
                     "{name} retracted claims, which only their source can bring back: undo it \
-                     with a key of the source, which `stemedb identity link` can authorise"
+                     with a key of the source, or get one with `stemedb identity join`"
                 )));
             }
             body.assertion().map_or(Ok(()), &check)?;
