@@ -5,7 +5,7 @@
 
 use super::lists::{ADDED_META_KEY, ANY_ORDER, ORDER_META_KEY, POSITION_META_KEY};
 use crate::comparison::{Quantity, UNIT_META_KEY};
-use crate::id::RecordId;
+use crate::id::{ArchivedAgentId, RecordId};
 use crate::record::{
     ArchivedObject, ArchivedStoredBody, Assertion, Confidence, FiniteNumber, Lifecycle, Object,
     SourceClass, Validity,
@@ -153,9 +153,9 @@ pub struct StoredClaim<'a> {
     /// When a node accepted the claim.
     pub received_at: Stamp,
     /// The identities of the claim's authors, in ascending order.
-    pub authors: &'a [rkyv::Archived<crate::id::AgentId>],
+    pub authors: &'a [ArchivedAgentId],
     /// The keys that signed the claim, if they differ from `authors` because they are linked.
-    pub linked_signers: Option<&'a [rkyv::Archived<crate::id::AgentId>]>,
+    pub linked_signers: Option<&'a [ArchivedAgentId]>,
     /// When the authors say they made the claim.
     pub timestamp: Timestamp,
     /// The claimed value.
@@ -251,12 +251,12 @@ impl<'a> StoredClaim<'a> {
     }
 
     /// The keys that signed the claim. Curator rights, blocks and admission depend on these.
-    pub fn signers(&self) -> &'a [rkyv::Archived<crate::id::AgentId>] {
+    pub fn signers(&self) -> &'a [ArchivedAgentId] {
         self.linked_signers.unwrap_or(self.authors)
     }
 
     /// Attributes the claim to `identities`, for which its signers speak.
-    pub fn attribute_to(&mut self, identities: &'a [rkyv::Archived<crate::id::AgentId>]) {
+    pub fn attribute_to(&mut self, identities: &'a [ArchivedAgentId]) {
         self.linked_signers = Some(self.signers());
         self.authors = identities;
     }
