@@ -134,7 +134,9 @@ impl FileEdition {
                     is_repeated: head.is_some_and(|it| extent.is_that_of(it)),
                 },
                 EditionDating::Dated(_) if !self.options.whole => Keeping::AtNewDate,
-                dating => Keeping::AsSigned(dating),
+                dating @ (EditionDating::Dated(_)
+                | EditionDating::Undated
+                | EditionDating::PerClaim) => Keeping::AsSigned(dating),
             };
             let follows = head.and_then(|it| EditionId::parse(&it.edition));
             (identity, ComparedSource::of(extent, keeping, follows))
