@@ -12,7 +12,7 @@ use crate::alias::store::{AliasKind, AliasWriter, KnownAlias, NamePair, NameRela
 use api_types::answer::{IdentityList, MergeState, MergedSource};
 use importer::bulk::send_all;
 use model::editions::ContentDigest;
-use model::record::{MERGES_SINCE, MergeAliases, MergeRun, OpaqueKind, Subject, merge_table};
+use model::record::{MergeAliases, MergeRun, OpaqueKind, Subject, merge_table};
 use model::{AgentId, RecordBody, RecordId, Timestamp};
 use signing::identities::how_to_get_a_key;
 use signing::key_folder::{KeyFolder, as_read};
@@ -68,7 +68,8 @@ impl<'a> MergeHistory<'a> {
         let prefix = inputs.plan.settings.prefix.as_str();
         let journal = MergeJournal::open(inputs.journal_folder, prefix)?;
         let prefix = Subject::new(prefix).map_err(|why| refused(&why))?;
-        let is_stored = writer.client.format_version()? >= MERGES_SINCE;
+        // The sources follow from their editions, so the journal serves until imports sign those.
+        let is_stored = writer.client.next_import("merge", None)?.takes_editions;
         let stored = is_stored.then(|| StoredHistory::read(writer.client, &prefix));
         let stored = stored.transpose()?;
         let mut earlier = journal.sources.clone();
