@@ -564,7 +564,13 @@ fn references_of(n: usize) -> Vec<RecordReference> {
             ]
         }
         RecordBody::Outcome(outcome) => vec![to((&outcome.agent).into(), ReferenceKind::Outcome)],
-        RecordBody::Assertion(_) | RecordBody::Source(_) | RecordBody::Opaque(_) => Vec::new(),
+        RecordBody::Source(source) => {
+            let title = ReferenceAnchor::title(source.title.as_str());
+            [title, ReferenceAnchor::TITLED_SOURCES]
+                .map(|anchor| to(anchor, ReferenceKind::Title))
+                .into()
+        }
+        RecordBody::Assertion(_) | RecordBody::Opaque(_) => Vec::new(),
     }
 }
 
