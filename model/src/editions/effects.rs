@@ -155,7 +155,7 @@ impl<'s> SourceEditions<'s> {
                     .fold(claim.clamped_timestamp(), Timestamp::max),
                 source: source.filter(|it| Some(*it) != claim.source),
             };
-            // A kept loose claim always shows its edition, so that undoing its own import spares it.
+            // A kept loose claim always shows its edition, so that undoing its import spares it.
             if confirmation.date != own.clamped()
                 || confirmation.source.is_some()
                 || !own.is_marked()

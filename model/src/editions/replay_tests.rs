@@ -247,7 +247,8 @@ fn replayed<'f>(files: impl Iterator<Item = &'f File>) -> Table {
 
 fn file() -> impl Strategy<Value = File> {
     let place = prop::sample::select(Vec::from_iter(places()));
-    let values = prop_oneof![4 => Just(BTreeSet::from([0])), 1 => prop::collection::btree_set(0..3_u8, 1..3)];
+    let list = prop::collection::btree_set(0..3_u8, 1..3);
+    let values = prop_oneof![4 => Just(BTreeSet::from([0])), 1 => list];
     let table = prop::sample::select(vec!["towns", "towns", "towns", "others"]);
     let keeping = prop::sample::select(vec![KeptCells::Scope, KeptCells::Scope, KeptCells::Listed]);
     let cells = prop::collection::btree_map(place, values, 1..6);
