@@ -4,7 +4,12 @@ use crate::aliased_reads::get;
 use crate::support::TestRng;
 use crate::support::cluster::ProcessCluster;
 use crate::support::folder::NodeFolder;
+use api_types::json::parse_body;
+use model::RecordId;
+use model::editions::EditionId;
 use serde_json::{Value, json};
+use signing::key_folder::KeyFolder;
+use signing::signed_line;
 use std::collections::BTreeMap;
 
 /// Imports `table`, and returns stdout and stderr even if the import fails.
@@ -370,6 +375,54 @@ fn the_records_of_editions_give_the_same_table_in_any_order() {
         elsewhere.run("import shuffled.ndjson");
         assert_eq!(elsewhere.prints("show table --csv --lens recency"), table);
     }
+}
+
+#[test]
+fn more_than_a_thousand_editions_of_one_table_leave_the_sources_other_table_alone() {
+    const HOURS: u64 = 1_200;
+    let node = NodeFolder::start();
+    for (prefix, source, month, price) in [
+        ("yearly", "Shop", 1, 10),
+        ("yearly", "Other", 2, 11),
+        ("yearly", "Shop", 3, 10),
+        ("hourly", "Shop", 4, 1),
+        ("hourly", "Shop", 5, 1),
+    ] {
+        node.write("p.csv", &format!("sku,price\na,{price}\nb,{price}\n"));
+        node.run(&format!(
+            "import p.csv --subject {prefix}://{{sku}} --source {source} --date 2025-0{month}-01"
+        ));
+    }
+    let first_day = day(&node, "hourly://a price");
+
+    // Further imports of the unchanged file would sign the last two records again, an hour later.
+    let exported = node.prints("record export --records-only");
+    let [mut import, mut edition] = ["import", "table_edition"].map(|kind| {
+        let records = exported.lines().map(|it| it.parse::<Value>().unwrap());
+        let records = records.filter(|it| it["kind"] == kind);
+        let mut last = records.max_by_key(|it| it["sequence"].as_u64()).unwrap();
+        last.as_object_mut().unwrap().remove("signatures");
+        last
+    });
+    let mut keys = KeyFolder::new(&node.folder.path().join("keys"), true);
+    let key = keys.existing("Shop").unwrap().unwrap();
+    let sign = |body: &Value| signed_line(parse_body(body.to_string().as_bytes()).unwrap(), &key);
+    let mut lines = Vec::new();
+    for _ in 0..HOURS {
+        let sequence = edition["sequence"].as_u64().unwrap();
+        let previous = RecordId::from_hex(edition["import"].as_str().unwrap()).unwrap();
+        import["sequence"] = json!(sequence + 1);
+        let (id, line) = sign(&import).unwrap();
+        edition["import"] = json!(id.to_string());
+        edition["sequence"] = json!(sequence + 1);
+        edition["follows"] = json!(EditionId::of(previous, sequence).to_string());
+        edition["date"] = json!(edition["date"].as_u64().unwrap() + DAY_MS / 24);
+        lines.extend([line, sign(&edition).unwrap().1].map(|it| String::from_utf8(it).unwrap()));
+    }
+    node.write("hours.ndjson", &lines.join("\n"));
+    node.run("import hours.ndjson");
+    assert_eq!(day(&node, "hourly://a price"), first_day + HOURS / 24);
+    assert_eq!(winner(&node, "yearly://a price"), 10);
 }
 
 #[test]
