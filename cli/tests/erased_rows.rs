@@ -57,6 +57,42 @@ fn erasing_one_subject_of_a_row_names_the_others_and_leaves_no_history() {
 }
 
 #[test]
+fn a_subject_that_left_the_row_is_named_with_commands_that_show_and_erase_it() {
+    let node = merged_people();
+    edit(&node, "web.csv", "Zebulon Quixwort,Riga,x5001\n", "");
+    node.run(&format!("{MERGE} --key cat"));
+    let former = "merged://web/Zebulon Quixwort";
+    // The retracted alias leads to the row's subject from crm, which only --joined adds.
+    let erase = "record|erase|--subject|merged://erp/Zebulon Quixwort|--joined";
+    assert_eq!(node.json(erase)["also_aliased"], json!([former]));
+    let preview = node.prints(erase);
+    assert!(preview.contains(&format!("\n  {former}\n")), "{preview}");
+
+    let said = node.prints(&format!("{erase}|--yes"));
+    assert!(said.contains("NOT erased: 1 subject that"), "{said}");
+    let run_printed = |label: &str| {
+        let line = said.lines().find_map(|it| it.trim().strip_prefix(label));
+        let line = line.unwrap().replace(' ', "|");
+        let quoted = format!("'{}'", former.replace(' ', "|"));
+        node.prints(&line.replace(&quoted, former))
+    };
+    assert!(run_printed("show:  stemedb ").contains("x5001"));
+    run_printed("erase: stemedb ");
+    assert!(!node.prints("record export").contains("Quixwort"));
+}
+
+#[test]
+fn the_subjects_that_a_withdrawn_curator_joined_are_named_and_not_erased() {
+    let node = merged_people();
+    node.run("agent curator remove cat --withdraw");
+    let [crm, erp, web] = ["crm", "erp", "web"].map(|it| format!("merged://{it}/Zebulon Quixwort"));
+    let report = node.json(&format!("record|erase|--subject|{crm}|--joined|--yes"));
+    assert_eq!(report["status"], "erased", "{report}");
+    assert_eq!(report["also_aliased"], json!([erp, web]));
+    assert_eq!(rows_with(&node, "Riga"), [erp, web]);
+}
+
+#[test]
 fn history_that_is_named_after_a_person_is_listed_and_keeps_pruning_other_rows() {
     let node = NodeFolder::start();
     let import = "import zebulon.csv --subject p://{id} --header 1 --source staff --prune";

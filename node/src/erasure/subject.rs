@@ -5,6 +5,7 @@
 //!
 //! Only the subjects that the request names are erased. An alias may be wrong, or newer than the
 //! operator's preview, so the subjects that aliases join to them are reported and left alone.
+//! So are the subjects of aliases that do not count, which may have shared the row earlier.
 
 use crate::erasure::Erasures;
 use crate::erasure::models::{ErasedClaims, ModelText, statement};
@@ -19,7 +20,7 @@ use model::record::Subject;
 use model::{Home, RecordBody, RecordId, RecordKind, Stamp};
 use std::collections::BTreeSet;
 
-/// Maximum number of records that one request handles, and of predicates that it reports.
+/// Maximum number of records that one request handles, and of names in a list it reports.
 const LISTED_MAX: usize = 1_000;
 /// Maximum number of pending erasure orders. They share control-plane space with access keys.
 const ORDERS_MAX: usize = 256;
@@ -34,6 +35,8 @@ struct SubjectListing {
     ids: Vec<RecordId>,
     /// The ids of the first `LISTED_MAX` aliases.
     aliases: Vec<RecordId>,
+    /// The subjects at both ends of all aliases, whether these count or not.
+    aliased: BTreeSet<Subject>,
     /// The texts from those records that learned models may hold.
     texts: BTreeSet<ModelText>,
     /// The ids seen so far, since an owner of an earlier release may send a record twice.
@@ -76,6 +79,7 @@ impl Erasures {
             Ok(joined) => listing.report.joined = joined,
             Err(error) => listing.report.joined_unknown = Some(error.to_string()),
         }
+        listing.report_also_aliased(&names);
         // Aliases go last, so that an interrupted erasure can still find the whole row.
         listing.ids.append(&mut listing.aliases);
         listing.ids.truncate(LISTED_MAX);
@@ -192,6 +196,18 @@ impl SubjectListing {
         Ok(())
     }
 
+    /// Reports the aliased subjects that are neither among `names` nor already reported as joined.
+    fn report_also_aliased(&mut self, names: &[Subject]) {
+        let joined = self.report.joined.iter().map(String::as_str);
+        let known = BTreeSet::from_iter(names.iter().map(Subject::as_str).chain(joined));
+        let aliased = self.aliased.iter().map(Subject::as_str);
+        let mut others = aliased.filter(|name| !known.contains(name));
+        let listed = Vec::from_iter(others.by_ref().take(LISTED_MAX).map(str::to_owned));
+        let unlisted = others.count() as u64;
+        self.report.also_aliased = listed;
+        self.report.also_aliased_unlisted = (unlisted > 0).then_some(unlisted);
+    }
+
     fn take(&mut self, record: &FeedRecord) {
         if !self.seen.insert(record.id) {
             return;
@@ -206,7 +222,12 @@ impl SubjectListing {
         {
             *report.predicates.entry(name.to_owned()).or_default() += 1;
         }
-        let ids = match matches!(body, RecordBody::Alias(_)) {
+        let is_alias = matches!(body, RecordBody::Alias(_));
+        if is_alias {
+            let ends = body.subjects().into_iter().flatten();
+            self.aliased.extend(ends.cloned());
+        }
+        let ids = match is_alias {
             true => &mut self.aliases,
             false => &mut self.ids,
         };

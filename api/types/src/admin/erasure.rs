@@ -103,6 +103,15 @@ pub struct SubjectErasure {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub joined_unknown: Option<String>,
+    /// Up to 1,000 other subjects that are not erased, and not in `joined`, although an alias ties
+    /// them to an erased one: it was retracted, its curator was withdrawn, or no curator signed it.
+    /// They may mean the same person. The aliases are erased, so later requests do not list them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub also_aliased: Vec<String>,
+    /// How many subjects `also_aliased` leaves out; absent if it is complete.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub also_aliased_unlisted: Option<u64>,
     /// The records of imports and merges whose file name, table name or prefix may name the
     /// subject. They are not erased, since they also concern other subjects: erase them by id.
     #[serde(default, skip_serializing_if = "HistoryMentions::is_empty")]

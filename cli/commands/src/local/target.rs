@@ -40,6 +40,11 @@ impl NodeTarget {
         }
     }
 
+    /// The value of `--url`, for commands that are printed.
+    pub(crate) fn url(&self) -> &str {
+        &self.at.url
+    }
+
     /// A client of the node's client listener, with the user's access key. Its reads are current
     /// or fail, so a command may write on the strength of them.
     pub(crate) fn client(&self) -> Result<NodeClient, CommandFailure> {

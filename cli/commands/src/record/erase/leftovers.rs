@@ -46,6 +46,41 @@ pub(super) fn joined_note(
     })
 }
 
+/// Names the subjects that aliases without force tie to the erased ones, with the commands that
+/// show and erase each. All are printed, since nobody can ask again once the aliases are erased.
+pub(super) fn aliased_note(
+    report: &SubjectErasure,
+    is_preview: bool,
+    url: &str,
+    more_flags: &str,
+) -> Option<String> {
+    let url = harmless(&shell_word(url));
+    let entries = report.also_aliased.iter().map(|subject| {
+        let word = harmless(&shell_word(subject));
+        format!(
+            "\n  {}\n    show:  stemedb query {word} --no-aliases --valid-at any --url {url}\
+             \n    erase: stemedb record erase --subject {word} --yes{more_flags}",
+            harmless(subject)
+        )
+    });
+    let mut list = String::from_iter(entries);
+    let unlisted = report.also_aliased_unlisted.unwrap_or(0);
+    list.extend((unlisted > 0).then(|| format!("\n  and {} more", grouped(unlisted))));
+    let count = report.also_aliased.len() as u64 + unlisted;
+    let fate = match is_preview {
+        true => "Would NOT be erased, even with --joined",
+        false => "NOT erased",
+    };
+    (count > 0).then(|| {
+        format!(
+            "{fate}: {} that may have shared the row. The alias to each was retracted, or does not \
+             count, so check that each means the same person or thing:{list}\nKeep this list: \
+             the erasure removes those aliases, so no later command can repeat it.",
+            counted(count, "subject")
+        )
+    })
+}
+
 /// Lists the records of imports and merges that may name the subjects, and says how to erase them.
 pub(super) fn history_note(mentions: &HistoryMentions, more_flags: &str) -> Option<String> {
     let shown = mentions.records.iter().take(MENTIONS_SHOWN_MAX);

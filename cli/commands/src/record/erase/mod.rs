@@ -25,7 +25,7 @@ const PAUSE_MIN: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// JSON fields that describe the erased records. They are kept from the first erasure response,
 /// because later polls no longer find those records.
-const FOUND: [&str; 7] = [
+const FOUND: [&str; 9] = [
     "records",
     "kinds",
     "predicates",
@@ -33,6 +33,8 @@ const FOUND: [&str; 7] = [
     "learned_records",
     "joined",
     "joined_unknown",
+    "also_aliased",
+    "also_aliased_unlisted",
 ];
 /// The notice on backups that `--backups` cannot rewrite.
 const NOT_REWRITTEN: &str = "not rewritten: backups of a cluster that this one was restored from, \
@@ -129,8 +131,9 @@ impl EraseCommand {
         if is_subject {
             let flags = self.more_flags(client);
             let joined = leftovers::joined_note(&answer.report, is_preview, &flags);
+            let aliased = leftovers::aliased_note(&answer.report, is_preview, target.url(), &flags);
             let named = leftovers::history_note(&answer.report.named_in_history, &flags);
-            let notes = joined.into_iter().chain(named);
+            let notes = joined.into_iter().chain(aliased).chain(named);
             for line in notes.chain(leftovers::notes(&history)) {
                 console.line(line)?;
             }
