@@ -2,6 +2,7 @@
 
 use crate::access::{NODES, make_key, operator};
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
+use crate::support::folder::NodeFolder;
 use crate::support::{NodeServer, TestRng, client, get, key, post, program, without_load_notices};
 use api_types::json::{envelope_json, parse_envelope};
 use model::record::{
@@ -481,4 +482,33 @@ fn a_run_needs_a_key_but_not_all_nodes_and_changes_no_stable_answer_at_any_node(
     until("the node is back", || cluster.nodes.whole());
     assert_eq!(cluster.learn(0, &[])["status"], "unchanged");
     cluster.nodes.stop();
+}
+
+#[test]
+fn the_report_and_a_citation_tell_namesakes_apart() {
+    let node = NodeFolder::start();
+    for (name, price) in [("ann", 2), ("eve", 3)] {
+        node.write("shop.csv", &format!("sku,price\na,1\nb,{price}\n"));
+        let import = "import shop.csv --subject p://{sku} --source Shop --namesake";
+        node.run(&format!("{import} --key-dir {name}"));
+    }
+    let said = node.prints("learn --dry-run");
+    let report = node.json("learn --dry-run");
+    let authors = report["authors"].as_array().unwrap();
+    assert_eq!(authors.len(), 2, "{report}");
+    for author in authors {
+        let id = author["agent_id"].as_str().unwrap();
+        assert!(said.contains(&format!("Shop ({id:.8}…)")), "{said}");
+    }
+
+    let sources = node.json("show names sources");
+    let source = sources["terms"][0]["name"].as_str().unwrap();
+    node.run("identity add --name bob");
+    node.run(&format!("assert p://c price 4 --source {source}"));
+    let citation = format!("bob, citing Shop ({source:.8}…)");
+    // The node caches for a few seconds whether a source has namesakes.
+    until("the citation has the source's id", || {
+        let said = node.prints("query p://c price");
+        said.contains(&citation).then_some(()).ok_or(said)
+    });
 }

@@ -152,7 +152,7 @@ export function who({ authors: [author], source_hash = "", cites }, meta) {
   const source = meta.sources?.[source_hash];
   const name = agentName(author, meta.agents?.[author]);
   if (!source?.title) return name;
-  return cites ? `${name}, citing ${source.title}` : sourceName(author, source);
+  return cites ? `${name}, citing ${sourceName(source_hash, source)}` : sourceName(author, source);
 }
 
 /** @param {Author} author */

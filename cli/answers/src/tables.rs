@@ -480,9 +480,14 @@ impl ShowOptions<'_, '_> {
             }
         }
         let names: Vec<_> = claim.authors.iter().map(|id| self.agent(id)).collect();
-        match source.filter(|_| claim.cites) {
-            Some(source) => format!("{}, citing {}", names.join(", "), harmless(&source.title)),
-            None => names.join(", "),
+        let names = names.join(", ");
+        let Some(source) = source.filter(|_| claim.cites) else {
+            return names;
+        };
+        let title = harmless(&source.title);
+        match claim.source_hash.as_ref().filter(|_| source.has_namesakes) {
+            Some(id) => format!("{names}, citing {title} ({})", short(id)),
+            None => format!("{names}, citing {title}"),
         }
     }
 

@@ -163,10 +163,15 @@ fn table(report: &LearningReport, console: &CommandConsole<'_>) -> String {
 
 fn row(author: &ReportedAuthor) -> [String; 4] {
     let name = author.name.as_deref().filter(|name| !name.is_empty());
+    // Anyone can choose any name, so the name never stands without the key.
+    let key = short(&author.agent_id);
     let agreement = agreement(author.right, author.of);
     let before = author.weight_before;
     [
-        name.map_or_else(|| short(&author.agent_id), harmless),
+        match name {
+            Some(name) => format!("{} ({key})", harmless(name)),
+            None => key,
+        },
         match author.checked {
             Some(checked) => format!("{}; {agreement}", correctness(checked)),
             None => agreement,

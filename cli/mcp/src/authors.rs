@@ -40,11 +40,14 @@ impl AuthorNames<'_> {
                 &it.title
             }
         });
+        let has_namesakes = source.is_some_and(|it| it.has_namesakes);
+        let id = claim.source_hash.as_ref().filter(|_| has_namesakes);
+        let id = id.map(|id| format!(" ({id:.8})")).unwrap_or_default();
         let who = match title.filter(|title| !title.is_empty() && **title != authors) {
-            Some(title) if is_named || claim.cites => format!("{authors} citing {}", quoted(title)),
-            Some(title) if source.is_some_and(|it| it.has_namesakes) => {
-                format!("source {} of {authors}", quoted(title))
+            Some(title) if is_named || claim.cites => {
+                format!("{authors} citing {}{id}", quoted(title))
             }
+            Some(title) if has_namesakes => format!("source {} of {authors}", quoted(title)),
             Some(title) => format!("source {}", quoted(title)),
             None => authors,
         };
