@@ -42,8 +42,7 @@ pub fn without_words(request: &str) -> Cow<'_, str> {
 fn is_kept(path: &str, name: &str, value: &str) -> bool {
     match name {
         // Subjects, which an erasure finds and removes, and predicates.
-        "subject" | "prefix" | "context" | "predicate" | "columns" | "group" | "order"
-        | "table" => true,
+        "subject" | "prefix" | "context" | "predicate" | "columns" | "group" | "order" => true,
         // The ids of agents and records, and the names of keys.
         "agent" | "author" | "curator" | "epoch" | "id" | "key" | "source" => true,
         // Times and durations.
