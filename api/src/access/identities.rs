@@ -24,7 +24,10 @@ impl GuardedDatabase<'_> {
         let mut page = self.database.identities(plan).await?;
         for identity in &mut page.identities {
             for source in std::mem::take(&mut identity.sources) {
-                let is_known = identity.sources.iter().any(|it| it.title == source.title);
+                let is_known = identity.sources.iter().any(|it| {
+                    (&it.title, &it.url, it.source_class)
+                        == (&source.title, &source.url, source.source_class)
+                });
                 let about = (source.id, source.signers.as_slice());
                 if !is_known && Box::pin(self.may_read_source(about, &[])).await? {
                     identity.sources.push(source);

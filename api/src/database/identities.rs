@@ -1,7 +1,8 @@
 //! Look-ups of identities by name or by key.
 
 use model::identities::{KeyState, KnownLink};
-use model::{AgentId, RecordId};
+use model::record::SourceClass;
+use model::{AgentId, RecordId, Timestamp};
 
 /// The identities to list: those with `name`, and that of `key`. With neither, all that have a
 /// source or a link.
@@ -43,7 +44,8 @@ pub struct ListedIdentity {
     pub id: AgentId,
     /// All keys of the identity, the first key first.
     pub keys: Vec<(AgentId, KeyState)>,
-    /// Sources in force that its keys signed. If the plan has a name, only those of that title.
+    /// Sources in force that its keys signed, sorted by timestamp and id. If the plan has a name,
+    /// only those of that title.
     pub sources: Vec<TitledSource>,
 }
 
@@ -54,6 +56,12 @@ pub struct TitledSource {
     pub id: RecordId,
     /// The source's title.
     pub title: String,
+    /// The source's address; empty if it has none.
+    pub url: String,
+    /// The source's tier.
+    pub source_class: SourceClass,
+    /// The signed timestamp of the record.
+    pub timestamp: Timestamp,
     /// The keys that signed the record.
     pub signers: Vec<AgentId>,
 }

@@ -5,7 +5,7 @@ use super::describe::QueryProblems;
 use crate::database::ListedIdentity;
 use crate::problem::RequestFault;
 use crate::query::{self, IdentitiesQuery};
-use api_types::answer::{IdentityKey, IdentityList, ShownIdentity, ShownKeyLink};
+use api_types::answer::{IdentityKey, IdentityList, IdentitySource, ShownIdentity, ShownKeyLink};
 use axum::Json;
 use axum::extract::RawQuery;
 use model::identities::KnownLink;
@@ -27,9 +27,11 @@ pub(crate) async fn identities(
 ) -> Result<Json<IdentityList>, RequestFault> {
     let plan = query::identities(query.as_deref())?;
     let database = app.database()?;
+    let shows_sources = plan.name.is_some();
     let page = database.identities(plan).await?;
+    let identities = page.identities.into_iter();
     Ok(Json(IdentityList {
-        identities: page.identities.into_iter().map(shown).collect(),
+        identities: identities.map(|it| shown(it, shows_sources)).collect(),
         complete: !page.is_cut,
         names_hidden: database.confined_key().is_some(),
         requests: page.requests.iter().map(ToString::to_string).collect(),
@@ -37,7 +39,14 @@ pub(crate) async fn identities(
     }))
 }
 
-fn shown(identity: ListedIdentity) -> ShownIdentity {
+fn shown(identity: ListedIdentity, shows_sources: bool) -> ShownIdentity {
+    let sources = identity.sources.iter().filter(|_| shows_sources);
+    let sources = Vec::from_iter(sources.map(|source| IdentitySource {
+        id: source.id.to_string(),
+        url: source.url.clone(),
+        source_class: source.source_class.as_str().into(),
+        timestamp: source.timestamp.ms(),
+    }));
     let names = BTreeSet::from_iter(identity.sources.into_iter().map(|source| source.title));
     let keys = identity.keys.iter().map(|(key, state)| IdentityKey {
         key: key.to_string(),
@@ -47,6 +56,7 @@ fn shown(identity: ListedIdentity) -> ShownIdentity {
         id: identity.id.to_string(),
         names: names.into_iter().collect(),
         keys: keys.collect(),
+        sources,
     }
 }
 

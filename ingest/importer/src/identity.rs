@@ -37,6 +37,8 @@ pub(crate) struct SourceKey {
     pub(crate) key: Arc<NamedKey>,
     /// The identity for which the key signs.
     pub(crate) identity: AgentId,
+    /// Whether the identity has further keys.
+    pub(crate) has_other_keys: bool,
     /// False only if the identity certainly has no stored claims.
     pub(crate) has_past: bool,
 }
@@ -53,10 +55,12 @@ pub(crate) fn source_key(
     name: &str,
     choice: &IdentityChoice,
 ) -> Result<SourceKey, CommandFailure> {
-    let identity = choice.check(client, keys, name)?;
+    let own = choice.check(client, keys, name)?;
+    let identity = own.as_ref().and_then(|own| AgentId::from_hex(&own.id));
     let key = keys.key_of(name)?;
     Ok(SourceKey {
         identity: identity.unwrap_or_else(|| key.agent_id()),
+        has_other_keys: own.is_some_and(|own| own.keys.len() > 1),
         has_past: !keys.is_new(key.agent_id()),
         key,
     })
@@ -85,7 +89,7 @@ impl IdentityChoice {
         client: &NodeClient,
         keys: &mut KeyFolder,
         name: &str,
-    ) -> Result<Option<AgentId>, CommandFailure> {
+    ) -> Result<Option<ShownIdentity>, CommandFailure> {
         let key = keys.existing(name)?.map(|key| key.agent_id());
         let found = lock(&self.known).about(client, name, key)?;
         let own = key.and_then(|key| with_key(&found.identities, key));
@@ -105,7 +109,7 @@ impl IdentityChoice {
         if !has_name && !self.namesake && refusal.holders().next().is_some() {
             return Err(refusal.of_unknown_key(key));
         }
-        Ok(own.and_then(|own| AgentId::from_hex(&own.id)))
+        Ok(own.cloned())
     }
 }
 

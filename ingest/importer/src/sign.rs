@@ -11,9 +11,11 @@ use super::send::{ImportedClaim, SendPayload};
 use super::shares::ImportShares;
 use super::sources::KnownSources;
 use super::units::UnitConverter;
+use api_types::answer::IdentitySource;
 use model::editions::{ClaimRole, EditionMark};
 use model::record::SourceClass;
 use model::{AgentId, Assertion, InputRefusal, RecordId, Timestamp};
+use signing::identities::{IdentityLookup, look_up, with_key};
 use signing::key_folder::{KeyFolder, NamedKey};
 use signing::schemes::SchemeChoice;
 use signing::{not_ahead, signed_line};
@@ -135,9 +137,7 @@ impl LineSigner {
         // the sources table must not override a line.
         let class = assertion.source_class;
         let class = listed_class.map_or(class, |listed| listed.min(class));
-        let (rests_on, source) = self
-            .source_of(key, &title, class)
-            .map_err(UnsentReason::Refused)?;
+        let (rests_on, source) = self.source_of(&author, &title, class)?;
         let mut sources = Vec::from_iter(source);
         if self.shares.takes_editions && (title != key.name || rests_on.is_none()) {
             sources.extend(self.name_of(key, class).map_err(UnsentReason::Refused)?);
@@ -246,10 +246,11 @@ impl LineSigner {
     /// the record to send.
     fn source_of(
         &mut self,
-        key: &NamedKey,
+        author: &SourceKey,
         title: &str,
         class: SourceClass,
-    ) -> Result<(Option<RecordId>, Option<SendPayload>), InputRefusal> {
+    ) -> Result<(Option<RecordId>, Option<SendPayload>), UnsentReason> {
+        let key = &author.key;
         let met = (key.agent_id(), title.to_owned(), class);
         if let Some(known) = self.sources_met.get(&met) {
             return Ok((*known, None));
@@ -257,15 +258,50 @@ impl LineSigner {
         // An edition has its own date, independent of when its author's key was created.
         let is_edition = self.sources.edition(title).is_some();
         let date = self.sources.defaults(title).timestamp;
+        let date = date.filter(|_| is_edition);
+        let url = self.sources.url(title);
+        let shared = self.shared_sources(author, title);
+        let shared = shared
+            .map_err(UnsentReason::Failed)?
+            .into_iter()
+            .find(|it| {
+                it.url == url.map_or("", |url| url.as_str())
+                    && *it.source_class == *class.as_str()
+                    && date.is_none_or(|date| date.ms() == it.timestamp)
+            });
+        if let Some(shared) = shared {
+            // Such a record only names an older key, whose claims cite no source.
+            let is_only_a_name = shared.timestamp == 0 && shared.url.is_empty();
+            let id = RecordId::from_hex(&shared.id).filter(|_| !is_only_a_name);
+            self.sources_met.insert(met, id);
+            return Ok((id, None));
+        }
         let titled = NamedKey {
             name: title.to_owned(),
-            source_since: date.filter(|_| is_edition).or(key.source_since),
-            ..key.clone()
+            source_since: date.or(key.source_since),
+            ..NamedKey::clone(key)
         };
-        let source = titled.source(self.sources.url(title), class);
+        let source = titled.source(url, class);
         let signed = source.map(|source| signed_line(source.into(), key));
-        let (id, line) = signed.transpose()?.unzip();
+        let (id, line) = signed.transpose().map_err(UnsentReason::Refused)?.unzip();
         self.sources_met.insert(met, id);
         Ok((id, line.map(SendPayload::Source)))
+    }
+
+    /// The source records of this title that an identity with several keys has, the oldest first.
+    /// Its keys cite the same record, so that a file is unchanged whichever of them imports it.
+    fn shared_sources(
+        &self,
+        author: &SourceKey,
+        title: &str,
+    ) -> Result<Vec<IdentitySource>, CommandFailure> {
+        let key = author.key.agent_id();
+        if author.has_other_keys
+            && let IdentityLookup::Found(found) = look_up(&self.client, Some(title), Some(key))?
+            && let Some(own) = with_key(&found.identities, key)
+        {
+            return Ok(own.sources.clone());
+        }
+        Ok(Vec::new())
     }
 }

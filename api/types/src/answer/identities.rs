@@ -31,6 +31,23 @@ pub struct ShownIdentity {
     pub names: Vec<String>,
     /// The identity's keys, the first key first.
     pub keys: Vec<IdentityKey>,
+    /// With `name`: the identity's source records of that title, the oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sources: Vec<IdentitySource>,
+}
+
+/// A source record that a key of an identity has signed. All its keys can cite it.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct IdentitySource {
+    /// The id of the record.
+    pub id: String,
+    /// The source's address; empty if it has none.
+    pub url: String,
+    /// The source's tier.
+    #[schema(value_type = String, examples("expert"))]
+    pub source_class: Word,
+    /// The signed timestamp of the record, in milliseconds since the Unix epoch.
+    pub timestamp: u64,
 }
 
 /// One key of an identity.

@@ -5,7 +5,8 @@ use crate::read::error::to_client_error;
 use crate::read::gather::ClaimGatherer;
 use api::database::{IdentityPage, IdentityPlan, ListedIdentity, ReadError, TitledSource};
 use model::identities::KnownLink;
-use model::{AgentId, Stamp};
+use model::record::SourceClass;
+use model::{AgentId, Stamp, Timestamp};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use storage::reference::ReferenceAnchor;
@@ -84,10 +85,16 @@ fn page(
                 own.push(TitledSource {
                     id: record.id(),
                     title: source.body.title.as_str().to_owned(),
+                    url: source.body.url.as_str().to_owned(),
+                    source_class: SourceClass::from(&source.body.source_class),
+                    timestamp: Timestamp::from(&source.body.timestamp),
                     signers: record.agents(),
                 });
             }
         }
+    }
+    for sources in found.values_mut() {
+        sources.sort_unstable_by_key(|source| (source.timestamp, source.id));
     }
     let with_state = |key| (key, identities.state(key));
     let listed = found.into_iter().map(|(id, sources)| ListedIdentity {
