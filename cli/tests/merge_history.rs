@@ -189,6 +189,23 @@ fn a_merge_without_the_key_of_one_of_its_sources_stores_nothing() {
 }
 
 #[test]
+fn a_merge_fails_and_says_what_it_stored_if_its_key_cannot_end_a_join() {
+    let data = tempfile::tempdir().unwrap();
+    let node = NodeServer::start(data.path(), &[]);
+    let ann = Workplace::of(&node);
+    ann.merge_first_edition();
+    ann.run("identity add --name job");
+    ann.write_files(&[0, 1, 2]);
+    let output = ann.output(&program(), "merge merged.toml --key job");
+    let said = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(3), "{said}");
+    assert!(said.contains("the files are imported"), "{said}");
+    assert!(said.contains("no alias is retracted"), "{said}");
+    ann.run(AGAIN);
+    assert_eq!(ann.staff(), expected(&[0, 1, 2], 6));
+}
+
+#[test]
 fn a_merge_is_right_after_a_restore_and_in_a_cluster_made_from_an_export() {
     let [data, backup, new] = [(); 3].map(|()| tempfile::tempdir().unwrap());
     let node = NodeServer::start(data.path(), &[]);

@@ -31,7 +31,7 @@ use signing::options::SigningOptions;
 use std::path::{Path, PathBuf};
 use stemedb_client::NodeClient;
 use summary::{MergeSummary, print_guesses};
-use terminal::console::CommandConsole;
+use terminal::console::{CommandConsole, warn};
 use terminal::failure::CommandFailure;
 use terminal::row_writer::RowFormat;
 use terminal::text::counted;
@@ -107,7 +107,13 @@ impl MergeCommand {
         };
         let mut history = MergeHistory::begin(&inputs, &writer)?;
         let imports = import_all(self, file, &mut history, client, keys, console)?;
-        let matched = rows::join_rows(&file.plan, &mut history, &writer, console)?;
+        let matched = rows::join_rows(&file.plan, &mut history, &writer, console);
+        let matched = matched.inspect_err(|_| {
+            warn(
+                "the files are imported, but their rows are not matched again: the table in the \
+                 database may be wrong until the merge is repeated",
+            );
+        })?;
         let refused = imports.iter().map(|it| it.refused).sum();
         history.finish(&matched, refused == 0)?;
         let table = output::write_table(client, settings, &file.out(self), console)?;

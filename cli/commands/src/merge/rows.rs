@@ -5,8 +5,9 @@
 
 use super::history::MergeHistory;
 use super::plan::{MergePlan, short_digest};
+use crate::acts::decide::no_curator;
 use crate::alias::propose::{SCORE_DOUBTFUL, SCORE_SURE, warn_of_suspects};
-use crate::alias::store::{AliasKind, AliasWriter, NamePair, NameRelation, must_fit};
+use crate::alias::store::{AliasKind, AliasWriter, NamePair, NameRelation, known, must_fit};
 use crate::alias::twins::{NameVerdicts, TwinSearch, names};
 use matching::{JoinedNames, ProposedAlias};
 use model::RecordId;
@@ -67,9 +68,7 @@ pub(super) fn join_rows(
     let kept = BTreeSet::from_iter(kept.iter().map(|it| &it.pair));
     let new = Vec::from_iter(wanted.iter().filter(|it| !kept.contains(it)));
     history.note_aliases(&new)?;
-    writer.retract(&Vec::from_iter(
-        ended.iter().filter_map(|it| RecordId::from_hex(&it.id)),
-    ))?;
+    end_aliases(writer, &ended.iter().map(|it| it.id.as_str()).collect())?;
     writer.state(NameRelation::Same, &new)?;
     let by_people = names(&verdicts.aliases, AliasKind::Subject);
     let by_merge = wanted.iter().map(|it| [&*it.from, &*it.to]);
@@ -88,6 +87,20 @@ pub(super) fn join_rows(
     };
     history.note_all_aliases(wanted);
     Ok(outcome)
+}
+
+/// Retracts aliases, and fails if that had no effect, since their rows would stay joined.
+fn end_aliases(writer: &AliasWriter<'_>, ids: &BTreeSet<&str>) -> Result<(), CommandFailure> {
+    if ids.is_empty() {
+        return Ok(());
+    }
+    let targets = ids.iter().filter_map(|id| RecordId::from_hex(id));
+    writer.retract(&Vec::from_iter(targets))?;
+    let left = known(writer.client, NameRelation::Same)?;
+    match left.iter().any(|it| ids.contains(it.id.as_str())) {
+        true => Err(no_curator("no alias is retracted", &writer.key)),
+        false => Ok(()),
+    }
 }
 
 /// Builds aliases from each row of a group to the row from the earliest file. The same groups thus
