@@ -426,6 +426,81 @@ fn more_than_a_thousand_editions_of_one_table_leave_the_sources_other_table_alon
 }
 
 #[test]
+fn an_undated_file_is_unchanged_whichever_key_of_its_source_imports_it() {
+    for has_older_key in [false, true] {
+        let node = NodeFolder::start();
+        if has_older_key {
+            node.run("identity add --name Office --key-dir one");
+        }
+        import(&node, FIRST, "--key-dir one");
+        node.run("identity join Office --key-dir two");
+        let second = node.json("identity show Office --key-dir two")["agent_id"].clone();
+        let second = second.as_str().unwrap();
+        node.run(&format!("identity link {second} --key-dir one"));
+        let changed = FIRST.replace("Ash,1,", "Ash,9,");
+        for (table, machine, created) in [
+            (FIRST, "two", 0),
+            (&changed, "two", 1),
+            (&changed, "one", 0),
+        ] {
+            let told = import(&node, table, &format!("--key-dir {machine} --json"));
+            assert_eq!(summary(&told)["created"], created, "{machine}: {told}");
+        }
+    }
+}
+
+#[test]
+fn a_file_under_a_narrower_prefix_prunes_the_rest_of_its_table_only_if_that_is_named() {
+    let node = NodeFolder::start();
+    let french = &["fr/Ash", "fr/Bay"];
+    let publish = |towns: &[&str], flags: &str| {
+        let lines = towns.iter().map(|town| {
+            let object = json!({"type": "Number", "value": 3});
+            let subject = format!("t://{town}");
+            json!({"subject": subject, "predicate": "people", "object": object, "source": "Office"})
+        });
+        let lines = Vec::from_iter(lines.map(|it| it.to_string()));
+        node.write("towns.ndjson", &lines.join("\n"));
+        node.run(&format!("import towns.ndjson {flags}"))
+    };
+    publish(&["fr/Ash", "fr/Bay", "de/Cove"], "");
+    let told = publish(french, "--prune");
+    assert!(told.contains("add --edition-of towns"), "{told}");
+    assert_eq!(winner(&node, "t://de/Cove people"), 3);
+    let told = publish(french, "--prune --edition-of towns");
+    assert!(told.contains("1 gone"), "{told}");
+    assert_eq!(winner(&node, "t://de/Cove people"), Value::Null);
+}
+
+#[test]
+fn an_equal_file_of_another_name_outlasts_the_undo_of_the_first() {
+    let node = NodeFolder::start();
+    for name in ["y2025", "y2026", "y2026"] {
+        node.write(&format!("{name}.csv"), FIRST);
+        node.run(&format!(
+            "import {name}.csv --subject t://{{Town}} --source Office"
+        ));
+    }
+    let history = node.json("import --history");
+    assert_eq!(history["imports"].as_array().unwrap().len(), 2, "{history}");
+    node.run("import --undo y2025-1");
+    assert_eq!(winner(&node, "t://Ash people"), 1);
+}
+
+#[test]
+fn an_import_reports_the_answers_that_its_kept_periods_win_back() {
+    let node = NodeFolder::start();
+    import(&node, "Town,Mayor\nAsh,Pat\n", "--period 2019");
+    import(&node, "Town,Mayor\nAsh,Abe\n", "");
+    let told = import(&node, "Town,Mayor\nAsh,Pat\n", "--period 2019");
+    assert_eq!(winner(&node, "t://Ash mayor --valid-at 2019-06-01"), "Pat");
+    assert!(
+        told.contains("answer") && !told.contains("no answer changed"),
+        "{told}"
+    );
+}
+
+#[test]
 fn joined_rows_of_one_edition_tie_as_they_do_in_a_whole_file() {
     let cells = ["", "--whole"].map(|flag| {
         let office = NodeFolder::start();

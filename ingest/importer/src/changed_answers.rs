@@ -49,6 +49,13 @@ impl ImportedSubjects {
         }
     }
 
+    /// Extends the common prefix to one under which the import has compared its claims.
+    pub(super) fn cover(&mut self, prefix: &str) {
+        if self.prefix.is_some() {
+            narrow_prefix(&mut self.prefix, prefix);
+        }
+    }
+
     /// Counts the answers that changed after `since`; `None` if there are no subjects or the node
     /// returns no count. `elapsed` returns how long the import has run.
     pub(super) fn count_changes(

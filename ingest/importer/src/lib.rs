@@ -237,6 +237,7 @@ impl ImportCommand {
             .transpose()?;
         let options = EditionOptions {
             table: self.table_name.clone(),
+            is_merged: self.merge.is_some(),
             prune: self.prune,
             add: self.add,
             whole: self.whole,

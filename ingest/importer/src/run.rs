@@ -253,9 +253,10 @@ impl ImportRun<'_, '_> {
             let mut records = OwnRecords::new(*self.sender);
             if signer.shares.takes_editions {
                 let reaches_further = compared.reaches_other_answers(terms);
+                signer.subjects.cover(&compared.prefix);
                 let send = |line| records.push(SendPayload::Envelope(line));
                 compared.close(client, &mut signer.shares, terms, send)?;
-                signer.subjects.reach_further |= reaches_further;
+                signer.subjects.reach_further |= reaches_further && signer.shares.name().is_some();
             } else {
                 let corrections = std::mem::take(&mut signer.corrections);
                 let prunes = terms.prune.is_some();

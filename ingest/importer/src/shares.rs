@@ -187,6 +187,11 @@ impl ImportShares {
         }
     }
 
+    /// Whether the imported file has the same name as that of `head`, in whichever folder.
+    pub(crate) fn has_file_of(&self, head: &TableHead) -> bool {
+        Path::new(&self.file).file_name() == Path::new(&head.file).file_name()
+    }
+
     fn can_resume(&self, latest: &LatestImport) -> bool {
         let input = latest.input.as_deref().and_then(ContentDigest::from_hex);
         input.is_some() && input == self.input && !latest.is_finished && !latest.is_undone

@@ -55,6 +55,11 @@ pub struct TableHead {
     pub import: String,
     /// The prefixes of the table's subjects; empty for all subjects.
     pub prefixes: Vec<String>,
+    /// The widest prefix that an edition of the table has had above `prefixes`; empty for all
+    /// subjects.
+    pub widest_prefix: String,
+    /// The imported file, as the user named it; empty if the `import` record is not stored.
+    pub file: String,
     /// The first 100 of the table's predicates, in byte order.
     pub predicates: Vec<String>,
     /// The digest of the edition's claims and flags.

@@ -109,9 +109,8 @@ impl ComparedFile {
 
     /// Whether the editions may change the answers on questions that get no new claim.
     pub(crate) fn reaches_other_answers(&self, terms: ClosingTerms) -> bool {
-        self.sources
-            .values()
-            .any(|it| it.affects_stored_cells(terms))
+        let reaches = |it: &ComparedSource| it.affects_stored_cells(terms) || it.may_restore();
+        self.sources.values().any(reaches)
     }
 
     /// Places each source's share after the edition with which its claims were compared.
@@ -132,8 +131,9 @@ impl ComparedFile {
         }
     }
 
-    /// Whether an edition would say more than the table's latest one. A file with other contents
-    /// does, even if the node has all its claims: they must outlast the undo of an earlier import.
+    /// Whether an edition would say more than the table's latest one. A file with other contents or
+    /// another name does, even if the node has all its claims: they must outlast the undo of an
+    /// earlier import.
     fn changes_table(
         &self,
         identity: AgentId,
@@ -148,7 +148,13 @@ impl ComparedFile {
         let is_followed =
             head.map(|it| &it.edition) == source.follows.map(|it| it.to_string()).as_ref();
         let is_repeated = match head {
-            Some(head) => is_followed && source.extent.is_that_of(head),
+            Some(head) => {
+                // A merge ignores paths, and a key that cannot read cannot say what it keeps.
+                let is_same_file = shares.has_file_of(head)
+                    || self.options.is_merged
+                    || self.end == ListingEnd::Refused;
+                is_followed && is_same_file && source.extent.is_that_of(head)
+            }
             None => source.extent.origin.is_none(),
         };
         share.import.is_some() || !is_repeated || source.affects_stored_cells(terms)
@@ -160,6 +166,13 @@ impl ComparedSource {
     fn affects_stored_cells(&self, terms: ClosingTerms) -> bool {
         let prunes = terms.prune.is_some() && !self.dropped.is_empty();
         self.confirms || prunes || !self.emptied.is_empty()
+    }
+
+    /// Whether a kept cell may win its question back: from another table, or from a claim without a
+    /// period.
+    fn may_restore(&self) -> bool {
+        let has_periods = self.extent.periods.iter().any(|it| !it.is_empty());
+        !self.returning.is_empty() || (has_periods && !self.unchanged.is_empty())
     }
 
     fn into_lists(

@@ -44,7 +44,8 @@ pub(crate) struct ComparedFile {
     pub(crate) replaced: u64,
     pub(super) options: EditionOptions,
     pub(super) table: String,
-    pub(super) prefix: String,
+    /// The prefix of the subjects that were compared.
+    pub(crate) prefix: String,
     pub(super) sources: BTreeMap<AgentId, ComparedSource>,
     /// Whether all pages of the node's list were complete and up to date.
     pub(super) is_current: bool,
@@ -117,12 +118,13 @@ impl FileEdition {
     ///
     /// [`CommandFailure`] if the node refuses or does not respond.
     pub(crate) fn compare(
-        self,
+        mut self,
         client: &NodeClient,
         shares: &ImportShares,
         stop: &StopRequest,
     ) -> Result<ComparedFile, CommandFailure> {
         let table = self.table(shares);
+        self.cover_table(&table, shares);
         let terms = self.list_terms(shares);
         let early = self.early.and_then(|early| early.end(&terms));
         let is_needed = self.sources.values().any(|it| it.is_compared);

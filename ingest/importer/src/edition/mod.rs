@@ -32,8 +32,10 @@ use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use stemedb_client::NodeClient;
+use terminal::console::warn;
 use terminal::failure::CommandFailure;
 use terminal::sorter::EntrySorter;
+use terminal::text::{harmless, shell_word};
 
 /// Fetching one page of stored statements costs about as much as sending this many claims.
 const CLAIMS_FOR_A_PAGE: u64 = 1_000;
@@ -60,6 +62,8 @@ pub(super) struct EditionOptions {
     pub add: bool,
     pub whole: bool,
     pub dry_run: bool,
+    /// Whether the file is part of a merge, which decides the table and its prefix.
+    pub is_merged: bool,
 }
 
 /// Collects a file's claims, for comparison with the node.
@@ -210,6 +214,32 @@ impl FileEdition {
         let best = alike.min_by_key(|(overlap, name)| (*name != new, Reverse(*overlap)));
         let guessed = || best.map_or(new, |(_, name)| name).to_owned();
         self.options.table.clone().unwrap_or_else(guessed)
+    }
+
+    /// Extends the comparison to all subjects of the table, if the user has named it. A file whose
+    /// table is only guessed may be one part of it, so a pruning import just points to the rest.
+    fn cover_table(&mut self, table: &str, shares: &ImportShares) {
+        let Some(prefix) = self.prefix.as_deref().filter(|_| !self.options.is_merged) else {
+            return;
+        };
+        let heads = (self.sources.keys()).filter_map(|it| shares.get(*it)?.head(table));
+        let wider = heads.map(|it| it.widest_prefix.as_str()).filter(|it| {
+            let is_separated = it.is_empty() || it.ends_with(Edition::SEPARATORS);
+            is_separated && it.len() < prefix.len() && prefix.starts_with(it)
+        });
+        let Some(widest) = wider.min() else {
+            return;
+        };
+        if self.options.table.is_some() {
+            self.prefix = Some(widest.to_owned());
+        } else if self.options.prune.is_some() {
+            warn(&harmless(&format!(
+                "the file has only subjects under {prefix}, so nothing else is pruned, although \
+                 earlier editions of the table had other subjects. If the file is the whole table, \
+                 add --edition-of {}",
+                shell_word(table)
+            )));
+        }
     }
 
     /// Builds the parameters of the statement list that covers the claims read so far.

@@ -9,9 +9,9 @@ use model::editions::{
     ConfirmableClaim, EditedQuestion, EditionMark, KnownEdition, SourceClaim, SourceEditions,
 };
 use model::lens::{AuthorStanding, LensVersion, StoredClaim};
-use model::record::{ArchivedAssertion, EditionLists, TableEdition};
+use model::record::ArchivedAssertion;
 use model::{AgentId, RecordId, Stamp};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::StoreReader;
@@ -129,35 +129,6 @@ impl EditionLookup {
         let by = found.records.iter().map(StoredRecord::id).min();
         self.withdrawn.insert((record, author), by);
         Ok(by)
-    }
-
-    /// The latest edition in force of each table of `author`, the latest first. Their lists have
-    /// only the predicates.
-    pub(crate) fn heads(
-        &mut self,
-        view: EditionView<'_>,
-        author: AgentId,
-    ) -> Result<Vec<TableEdition>, ContextError> {
-        self.with(view, author, |editions| {
-            let mut tables = BTreeSet::new();
-            let mut heads = Vec::new();
-            for edition in editions.lineage.editions().rev() {
-                if !tables.contains(edition.table.as_str())
-                    && (editions.withdrawal)(edition.import, edition.source_hash).is_none()
-                {
-                    tables.insert(edition.table.as_str());
-                    let lists = EditionLists {
-                        predicates: edition.lists.predicates.clone(),
-                        ..EditionLists::default()
-                    };
-                    heads.push(TableEdition {
-                        lists,
-                        ..edition.clone()
-                    });
-                }
-            }
-            heads
-        })
     }
 
     /// Whether an edition by `author` gives `source` to claims that do not cite it themselves.

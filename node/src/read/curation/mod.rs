@@ -16,3 +16,4 @@ pub(crate) mod predicates;
 pub(crate) mod rules;
 pub(crate) mod signer_cache;
 pub(crate) mod source_names;
+pub(crate) mod tables;

@@ -2,6 +2,7 @@
 
 use crate::read::curation::editions::{EditionLookup, EditionView};
 use crate::read::curation::imports::{EndingKind, ImportRegister, KnownShare};
+use crate::read::curation::tables::{SourceTable, tables_of};
 use crate::read::error::ContextError;
 use crate::read::gather::ClaimGatherer;
 use ::cluster::control::LIFELONG_SINCE;
@@ -13,7 +14,7 @@ use api_types::answer::{
 use model::editions::EditionId;
 use model::identities::KeyState;
 use model::lens::LensVersion;
-use model::record::{Subject, TableEdition};
+use model::record::Subject;
 use model::{AgentId, RecordId, Stamp};
 use std::ops::Bound;
 
@@ -80,27 +81,31 @@ pub(crate) async fn next_import(
             })
         })?;
         if let Some(agent) = plan.agent {
-            let heads =
-                EditionLookup::default().heads(view, standing.identities.identity(agent))?;
-            let mut heads = heads
-                .iter()
-                .filter(|it| within.contains_table(&it.prefixes));
-            let listed = heads.by_ref().take(NextImport::TABLES_MAX);
-            next.tables = listed.map(table_head).collect();
-            next.has_more_tables = heads.next().is_some();
+            let identity = standing.identities.identity(agent);
+            let mut tables = tables_of(&mut EditionLookup::default(), view, identity)?;
+            tables.retain(|it| within.contains_table(&it.head.prefixes));
+            next.has_more_tables = tables.len() > NextImport::TABLES_MAX;
+            tables.truncate(NextImport::TABLES_MAX);
+            next.tables = caches.imports.read(reader, |register| {
+                Ok(tables.iter().map(|it| table_head(it, register)).collect())
+            })?;
         }
         Ok(next)
     });
     read.await
 }
 
-fn table_head(edition: &TableEdition) -> TableHead {
+fn table_head(table: &SourceTable, register: &ImportRegister) -> TableHead {
+    let edition = &table.head;
+    let share = register.shares.get(&edition.import);
     let predicates = (edition.lists.predicates.iter()).take(TableHead::PREDICATES_MAX);
     TableHead {
         table: edition.table.as_str().to_owned(),
         edition: edition.id().to_string(),
         import: edition.import.to_string(),
         prefixes: edition.prefixes.iter().map(Subject::to_string).collect(),
+        widest_prefix: table.widest.clone(),
+        file: share.map_or("", |it| it.import.file.as_str()).to_owned(),
         predicates: predicates.map(ToString::to_string).collect(),
         contents: edition.contents.to_string(),
     }

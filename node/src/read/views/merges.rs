@@ -2,6 +2,7 @@
 
 use crate::read::curation::curated::{said_by, upheld, whole};
 use crate::read::curation::editions::{ALL_TABLE_EDITIONS, EditionLookup, EditionView};
+use crate::read::curation::tables::tables_of;
 use crate::read::error::ContextError;
 use crate::read::gather::ClaimGatherer;
 use api::database::{AliasedNames, MergeQuestion, ReadError, StoredMerge};
@@ -72,7 +73,8 @@ fn latest_editions(
     let mut lookup = EditionLookup::default();
     let mut latest = BTreeMap::new();
     for source in sources {
-        let mut heads = lookup.heads(view, source)?.into_iter();
+        let tables = tables_of(&mut lookup, view, source)?;
+        let mut heads = tables.into_iter().map(|it| it.head);
         latest.extend(heads.find(|it| it.table == *table).map(|it| (source, it)));
     }
     Ok(latest)

@@ -1,0 +1,69 @@
+//! Summarises the editions of a source by table, for its next import.
+
+use super::editions::{EditionLookup, EditionView};
+use crate::read::error::ContextError;
+use model::AgentId;
+use model::record::{EditionLists, Subject, TableEdition};
+use std::collections::BTreeMap;
+
+/// A table that has an edition in force.
+#[derive(Debug)]
+pub(crate) struct SourceTable {
+    /// The latest edition in force. Its lists have only the predicates.
+    pub(crate) head: TableEdition,
+    /// The widest prefix of an edition in force that covers the first prefix of `head`.
+    pub(crate) widest: String,
+}
+
+/// The tables of `author`, the one with the latest edition first.
+pub(crate) fn tables_of(
+    lookup: &mut EditionLookup,
+    view: EditionView<'_>,
+    author: AgentId,
+) -> Result<Vec<SourceTable>, ContextError> {
+    lookup.with(view, author, |editions| {
+        let mut places = BTreeMap::<&str, usize>::new();
+        let mut tables = Vec::<SourceTable>::new();
+        for edition in editions.lineage.editions().rev() {
+            let place = places.get(edition.table.as_str());
+            let known = place.and_then(|place| tables.get_mut(*place));
+            let is_news = known.as_ref().is_none_or(|it| it.is_widened_by(edition));
+            if !is_news || (editions.withdrawal)(edition.import, edition.source_hash).is_some() {
+                continue;
+            }
+            if let Some(table) = known {
+                first_prefix(edition).clone_into(&mut table.widest);
+            } else {
+                places.insert(edition.table.as_str(), tables.len());
+                tables.push(SourceTable::of(edition));
+            }
+        }
+        tables
+    })
+}
+
+impl SourceTable {
+    fn of(edition: &TableEdition) -> Self {
+        let lists = EditionLists {
+            predicates: edition.lists.predicates.clone(),
+            ..EditionLists::default()
+        };
+        Self {
+            head: TableEdition {
+                lists,
+                ..edition.clone()
+            },
+            widest: first_prefix(edition).to_owned(),
+        }
+    }
+
+    fn is_widened_by(&self, edition: &TableEdition) -> bool {
+        let prefix = first_prefix(edition);
+        prefix.len() < self.widest.len() && self.widest.starts_with(prefix)
+    }
+}
+
+/// The first prefix of an edition; empty if the edition covers all subjects.
+fn first_prefix(edition: &TableEdition) -> &str {
+    edition.prefixes.first().map_or("", Subject::as_str)
+}
