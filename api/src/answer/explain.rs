@@ -560,6 +560,10 @@ pub(super) fn exclusion(
             "lapsed",
             "It was judged in a review, and the sources have changed since.".into(),
         ),
+        ExclusionReason::NotCurator => excuse(
+            "not_curator",
+            "It is a decision, and its author was no curator, or that work was withdrawn.".into(),
+        ),
         ExclusionReason::Inactive(lifecycle) => {
             let state = match lifecycle {
                 Lifecycle::Deprecated => "no longer to be used",

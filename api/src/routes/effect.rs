@@ -411,6 +411,7 @@ fn why_excluded(reason: ExclusionReason) -> &'static str {
         ExclusionReason::SupersededEpoch { .. } => "the claim's epoch was superseded",
         ExclusionReason::Dropped => "a later edition of your table does not have the claim",
         ExclusionReason::Lapsed => "the sources have changed since the question was drawn",
+        ExclusionReason::NotCurator => "it is a decision, and you are not a curator",
         ExclusionReason::Inactive(_) => "the claim is deprecated or rejected",
         ExclusionReason::Blocked => "an operator has blocked you",
         ExclusionReason::NotAdmitted => "no operator has admitted you",

@@ -4,7 +4,7 @@
 //! alias that the query does not follow, or may not have arrived yet.
 
 use super::sources::{PeriodStatements, digest_of_all, statement_digest, stating};
-use super::{ArchivedClaim, BASIS_META_KEY, DecisionBasis, QuestionSources, ShortDigest};
+use super::{ArchivedClaim, DecisionBasis, QuestionSources, ShortDigest};
 use crate::lens::{ExclusionReason, LensContext, LensVersion, StoredClaim};
 use crate::timeline::RetractionTimes;
 use crate::{RecordId, Stamp, Timestamp};
@@ -56,8 +56,7 @@ impl SourceChanges {
                 .entry((period.from(), period.to()))
                 .or_insert_with(|| sources.statements(period));
             let is_judgement = context.sampled.contains(&claim.id);
-            let signed = archive.meta.pairs().find(|(key, _)| *key == BASIS_META_KEY);
-            let basis = signed.and_then(|(_, text)| DecisionBasis::parse(text).ok());
+            let basis = DecisionBasis::signed_in(archive);
             let has_changed = match &basis {
                 Some(basis) => basis.differs_from(now),
                 None => {

@@ -18,8 +18,9 @@ mod tests;
 pub use changes::{SourceChange, SourceChanges};
 pub use sources::{ArchivedClaim, QuestionSources};
 
-use crate::record::Meta;
-use crate::{InputRefusal, RefusalCode, hex};
+use crate::lens::{AuthorStanding, DECISION_META_KEY, LensVersion};
+use crate::record::{ArchivedAssertion, Meta};
+use crate::{InputRefusal, RefusalCode, Stamp, hex};
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -48,7 +49,27 @@ struct SourceKey(ShortDigest);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct ShortDigest([u8; 8]);
 
+/// Whether a claim is a decision that signs a basis, but has no curator's right behind it. From
+/// lens version 7 on, it counts for nothing. Without a basis it would be an ordinary claim, as in
+/// earlier releases.
+pub fn is_uncurated_decision(
+    claim: &ArchivedAssertion,
+    received_at: Stamp,
+    standing: &AuthorStanding,
+) -> bool {
+    standing.lenses.version >= LensVersion::V7
+        && claim.meta.pairs().any(|(key, _)| key == DECISION_META_KEY)
+        && !standing.has_curator(claim.authors.as_slice(), received_at)
+        && DecisionBasis::signed_in(claim).is_some()
+}
+
 impl DecisionBasis {
+    /// The basis in a claim's `meta`; `None` if it has none, or a malformed one.
+    fn signed_in(claim: &ArchivedAssertion) -> Option<Self> {
+        let (_, text) = claim.meta.pairs().find(|(key, _)| *key == BASIS_META_KEY)?;
+        Self::parse(text).ok()
+    }
+
     /// Parses the text that `Display` writes.
     ///
     /// # Errors

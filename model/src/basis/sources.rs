@@ -49,7 +49,9 @@ impl<'a> QuestionSources<'a> {
     pub fn new(claims: impl IntoIterator<Item = ArchivedClaim<'a>>, context: &LensContext) -> Self {
         let mut by_name = BTreeMap::<_, Vec<_>>::new();
         for ArchivedClaim { claim, archive } in claims {
-            if !context.decisions.contains(&claim.id) {
+            if !context.decisions.contains(&claim.id)
+                && !context.uncurated_decisions.contains(&claim.id)
+            {
                 let name = [archive.subject.as_str(), archive.predicate.as_str()];
                 by_name.entry(name).or_default().push(claim);
             }

@@ -123,6 +123,19 @@ impl BasisScene {
         }
     }
 
+    /// Dismisses the curator, and sorts her claims as a node then does.
+    fn withdraw(&mut self) {
+        let curator = AgentId([CURATOR; 32]);
+        self.context.standing.curators.set_term(curator, None);
+        let standing = &self.context.standing;
+        let mut claims = self.claims();
+        claims.retain(|it| is_uncurated_decision(it.archive, it.claim.received_at, standing));
+        let uncurated = claims.into_iter().map(|it| it.claim.id).collect();
+        self.context.uncurated_decisions = uncurated;
+        self.context.decisions.clear();
+        self.context.sampled.clear();
+    }
+
     fn claims(&self) -> Vec<ArchivedClaim<'_>> {
         let claims = self.archives.iter().zip(1..).map(|((id, bytes), ms)| {
             let stored = rkyv::access::<ArchivedStoredBody<Assertion>, Error>(bytes).unwrap();
@@ -293,6 +306,30 @@ fn earlier_lens_versions_keep_a_judgement() {
     let mut scene = BasisScene::after("1 says a; judge a; 1 says b");
     scene.context.standing.lenses.version = LensVersion::V6;
     assert_eq!(scene.answer(), "a decided challenged");
+}
+
+#[test]
+fn a_withdrawn_decision_counts_for_nothing_if_it_signs_a_basis() {
+    for (steps, version, expected) in [
+        ("1 says a; judge a; 1 says b", LensVersion::V7, "b"),
+        ("1 says a; decide z; 1 retracts", LensVersion::V7, ""),
+        ("0 says a; decide z", LensVersion::V7, "a"),
+        ("0 says a; decide bare z", LensVersion::V7, "z"),
+        ("0 says a; decide z", LensVersion::V6, "z"),
+    ] {
+        let mut scene = BasisScene::after(steps);
+        scene.context.standing.lenses.version = version;
+        scene.withdraw();
+        assert_eq!(scene.answer(), expected, "{steps}");
+    }
+}
+
+#[test]
+fn a_withdrawn_decision_is_no_source_for_the_next_curator() {
+    let mut scene = BasisScene::after("1 says a; decide z");
+    let before = scene.basis(Validity::default());
+    scene.withdraw();
+    assert_eq!(scene.basis(Validity::default()), before);
 }
 
 #[test]

@@ -3,9 +3,9 @@
 //! A claim accepted after `as_of` is invisible. A claim by a blocked or unadmitted agent is
 //! excluded and has no effect on others. Any other claim is excluded for the first reason that
 //! applies: it is retracted, quarantined, from a withdrawn source, superseded, in a superseded
-//! epoch (if the lens is epoch-aware), dropped by an edition, a lapsed judgement, inactive (unless
-//! requested), not valid at `valid_at`, or replaced by its authors' newer statement
-//! ([`super::statements`]). Nothing here weighs a claim.
+//! epoch (if the lens is epoch-aware), dropped by an edition, a lapsed judgement, a decision
+//! without a curator, inactive (unless requested), not valid at `valid_at`, or replaced by its
+//! authors' newer statement ([`super::statements`]). Nothing here weighs a claim.
 //!
 //! A claim stays superseded even if its successor is retracted, `rejected` or valid at another
 //! time; the successor only has to exist at `as_of`. Otherwise retracting a claim would bring back
@@ -190,6 +190,10 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
             .or_else(|| self.past_epoch(claim))
             .or_else(|| self.context.editions.excluded.get(&claim.id).copied())
             .or_else(|| self.context.source_changes.lapse(&claim.id))
+            .or_else(|| {
+                let is_uncurated = self.context.uncurated_decisions.contains(&claim.id);
+                is_uncurated.then_some(ExclusionReason::NotCurator)
+            })
             .or_else(|| self.inactivity(claim))
             .or_else(|| (!self.is_valid(claim)).then_some(ExclusionReason::NotValid))
     }

@@ -39,6 +39,9 @@ pub struct LensContext {
     pub joint: Option<JointRule>,
     /// The claims marked as decisions. The mark only counts if a curator signed the claim.
     pub decisions: BTreeSet<RecordId>,
+    /// The decisions that [lack a curator's right](crate::basis::is_uncurated_decision), and are
+    /// therefore excluded. Empty before version 7.
+    pub uncurated_decisions: BTreeSet<RecordId>,
     /// The decisions that are marked as part of a random review sample.
     pub sampled: BTreeSet<RecordId>,
     /// For each decision, whether its sources have changed since. Empty before version 7.

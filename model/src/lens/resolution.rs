@@ -112,6 +112,8 @@ pub enum ExclusionReason {
     Dropped,
     /// The claim is a review's judgement, and the sources that it judged have changed.
     Lapsed,
+    /// The claim is a decision with a basis, and no signer has a curator's right to it.
+    NotCurator,
     /// The claim's lifecycle is `deprecated` or `rejected`.
     Inactive(Lifecycle),
     /// The claim is not valid at `valid_at`.

@@ -76,6 +76,7 @@ fn excluded(excluded: &ExcludedClaim) -> Json {
         ExclusionReason::NotAdmitted => json!({ "claim": claim, "not_admitted": true }),
         ExclusionReason::Dropped => json!({ "claim": claim, "dropped": true }),
         ExclusionReason::Lapsed => json!({ "claim": claim, "lapsed": true }),
+        ExclusionReason::NotCurator => json!({ "claim": claim, "not_curator": true }),
         ExclusionReason::NotValid => json!({ "claim": claim, "not_valid": true }),
         ExclusionReason::Outdated(by) => json!({ "claim": claim, "outdated_by": by.to_string() }),
     }

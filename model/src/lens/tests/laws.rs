@@ -538,6 +538,7 @@ proptest! {
             ExclusionReason::Blocked | ExclusionReason::NotAdmitted => 8,
             ExclusionReason::Dropped => unreachable!("a scene has no editions"),
             ExclusionReason::Lapsed => unreachable!("a scene has no judgements"),
+            ExclusionReason::NotCurator => unreachable!("a scene signs no basis"),
         };
         let reasons = |owned: &OwnedClaim| reasons(owned, &scene, &terms, lens.epoch_aware);
         let speaks = |owned: &&OwnedClaim| {

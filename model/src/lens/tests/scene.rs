@@ -337,6 +337,7 @@ pub(super) fn show(resolution: &Resolution, owned: &[OwnedClaim]) -> String {
             ExclusionReason::NotAdmitted => "not admitted".to_owned(),
             ExclusionReason::Dropped => "dropped".to_owned(),
             ExclusionReason::Lapsed => "lapsed".to_owned(),
+            ExclusionReason::NotCurator => "not_curator".to_owned(),
             ExclusionReason::NotValid => "not valid".to_owned(),
             ExclusionReason::Outdated(by) => format!("outdated by {}", name(by)),
         };

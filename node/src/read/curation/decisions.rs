@@ -1,5 +1,6 @@
 //! Recognises curators' decisions, and reviews' judgements among them.
 
+use model::basis::is_uncurated_decision;
 use model::lens::{AuthorStanding, DECISION_META_KEY, LensVersion};
 use model::review::SAMPLE_META_KEY;
 use storage::stored::StoredRecord;
@@ -9,6 +10,11 @@ pub(crate) fn is_decision(record: &StoredRecord, standing: &AuthorStanding) -> b
     let authors = record.assertion().map(|it| it.body.authors.as_slice());
     authors.is_some_and(|authors| standing.has_curator(authors, record.stamp()))
         && has_meta(record, DECISION_META_KEY)
+}
+
+/// Whether this is a decision that lenses exclude, because it lacks a curator's right.
+pub(crate) fn is_uncurated(record: &StoredRecord, standing: &AuthorStanding) -> bool {
+    (record.assertion()).is_some_and(|it| is_uncurated_decision(&it.body, record.stamp(), standing))
 }
 
 /// Whether a decision is marked as part of a review's sample.

@@ -6,7 +6,7 @@
 
 use crate::read::curation::aliases::FollowedAliases;
 use crate::read::curation::curated::{said_by, withdrawals};
-use crate::read::curation::decisions::{is_decision, is_sampled};
+use crate::read::curation::decisions::{is_decision, is_sampled, is_uncurated};
 use crate::read::curation::editions::{EditionLookup, EditionView};
 use crate::read::curation::gold::gold_on;
 use crate::read::curation::judgements::under_their_targets;
@@ -178,6 +178,8 @@ impl<'a> ClaimContext<'a> {
         let sampled = decisions.clone().filter(|it| is_sampled(it));
         let sampled = sampled.map(StoredRecord::id).collect();
         let decisions = decisions.map(StoredRecord::id).collect();
+        let uncurated = (records.clone()).filter(|record| is_uncurated(record, &self.standing));
+        let uncurated_decisions = uncurated.map(StoredRecord::id).collect();
         let mut judgements = under_their_targets(records.clone(), &self.standing);
         judgements.retain(counts);
         let retractions = judgements.iter().copied().filter_map(retracted).collect();
@@ -211,6 +213,7 @@ impl<'a> ClaimContext<'a> {
                 choices: Vec::new(),
             }),
             decisions,
+            uncurated_decisions,
             sampled,
             source_changes: SourceChanges::default(),
             gold: Vec::new(),

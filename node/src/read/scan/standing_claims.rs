@@ -5,7 +5,7 @@
 //! not.
 
 use crate::read::curation::curated::said_by;
-use crate::read::curation::decisions::may_lapse;
+use crate::read::curation::decisions::{is_uncurated, may_lapse};
 use crate::read::curation::editions::{EditionCache, EditionLookup, EditionView};
 use model::editions::SourceClaim;
 use model::lens::{AuthorStanding, LensVersion, StoredClaim};
@@ -60,6 +60,7 @@ impl<'a> StandingClaims<'a> {
             let holds = self.holds(&claim);
             if holds.adds_to(covered)
                 && !may_lapse(record, self.standing)
+                && !is_uncurated(record, self.standing)
                 && self.counts(&claim)?
                 && self.outlasts_editions(claim, &signed.body)
             {
