@@ -57,7 +57,7 @@ pub fn with_key(identities: &[ShownIdentity], key: AgentId) -> Option<&ShownIden
 
 /// Spells a `stemedb identity` command for the database behind `client`. With `keys`, it names this
 /// machine's key folder too.
-fn command(words: &[&str], client: &NodeClient, keys: Option<&Path>) -> String {
+pub fn command(words: &[&str], client: &NodeClient, keys: Option<&Path>) -> String {
     let folder = keys.map(Path::to_string_lossy);
     let folder = folder
         .iter()

@@ -7,7 +7,9 @@ use api_types::answer::{IdentityList, ShownIdentity};
 use host::lock;
 use model::AgentId;
 use model::identities::KeyState;
-use signing::identities::{IdentityLookup, how_to_admit, how_to_get_a_key, look_up, with_key};
+use signing::identities::{
+    IdentityLookup, command, how_to_admit, how_to_get_a_key, look_up, with_key,
+};
 use signing::key_folder::{KeyFolder, NamedKey, as_read};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -48,7 +50,7 @@ pub(crate) struct SourceKey {
 /// # Errors
 ///
 /// [`CommandFailure::Refused`], with the ways on, if other identities have the name and the key's
-/// does not, or if the key is retired or revoked.
+/// does not, if the key waits to be admitted to an identity, or if it is retired or revoked.
 pub(crate) fn source_key(
     client: &NodeClient,
     keys: &mut KeyFolder,
@@ -105,12 +107,23 @@ impl IdentityChoice {
         {
             return Err(refusal.of_ended_key(own, state));
         }
+        if let Some((key, asked)) = key.zip(found.requests.first())
+            && !self.namesake
+            && stands_alone(&found, key)
+        {
+            return Err(refusal.of_waiting_key(key, asked));
+        }
         let has_name = own.is_some_and(|own| !own.names.is_empty());
         if !has_name && !self.namesake && refusal.holders().next().is_some() {
-            return Err(refusal.of_unknown_key(key));
+            return Err(refusal.of_unknown_key());
         }
         Ok(own.cloned())
     }
+}
+
+/// Whether `key` is linked with no other key.
+fn stands_alone(found: &IdentityList, key: AgentId) -> bool {
+    with_key(&found.identities, key).is_none_or(|own| own.keys.len() == 1)
 }
 
 /// The state of the look-ups of one command.
@@ -140,7 +153,15 @@ impl KnownNames {
         key: Option<AgentId>,
     ) -> Result<IdentityList, CommandFailure> {
         if let Some(all) = &self.all {
-            return Ok(all.about(name, key));
+            let found = all.about(name, key);
+            // The list has no requests to join, so ask about a key that has a namesake.
+            let may_wait = |key: AgentId| {
+                let is_other = |it: &ShownIdentity| it.id != key.to_string();
+                stands_alone(&found, key) && found.identities.iter().any(is_other)
+            };
+            if !key.is_some_and(may_wait) {
+                return Ok(found);
+            }
         }
         let found = match self.obstacle {
             Some(why) => IdentityLookup::Unknown(why),
@@ -222,21 +243,27 @@ impl NameRefusal<'_> {
         (self.found.identities.iter()).filter(|it| !it.names.is_empty())
     }
 
-    fn of_unknown_key(&self, key: Option<AgentId>) -> CommandFailure {
+    /// For a key that has `asked` to join an identity, and is not admitted yet or any more.
+    fn of_waiting_key(&self, key: AgentId, asked: &str) -> CommandFailure {
+        let id = key.to_string();
+        let unlink = ["unlink", &id, "--identity", asked, "--key", self.name];
+        CommandFailure::Refused(format!(
+            "this machine's key for {} has asked to join another identity, and is not admitted, or \
+             no longer. So nothing of that source is imported: it would become its own rival.\n\
+             {}\n\
+             If it is a different source:\n  take the request back:\n    {}\n  \
+             or import it separately for now:\n    {} --namesake",
+            harmless(self.name),
+            how_to_admit(key, asked, self.client),
+            command(&unlink, self.client, Some(self.keys.path())),
+            spelled(&typed_words())
+        ))
+    }
+
+    fn of_unknown_key(&self) -> CommandFailure {
         let name = harmless(self.name);
-        let mut asked = self
-            .holders()
-            .filter(|it| self.found.requests.contains(&it.id));
-        if let Some((key, asked)) = key.zip(asked.next()) {
-            return CommandFailure::Refused(format!(
-                "this machine's key has asked to sign for {name}, and is not admitted yet, so \
-                 nothing of that source is imported.\n{}",
-                how_to_admit(key, &asked.id, self.client)
-            ));
-        }
         let holders = Vec::from_iter(self.holders().map(|holder| holder.id.as_str()));
-        let typed = Vec::from_iter(std::env::args_os().skip(1));
-        let typed = Vec::from_iter(typed.iter().map(|word| word.to_string_lossy().into_owned()));
+        let typed = typed_words();
         CommandFailure::Refused(format!(
             "the source {name} is known under a key that this machine does not have, so nothing \
              of it is imported: with a new key, it would become its own rival.\n\
@@ -275,6 +302,12 @@ impl NameRefusal<'_> {
         name.push_str(" 2");
         format!("give it another name:\n    {}", spelled(&words))
     }
+}
+
+/// The words of this program's command line, without its name.
+fn typed_words() -> Vec<String> {
+    let words = std::env::args_os().skip(1);
+    Vec::from_iter(words.map(|word| word.to_string_lossy().into_owned()))
 }
 
 /// Spells a command line so that a shell reads the same words.

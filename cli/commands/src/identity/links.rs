@@ -270,6 +270,9 @@ impl<'a> KeyLinker<'a> {
     }
 
     fn unlink(&self) -> Result<AgentId, CommandFailure> {
+        if self.about_key.requests.contains(&self.members.id) {
+            return self.end_request();
+        }
         self.must_have(self.key)?;
         if self.key == self.identity {
             let why = "the first key names the identity and stays in it: unlink the other keys";
@@ -277,6 +280,21 @@ impl<'a> KeyLinker<'a> {
         }
         self.undo(&[KeyChange::Join])?;
         self.must_be(self.key, None)
+    }
+
+    /// Takes back the key's request to join the identity, which has not admitted it.
+    fn end_request(&self) -> Result<AgentId, CommandFailure> {
+        self.undo(&[KeyChange::Join])?;
+        let requests = self.directory.of_key(self.key)?.requests;
+        match requests.contains(&self.members.id) {
+            true => Err(CommandFailure::Refused(format!(
+                "the signature of {} had no effect on the request of the key {}. Sign with --key, \
+                 as that key, the identity's first key or a curator of all subjects",
+                self.signer.agent_id(),
+                self.key
+            ))),
+            false => Ok(self.key),
+        }
     }
 
     /// Cancels the identity's links that make one of these `changes` to the key.
