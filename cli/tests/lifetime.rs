@@ -141,6 +141,8 @@ fn a_curators_work_stays_when_she_leaves_until_it_is_undone_or_withdrawn() {
         let then = node.get("/v1/query?prefix=p://")["meta"]["as_of"].clone();
         let said = node.run("agent curator remove ann --withdraw");
         assert!(said.contains("1 alias, 0 rules, 0 definitions"), "{said}");
+        assert!(said.contains("0 key links, 1 decision\n"), "{said}");
+        assert!(said.contains("table: 3 rows before, 5 now"), "{said}");
         assert!(said.contains("1 changed, 1 new, 0 gone"), "{said}");
         assert_eq!(node.prices(""), uncurated);
         assert_eq!(node.run("agent curator list").matches("ann").count(), 0);
@@ -182,6 +184,61 @@ fn a_curator_with_fewer_prefixes_retires_from_the_others_until_her_work_is_withd
             assert_eq!(counts["result"]["new"], 1, "{part}: {counts}");
         }
     }
+}
+
+#[test]
+fn withdrawn_decisions_and_lapsed_judgements_leave_the_cells_to_the_sources() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    let import = |first: u32| {
+        let rows = format!("a,{first}\nb,{}\nc,{}\n", first + 1, first + 2);
+        node.write("s.csv", &format!("sku,stock\n{rows}"));
+        node.run("import s.csv --subject p://{sku} --source Shop");
+    };
+    let stock = || {
+        let table = node.prints("show table --prefix p:// --csv");
+        Vec::from_iter(table.lines().skip(1)).join(" ")
+    };
+    import(100);
+    node.given("review --columns stock", &"t\n9\n".repeat(3));
+    assert_eq!(stock(), "p://a,9 p://b,9 p://c,9");
+    node.run("decide p://c stock 7 --reason counted");
+    node.run("assert p://d stock 4");
+    node.run("decide p://d stock 5 --reason counted");
+    node.run("decide p://e stock 6 --reason counted");
+    import(500);
+    let curated = "p://a,500 p://b,501 p://c,7 p://d,5 p://e,6";
+    assert_eq!(stock(), curated);
+
+    let said = node.run("agent curator remove cat --withdraw");
+    assert!(said.contains("3 decisions"), "{said}");
+    assert!(said.contains("table: 5 rows before, 4 now"), "{said}");
+    assert_eq!(stock(), "p://a,500 p://b,501 p://c,502 p://d,4");
+    let page = node.json("query p://a stock");
+    let excluded = page["result"]["answers"][0]["excluded"].as_array().unwrap();
+    let is_withdrawn = |it: &Value| it["reason"] == "not_curator";
+    assert!(excluded.iter().any(is_withdrawn), "{page}");
+
+    node.run("agent curator add cat");
+    assert_eq!(stock(), curated);
+}
+
+#[test]
+fn a_withdrawal_counts_the_rows_into_which_a_merged_table_splits() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    node.write(
+        "a.csv",
+        "name,city,x\nAlma Torvik,Oslo,1\nBruno Keppel,Graz,2\nCora Valdez,Lima,3\n",
+    );
+    node.write(
+        "b.csv",
+        "name,city,y\nAlma Torvik,Oslo,70\nBruno Keppel,Graz,80\nCora Valdez,Lima,90\n",
+    );
+    node.run("merge a.csv b.csv --out m.csv");
+    let said = node.run("agent curator remove cat --withdraw");
+    assert!(said.contains("table: 3 rows before, 6 now"), "{said}");
+    assert!(!said.contains("0 changed, 0 new, 0 gone"), "{said}");
 }
 
 #[test]

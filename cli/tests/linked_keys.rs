@@ -126,6 +126,51 @@ fn a_curator_replaces_a_lost_key_and_claims_and_rules_carry_over() {
 }
 
 #[test]
+fn a_withdrawal_names_the_links_that_end_and_their_keys_import_nothing_until_restored() {
+    let (node, _) = with_shop();
+    let new = join(&node, "new");
+    node.run(&format!("identity succeed {new} --key cat"));
+    node.run(&import(6, "new"));
+    let said = node.run("agent curator remove cat --withdraw");
+    assert!(said.contains("1 key link,"), "{said}");
+
+    node.write("p.csv", "sku,price\na,16\n");
+    let stored = node.prints("record export");
+    let message = refused(&node, &import(7, "new"));
+    assert_eq!(
+        printed(&message, "identity link"),
+        printed(&said, "identity link")
+    );
+    assert_eq!(node.prints("record export"), stored);
+
+    node.run("identity add --name bob --key-dir bob");
+    node.run("agent curator add bob --key-dir bob");
+    for verb in ["identity link", "identity succeed"] {
+        node.run(&format!("{} --key bob --key-dir bob", printed(&said, verb)));
+    }
+    node.run(&import(7, "new"));
+    assert_eq!(prices(&node, ""), "p://a,16");
+    assert!(refused(&node, &import(8, "old")).contains("is retired"));
+}
+
+#[test]
+fn a_key_that_waits_goes_on_as_a_namesake_or_once_its_request_is_taken_back() {
+    let (node, _) = with_shop();
+    join(&node, "new");
+    let message = refused(&node, &import(6, "new"));
+    node.run(&printed(&message, "--namesake"));
+    // The key is checked even after the names of many other sources.
+    let rows = String::from_iter((0..40).map(|number| format!("z,{number},Agency {number}\n")));
+    node.write("many.csv", &format!("sku,price,by\n{rows}a,99,Shop\n"));
+    let many = "import many.csv --subject p://{sku} --source {by} --key-dir new";
+    assert!(refused(&node, many).contains("is not admitted"));
+
+    let message = refused(&node, &import(7, "new"));
+    node.run(&printed(&message, "identity unlink"));
+    node.run(&import(7, "new"));
+}
+
+#[test]
 fn a_second_key_needs_consent_and_authority_and_can_be_unlinked() {
     let (node, shop) = with_shop();
     node.run("identity add --name eve --key-dir eve");

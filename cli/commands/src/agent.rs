@@ -391,8 +391,8 @@ fn withdraw(
         }
         (Some(Ok(withdrawn)), _) => console.line(withdrawn)?,
         (Some(Err(why)), _) => warn(&format!(
-            "its aliases, rules, decisions and retractions no longer count, but their number is \
-             unknown: {why}"
+            "its aliases, rules, decisions, retractions and key links no longer count, but their \
+             number is unknown: {why}"
         )),
         (None, _) => {}
     }

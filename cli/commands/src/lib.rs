@@ -29,6 +29,7 @@ mod search;
 mod show;
 mod status;
 mod withdrawal;
+mod withdrawn_links;
 mod written_cell;
 
 use ::node::failure::NodeFailure;
