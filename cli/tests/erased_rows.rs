@@ -142,6 +142,26 @@ fn a_joined_row_is_erased_without_a_strangers_alias_and_no_merge_brings_it_back(
 }
 
 #[test]
+fn a_claim_that_was_erased_by_its_id_is_refused_in_the_next_import_of_its_file() {
+    for date in ["", " --date 2025-01-01"] {
+        let node = NodeFolder::start();
+        let import = format!("import people.csv --subject p://{{id}} --header 1{date}");
+        node.write("people.csv", "id,city\nada,Riga\nbob,Oslo\n");
+        node.run(&import);
+        let answer = node.json("query p://ada city");
+        let id = answer["result"]["answers"][0]["winner"]["id"].as_str();
+        node.run(&format!("record erase {} --yes", id.unwrap()));
+
+        let output = node.output(&import);
+        assert_eq!(output.status.code(), Some(3), "{output:?}");
+        assert_eq!(rows_with(&node, "p://"), ["p://bob"]);
+        node.write("people.csv", "id,city\nada,Graz\nbob,Oslo\n");
+        node.run(&import);
+        assert_eq!(rows_with(&node, "Graz"), ["p://ada"]);
+    }
+}
+
+#[test]
 fn every_node_of_a_cluster_keeps_an_erased_subject_out_of_the_next_edition() {
     let cluster = ProcessCluster::start(3);
     let [file, keys] = ["people.csv", "keys"].map(|name| cluster.folder().join(name));

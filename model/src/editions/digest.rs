@@ -1,10 +1,10 @@
 //! 16-byte digests of the content of claims, excluding their question, author, date, source and
 //! edition.
 
-use super::EDITION_META_KEY;
+use super::{EDITION_META_KEY, EditionMark};
 use crate::lens::ClaimValue;
 use crate::record::{ArchivedAssertion, Confidence, Lifecycle, SourceClass, Validity};
-use crate::{Assertion, hex};
+use crate::{Assertion, RecordId, hex};
 use rkyv::rancor::{Failure, Panic, ResultExt as _};
 use rkyv::util::AlignedVec;
 use std::fmt;
@@ -20,6 +20,32 @@ pub struct ValueKey(pub [u8; 6]);
 /// A claim archived as nodes store it, so that clients and nodes compute the same digest.
 #[derive(Debug)]
 pub struct ClaimArchive(AlignedVec);
+
+/// The id of the tombstone that notes the erasure of an imported claim; `None` if the claim names
+/// neither an edition nor a source. Unlike the claim's own id, it is the same in each import of a
+/// file, and for each key of the source.
+pub fn erased_claim_note(claim: &Assertion) -> Option<RecordId> {
+    let archive = ClaimArchive::of(claim);
+    let mark = EditionMark::of(archive.claim());
+    let source = match claim.source_hash {
+        Some(source) => source.0,
+        None => mark.and(claim.authors.as_slice().first())?.0,
+    };
+    // An undated claim has the time of its import, which is also the sequence of its edition.
+    let is_dated = mark.is_none_or(|it| it.edition.sequence != claim.timestamp.ms());
+    let date = if is_dated {
+        claim.timestamp.ms()
+    } else {
+        u64::MAX
+    };
+    let mut hasher = blake3::Hasher::new_derive_key("stemedb erased claim");
+    for text in [claim.subject.as_str(), claim.predicate.as_str()] {
+        hasher.update(text.as_bytes()).update(&[0]);
+    }
+    hasher.update(&source).update(&date.to_le_bytes());
+    hasher.update(&ContentDigest::of(archive.claim()).0);
+    Some(RecordId(*hasher.finalize().as_bytes()))
+}
 
 impl ContentDigest {
     /// Computes the digest of one claim.

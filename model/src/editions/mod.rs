@@ -24,7 +24,7 @@ mod table_cells;
 #[cfg(test)]
 mod tests;
 
-pub use digest::{ClaimArchive, ContentDigest, ValueKey};
+pub use digest::{ClaimArchive, ContentDigest, ValueKey, erased_claim_note};
 pub use effects::{EditedQuestion, EditionEffects};
 pub use fate::{ClaimFate, ClaimOrigin, SAME_DATE_MS, StoredCell};
 pub use holders::{SourceClaim, SourceEditions};

@@ -3,11 +3,11 @@
 //! Erasure orders are control-plane entries, so a node that is down executes them later.
 
 pub(crate) mod backups;
-mod erased_subjects;
 mod files;
 mod history;
 pub(crate) mod mark;
 mod models;
+mod notes;
 pub(crate) mod records;
 mod set_aside;
 pub(crate) mod subject;

@@ -11,7 +11,11 @@ use std::collections::BTreeSet;
 #[deny(clippy::missing_trait_methods)]
 impl DatabaseErasures for SharedDatabase {
     fn erase(&self, id: RecordId) -> DatabaseFuture<'_, Result<ErasureReceipt, EraseError>> {
-        Box::pin(self.0.services.erasures.erase_everywhere(id))
+        Box::pin(async move {
+            let erasures = &self.0.services.erasures;
+            Box::pin(erasures.note_erased_claim(id)).await?;
+            erasures.erase_everywhere(id).await
+        })
     }
 
     fn erase_in_models(&self, id: RecordId) -> DatabaseFuture<'_, Result<usize, EraseError>> {
