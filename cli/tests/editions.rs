@@ -573,6 +573,26 @@ fn a_value_that_a_curator_retracted_stays_out_while_its_list_changes() {
 }
 
 #[test]
+fn retracting_what_is_left_of_a_list_does_not_bring_the_list_back() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    for mayors in ["Abe/Bea", "Abe"] {
+        import(
+            &node,
+            &format!("Town,Mayor\nAsh,{mayors}\n"),
+            "--list Mayor=/",
+        );
+    }
+    let claim = winning_claim(&node, "t://Ash mayor");
+    assert_eq!(claim["object"]["value"], "Abe");
+    node.run(&format!(
+        "retract {} --key cat",
+        claim["id"].as_str().unwrap()
+    ));
+    assert_eq!(winner(&node, "t://Ash mayor"), Value::Null);
+}
+
+#[test]
 fn files_of_other_rows_are_other_tables_and_repeating_them_stores_nothing() {
     let office = NodeFolder::start();
     office.write("north-2026.csv", "Town,People\nAsh,1\n");

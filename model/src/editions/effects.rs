@@ -2,13 +2,14 @@
 //!
 //! A claim that the latest edition does not hold is dropped, unless the lens would find it outdated
 //! anyway. Such a claim is left to the lens, so that it counts again if its successor is retracted.
+//! A list that shares a value with its successor is dropped, or it would restate that value.
 
 use super::holders::{CellClaims, CellHolder, CellState};
 use super::{ClaimRole, Confirmation, SourceClaim, SourceEditions};
 use crate::lens::{Cardinality, ExclusionReason, StoredClaim, clamped};
 use crate::record::{EditionDating, Lifecycle, TableEdition};
 use crate::{RecordId, Stamp, Timestamp, ValidTime};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The effects of editions on the claims of one question. The default has none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -186,11 +187,13 @@ impl<'s> SourceEditions<'s> {
             *latest = time.max(*latest);
         }
         let last_pruned = CellClaims::new(cell.claims, self.lineage).last_pruned();
+        let revised = cell.revised_lists();
         for own in cell.others() {
             let undo = own.edition().and_then(|it| self.undo_of(it));
             let is_earlier = own.is_marked() || own.is_adopted(state.adopts_until);
             let is_outdated = is_active(own)
                 && own.edition() >= last_pruned
+                && !revised.contains(&own.signed)
                 && outdating.get(&period(own)) > Some(&own.signed);
             let is_dropped = undo.is_none() && is_earlier && !is_outdated;
             let reason = undo.map(ExclusionReason::Retracted);
@@ -210,6 +213,20 @@ impl<'c, 'a> DecidedCell<'c, '_, 'a> {
         let all = self.claims.iter().enumerate();
         let others = all.filter(|(at, _)| self.state.held.binary_search(at).is_err());
         others.map(|(_, it)| it)
+    }
+
+    /// The timestamps of the earlier lists that have a value of the held claims.
+    fn revised_lists(&self) -> BTreeSet<Timestamp> {
+        let values = BTreeSet::from_iter(self.held().map(|it| it.claim.value.key()));
+        let repeated = self
+            .others()
+            .filter(|it| values.contains(&it.claim.value.key()));
+        let mut sizes = BTreeMap::from_iter(repeated.map(|it| (it.signed, 0_usize)));
+        for own in self.others() {
+            sizes.entry(own.signed).and_modify(|size| *size += 1);
+        }
+        sizes.retain(|_, size| *size > 1);
+        sizes.into_keys().collect()
     }
 
     fn latest_held(&self) -> Option<Timestamp> {
