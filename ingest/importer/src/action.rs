@@ -36,14 +36,14 @@ impl Args for ImportAction {
         let undo = Arg::new("undo")
             .long("undo")
             .value_name("NAME")
-            .help("Retracts what an import created, and restores what it replaced");
+            .help("Undoes an import; a curator adds her `--key FILE`");
         let key = Arg::new("key")
             .long("key")
             .value_name("FILE")
             .value_parser(clap::value_parser!(PathBuf))
             .requires("undo")
             .conflicts_with("history")
-            .help("With --undo: signs with this key, such as a curator's");
+            .hide(true);
         let flags = [history, undo, key].map(|flag| flag.help_heading(None));
         command.args(flags.map(|flag| flag.conflicts_with_all(&of_file)))
     }

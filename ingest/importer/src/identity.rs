@@ -25,8 +25,9 @@ const SINGLE_LOOKUPS_MAX: usize = 16;
 /// How an import treats a source whose name the database knows under another key.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct IdentityChoice {
-    /// Imports as a separate source, even if another key already uses its name
-    #[arg(long)]
+    /// Imports as a separate source, even if another key already uses its name. It is not in the
+    /// help, since the refusal names it beside the better ways on.
+    #[arg(long, hide = true)]
     pub namesake: bool,
     /// The look-ups so far, which clones share.
     #[arg(skip)]

@@ -108,7 +108,7 @@ pub struct ImportCommand {
     /// Signs all claims of a new edition, also the unchanged ones
     #[arg(long)]
     pub whole: bool,
-    /// The table of which this is an edition [default: the source's most similar one]
+    /// The table of which this is an edition [default: guessed]
     #[arg(long = "edition-of", value_name = "TABLE", value_parser = table_name)]
     pub table_name: Option<String>,
     /// How to treat a source whose name the database knows under another key.

@@ -73,7 +73,7 @@ pub struct CliArguments {
     /// Prints JSON
     #[arg(long, global = true)]
     pub json: bool,
-    /// Folder of signing keys [default: $XDG_DATA_HOME/stemedb/keys]
+    /// Key folder [default: $XDG_DATA_HOME/stemedb/keys]
     #[arg(
         long,
         global = true,
