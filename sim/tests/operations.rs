@@ -38,7 +38,7 @@ fn editions_aliases_and_rules_decide_the_imported_rows() {
     let kinds = BTreeSet::from_iter(writes.iter().flat_map(|it| it.record.body().kind_word()));
     assert_eq!(
         Vec::from_iter(kinds).join(" "),
-        "alias assertion edition predicate_alias predicate_rule retraction"
+        "alias assertion import predicate_alias predicate_rule retraction table_edition"
     );
     for town in 0..TOWNS {
         let request = HttpRequest::get(format!("/v1/table?prefix=shop://{town}/registry/"));
