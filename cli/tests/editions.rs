@@ -593,6 +593,41 @@ fn retracting_what_is_left_of_a_list_does_not_bring_the_list_back() {
 }
 
 #[test]
+fn values_that_a_source_states_by_hand_mix_with_its_editions() {
+    let node = NodeFolder::start();
+    let publish = |mayors: &str, flags: &str| {
+        let table = format!("Town,Mayor\nAsh,{mayors}\n");
+        import(&node, &table, &format!("--list Mayor=/ {flags}"));
+    };
+    let by_hand =
+        |verb: &str, value: &str| node.run(&format!("{verb} t://Ash mayor {value} --key Office"));
+    let mayors = || {
+        let table = node.prints("show table --prefix t://Ash --csv");
+        let (_, cell) = table.trim_end().rsplit_once(',').unwrap();
+        let mut values = Vec::from_iter(cell.split("; "));
+        values.sort_unstable();
+        values.join(" ")
+    };
+    publish("Abe", "");
+    by_hand("record value add", "Bea");
+    publish("Cy", "--add");
+    assert_eq!(mayors(), "Abe Bea Cy");
+    by_hand("record value add", "Di");
+    assert_eq!(mayors(), "Abe Bea Cy Di");
+    by_hand("assert", "Eve");
+    publish("Flo", "--add");
+    assert_eq!(mayors(), "Eve Flo");
+
+    // This edition is dated before the claims that it takes over.
+    for _ in 0..2 {
+        publish("Gil/Hal", "--date 2020-01-01");
+        assert_eq!(mayors(), "Gil Hal");
+        by_hand("record value add", "Ida");
+        assert_eq!(mayors(), "Gil Hal Ida");
+    }
+}
+
+#[test]
 fn files_of_other_rows_are_other_tables_and_repeating_them_stores_nothing() {
     let office = NodeFolder::start();
     office.write("north-2026.csv", "Town,People\nAsh,1\n");

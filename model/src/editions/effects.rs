@@ -2,7 +2,8 @@
 //!
 //! A claim that the latest edition does not hold is dropped, unless the lens would find it outdated
 //! anyway. Such a claim is left to the lens, so that it counts again if its successor is retracted.
-//! A list that shares a value with its successor is dropped, or it would restate that value.
+//! A statement that shares a value with its successor is dropped, or that value would survive its
+//! retraction.
 
 use super::holders::{CellClaims, CellHolder, CellState};
 use super::{ClaimRole, Confirmation, SourceClaim, SourceEditions};
@@ -135,6 +136,11 @@ impl<'s> SourceEditions<'s> {
             EditionDating::Dated(date) => Some(clamped(date, it.completed_at)),
             EditionDating::Undated | EditionDating::PerClaim => None,
         });
+        for own in cell.added_later() {
+            if let Some(claim) = question.claims.get_mut(own.at) {
+                claim.timestamp = timestamp.unwrap_or(own.signed);
+            }
+        }
         let mut is_joined = false;
         for own in cell.held() {
             let Some(claim) = question.claims.get_mut(own.at) else {
@@ -187,13 +193,13 @@ impl<'s> SourceEditions<'s> {
             *latest = time.max(*latest);
         }
         let last_pruned = CellClaims::new(cell.claims, self.lineage).last_pruned();
-        let revised = cell.revised_lists();
+        let restated = cell.restated();
         for own in cell.others() {
             let undo = own.edition().and_then(|it| self.undo_of(it));
             let is_earlier = own.is_marked() || own.is_adopted(state.adopts_until);
             let is_outdated = is_active(own)
                 && own.edition() >= last_pruned
-                && !revised.contains(&own.signed)
+                && !restated.contains(&own.signed)
                 && outdating.get(&period(own)) > Some(&own.signed);
             let is_dropped = undo.is_none() && is_earlier && !is_outdated;
             let reason = undo.map(ExclusionReason::Retracted);
@@ -215,18 +221,23 @@ impl<'c, 'a> DecidedCell<'c, '_, 'a> {
         others.map(|(_, it)| it)
     }
 
-    /// The timestamps of the earlier lists that have a value of the held claims.
-    fn revised_lists(&self) -> BTreeSet<Timestamp> {
+    /// The timestamps of the other statements that have a value of the held claims.
+    fn restated(&self) -> BTreeSet<Timestamp> {
         let values = BTreeSet::from_iter(self.held().map(|it| it.claim.value.key()));
         let repeated = self
             .others()
             .filter(|it| values.contains(&it.claim.value.key()));
-        let mut sizes = BTreeMap::from_iter(repeated.map(|it| (it.signed, 0_usize)));
-        for own in self.others() {
-            sizes.entry(own.signed).and_modify(|size| *size += 1);
-        }
-        sizes.retain(|_, size| *size > 1);
-        sizes.into_keys().collect()
+        repeated.map(|it| it.signed).collect()
+    }
+
+    /// The loose claims that the source has added to the held ones.
+    fn added_later(&self) -> impl Iterator<Item = &'c SourceClaim<'a>> {
+        self.others().filter(|own| {
+            own.claim.added.is_some()
+                && !own.is_marked()
+                && !own.is_adopted(self.state.adopts_until)
+                && self.held().any(|it| it.signed == own.signed)
+        })
     }
 
     fn latest_held(&self) -> Option<Timestamp> {

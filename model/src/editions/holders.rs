@@ -112,8 +112,18 @@ impl<'a> SourceClaim<'a> {
         clamped(self.signed, self.claim.received_at)
     }
 
+    /// When the source says that it made the claim. A value that was added to a list has the list's
+    /// timestamp, and signs its own time beside it.
+    pub(super) fn made_at(&self) -> Timestamp {
+        let added = self.claim.added.and_then(Timestamp::from_ms);
+        clamped(
+            added.map_or(self.signed, |it| it.max(self.signed)),
+            self.claim.received_at,
+        )
+    }
+
     pub(super) fn is_adopted(&self, adopts_until: Option<Timestamp>) -> bool {
-        self.mark.is_none() && Some(self.clamped()) <= adopts_until
+        self.mark.is_none() && Some(self.made_at()) <= adopts_until
     }
 }
 
@@ -146,13 +156,16 @@ impl<'s> SourceEditions<'s> {
             let keeper = self.keeper(cell, range);
             range.after = range.after.max(keeper.as_ref().map(|(it, _)| it.id));
             if let Some(pruner) = self.pruner(cell, range) {
+                state.hold_loose_after(cell, Some(pruner), &[]);
                 state.rest_on(Some(pruner));
                 state.is_pruned = true;
                 break;
             }
             if let Some((keeper, kept)) = keeper {
-                state.hold(keeper.id, Some(keeper), None);
-                state.held.extend(kept);
+                if !state.hold_loose_after(cell, Some(keeper), &kept) {
+                    state.hold(keeper.id, Some(keeper), None);
+                    state.held.extend(kept);
+                }
                 break;
             }
             let Some((mark, own)) = signer else {
@@ -162,6 +175,11 @@ impl<'s> SourceEditions<'s> {
                 break;
             };
             let complete = self.lineage.find(mark.edition);
+            if before.is_some()
+                && state.hold_loose_after(cell, complete, &Vec::from_iter(own.clone()))
+            {
+                break;
+            }
             state.hold(mark.edition, complete, Some(mark.role));
             if let (ClaimRole::Extends, Some(complete)) = (mark.role, complete) {
                 let inherited = cell.inheritance(Some(complete), complete.adopts_until);
@@ -239,6 +257,32 @@ impl<'s> CellState<'s> {
     ) {
         self.holder.get_or_insert(CellHolder { id, complete, role });
         self.rest_on(complete);
+    }
+
+    /// If the editions held so far are additions, also holds the loose claims that the source made
+    /// between `earlier` and them. Returns whether those replace `claims`, which `earlier` has.
+    fn hold_loose_after(
+        &mut self,
+        cell: CellClaims<'_, '_, '_>,
+        earlier: Option<&CompleteEdition>,
+        claims: &[usize],
+    ) -> bool {
+        let [after, until] = [earlier.and_then(|it| it.adopts_until), self.adopts_until];
+        let loose = cell.claims.iter().take_while(|it| it.mark.is_none());
+        let between =
+            (loose.enumerate()).filter(|(_, it)| it.is_adopted(until) && !it.is_adopted(after));
+        let Some(latest) = between.clone().map(|(_, it)| it.signed).max() else {
+            return false;
+        };
+        let stated = claims.iter().filter_map(|at| cell.claims.get(*at));
+        let stated = stated.map(|it| it.signed).max();
+        let replaces = Some(latest) > stated;
+        let is_held = |it: &SourceClaim<'_>| match replaces {
+            true => it.signed == latest,
+            false => Some(it.signed) == stated || it.claim.added.is_some(),
+        };
+        (self.held).extend(between.filter(|(_, it)| is_held(it)).map(|(at, _)| at));
+        replaces
     }
 
     pub(super) fn rest_on(&mut self, edition: Option<&'s CompleteEdition>) {

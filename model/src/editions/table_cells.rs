@@ -18,7 +18,7 @@ pub struct TableCell<'a> {
     /// Whether an edition that has the cell in its scope would keep claims there without listing
     /// the cell. If its file lacks the cell, the edition must say so.
     pub is_in_table: bool,
-    /// The latest timestamp of the claims that name no edition.
+    /// When the latest of the claims that name no edition was made.
     pub loose_until: Option<Timestamp>,
     /// The values of the statement's claims that count.
     pub values: Vec<ValueKey>,
@@ -128,7 +128,7 @@ impl SourceEditions<'_> {
         let author = AgentId::from(first.claim.authors.first()?);
         let claims = CellClaims::new(cell.claims, self.lineage);
         let loose = cell.claims.iter().filter(|it| !it.is_marked());
-        let loose_until = loose.map(SourceClaim::clamped).max();
+        let loose_until = loose.map(SourceClaim::made_at).max();
         let inherited = claims.inheritance(head.and_then(|it| self.lineage.find(it)), loose_until);
         let counts = |it: &&SourceClaim<'_>| exclusions.reason(it.claim.id).is_none();
         let is_overruled = |it: &&SourceClaim<'_>| exclusions.is_overruled(it.claim.id, author);
