@@ -9,6 +9,7 @@ use crate::database::{Database, DatabaseReads, IdentityPlan};
 use api_types::access::KeyId;
 use api_types::answer::NamedSource;
 use memchr::memmem::Finder;
+use model::identities::comparable_name;
 use model::{AgentId, RecordId};
 use serde_json::Value;
 use serde_json::value::RawValue;
@@ -56,6 +57,7 @@ impl KnownSources {
             let source = Box::pin(self.one(databases, id, citing)).await;
             named.extend(source.map(|source| (id.to_string(), source)));
         }
+        mark_namesakes(&mut named);
         named
     }
 
@@ -78,6 +80,20 @@ impl KnownSources {
             self.readable.get((key, id), now, readable).await?;
         }
         Some(source)
+    }
+}
+
+/// Marks the sources that were cached before a namesake on the same page appeared.
+fn mark_namesakes(sources: &mut BTreeMap<String, Arc<NamedSource>>) {
+    let shared = sources.values().filter(|it| it.has_namesakes);
+    let shared = BTreeSet::from_iter(shared.map(|it| comparable_name(&it.title)));
+    if shared.is_empty() {
+        return;
+    }
+    for source in sources.values_mut() {
+        if !source.has_namesakes && shared.contains(&comparable_name(&source.title)) {
+            Arc::make_mut(source).has_namesakes = true;
+        }
     }
 }
 
