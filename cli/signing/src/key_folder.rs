@@ -391,7 +391,11 @@ impl KeyFolder {
             ..NamedKey::generate(&composed)?
         });
         let unwritable = |error: io::Error| {
-            CommandFailure::of(format!("cannot write the key {}", path.display()), &error)
+            CommandFailure::Failed(format!(
+                "cannot write the key {}: {}; --key-dir names another folder",
+                path.display(),
+                host::chain(&error)
+            ))
         };
         if !self.ephemeral && !write_first(&self.path, &path, &key).map_err(unwritable)? {
             return NamedKey::read(&path).map(Arc::new);

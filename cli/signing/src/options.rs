@@ -50,7 +50,7 @@ impl SigningOptions {
     /// The key in the given file or, if there is no such file, the identity of that name.
     pub fn key(&self, keys: &Path) -> Result<NamedKey, CommandFailure> {
         let path = self.key.clone().unwrap_or_else(|| keys.join(OWN_KEY));
-        if path.exists() {
+        if path.exists() && !path.is_dir() {
             return NamedKey::read(&path);
         }
         if let Some(name) = self.key.as_deref().and_then(Path::to_str)
