@@ -442,7 +442,7 @@ fn a_file_counts_whatever_was_said_and_taken_back_before() {
             .find(|one| one["claim"]["object"]["value"] == value);
         claim.map(|one| one["reason"].as_str().unwrap())
     };
-    assert_eq!((why(300), why(200)), (Some("retracted"), Some("outdated")));
+    assert_eq!((why(300), why(200)), (Some("dropped"), Some("outdated")));
 }
 
 #[test]

@@ -501,7 +501,7 @@ fn an_import_reports_the_answers_that_its_kept_periods_win_back() {
 }
 
 #[test]
-fn joined_rows_of_one_edition_tie_as_they_do_in_a_whole_file() {
+fn joined_rows_of_one_edition_stand_together_as_they_do_in_a_whole_file() {
     let cells = ["", "--whole"].map(|flag| {
         let office = NodeFolder::start();
         office.add_curator();
@@ -514,10 +514,10 @@ fn joined_rows_of_one_edition_tie_as_they_do_in_a_whole_file() {
         let later = "Town,Mayor\nAsh,Ames\nBay,Boyd\nOld,Cole\n";
         import(&office, later, &format!("--date 2002-01-01 {flag}"));
         let client = stemedb_client::NodeClient::new(&office.node.url).unwrap();
-        get(&client, "/v1/table", "prefix=t://")["result"]["rows"][0]["cells"]["mayor"]["tie"]
+        get(&client, "/v1/table", "prefix=t://")["result"]["rows"][0]["cells"]["mayor"]["value"]
             .take()
     });
-    assert_eq!(cells, [true, true]);
+    assert_eq!(json!(cells), json!([["Ames", "Cole"], ["Ames", "Cole"]]));
 }
 
 #[test]

@@ -346,7 +346,7 @@ fn contested_questions_are_listed_reported_and_exported() {
 fn a_part_of_an_export_brings_no_retracted_claim_back() {
     let import = TableImport::start();
     let other = TableImport::start();
-    // A correction with the same date retracts the claims that it replaces.
+    // A correction with the same date drops the claims that it replaces.
     for table in ["Name,Größe,Mass\nx,1,2\n", "Name,Größe\nx,3\n"] {
         let file = import.file("t.csv", table.as_bytes());
         import.import(&file, &["--yes", "--date", "2026-01-15"]);
@@ -368,7 +368,7 @@ fn a_part_of_an_export_brings_no_retracted_claim_back() {
     let answer: Value = serde_json::from_slice(&answer).unwrap();
     let answer = &answer["result"]["answers"][0];
     assert_eq!(answer["winner"]["object"]["value"], 3, "{answer}");
-    assert_eq!(answer["excluded"][0]["reason"], "retracted", "{answer}");
+    assert_eq!(answer["excluded"][0]["reason"], "dropped", "{answer}");
     assert_eq!(other.answer("t://x", "mass"), Value::Null);
 
     let rows = import.run(&["query", "t://x", "--source", source, "--csv"]);

@@ -189,8 +189,8 @@ impl<'s> SourceEditions<'s> {
         let replaces = question.cardinality == Cardinality::One && !state.is_pruned;
         for held in cell.held().filter(|it| replaces && is_active(it)) {
             let time = clamped(timestamp.unwrap_or(held.signed), held.claim.received_at);
-            let latest = outdating.entry(period(held)).or_insert(time);
-            *latest = time.max(*latest);
+            let earliest = outdating.entry(period(held)).or_insert(time);
+            *earliest = time.min(*earliest);
         }
         let last_pruned = CellClaims::new(cell.claims, self.lineage).last_pruned();
         let restated = cell.restated();
