@@ -165,6 +165,7 @@ def write_and_read(generated: GeneratedClient) -> None:
     generated.is_refused("define_predicate", body=models.PredicateEnvelope.from_dict(definition))
     try_a_rule(generated, claim)
     read_the_table(generated, claim["subject"])
+    read_the_histories(generated, written["source"])
     log_in(generated)
 
 
@@ -177,6 +178,16 @@ def try_a_rule(generated: GeneratedClient, claim: dict[str, Any]) -> None:
     signed = generated.models.RuleEnvelope.from_dict(rule | {"signatures": claim["signatures"]})
     generated.is_refused("set_rule", body=signed)
     assert generated.told("list_rules") == {"rules": []}
+
+
+def read_the_histories(generated: GeneratedClient, source: dict[str, Any]) -> None:
+    """Looks up the identity of a source, which has imported and merged nothing."""
+    told = generated.told
+    key = source["authors"][0]
+    assert [identity["id"] for identity in told("identities", key=key)["identities"]] == [key]
+    assert told("list_imports")["imports"] == []
+    assert told("next_import", stem="towns", agent=key)["name"] == "towns-1"
+    assert told("merges", prefix="merged://")["sources"] == []
 
 
 def read_the_table(generated: GeneratedClient, subject: str) -> None:
