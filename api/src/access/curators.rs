@@ -65,7 +65,7 @@ impl GuardedDatabase<'_> {
         let standing = self.database.standing();
         let bar = standing.admission.bar(agents, Stamp::MAX)?;
         Some(match bar == ExclusionReason::Blocked {
-            true => "an operator has blocked you",
+            true => "an operator has blocked you, or your key is revoked",
             false => "no operator has admitted you",
         })
     }

@@ -577,7 +577,7 @@ pub(super) fn exclusion(
         }
         ExclusionReason::Blocked => excuse(
             "blocked",
-            "An operator has blocked its author, and it came after that.".into(),
+            "It came after an operator blocked its author, or after its key was revoked.".into(),
         ),
         ExclusionReason::NotAdmitted => excuse(
             "not_admitted",

@@ -413,7 +413,7 @@ fn why_excluded(reason: ExclusionReason) -> &'static str {
         ExclusionReason::Lapsed => "the sources have changed since the question was drawn",
         ExclusionReason::NotCurator => "it is a decision, and you are not a curator",
         ExclusionReason::Inactive(_) => "the claim is deprecated or rejected",
-        ExclusionReason::Blocked => "an operator has blocked you",
+        ExclusionReason::Blocked => "an operator has blocked you, or your key is revoked",
         ExclusionReason::NotAdmitted => "no operator has admitted you",
         ExclusionReason::NotValid => "the claim does not hold now; query it with `valid_at`",
         ExclusionReason::Outdated(_) => "you have said something else since",

@@ -23,7 +23,7 @@ use std::sync::{Arc, Mutex};
 use stemedb_client::NodeClient;
 use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
-use terminal::text::{ago, counted, grouped, harmless};
+use terminal::text::{ago, grouped, harmless};
 
 /// Maximum number of imports that the refusal of an ambiguous name lists.
 const NAMESAKES_MAX: usize = 20;
@@ -102,8 +102,8 @@ impl ImportsCommand {
         }
         let line = match kept {
             None => format!(
-                "{shown} is undone: {} retracted, unless a later edition keeps them",
-                counted(retracted, "claim")
+                "{shown} is undone: the claims that it replaced or pruned count again, and its own \
+                 only where a later edition keeps them"
             ),
             Some(0) => format!("{} retracted", grouped(retracted)),
             Some(kept) => format!(
