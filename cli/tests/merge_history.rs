@@ -194,9 +194,9 @@ fn a_merge_fails_and_says_what_it_stored_if_its_key_cannot_end_a_join() {
     let node = NodeServer::start(data.path(), &[]);
     let ann = Workplace::of(&node);
     ann.merge_first_edition();
-    ann.run("identity add --name job");
+    ann.run("identity add --name job --out job.key");
     ann.write_files(&[0, 1, 2]);
-    let output = ann.output(&program(), "merge merged.toml --key job");
+    let output = ann.output(&program(), "merge merged.toml --key job.key");
     let said = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(3), "{said}");
     assert!(said.contains("the files are imported"), "{said}");
