@@ -288,6 +288,7 @@ async fn global(
     relation: ReferenceKind,
     mut standing: Arc<AuthorStanding>,
 ) -> Result<Vec<JudgingRecord>, ReadError> {
+    gatherer.replica.must_answer()?;
     let authors = record.envelope.body().authors().as_slice().to_vec();
     let is_curation = is_curation(record.envelope.body());
     // A rule or a definition names no subject, so the standing is not narrowed to the prefixes of
