@@ -93,6 +93,10 @@ fn page(
             }
         }
     }
+    if let Some(key) = plan.key.filter(|_| titled.is_none()) {
+        // Others may have signed the key's sources too.
+        found.retain(|id, _| *id == identities.identity(key));
+    }
     for sources in found.values_mut() {
         sources.sort_unstable_by_key(|source| (source.timestamp, source.id));
     }
