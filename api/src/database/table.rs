@@ -46,8 +46,8 @@ pub enum TableProduct {
         author: Option<AgentId>,
         /// Whether each claim that counts is a cell, with its value in place of a digest.
         has_values: bool,
-        /// The table for whose next edition the cells are described, if any.
-        table: Option<String>,
+        /// The BLAKE3 hash of the name of the table for whose next edition the cells are described.
+        table: Option<[u8; 32]>,
     },
     /// How many answers differ from those of an earlier time.
     ChangeCounts {

@@ -310,8 +310,9 @@ const PARAMETERS: &[Described] = &[
     },
     Described {
         name: "table",
-        takes: Takes::Text { bytes_max: 1024 },
-        what: "The name of a table. Cells are then described for the import of its next edition.",
+        takes: Takes::Pattern(HEX_64_PATTERN),
+        what: "The BLAKE3 hash of a table's name. Cells are then described for the import of its \
+               next edition. The name itself may be a person's, and so stays out of logs.",
     },
     Described {
         name: "raw",

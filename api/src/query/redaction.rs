@@ -43,8 +43,8 @@ fn is_kept(path: &str, name: &str, value: &str) -> bool {
     match name {
         // Subjects, which an erasure finds and removes, and predicates.
         "subject" | "prefix" | "context" | "predicate" | "columns" | "group" | "order" => true,
-        // The ids of agents and records, and the names of keys.
-        "agent" | "author" | "curator" | "epoch" | "id" | "key" | "source" => true,
+        // The ids of agents and records, the names of keys, and the hashes of tables' names.
+        "agent" | "author" | "curator" | "epoch" | "id" | "key" | "source" | "table" => true,
         // Times and durations.
         "as_of" | "half_life" | "max_staleness" | "since" | "to" | "until" | "valid_at"
         | "wait_ms" => true,

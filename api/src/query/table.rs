@@ -1,6 +1,7 @@
 //! The parameters of the resolved table.
 
 use super::cursor::{TABLE_VERSION, parsed, printed};
+use super::describe::HEX_64;
 use super::parameters::decoded;
 use super::past::only_claimed;
 use super::{
@@ -113,7 +114,7 @@ pub(crate) fn statements(query: Option<String>) -> Result<TableRequest, RequestF
     plan.product = TableProduct::Statements {
         author: filter(&request.parameters)?.agent,
         has_values: request.parameters.is_wanted("values")?,
-        table: request.parameters.text("table").map(str::to_owned),
+        table: (request.parameters).get("table", RefusalCode::BadHex, HEX_64, model::hex::parse)?,
     };
     plan.terms.lens = Some(Rule::None.into());
     plan.terms.selection.follow_aliases = false;

@@ -69,6 +69,11 @@ pub struct TableHead {
 impl TableHead {
     /// Maximum length of `predicates`.
     pub const PREDICATES_MAX: usize = 100;
+
+    /// The hash by which `GET /v1/statements` names a table.
+    pub fn name_hash(table: &str) -> blake3::Hash {
+        blake3::hash(table.as_bytes())
+    }
 }
 
 /// One page of the history of imports.

@@ -22,6 +22,7 @@ pub(super) use held::{HeldClaim, HeldClaims, HeldFate};
 use super::shares::ImportShares;
 use super::sign::ReadClaim;
 use super::temporary::no_temporary_file;
+use api_types::answer::TableHead;
 use early_pages::{EarlyPages, ListTerms};
 use extent::SourceExtent;
 use model::editions::{ClaimArchive, ClaimOrigin, ContentDigest, ValueKey, cell_of};
@@ -250,7 +251,10 @@ impl FileEdition {
         let terms = [
             prefix.map(|it| ("prefix", it.to_string())),
             only.map(|(identity, _)| ("agent", identity.to_string())),
-            shares.takes_editions.then(|| ("table", self.table(shares))),
+            shares.takes_editions.then(|| {
+                let hash = TableHead::name_hash(&self.table(shares));
+                ("table", hash.to_string())
+            }),
         ];
         terms.into_iter().flatten().collect()
     }

@@ -2,7 +2,9 @@
 
 use super::editions::{EditionLookup, EditionView};
 use crate::read::error::ContextError;
+use api_types::answer::TableHead;
 use model::AgentId;
+use model::editions::{EditionId, SourceEditions};
 use model::record::{EditionLists, Subject, TableEdition};
 use std::collections::BTreeMap;
 
@@ -40,6 +42,13 @@ pub(crate) fn tables_of(
         }
         tables
     })
+}
+
+/// The latest edition in force of the table whose name has this hash.
+pub(crate) fn head_of(editions: &mut SourceEditions<'_>, hash: [u8; 32]) -> Option<EditionId> {
+    let lineage = editions.lineage;
+    let mut names = lineage.editions().rev().map(|it| it.table.as_str());
+    editions.head(names.find(|name| TableHead::name_hash(name) == hash)?)
 }
 
 impl SourceTable {

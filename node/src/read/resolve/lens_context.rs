@@ -14,6 +14,7 @@ use crate::read::curation::learned::{LearnedLookup, LearnedView};
 use crate::read::curation::predicates::{DefinedTerms, defined};
 use crate::read::curation::rules::{QuestionRules, RuleLookup, RuleView};
 use crate::read::curation::source_names::NameView;
+use crate::read::curation::tables::head_of;
 use crate::read::error::ContextError;
 use crate::read::scan::{ReadCaches, ScannedQuestion, take};
 use model::basis::{ArchivedClaim, SourceChanges};
@@ -333,11 +334,12 @@ impl<'a> ClaimContext<'a> {
     }
 
     /// Describes the cells of `own`, the claims of `author` on the question that was loaded last,
-    /// for the next edition of `table`. Also returns the edition that the next one follows.
+    /// for the next edition of the table whose name has the hash `table`. Also returns the edition
+    /// that the next one follows.
     pub(crate) fn table_cells<'c>(
         &mut self,
         author: AgentId,
-        table: &str,
+        table: [u8; 32],
         own: &mut [SourceClaim<'c>],
         exclusions: &ClaimExclusions<'_>,
     ) -> Result<(Option<EditionId>, Vec<TableCell<'c>>), ContextError> {
@@ -345,7 +347,7 @@ impl<'a> ClaimContext<'a> {
         let view = self.edition_view(&standing);
         let known = self.heads.get(&author).copied();
         let (head, cells) = self.editions.with(view, author, |editions| {
-            let head = known.unwrap_or_else(|| editions.head(table));
+            let head = known.unwrap_or_else(|| head_of(editions, table));
             (head, editions.table_cells(own, head, exclusions))
         })?;
         self.heads.insert(author, head);

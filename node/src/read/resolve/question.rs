@@ -182,7 +182,7 @@ impl<'a> LoadedQuestion<'a> {
     /// comes with the edition that its source's next one follows.
     pub(crate) fn table_cells(
         &self,
-        table: &str,
+        table: [u8; 32],
         author: Option<AgentId>,
         context: &mut ClaimContext<'_>,
     ) -> Result<Vec<(Option<EditionId>, TableCell<'a>)>, ContextError> {

@@ -4,7 +4,7 @@
 //! the digests, and the rule that gives each cell its [`ClaimFate`].
 
 use crate::client::SigningAuthor;
-use api_types::answer::{ListedStatement, StatementList};
+use api_types::answer::{ListedStatement, StatementList, TableHead};
 use model::editions::{
     ClaimArchive, ClaimFate, ClaimOrigin, ClaimRole, ContentDigest, EditionId, EditionMark,
 };
@@ -35,7 +35,10 @@ impl ImportedFile {
         let agent = self.source.agent();
         let path = format!("/v1/statements?prefix={}&agent={agent}", self.prefix);
         match has_tables {
-            true => format!("{path}&table={}", self.import.file),
+            true => {
+                let table = TableHead::name_hash(self.import.file.as_str());
+                format!("{path}&table={table}")
+            }
             false => path,
         }
     }

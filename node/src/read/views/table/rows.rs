@@ -83,9 +83,9 @@ impl<'a> RowMaker<'a> {
             TableProduct::Statements {
                 author,
                 has_values,
-                ref table,
+                table,
             } => {
-                let statements = SubjectStatements::new(author, has_values, table.as_deref());
+                let statements = SubjectStatements::new(author, has_values, table);
                 self.add_statements(statements, found, &mut gaps)?;
             }
             TableProduct::ChangeCounts { from, only_claimed } => {

@@ -25,8 +25,8 @@ const NAMES_AT_ONCE: NonZeroUsize = NonZeroUsize::new(256).unwrap();
 pub(super) struct SubjectStatements<'a> {
     author: Option<AgentId>,
     has_values: bool,
-    /// The table for whose next edition the cells are described, if any.
-    table: Option<&'a str>,
+    /// The hash of the name of the table for whose next edition the cells are described, if any.
+    table: Option<[u8; 32]>,
     cells: Vec<StatedCell<'a>>,
 }
 
@@ -41,7 +41,7 @@ struct StatedCell<'a> {
 }
 
 impl<'a> SubjectStatements<'a> {
-    pub(super) fn new(author: Option<AgentId>, has_values: bool, table: Option<&'a str>) -> Self {
+    pub(super) fn new(author: Option<AgentId>, has_values: bool, table: Option<[u8; 32]>) -> Self {
         Self {
             author,
             has_values,
