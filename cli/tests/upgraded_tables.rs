@@ -147,11 +147,18 @@ fn upgrade_cluster(release: &Path) {
     busy.check(present, &urls[1]);
     check_all(&publishers, present);
 
-    // The programs take turns, so each continues the editions of the other.
-    for commands in [present.as_path(), release, present, release] {
+    // The programs take turns, so each continues the editions of the other. An edition also signs the
+    // two cells again that the release has changed since the edition before.
+    for (commands, expected) in [
+        (present.as_path(), Some(2)),
+        (release, None),
+        (present, Some(4)),
+        (present, Some(2)),
+        (release, None),
+    ] {
         for publisher in &mut publishers {
             let signed = publisher.publish(commands, "");
-            assert!(commands == release || signed == 2, "{signed} claims");
+            assert!(expected.is_none_or(|it| it == signed), "{signed} claims");
         }
         check_all(&publishers, present);
         check_all(&publishers, release);
