@@ -147,8 +147,8 @@ fn upgrade_cluster(release: &Path) {
     busy.check(present, &urls[1]);
     check_all(&publishers, present);
 
-    // The programs take turns, so each continues the editions of the other. An edition also signs the
-    // two cells again that the release has changed since the edition before.
+    // The programs take turns, so each continues the editions of the other. An edition also signs
+    // the two cells again that the release has changed since the edition before.
     for (commands, expected) in [
         (present.as_path(), Some(2)),
         (release, None),
