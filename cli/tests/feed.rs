@@ -3,7 +3,7 @@
 use crate::support::cluster::ProcessCluster;
 use crate::support::{NodeServer, alias, claim, key, vote};
 use api_types::json::envelope_json;
-use model::Record;
+use model::{Record, Stamp};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader, Read};
@@ -20,6 +20,8 @@ type Parameters<'a> = &'a [(&'a str, &'a str)];
 struct FeedFollower {
     lines: std::io::Lines<BufReader<Box<dyn Read>>>,
     cursor: String,
+    /// The latest stamp among the records received.
+    latest: Stamp,
     notices: Vec<String>,
 }
 
@@ -34,6 +36,7 @@ impl FeedFollower {
         let mut follower = Self {
             lines: BufReader::new(lines).lines(),
             cursor: String::new(),
+            latest: Stamp::ZERO,
             notices: Vec::new(),
         };
         follower.until(|follower| !follower.cursor.is_empty());
@@ -74,7 +77,17 @@ impl FeedFollower {
         let text = |name: &str| value[name].as_str().map(str::to_owned);
         self.cursor = text("cursor").unwrap_or_else(|| std::mem::take(&mut self.cursor));
         self.notices.extend(text("notice"));
+        if let Some(stamp) = text("received_at") {
+            self.latest = self.latest.max(stamp.parse().unwrap());
+        }
         Some(text("id"))
+    }
+
+    /// Whether the cursor has passed every record received. A cursor that has merely changed may
+    /// still lie before them.
+    fn has_passed_its_records(&self) -> bool {
+        let marks = ::cluster::feed::cursor::parse(&self.cursor).unwrap().marks;
+        marks.groups().keys().all(|mark| *mark >= self.latest)
     }
 }
 
@@ -142,8 +155,7 @@ fn each_subscriber_gets_exactly_the_records_that_match_its_filter() {
     // The cursor passes a delivered record once it is stable, so a subscriber that resumes there
     // gets no repeats.
     let follower = &mut followers[0];
-    let early = follower.cursor.clone();
-    follower.until(|follower| follower.cursor != early);
+    follower.until(FeedFollower::has_passed_its_records);
     let mut again = FeedFollower::at(&node, &[("from", &follower.cursor), ("follow", "false")]);
     assert_eq!(
         std::iter::from_fn(|| again.next())
