@@ -1,7 +1,7 @@
 //! Access keys on a real cluster. No request reveals data outside a key's prefixes, and a revoked
 //! key stops working within a second, even on open streams.
 
-use crate::support::cluster::{ProcessCluster, until};
+use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{NodeServer, access_key, claim, key, without_load_notices};
 use api_types::json::envelope_json;
 use ed25519_dalek::SigningKey;
@@ -233,7 +233,7 @@ fn shown_ids(audit: &NodeReply) -> String {
 
 #[test]
 fn nothing_outside_of_a_keys_prefixes_is_ever_seen() {
-    let cluster = ProcessCluster::start(NODES);
+    let cluster = ProcessCluster::start_with(NODES, &LONG_DEADLINES);
     let (records, hidden) = store(&cluster);
     for client in &cluster.clients {
         until("the text index has the secret", || {
@@ -547,7 +547,7 @@ fn a_script_fills_the_files_that_are_there_and_leaves_an_open_cluster_open() {
 #[test]
 fn the_first_key_closes_tiers_only_if_no_node_has_a_claim() {
     for has_claim in [false, true] {
-        let cluster = ProcessCluster::start_with(NODES, &crate::support::cluster::LONG_DEADLINES);
+        let cluster = ProcessCluster::start_with(NODES, &LONG_DEADLINES);
         if has_claim {
             let body = envelope_json(claim(&key(1), "open://a", "is", "one", 1).envelope());
             assert!(post(&cluster.clients[0], "/v1/assert", &body).is_success());

@@ -224,7 +224,7 @@ fn a_write_that_names_a_hidden_record_is_answered_like_one_that_names_none() {
 
 #[test]
 fn a_key_without_operate_gets_nothing_from_the_routes_of_operators_and_logins() {
-    let cluster = ProcessCluster::start(NODES);
+    let cluster = ProcessCluster::start_with(NODES, &LONG_DEADLINES);
     store(&cluster);
     clients_with(&cluster, &["root"]);
     let scopes = ["read *", "write *", "feed", "export", "audit"];

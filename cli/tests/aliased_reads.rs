@@ -174,7 +174,10 @@ pub(crate) fn get(client: &NodeClient, path: &str, query: &str) -> Value {
         let reply = client.get(path, &pairs).unwrap();
         let body = String::from_utf8_lossy(&reply.body).into_owned();
         assert!(reply.is_success() || reply.is_worth_retrying(), "{body}");
-        reply.taken().map(|taken| page = taken)
+        page = reply.taken().map_err(|error| error.to_string())?;
+        // A node waits only a second for its text index.
+        let is_behind = page["index_behind"] == true || page["meta"]["index_behind"] == true;
+        (!is_behind).then_some(()).ok_or(body)
     });
     page
 }

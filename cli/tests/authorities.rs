@@ -1,7 +1,7 @@
 //! Operators' rulings on curators and tiers reach all nodes, survive restarts, and change no answer
 //! that was already final.
 
-use crate::support::cluster::{ProcessCluster, until};
+use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{claim, key, vote};
 use api_types::json::envelope_json;
 use model::{AgentId, Stamp};
@@ -20,8 +20,10 @@ fn authorities(cluster: &ProcessCluster, node: usize) -> Value {
 
 /// Waits until all nodes list the same authorities as the first node, and returns that list.
 fn until_all_know(cluster: &ProcessCluster) -> Value {
-    let first = authorities(cluster, 0);
+    let mut first = Value::Null;
     until("all know the same", || {
+        // The first node may be the one that is behind.
+        first = authorities(cluster, 0);
         let other = (1..NODES)
             .map(|node| authorities(cluster, node))
             .find(|other| *other != first);
@@ -164,7 +166,7 @@ fn winner(cluster: &ProcessCluster, node: usize, parameters: &[(&str, &str)]) ->
 
 #[test]
 fn later_claims_of_a_leaked_key_count_on_no_node() {
-    let cluster = ProcessCluster::start(NODES);
+    let cluster = ProcessCluster::start_with(NODES, &LONG_DEADLINES);
     let leaked = key(1);
     let other = key(2);
     let store = |record: &model::Record, path: &str| -> Stamp {

@@ -48,7 +48,7 @@ fn named(name: &str) -> Record {
 
 #[test]
 fn a_healthy_cluster_serves_clients_and_operators() {
-    let cluster = ProcessCluster::start(3);
+    let cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
     the_command_line_lists_the_nodes_as_the_admin_listener_has_them(&cluster);
     every_node_of_three_takes_claims_and_gives_all_of_them(&cluster);
     an_alias_comes_to_lie_on_every_disk(&cluster);
@@ -77,6 +77,7 @@ fn every_node_of_three_takes_claims_and_gives_all_of_them(cluster: &ProcessClust
             "one record has one stamp"
         );
     }
+    until("late owners have their copies", || cluster.rested());
     for client in &cluster.clients {
         for (number, record) in records.iter().enumerate() {
             for (consistency, copies) in [("one", 1), ("all", 2)] {
@@ -318,7 +319,7 @@ fn the_command_line_lists_the_nodes_as_the_admin_listener_has_them(cluster: &Pro
 
 #[test]
 fn a_third_copy_is_made_of_everything_when_an_operator_asks_for_it() {
-    let cluster = ProcessCluster::start(3);
+    let cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
     let records: Vec<_> = (0..20)
         .map(|number| named(&format!("claim-{number}")))
         .collect();

@@ -2,7 +2,7 @@
 
 use crate::aliased_reads::get;
 use crate::support::TestRng;
-use crate::support::cluster::ProcessCluster;
+use crate::support::cluster::{ProcessCluster, until};
 use crate::support::folder::NodeFolder;
 use api_types::json::parse_body;
 use model::RecordId;
@@ -11,6 +11,8 @@ use serde_json::{Value, json};
 use signing::key_folder::KeyFolder;
 use signing::signed_line;
 use std::collections::BTreeMap;
+use std::process::Stdio;
+use stemedb_client::NodeClient;
 
 /// Imports `table`, and returns stdout and stderr even if the import fails.
 fn import(node: &NodeFolder, table: &str, flags: &str) -> String {
@@ -495,7 +497,7 @@ fn an_import_reports_the_answers_that_its_kept_periods_win_back() {
     let told = import(&node, "Town,Mayor\nAsh,Pat\n", "--period 2019");
     assert_eq!(winner(&node, "t://Ash mayor --valid-at 2019-06-01"), "Pat");
     assert!(
-        told.contains("answer") && !told.contains("no answer changed"),
+        told.contains(" changed: ") && !told.contains("no answer changed"),
         "{told}"
     );
 }
@@ -773,4 +775,46 @@ fn long_files_are_compared_and_their_disputes_listed_across_pages_and_owners() {
     listed.sort_unstable();
     let once = Vec::from_iter(listed.chunks(2).map(|sides| sides[1]));
     assert_eq!(once, disputed);
+}
+
+#[test]
+fn an_edition_that_was_killed_is_completed_by_the_same_command_and_can_be_undone() {
+    let office = NodeFolder::start();
+    let table = || office.prints("show table --prefix t:// --csv");
+    import(&office, FIRST, "");
+    let first = table();
+    let towns = (0..2_000).map(|town| format!("E{town:04},{town},7\n"));
+    let rows = format!(
+        "Ash,1,10\nBay,5,20\nDell,4,40\n{}",
+        String::from_iter(towns)
+    );
+    office.write("towns.csv", &format!("Town,People,Area\n{rows}"));
+    let line = "import towns.csv --subject t://{Town} --source Office --prune";
+    let mut command = office.command(line);
+    command.stdout(Stdio::null()).stderr(Stdio::null());
+    let mut importing = command.spawn().unwrap();
+    let client = NodeClient::new(&office.node.url).unwrap();
+    until("the first claims have arrived", || {
+        let page = get(&client, "/v1/query", "subject=t://E0000&predicate=area");
+        let has_arrived = page["result"]["answers"][0]["winner"].is_object();
+        has_arrived.then_some(()).ok_or(page)
+    });
+    importing.kill().unwrap();
+    importing.wait().unwrap();
+
+    office.run(line);
+    let swapped = rows.lines().map(|row| {
+        let cells = Vec::from_iter(row.split(','));
+        format!("t://{},{},{}", cells[0], cells[2], cells[1])
+    });
+    assert!(table().lines().skip(1).eq(swapped), "{:.200}", table());
+    let history = office.json("import --history");
+    let (_, later) = history["imports"].as_array().unwrap().split_last().unwrap();
+    for import in later {
+        office.run(&format!(
+            "import --undo {}",
+            import["import"].as_str().unwrap()
+        ));
+    }
+    assert_eq!(table(), first);
 }

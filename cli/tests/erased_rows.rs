@@ -1,7 +1,7 @@
 //! Erasing a person covers the joined row or names what is left, and no import undoes it silently.
 
 use crate::merge::{edit, read};
-use crate::support::cluster::{ProcessCluster, until};
+use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::folder::NodeFolder;
 use serde_json::{Value, json};
 
@@ -163,7 +163,7 @@ fn a_claim_that_was_erased_by_its_id_is_refused_in_the_next_import_of_its_file()
 
 #[test]
 fn every_node_of_a_cluster_keeps_an_erased_subject_out_of_the_next_edition() {
-    let cluster = ProcessCluster::start(3);
+    let cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
     let [file, keys] = ["people.csv", "keys"].map(|name| cluster.folder().join(name));
     std::fs::write(&file, "id,city\nada,Riga\nbob,Oslo\n").unwrap();
     let [file, keys] = [&file, &keys].map(|path| path.to_str().unwrap());

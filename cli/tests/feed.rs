@@ -188,8 +188,10 @@ fn each_subscriber_gets_exactly_the_records_that_match_its_filter() {
         "{shown}"
     );
     server.terminate();
-    assert!(
-        std::iter::from_fn(|| followers[1].next()).count() < 10,
+    // A feed that stayed open would fail its read. Unread cursors may be left, but no record.
+    assert_eq!(
+        std::iter::from_fn(|| followers[1].next()).flatten().count(),
+        0,
         "the feed ends with its node"
     );
 }

@@ -18,6 +18,7 @@ use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::os::unix::fs::PermissionsExt as _;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
@@ -249,8 +250,9 @@ fn write_during(cluster: &ProcessCluster, work: impl FnOnce()) -> usize {
                 }
             });
         }
-        work();
+        let worked = catch_unwind(AssertUnwindSafe(work));
         done.store(true, Ordering::SeqCst);
+        worked.unwrap_or_else(|panic| resume_unwind(panic));
     });
     written.into_inner()
 }

@@ -338,6 +338,7 @@ fn journals_serve_until_version_4_is_active_and_an_undone_import_stays_undone() 
     let refusal = ann.refusal("import --undo towns-1");
     assert!(refusal.contains("undo towns-3 first"), "{refusal}");
     ann.run("import --undo towns-3");
+    until("late owners have their copies", || cluster.rested());
     assert_eq!(ann.mayors(""), json!(["Cy", "Bea"]));
     assert!(bob.history("").is_empty());
 
@@ -348,5 +349,6 @@ fn journals_serve_until_version_4_is_active_and_an_undone_import_stays_undone() 
         "import --undo towns-2 --key-dir {}",
         ann.path("keys").display()
     ));
+    until("late owners have their copies", || cluster.rested());
     assert_eq!(bob.mayors(""), json!(["Abe", "Bea"]));
 }

@@ -178,6 +178,7 @@ fn a_retracted_or_withdrawn_claim_wins_nowhere_and_earlier_answers_stay() {
         }
         results
     };
+    until("late owners have their copies", || world.cluster.rested());
     let first = results_at(&world, &[0, 1, 2]);
     assert_eq!(first.len(), 2 * Lens::all().count(), "{first:#?}");
     assert!(
@@ -483,6 +484,7 @@ fn similar_claims_are_found_at_every_node_also_after_one_was_killed() {
             assert!(found(world, node, &[("visual_hash", "0f0f0f0f0f0f0f0f")]).is_empty());
         }
     };
+    until("late owners have their copies", || world.cluster.rested());
     all_find(&world);
     world.cluster.kill(1);
     world.cluster.run(1);

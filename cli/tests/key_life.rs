@@ -106,11 +106,10 @@ fn a_key_is_changed_and_warned_of_and_a_server_for_agents_lends_only_a_named_one
     let imported = import(["German", "French"], true);
     shell.run("key update app --storage 1", true);
     assert!(import(["German", "Italian"], false).contains("storage_exceeded"));
-    assert!(
-        !shell
-            .run("query geo://ch speaks --lens none --json", true)
-            .contains("retracted")
-    );
+    let claims = shell.run("query geo://ch speaks --lens none --json", true);
+    for reason in ["retracted", r#""dropped""#, r#""outdated""#] {
+        assert!(!claims.contains(reason), "{claims}");
+    }
     let (_, name) = imported.split_once("imports undo ").unwrap();
     let name = name.split([' ', '\n', '`']).next().unwrap();
     shell.run(&format!("--access-key app.key imports undo {name}"), true);

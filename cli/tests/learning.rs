@@ -1,6 +1,7 @@
 //! `stemedb learn`: later answers use the learned reliabilities, identically on every node.
 
 use crate::access::{NODES, make_key, operator};
+use crate::linked_keys::printed;
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::folder::NodeFolder;
 use crate::support::{NodeServer, TestRng, client, get, key, post, program, without_load_notices};
@@ -501,7 +502,12 @@ fn the_report_and_a_citation_tell_namesakes_apart() {
         assert!(said.contains(&format!("Shop ({id:.8}…)")), "{said}");
     }
 
-    let sources = node.json("show names sources");
+    let mut sources = Value::Null;
+    until("the text index has a source", || {
+        sources = node.json("show names sources");
+        let is_listed = sources["terms"][0].is_object();
+        is_listed.then_some(()).ok_or("not yet")
+    });
     let source = sources["terms"][0]["name"].as_str().unwrap();
     node.run("identity add --name bob");
     node.run(&format!("assert p://c price 4 --source {source}"));
@@ -511,4 +517,35 @@ fn the_report_and_a_citation_tell_namesakes_apart() {
         let said = node.prints("query p://c price");
         said.contains(&citation).then_some(()).ok_or(said)
     });
+}
+
+#[test]
+fn a_successor_key_has_the_weight_that_its_source_has_earned() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    let import = "import claims.csv --subject {subject} --predicate colour --value value \
+        --source {source} --key-dir";
+    node.write("claims.csv", &claims("t://"));
+    node.run(&format!("{import} old"));
+    node.write(
+        "claims.csv",
+        "source,subject,value\nBlog,t://new,lie\nForum,t://new,lie\n",
+    );
+    node.run(&format!("{import} old"));
+    node.run("learn --key cat");
+    let asked = node.run("identity join Atlas --key-dir new");
+    node.run(&format!("{} --key cat", printed(&asked, "succeed")));
+    node.write("claims.csv", "source,subject,value\nAtlas,t://new,truth\n");
+    node.run(&format!("{import} new"));
+    let [before, after] = [DISPUTED, "new"].map(|it| node.json(&format!("query t://{it} colour")));
+    assert_eq!(winner(&after), "truth");
+    let weight = |page: &Value| {
+        page["result"]["answers"][0]["winner"]["weight"]
+            .as_f64()
+            .unwrap()
+    };
+    assert!(
+        (weight(&after) / weight(&before) - 1.0).abs() < 0.001,
+        "{before} {after}"
+    );
 }

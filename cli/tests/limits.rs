@@ -92,14 +92,14 @@ fn stored_everywhere(cluster: &ProcessCluster, expected: Option<u64>) -> u64 {
 
 #[test]
 fn a_key_stores_no_more_than_it_may_through_all_nodes_and_restarts() {
-    let mut cluster = ProcessCluster::start(NODES);
+    let mut cluster = ProcessCluster::start_with(NODES, &LONG_DEADLINES);
     let clients = limited(&cluster, ["--storage", "4KiB"]);
     let said = |number: u64| {
-        let value = "x".repeat(1000);
+        let value = "x".repeat(1400);
         claim(&key(1), &format!("test://{number}"), "is", &value, number)
     };
-    // Spread the writes, so that no single node sees enough to reach the limit.
-    for (number, client) in (1..).zip(clients.iter().chain(&clients)) {
+    // Only all three writes together reach the limit, whenever the nodes exchange their counts.
+    for (number, client) in (1..).zip(&clients) {
         assert_eq!(store(client, &[said(number)]), ["created"]);
     }
     let stored = stored_everywhere(&cluster, None);

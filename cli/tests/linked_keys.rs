@@ -56,7 +56,7 @@ fn refused(node: &NodeFolder, line: &str) -> String {
 }
 
 /// The printed command that contains `words`, without the program's name, quotes and comment.
-fn printed(message: &str, words: &str) -> String {
+pub(crate) fn printed(message: &str, words: &str) -> String {
     let commands = message.lines();
     let mut commands = commands.filter_map(|line| line.strip_prefix("    stemedb "));
     let line = commands.find(|line| line.contains(words)).expect(message);

@@ -1,6 +1,6 @@
 //! Quarantining claims, both manually and with `stemedb quarantine watch`.
 
-use crate::support::cluster::{ProcessCluster, until};
+use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use serde_json::Value;
 
 const NODES: usize = 3;
@@ -14,7 +14,7 @@ struct ReviewedCluster(ProcessCluster);
 
 impl ReviewedCluster {
     fn start(agents: &[&str]) -> Self {
-        let cluster = ProcessCluster::start(NODES);
+        let cluster = ProcessCluster::start_with(NODES, &LONG_DEADLINES);
         for name in agents {
             let file = cluster.folder().join(format!("{name}.key"));
             cluster.done(

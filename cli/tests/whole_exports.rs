@@ -1,7 +1,7 @@
 //! An export has the whole cluster, and gives the same table elsewhere once the operator consents
 //! to its rulings.
 
-use crate::support::cluster::{ProcessCluster, until};
+use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::folder::NodeFolder;
 use crate::support::{claim, client, get, key};
 use api_types::json::envelope_json;
@@ -217,7 +217,7 @@ fn a_cluster_is_exported_in_order_also_without_a_node_and_imported_into_another(
     assert!((1..400).contains(&share.lines().count()));
     cluster.kill(1);
 
-    let other = ProcessCluster::start(3);
+    let other = ProcessCluster::start_with(3, &LONG_DEADLINES);
     let file = other.folder().join("all.ndjson");
     std::fs::write(&file, &export).unwrap();
     let keys = other.folder().join("keys");

@@ -88,9 +88,10 @@ def check_record(it: Outage) -> None:
     for kind in ("dog", "cat", "owl"):
         it.shell.run(f"record value correct {it.subject('pet/1')} kind {kind}")
         it.expect_cell("pet/1", "kind", kind)
-    exports = [it.shell.run("record export", nodes=[node]) for node in it.healthy]
-    exported = {json.loads(line).get("subject") for line in "".join(exports).splitlines()}
-    must_equal({subject for subject, _ in it.cells} - exported, set())
+    for node in it.healthy:
+        export = it.shell.run("record export", nodes=[node])
+        exported = {json.loads(line).get("subject") for line in export.splitlines()}
+        must_equal({subject for subject, _ in it.cells} - exported, set())
     erased = it.subject("pet/2")
     claim = it.shell.run(f"assert {erased} owner Ann").split()[0]
     # The command ends only when all nodes have purged the record, and must name the sick one.

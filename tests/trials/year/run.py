@@ -207,7 +207,7 @@ class Year:
         file = self.expected.editions["survey"][-1].path
         words = self.import_words("survey", file)
         stopped = self.office.command(self.day, keys, *words, is_importer=True)
-        if stopped.returncode == 0:
+        if stopped.returncode == 0 or "identity join" not in stopped.stderr:
             raise Unheld(f"an import with an unknown key did not stop: {stopped.stderr}")
         self.check("the import without a key", [self.day])
         join = ("identity", "join", "survey", "--json")
