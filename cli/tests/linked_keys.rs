@@ -202,6 +202,20 @@ fn a_second_key_needs_consent_and_authority_and_can_be_unlinked() {
 }
 
 #[test]
+fn unchanged_rows_stay_when_the_key_of_an_earlier_edition_is_unlinked() {
+    let (node, _) = with_shop();
+    let new = join(&node, "new");
+    node.run(&format!("identity link {new} --key-dir old"));
+    node.write("p.csv", "sku,price\na,11\nb,20\nc,30\n");
+    node.run(&import(2, "new"));
+    node.write("p.csv", "sku,price\na,12\nb,20\nc,30\n");
+    node.run(&import(3, "old"));
+    node.run(&format!("identity unlink {new} --key-dir old"));
+    let table = prices(&node, "");
+    assert!(table.ends_with("p://b,20 p://c,30"), "{table}");
+}
+
+#[test]
 fn a_leaked_key_keeps_its_past_and_can_change_nothing_more() {
     let (node, shop) = with_shop();
     let new = join(&node, "new");
@@ -270,6 +284,15 @@ fn a_namesake_gains_nothing_and_is_told_apart() {
             "{message}"
         );
     }
+}
+
+#[test]
+fn a_table_elsewhere_that_is_named_after_a_merge_is_no_part_of_it() {
+    let (node, _) = with_shop();
+    node.run(&format!("{} --edition-of merged://", import(2, "old")));
+    node.write("a.csv", "name,city\nAlder Tools,Leeds\nDune Cycles,Bath\n");
+    node.write("b.csv", "name,staff\nAlder Tools,5\n");
+    node.run("merge a.csv b.csv --on name --key cat");
 }
 
 #[test]

@@ -27,6 +27,8 @@ pub struct EditionLineage {
     imports: BTreeMap<EditionId, RecordId>,
     /// The complete editions, ascending by id. Other fields refer to them by index.
     editions: Vec<CompleteEdition>,
+    /// The editions that follow each missing one: it was erased, or its key no longer counts.
+    orphans: BTreeMap<EditionId, Vec<usize>>,
     /// The cells that editions list, sorted.
     mentions: Vec<CellMention>,
     /// The editions that keep or prune cells without listing them, by prefix.
@@ -139,7 +141,11 @@ impl EditionLineage {
 
     /// Whether `later` is the edition `id`, or follows it directly or through others.
     pub(super) fn descends(&self, later: &CompleteEdition, id: EditionId) -> bool {
-        (self.find(id)).is_some_and(|it| it.family.contains(&later.family.start))
+        let orphans = self.orphans.get(&id).into_iter().flatten();
+        let mut roots = orphans
+            .filter_map(|at| self.editions.get(*at))
+            .chain(self.find(id));
+        roots.any(|it| it.family.contains(&later.family.start))
     }
 
     /// The entries of editions for a cell, the earliest edition first. Some of the editions may
@@ -176,11 +182,29 @@ impl EditionLineage {
         self.editions.binary_search_by_key(&id, |it| it.id).ok()
     }
 
+    /// The index of the edition that `edition` follows. If that is missing, the table's latest
+    /// earlier edition takes its place, so that the cells which neither changed are still kept.
+    fn parent_of(&self, edition: &TableEdition) -> Option<usize> {
+        let followed = edition.follows?;
+        match self.editions.binary_search_by_key(&followed, |it| it.id) {
+            Ok(at) => Some(at),
+            Err(end) => {
+                let mut earlier = self.editions.get(..end)?.iter();
+                earlier.rposition(|it| it.edition.table == edition.table)
+            }
+        }
+    }
+
     /// Numbers the tree of editions, so that `descends` needs no walk. An edition always comes
     /// after the one that it follows.
     fn link(&mut self) {
-        let followed = |it: &CompleteEdition| self.index_of(it.edition.follows?);
-        let parents = Vec::from_iter(self.editions.iter().map(followed));
+        for (at, complete) in self.editions.iter().enumerate() {
+            let missing = (complete.edition.follows).filter(|it| self.index_of(*it).is_none());
+            if let Some(missing) = missing {
+                self.orphans.entry(missing).or_default().push(at);
+            }
+        }
+        let parents = Vec::from_iter(self.editions.iter().map(|it| self.parent_of(&it.edition)));
         let mut sizes = vec![1; parents.len()];
         for (at, parent) in parents.iter().enumerate().rev() {
             let size = sizes.get(at).copied().unwrap_or(1);

@@ -33,7 +33,7 @@ pub(crate) async fn stored_merge(
         let view = EditionView {
             reader,
             cache: &caches.editions,
-            standing: &standing,
+            standing: &standing.on(&[question.prefix.as_str()]),
             as_of: Stamp::MAX,
         };
         let heads = latest_editions(view, &merge_table(&question.prefix))?;
@@ -75,9 +75,15 @@ fn latest_editions(
     for source in sources {
         let tables = tables_of(&mut lookup, view, source)?;
         let mut heads = tables.into_iter().map(|it| it.head);
-        latest.extend(heads.find(|it| it.table == *table).map(|it| (source, it)));
+        let head = heads.find(|it| it.table == *table && reaches(it, table.as_str()));
+        latest.extend(head.map(|it| (source, it)));
     }
     Ok(latest)
+}
+
+/// Whether an edition covers any subject under `prefix`. Anybody may name a table after a merge.
+fn reaches(edition: &TableEdition, prefix: &str) -> bool {
+    edition.covers(prefix) || (edition.prefixes.iter()).any(|it| it.as_str().starts_with(prefix))
 }
 
 fn digest(editions: &BTreeMap<AgentId, TableEdition>) -> ContentDigest {
