@@ -508,3 +508,35 @@ fn a_lapsed_judgement_does_not_return_into_the_list_of_a_later_decision() {
     let table = node.prints("show table --predicate tags --csv");
     assert_eq!(table, "subject,tags\nco://a,decided\n");
 }
+
+#[test]
+fn a_judgement_without_a_basis_lapses_on_a_later_pruning_or_undo_and_not_on_an_earlier_one() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    let import = |source: &str, rows: &str| {
+        let file = format!("{source}.csv");
+        node.write(&file, &format!("id,price\nx,1\ny,2\nz,3\n{rows}"));
+        node.run(&format!(
+            "import {file} --subject co://{{id}} --source {source} --prune"
+        ));
+    };
+    let prices = || {
+        let table = node.prints("show table --prefix co:// --csv");
+        Vec::from_iter(table.lines().skip(1).take(3)).join(" ")
+    };
+    import("erp", "a,10\nb,10\nc,10\n");
+    import("web", "c,20\n");
+    import("crm", "a,20\nb,20\n");
+    import("crm", "b,20\n");
+    for row in ["a", "b", "c"] {
+        // Earlier releases sign a judgement like this.
+        node.run(&format!(
+            "assert co://{row} price 7 --key cat --meta decision=ok --meta sample=review \
+             --lifecycle approved"
+        ));
+    }
+    assert_eq!(prices(), "co://a,7 co://b,7 co://c,7");
+    import("crm", "");
+    node.run("import --undo web-1");
+    assert_eq!(prices(), "co://a,7 co://b,10 co://c,10");
+}

@@ -65,7 +65,7 @@ pub fn is_uncurated_decision(
 
 impl DecisionBasis {
     /// The basis in a claim's `meta`; `None` if it has none, or a malformed one.
-    fn signed_in(claim: &ArchivedAssertion) -> Option<Self> {
+    pub fn signed_in(claim: &ArchivedAssertion) -> Option<Self> {
         let (_, text) = claim.meta.pairs().find(|(key, _)| *key == BASIS_META_KEY)?;
         Self::parse(text).ok()
     }

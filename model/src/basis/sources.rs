@@ -79,8 +79,8 @@ impl<'a> QuestionSources<'a> {
         }
     }
 
-    /// Leaves out the claims and retractions that are dated after `decision`. `retracted_at` has
-    /// the timestamp of each retraction.
+    /// Leaves out the claims and retractions that are dated after `decision`, and the effects of
+    /// later editions. `retracted_at` has the timestamp of each retraction.
     ///
     /// An import may carry an earlier date, so this also leaves out the claims that were accepted
     /// after the decision, if their authors have others from before it.
@@ -98,6 +98,9 @@ impl<'a> QuestionSources<'a> {
             let known = BTreeSet::from_iter(known.map(|claim| claim.authors));
             claims.retain(|claim| was_there(claim) || !known.contains(claim.authors));
         }
+        let editions = &mut earlier.context.editions;
+        editions.excluded =
+            (editions.excluded_at_decision.remove(&decision.id)).unwrap_or_default();
         let retractions = &mut earlier.context.retractions;
         retractions.retain(|it| retracted_at.get(&it.by).is_some_and(|at| *at <= time));
         earlier

@@ -17,6 +17,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct EditionEffects {
     /// The claims that a later edition has dropped, or whose import was undone.
     pub excluded: BTreeMap<RecordId, ExclusionReason>,
+    /// For each decision that signs no basis, the claims that were excluded when it was accepted.
+    pub excluded_at_decision: BTreeMap<RecordId, BTreeMap<RecordId, ExclusionReason>>,
     /// The stamp from which the claims and editions have had these effects, if no import was
     /// undone since.
     pub since: Stamp,

@@ -1,12 +1,15 @@
 //! Applies the sources' editions, from this node's copy of the global partition, to their claims.
 
+use super::decisions::is_decision;
 use crate::read::curation::curated::withdrawals;
 pub(crate) use crate::read::curation::edition_cache::{
     ALL_EDITIONS, ALL_IMPORTS, ALL_TABLE_EDITIONS, AuthorEditions, EditionCache,
 };
 use crate::read::error::ContextError;
+use model::basis::DecisionBasis;
 use model::editions::{
-    ConfirmableClaim, EditedQuestion, EditionMark, KnownEdition, SourceClaim, SourceEditions,
+    ConfirmableClaim, EditedQuestion, EditionEffects, EditionMark, KnownEdition, SourceClaim,
+    SourceEditions,
 };
 use model::lens::{AuthorStanding, LensVersion, StoredClaim};
 use model::record::ArchivedAssertion;
@@ -244,6 +247,38 @@ impl EditionLookup {
         }
         Ok(true)
     }
+}
+
+/// Finds the claims that editions had excluded when each decision without a basis was accepted, so
+/// that a later pruning or undo counts as a change of its sources. Call it after
+/// [`EditionLookup::apply`], with the same arguments.
+pub(crate) fn note_exclusions_at_decisions<'r>(
+    view: EditionView<'_>,
+    question: &mut EditedQuestion<'_, '_>,
+    records: impl Iterator<Item = &'r StoredRecord> + Clone,
+) -> Result<(), ContextError> {
+    if question.effects == EditionEffects::default() {
+        return Ok(());
+    }
+    let lacks_basis = |record: &&StoredRecord| {
+        let basis = || DecisionBasis::signed_in(&record.assertion()?.body);
+        is_decision(record, view.standing) && basis().is_none()
+    };
+    for decision in records.clone().filter(lacks_basis) {
+        let as_of = decision.stamp();
+        let mut claims = question.claims.to_vec();
+        claims.retain(|claim| claim.received_at <= as_of);
+        let mut earlier = EditedQuestion {
+            claims: &mut claims,
+            cardinality: question.cardinality,
+            effects: EditionEffects::default(),
+            confirmations: BTreeMap::new(),
+        };
+        let known = records.clone().filter(|record| record.stamp() <= as_of);
+        EditionLookup::default().apply(EditionView { as_of, ..view }, &mut earlier, known)?;
+        (question.effects.excluded_at_decision).insert(decision.id(), earlier.effects.excluded);
+    }
+    Ok(())
 }
 
 /// Groups the claims that have one author by that author, and leaves out those that are barred.

@@ -7,7 +7,7 @@
 use crate::read::curation::aliases::FollowedAliases;
 use crate::read::curation::curated::{said_by, withdrawals};
 use crate::read::curation::decisions::{is_decision, is_sampled, is_uncurated};
-use crate::read::curation::editions::{EditionLookup, EditionView};
+use crate::read::curation::editions::{EditionLookup, EditionView, note_exclusions_at_decisions};
 use crate::read::curation::gold::gold_on;
 use crate::read::curation::judgements::under_their_targets;
 use crate::read::curation::learned::{LearnedLookup, LearnedView};
@@ -159,6 +159,7 @@ impl<'a> ClaimContext<'a> {
         let standing = Arc::clone(&self.standing);
         let view = self.edition_view(&standing);
         self.editions.apply(view, &mut edited, records.clone())?;
+        note_exclusions_at_decisions(view, &mut edited, records.clone())?;
         let EditedQuestion {
             claims,
             effects: editions,
