@@ -98,6 +98,13 @@ impl ImportShares {
         let heads = tables.iter().filter_map(|it| EditionId::parse(&it.edition));
         let last = standing.chain(heads.map(|it| it.sequence)).max();
         let after_latest = last.map_or(0, |it| it.saturating_add(1));
+        if after_latest > EditionId::SEQUENCE_MAX {
+            return Err(CommandFailure::Refused(format!(
+                "an import by {} has taken the last sequence number: find it with `stemedb import \
+                 --history`, and undo it",
+                source.identity
+            )));
+        }
         let mut share = SourceShare {
             key: Arc::clone(&source.key),
             has_past: source.has_past,

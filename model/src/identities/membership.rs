@@ -73,23 +73,26 @@ impl LinkJudge<'_> {
     /// back. Only operators end a curator's key, and a key without links.
     fn revoke(&mut self, by_identity: &BTreeMap<AgentId, Vec<&KnownLink>>) {
         let mut revocations = Vec::new();
-        for own in by_identity.values() {
+        for (identity, own) in by_identity {
+            // Each revocation costs a pass over the identity's links, so skip those of strangers.
+            let ever = self.members(*identity, own);
             let in_force = self.in_force(own, Stamp::MAX).into_iter();
+            let in_force =
+                in_force.filter(|known| ever.len() > 1 && self.is_authorised(known, &ever));
             let revoking = in_force.filter(|known| known.link.change == KeyChange::Revoke);
             revocations.extend(revoking.map(|known| (known, own)));
         }
         revocations.sort_unstable_by_key(|(known, _)| (known.received_at, known.id));
         for (known, own) in revocations {
             let key = known.link.key;
+            if self.revoked.contains_key(&key) || !self.counts(known) {
+                continue;
+            }
             let in_force = self.in_force(own, known.received_at);
             let members = self.members(known.link.identity, &in_force);
             let is_curator = self.standing.curators.contains(&key)
                 || self.standing.prefix_curators.contains_key(&key);
-            if members.len() > 1
-                && !is_curator
-                && self.counts(known)
-                && self.is_authorised(known, &members)
-            {
+            if members.len() > 1 && !is_curator && self.is_authorised(known, &members) {
                 self.revoked.entry(key).or_insert(known.received_at);
             }
         }

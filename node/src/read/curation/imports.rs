@@ -55,6 +55,7 @@ pub(crate) struct ImportRegister {
 pub(crate) struct KnownShare {
     pub(crate) agent: AgentId,
     pub(crate) import: Import,
+    pub(crate) received_at: Stamp,
 }
 
 /// The summary of one part of a table edition, or of a list of imported records.
@@ -139,7 +140,12 @@ impl ImportRegister {
             return;
         };
         if let Some(import) = record.view::<Import>() {
-            self.add_share(id, KnownShare { agent, import });
+            let share = KnownShare {
+                agent,
+                import,
+                received_at: record.stamp(),
+            };
+            self.add_share(id, share);
         } else if let Some(edition) = record.view::<TableEdition>() {
             let ending = ImportEnding {
                 id,

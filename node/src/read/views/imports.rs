@@ -166,8 +166,17 @@ impl VisibleImports<'_> {
 
     fn latest_of(&self, agent: AgentId) -> Result<Option<LatestImport>, ContextError> {
         let keys = self.view.standing.identities.keys(agent);
-        let latest = keys.filter_map(|key| self.register.latest.get(&key)).max();
-        let latest = latest.and_then(|(_, id)| Some((*id, self.register.shares.get(id)?)));
+        let latest = keys.filter_map(|key| self.register.latest.get(&key));
+        let latest = latest.filter_map(|(_, id)| Some((*id, self.register.shares.get(id)?)));
+        // A revoked or blocked key must not use up the source's sequence numbers.
+        let admission = &self.view.standing.admission;
+        let latest = latest
+            .filter(|(_, it)| {
+                admission
+                    .bar::<AgentId>(&[it.agent], it.received_at)
+                    .is_none()
+            })
+            .max_by_key(|(id, it)| (it.import.sequence, *id));
         let Some((id, share)) = latest else {
             return Ok(None);
         };
