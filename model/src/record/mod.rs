@@ -203,6 +203,13 @@ impl RecordBody {
         if matches!(self, Self::Retraction(retraction) if retraction.has_quarantine_scope()) {
             return crate::legacy::TYPED_SINCE;
         }
+        // Earlier releases count the mark of an edition towards the limit of `meta`.
+        if self
+            .assertion()
+            .is_some_and(|it| it.meta.as_slice().len() > Meta::COUNT_MAX)
+        {
+            return Import::SINCE;
+        }
         self.assertion().map_or(1, |claim| claim.validity.since())
     }
 
