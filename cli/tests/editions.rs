@@ -181,7 +181,7 @@ fn an_edition_with_a_new_date_signs_what_changed_and_confirms_the_rest() {
     let before = done["answers"]["from"].as_str().unwrap();
     assert_eq!(day(&office, &format!("t://Ash area --as-of {before}")), 10);
     let history = get(
-        &stemedb_client::NodeClient::new(&office.node.url).unwrap(),
+        &NodeClient::new(&office.node.url).unwrap(),
         "/v1/history",
         "subject=t://Ash&predicate=people",
     );
@@ -220,7 +220,7 @@ fn confirmed_claims_rest_on_the_source_of_their_edition() {
     let claim = winning_claim(&atlas, "t://Ash area");
     assert_eq!(claim["confirmed"]["source_hash"], old);
     assert!(atlas.prints("show table --sources").contains("New"));
-    let client = stemedb_client::NodeClient::new(&atlas.node.url).unwrap();
+    let client = NodeClient::new(&atlas.node.url).unwrap();
     let resting = get(
         &client,
         "/v1/query",
@@ -515,7 +515,7 @@ fn joined_rows_of_one_edition_stand_together_as_they_do_in_a_whole_file() {
         office.run("alias add t://Old t://Ash --key cat");
         let later = "Town,Mayor\nAsh,Ames\nBay,Boyd\nOld,Cole\n";
         import(&office, later, &format!("--date 2002-01-01 {flag}"));
-        let client = stemedb_client::NodeClient::new(&office.node.url).unwrap();
+        let client = NodeClient::new(&office.node.url).unwrap();
         get(&client, "/v1/table", "prefix=t://")["result"]["rows"][0]["cells"]["mayor"]["value"]
             .take()
     });
@@ -644,7 +644,7 @@ fn files_of_other_rows_are_other_tables_and_repeating_them_stores_nothing() {
         import(file);
     }
     import("next.csv --edition-of north");
-    let client = stemedb_client::NodeClient::new(&office.node.url).unwrap();
+    let client = NodeClient::new(&office.node.url).unwrap();
     let history = get(&client, "/v1/imports", "limit=10");
     let shares = Vec::from_iter((0..4).map(|at| &history["imports"][at]["sources"][0]));
     let tables = Vec::from_iter(shares.iter().map(|it| it["table"].as_str()));

@@ -179,6 +179,17 @@ fn another_machine_lists_an_import_and_undoes_it_with_the_key_of_its_source_or_a
 }
 
 #[test]
+fn the_import_that_moves_the_journals_takes_none_of_their_names() {
+    let (_data, node) = start();
+    let ann = UserMachine::of(&node);
+    let identity = ann.json("identity add --name ann");
+    let agent = identity["agent_id"].as_str().unwrap();
+    ann.import_as_released("towns-1", 1_000, agent, &[("Ash", "Abe")]);
+    ann.import("towns.csv", ["Cy", "Di"], OFFICE);
+    assert_eq!(ann.history(""), ["towns-2", "towns-1"]);
+}
+
+#[test]
 fn an_export_carries_the_history_and_a_part_carries_the_undo() {
     let (_data, node) = start();
     let ann = UserMachine::of(&node);
@@ -257,6 +268,12 @@ fn a_key_sees_undoes_and_exports_only_the_imports_of_its_own_subjects() {
     assert_eq!(ann.history(writer), ["towns-3", "towns-2", "towns-1"]);
     let refusal = ann.refusal(&format!("import --undo secret-1 {writer}"));
     assert!(refusal.contains("there is no import secret-1"), "{refusal}");
+    // A job that may only write learns that a name is taken there, and nothing of other names.
+    let refusal = ann.refusal(&format!("import towns.csv {OFFICE} {writer} --key-dir job"));
+    assert!(refusal.contains("its own rival"), "{refusal}");
+    ann.run(&format!(
+        "import secret.csv --subject t://x{{Town}} --source Other {writer} --key-dir job"
+    ));
     ann.run(&format!("import --undo towns-3 {writer}"));
     assert_eq!(ann.mayors("--access-key root.key"), json!(["Cy", "Bea"]));
 
@@ -315,6 +332,49 @@ fn the_journals_of_a_release_move_into_their_database_and_are_undone_from_anywhe
     assert_eq!(ann.mayors(""), json!(["Cy", null]));
     cat.run("import --undo towns-2");
     assert_eq!(ann.mayors(""), json!([null, null]));
+}
+
+#[test]
+fn before_version_4_a_file_counts_even_if_its_source_had_retracted_its_claims() {
+    let [writes, reads] = LONG_DEADLINES;
+    let compatible = ("STEMEDB_BOOTSTRAP_COMPATIBLE", "true");
+    let cluster = ProcessCluster::start_with(3, &[compatible, writes, reads]);
+    let ann = UserMachine::new(cluster.clients[0].url(), cluster.admins[0].url());
+    let import = |note: &str, series: &[(&str, u64)]| {
+        let line = |subject: &str, mayor: &str, field: &str, value: Value| {
+            let mut claim = json!({"subject": subject, "predicate": "mayor", "source": "Office"});
+            claim["object"] = json!({"type": "Text", "value": mayor});
+            claim[field] = value;
+            format!("{claim}\n")
+        };
+        let mut lines = line("t://Ash", "Abe", "remark", json!(note));
+        for (mayor, day) in series {
+            let date = json!(1_700_000_000_000 + day * 86_400_000);
+            lines += &line("t://Bay", mayor, "timestamp", date);
+        }
+        fs::write(ann.path("towns.jsonl"), lines).unwrap();
+        ann.run("import towns.jsonl");
+        until("late owners have their copies", || cluster.rested());
+        ann.mayors("")
+    };
+    for (note, last) in [("draft", "Di"), ("final", "Ed"), ("draft", "Di")] {
+        let series = [("Al", 1), ("Bea", 2), ("Cy", 3), (last, 4)];
+        assert_eq!(import(note, &series), json!(["Abe", last]));
+    }
+    let shortened = [("Al", 1), ("Bea", 2)];
+    assert_eq!(import("draft", &shortened), json!(["Abe", "Bea"]));
+
+    // An added value has the timestamp of those beside it, so it needs another way to come back.
+    let has_added_value = || {
+        until("late owners have their copies", || cluster.rested());
+        ann.run("show table --csv").contains("Zoe")
+    };
+    for number in 1..=2 {
+        ann.import("more.csv", ["Zoe", "Bea"], &format!("{OFFICE} --add"));
+        assert!(has_added_value(), "{number}");
+        ann.run(&format!("import --undo more-{number}"));
+        assert!(!has_added_value(), "{number}");
+    }
 }
 
 #[test]

@@ -532,7 +532,7 @@ fn a_successor_key_has_the_weight_that_its_source_has_earned() {
         "source,subject,value\nBlog,t://new,lie\nForum,t://new,lie\n",
     );
     node.run(&format!("{import} old"));
-    node.run("learn --key cat");
+    node.run("learn");
     let asked = node.run("identity join Atlas --key-dir new");
     node.run(&format!("{} --key cat", printed(&asked, "succeed")));
     node.write("claims.csv", "source,subject,value\nAtlas,t://new,truth\n");

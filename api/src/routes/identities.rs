@@ -16,7 +16,8 @@ use std::collections::BTreeSet;
 /// An identity is a source or an agent with all its keys. Its names are the titles of the source
 /// records that it signed, and several identities may share one. Without parameters, lists all
 /// identities that have a source or several keys. A key restricted to prefixes must give a
-/// parameter, and sees only the names of the sources that it may read.
+/// parameter, and sees only the names of the sources that it may read. With `name`, any key also
+/// sees the sources that have imported a table where it writes.
 #[utoipa::path(
     get, path = "/v1/identities", tag = "read", params(IdentitiesQuery),
     responses((status = 200, description = "The identities.", body = IdentityList), QueryProblems),

@@ -2,7 +2,7 @@
 //!
 //! There a source's claims replace each other only by their timestamps. So the import retracts the
 //! claims that its file replaces or drops, and moves a date by a millisecond where a claim that the
-//! source had retracted must come back.
+//! source had retracted must come back. Where the date cannot move, the claim gets `added`.
 
 use super::edition::ChangedCell;
 use super::journals::OwnRecord;
@@ -12,7 +12,8 @@ use super::shares::ImportShares;
 use super::temporary::{damaged_temporary_file, no_temporary_file};
 use model::canonical::{canonical_bytes, id_of};
 use model::editions::{ClaimArchive, SAME_DATE_MS, cell_of};
-use model::record::{Brief, CellKey, Subject};
+use model::lens::ADDED_META_KEY;
+use model::record::{Brief, CellKey, Meta, Subject};
 use model::{AgentId, Assertion, RecordId, Timestamp};
 use signing::signed_retraction;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,8 +28,12 @@ const REASON: &str = "its source no longer lists it";
 pub(super) struct Corrections {
     /// The cells whose claims get another timestamp than the file gives them.
     timestamps: BTreeMap<(AgentId, CellKey), Timestamp>,
+    /// The dates that move in the other cells, such as those with a series of dated claims.
+    moved_dates: BTreeMap<((AgentId, CellKey), Timestamp), Timestamp>,
     /// The claims that the import has signed, which it must not retract.
     signed: BTreeSet<RecordId>,
+    /// The claims that their source has retracted, and that have a value of the file.
+    retracted: BTreeSet<RecordId>,
     replaced: EntrySorter,
     dropped: EntrySorter,
 }
@@ -46,7 +51,20 @@ impl Corrections {
         };
         let cell = (changed.agent, changed.cell.key());
         self.timestamps.extend(timestamp.map(|it| (cell, it)));
-        let timestamp = timestamp.or(changed.common_date().flatten());
+        let dates = changed.dates();
+        for (at, date) in dates.iter().enumerate().filter(|_| timestamp.is_none()) {
+            let moved = timestamp_at(changed, *date, dates.get(at + 1).copied());
+            if let Some(moved) = moved.filter(|it| it != date) {
+                self.moved_dates.insert((cell, *date), moved);
+            }
+        }
+        let timestamp = timestamp.or(dates.first().copied());
+        let returns = |claim: &&&KnownClaim| {
+            matches!(claim.state, ClaimState::Retracted(_))
+                && !changed.is_overruled
+                && changed.repeats(claim)
+        };
+        (self.retracted).extend(changed.known.iter().filter(returns).map(|claim| claim.id));
         // An outdated claim counts again once the newer ones are gone, or at another valid time.
         let competes = |claim: &&&KnownClaim| match claim.state {
             ClaimState::Counts => !add,
@@ -72,14 +90,30 @@ impl Corrections {
     }
 
     /// Gives a claim of a known source its planned timestamp, and remembers it.
-    pub(super) fn apply(&mut self, agent: AgentId, claim: &mut Assertion) {
+    pub(super) fn apply(
+        &mut self,
+        agent: AgentId,
+        claim: &mut Assertion,
+        now: Timestamp,
+    ) -> Result<(), CommandFailure> {
         let archive = ClaimArchive::of(claim);
-        let planned = self
-            .timestamps
-            .get(&(agent, cell_of(archive.claim()).key()));
+        let cell = (agent, cell_of(archive.claim()).key());
+        let moved = self.moved_dates.get(&(cell, claim.timestamp));
+        let planned = self.timestamps.get(&cell).or(moved);
         claim.timestamp = planned.copied().unwrap_or(claim.timestamp);
-        self.signed
-            .insert(id_of(&canonical_bytes(&claim.clone().into())));
+        let id = |claim: &Assertion| id_of(&canonical_bytes(&claim.clone().into()));
+        let mut signed = id(claim);
+        if self.retracted.contains(&signed) {
+            let mut meta = claim.meta.as_slice().to_vec();
+            meta.retain(|(key, _)| key != ADDED_META_KEY);
+            meta.push((ADDED_META_KEY.to_owned(), now.ms().to_string()));
+            claim.meta = Meta::new(meta).map_err(|error| {
+                CommandFailure::of("cannot add a retracted claim again", &error)
+            })?;
+            signed = id(claim);
+        }
+        self.signed.insert(signed);
+        Ok(())
     }
 
     /// Retracts the replaced claims and, with `prunes`, the dropped ones. Returns whether there
@@ -120,13 +154,29 @@ impl Corrections {
 fn stored_timestamp(changed: &ChangedCell<'_>) -> Option<Timestamp> {
     let Some(date) = changed.common_date()? else {
         let latest = changed.counting().map(|it| it.timestamp).max();
-        return latest.filter(|_| changed.has_the_same_values());
+        return latest.filter(|it| changed.has_the_same_values() && !was_retracted(changed, *it));
     };
+    timestamp_at(changed, date, None)
+}
+
+/// Like [`stored_timestamp`], for the file's claims of one date. The result is before `next`.
+fn timestamp_at(
+    changed: &ChangedCell<'_>,
+    date: Timestamp,
+    next: Option<Timestamp>,
+) -> Option<Timestamp> {
+    let is_before_next = |time: &Timestamp| next.is_none_or(|next| *time < next);
     let same_date = date.ms()..date.ms() + SAME_DATE_MS;
+    let times = changed.known.iter().map(|it| it.timestamp);
+    let times = times.filter(|it| same_date.contains(&it.ms()) && is_before_next(it));
+    let latest = times.max()?;
+    let moved = Timestamp::from_ms(latest.ms() + u64::from(was_retracted(changed, latest)));
+    moved.filter(is_before_next)
+}
+
+/// Whether the source has retracted a claim with this timestamp and a value of the file.
+fn was_retracted(changed: &ChangedCell<'_>, timestamp: Timestamp) -> bool {
     let known = changed.known.iter();
-    let known = known.filter(|it| same_date.contains(&it.timestamp.ms()));
-    let latest = known.clone().map(|it| it.timestamp).max()?;
-    let mut repeated = known.filter(|it| it.timestamp == latest && changed.repeats(it));
-    let was_retracted = repeated.any(|it| matches!(it.state, ClaimState::Retracted(_)));
-    Timestamp::from_ms(latest.ms() + u64::from(was_retracted && !changed.is_overruled))
+    let mut repeated = known.filter(|it| it.timestamp == timestamp && changed.repeats(it));
+    !changed.is_overruled && repeated.any(|it| matches!(it.state, ClaimState::Retracted(_)))
 }

@@ -277,8 +277,7 @@ impl ImportCommand {
         Ok(signer)
     }
 
-    /// Moves the key folder's journals into the database if that takes editions. If it does not,
-    /// returns the journal that this import must keep instead.
+    /// Returns the journal that this import must keep if the database takes no editions.
     fn journal(
         &self,
         client: &NodeClient,
@@ -286,11 +285,7 @@ impl ImportCommand {
         file: &std::path::Path,
         signer: &LineSigner,
     ) -> Option<Mutex<ImportJournal>> {
-        if self.dry_run {
-            return None;
-        }
-        if signer.shares.takes_editions {
-            journals::migrate(client, keys);
+        if self.dry_run || signer.shares.takes_editions {
             return None;
         }
         if keys.is_dir() && tempfile::tempfile_in(keys).is_err() {
@@ -326,7 +321,13 @@ impl ImportCommand {
             &self.file
         };
         let report = Mutex::new(ImportReport::default());
-        let shares = ImportShares::new(client, name, inputs.digest, console.now)?;
+        let mut shares = ImportShares::new(client, name, inputs.digest, console.now)?;
+        let has_journals = || !journals(keys).is_ok_and(|paths| paths.is_empty());
+        if shares.takes_editions && !self.dry_run && has_journals() {
+            journals::migrate(client, keys);
+            // A moved journal may have the name that the node has just offered.
+            shares = ImportShares::new(client, name, inputs.digest, console.now)?;
+        }
         let signer = self.signer(client, keys, shares, console.now)?;
         let journal = self.journal(client, keys, name, &signer);
         let sender = BatchSender {

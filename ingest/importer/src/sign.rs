@@ -204,7 +204,8 @@ impl LineSigner {
         let mark = share.edition().map(|edition| EditionMark { edition, role });
         claim.meta.set_mark(mark);
         if mark.is_none() && share.has_past {
-            self.corrections.apply(source.identity, &mut claim);
+            self.corrections
+                .apply(source.identity, &mut claim, share.began)?;
         }
         share.signed += 1;
         share.earliest = share.earliest.into_iter().chain([claim.timestamp]).min();

@@ -10,6 +10,7 @@ use model::editions::ValueKey;
 use model::lens::ClaimValue;
 use model::record::ClaimCell;
 use model::{AgentId, Timestamp};
+use std::collections::BTreeSet;
 use stemedb_client::NodeClient;
 use terminal::failure::CommandFailure;
 use terminal::sorter::EntrySorter;
@@ -103,6 +104,12 @@ impl<'a> ChangedCell<'a> {
     pub(crate) fn common_date(&self) -> Option<Option<Timestamp>> {
         let first = self.claims.first()?.origin().date;
         (self.claims.iter().all(|it| it.origin().date == first)).then_some(first)
+    }
+
+    /// The distinct dates of the file's claims, the earliest first.
+    pub(crate) fn dates(&self) -> Vec<Timestamp> {
+        let dates = self.claims.iter().filter_map(|it| it.origin().date);
+        Vec::from_iter(BTreeSet::from_iter(dates))
     }
 
     /// Whether the file has the value of a stored claim.
