@@ -3,6 +3,7 @@
 
 use crate::merge_history::{Workplace, expected};
 use crate::support::cluster::{ProcessCluster, pause_between_writes, until};
+use crate::support::folder::NodeFolder;
 use crate::support::program;
 use crate::upgrade::{releases_with_format_3, replace, until_all_go_by, write_during};
 use serde_json::Value;
@@ -221,5 +222,35 @@ fn a_released_folder_keeps_its_merge_and_upgrades_with_the_command_that_is_print
         place.run_with(present, "merge merged.toml");
         assert_eq!(place.staff(), expected(&[4, 2, 1], 6));
         wait_for_stop();
+    }
+}
+
+#[test]
+#[ignore = "needs earlier releases"]
+fn a_released_importer_is_stopped_before_it_empties_a_cell_of_a_later_edition() {
+    for release in &releases_with_format_3() {
+        let node = NodeFolder::start();
+        let place = Workplace::new(&node.node.url, None);
+        let import = |commands: &Path, size: u8| {
+            fs::write(place.path("t.csv"), format!("id,size\na,{size}\n")).unwrap();
+            place.output(
+                commands,
+                "import t.csv --subject t://{id} --date 2024-01-01",
+            )
+        };
+        let row = || {
+            node.prints("show table --csv")
+                .lines()
+                .nth(1)
+                .map(str::to_owned)
+        };
+        assert!(import(release, 1).status.success());
+        assert!(import(&program(), 2).status.success());
+        let stopped = import(release, 3);
+        let names_the_way = String::from_utf8_lossy(&stopped.stderr).contains("0.3.0 or later");
+        assert!(!stopped.status.success() && names_the_way, "{stopped:?}");
+        assert_eq!(row().unwrap(), "t://a,2");
+        assert!(import(&program(), 3).status.success());
+        assert_eq!(row().unwrap(), "t://a,3");
     }
 }

@@ -17,6 +17,7 @@ mod cors;
 mod date;
 mod describe;
 mod disputes;
+mod earlier_importers;
 mod effect;
 mod erasure;
 mod export;
