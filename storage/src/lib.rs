@@ -14,3 +14,4 @@ pub mod log;
 pub mod reference;
 pub mod store;
 pub mod stored;
+mod varint;

@@ -3,7 +3,7 @@
 //!
 //! Every acknowledged record must be served unchanged, reported as damaged and repairable, or
 //! covered by a loss reported on opening. It is never silently omitted or replaced. The tests run
-//! on both the in-memory and the real disk.
+//! on both the in-memory and the real disk, and with the frames of rows.
 
 use ed25519_dalek::SigningKey;
 use model::record::{
@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock};
 use storage::disk::{Disk, DiskCrash, MemoryDisk, StdDisk};
 use storage::index::IndexEngine;
-use storage::log::{self, DamageKind, FIRST_VERSION, LogDamage};
+use storage::log::{self, DamageKind, FIRST_VERSION, LogDamage, ROWS_SINCE};
 use storage::store::{
     IdLookup, OpenReport, Store, StoreReader, StoreSettings, StoreSetup, StoreWriter,
 };
@@ -30,7 +30,7 @@ const SEGMENT: u32 = 16 << 10;
 /// Size of the blocks that the disk loses or misplaces, in bytes. Like the segments, they are
 /// smaller than real ones.
 const BLOCK: usize = 1 << 10;
-/// Offset of the record's id within its frame.
+/// Offset of the record's id within its frame. In a row, the number of cells comes before it too.
 const BEFORE_ID: usize = log::FRAME_HEADER + 1;
 
 /// Claims whose frames are all of the same length.
@@ -68,33 +68,35 @@ struct BlockWorld {
     /// `disk` as its concrete type, if it is the in-memory disk.
     memory: Option<MemoryDisk>,
     dir: tempfile::TempDir,
+    version: u16,
 }
 
 type OpenedStore = (StoreWriter, StoreReader, OpenReport);
 
 impl BlockWorld {
-    fn on_each_disk() -> [Self; 2] {
-        let memory = MemoryDisk::new();
-        let dir = || tempfile::tempdir().unwrap();
-        [
+    fn on_each_disk() -> [Self; 3] {
+        let in_memory = |version| {
+            let memory = MemoryDisk::new();
             Self {
                 disk: Arc::new(memory.clone()),
                 memory: Some(memory),
-                dir: dir(),
-            },
-            Self {
-                disk: Arc::new(StdDisk),
-                memory: None,
-                dir: dir(),
-            },
-        ]
+                dir: tempfile::tempdir().unwrap(),
+                version,
+            }
+        };
+        let real = Self {
+            disk: Arc::new(StdDisk),
+            memory: None,
+            ..in_memory(FIRST_VERSION)
+        };
+        [in_memory(FIRST_VERSION), real, in_memory(ROWS_SINCE.into())]
     }
 
     fn open(&self) -> OpenedStore {
         let segments = log::LogSettings {
             segment_bytes_max: SEGMENT,
             batch_bytes_max: 4 << 10,
-            version_max: FIRST_VERSION,
+            version_max: self.version,
         };
         let mut settings = StoreSettings::with_log(segments);
         settings.open_frames_max = u64::MAX;
@@ -109,7 +111,9 @@ impl BlockWorld {
             set_key: SetKey::new([7; 32]),
             wall_ms: WALL_MS,
         };
-        Store::open(setup).unwrap()
+        let mut opened = Store::open(setup).unwrap();
+        opened.0.raise_version(self.version).unwrap();
+        opened
     }
 
     fn wal(&self) -> PathBuf {
@@ -170,6 +174,8 @@ fn frames(bytes: &[u8]) -> Vec<(usize, usize, usize)> {
             .windows(id.0.len())
             .position(|window| window == id.0)?
             .checked_sub(BEFORE_ID)?;
+        let is_row = bytes[start + 7..][..2] == [ROWS_SINCE, 13];
+        let start = start - usize::from(is_row);
         let payload = u32::from_le_bytes(bytes[start..start + 4].try_into().unwrap());
         Some((
             number,

@@ -10,7 +10,7 @@ cd "$(dirname "$0")/../.."
 
 readonly SECONDS_EACH="${1:-60}"
 readonly MINIMISE="${2:-}"
-readonly TARGETS="json_parser stored_record segment_reader table_reader"
+readonly TARGETS="json_parser stored_record row_frame segment_reader table_reader"
 readonly MEMORY_MB=2048    # a target that needs more has crashed
 readonly INPUT_BYTES_MAX=4096
 readonly INPUT_SECONDS_MAX=10

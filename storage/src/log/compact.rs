@@ -1,8 +1,9 @@
 //! Compaction: rewrites a sealed segment without the frames that are no longer needed.
 //!
 //! The segment's new generation is complete and durable before the manifest names it, and the old
-//! one stays until then, so a crash at any step leaves one of them intact. Frames are copied
-//! verbatim: their positions, CRCs and order never change. Appends and reads continue meanwhile.
+//! one stays until then, so a crash at any step leaves one of them intact. Claims are packed into
+//! rows anew, but the contents, positions and order of frames never change.
+//! Appends and reads continue meanwhile.
 
 use super::batch::{BATCH_HEADER, BatchHeader, BatchOwner};
 use super::bytes::{align, narrow, u32_at, wide};
@@ -10,7 +11,9 @@ use super::error::{FrameReadError, LogError};
 use super::frame::{Frame, LostRecord, PAIR, SealReason};
 use super::manifest::{ManifestEntry, SealedSegment};
 use super::position::LogPosition;
+use super::reader::OwnedFrame;
 use super::report::{DamageKind, LogDamage};
+use super::row::FrameContents;
 use super::segment::{SEGMENT_HEADER, SegmentHeader, file_name};
 use super::shared::{SharedLog, SharedSegment, failed};
 use super::spare::PIECE;
@@ -295,6 +298,7 @@ impl LogCompactor {
             };
             let is_damaged = number.is_none();
             self.copy_frames(old, (walk.bytes(), from), is_damaged, &mut rewrite, known)?;
+            rewrite.pack(&self.shared);
             // Reserve the last batch number for the closing batch, since the old segment's last
             // batch may hold more than a seal.
             if let Some(number) = number.filter(|number| *number < last_number) {
@@ -304,6 +308,7 @@ impl LogCompactor {
             }
         }
         rewrite.pass(u32::MAX);
+        rewrite.pack(&self.shared);
         rewrite
             .close(last_number, now)
             .map_err(failed("write a compacted segment"))?;
@@ -329,20 +334,19 @@ impl LogCompactor {
             }
             BatchPiece::Bad(..) => {}
             BatchPiece::Frame(_, checked) => {
-                let at = LogPosition {
+                let place = |at| LogPosition {
                     segment: old.number(),
-                    at: checked.header.at,
+                    at,
                 };
-                rewrite.pass(at.at);
-                match checked.decode() {
-                    Err(source) => outcome = Err(LogError::Upgrade { at, source }),
-                    Ok(frame) if rewrite.is_displaced(at.at, &frame) => {}
-                    Ok(Frame::Offsets { .. }) => {}
-                    Ok(Frame::Seal { reason, .. }) => rewrite.seal = (at.at, reason),
-                    Ok(frame) if known.needs(at, &frame) => rewrite.take(at.at, checked.bytes),
-                    Ok(_) => rewrite.dropped += 1,
+                match FrameContents::of(checked) {
+                    Ok(contents) => {
+                        contents.each(|at, frame| rewrite.offer(place(at), &frame, known));
+                    }
+                    Err(source) => {
+                        let at = place(checked.header.at);
+                        outcome = Err(LogError::Upgrade { at, source });
+                    }
                 }
-                rewrite.last_read = at.at;
             }
         });
         read.map_err(failed("read a segment")).and(outcome)
@@ -418,6 +422,8 @@ struct SegmentRewrite {
     file: Box<dyn DiskFile>,
     owner: BatchOwner,
     batch_bytes_max: u32,
+    /// The frames that were kept of the last batch read, until they are packed.
+    unpacked: Vec<OwnedFrame>,
     /// The batch being filled: space for its header, then its frames.
     buffer: Vec<u8>,
     frames: u32,
@@ -453,6 +459,7 @@ impl SegmentRewrite {
             file,
             owner,
             batch_bytes_max,
+            unpacked: Vec::new(),
             buffer: vec![0; wide(BATCH_HEADER)],
             frames: 0,
             end: SEGMENT_HEADER,
@@ -527,18 +534,47 @@ impl SegmentRewrite {
     }
 
     fn take_lost(&mut self, lost: LostRecord) {
-        let mut frame = Vec::new();
-        Frame::Lost(lost).encode(lost.position.at, &mut frame);
-        self.take(lost.position.at, &frame);
+        self.take(lost.position, &Frame::Lost(lost));
     }
 
-    fn take(&mut self, at: u32, frame: &[u8]) {
-        let offset = self.offset();
-        self.pairs.extend_from_slice(&at.to_le_bytes());
-        self.pairs.extend_from_slice(&offset.to_le_bytes());
-        self.buffer.extend_from_slice(frame);
-        self.frames += 1;
+    /// Keeps the next frame of the old segment, if it belongs there and is needed.
+    fn offer(&mut self, position: LogPosition, frame: &Frame<'_>, known: &mut dyn FrameKnowledge) {
+        self.pass(position.at);
+        self.last_read = position.at;
+        if self.is_displaced(position.at, frame) || matches!(frame, Frame::Offsets { .. }) {
+            return;
+        }
+        if let Frame::Seal { reason, .. } = frame {
+            self.seal = (position.at, *reason);
+        } else if known.needs(position, frame) {
+            self.take(position, frame);
+        } else {
+            self.dropped += 1;
+        }
+    }
+
+    fn take(&mut self, position: LogPosition, frame: &Frame<'_>) {
+        self.unpacked.push(OwnedFrame::new(position, frame));
         self.kept += 1;
+    }
+
+    /// Encodes the kept frames into the batch that is being filled. Each claim of a row gets its
+    /// own entry in the offset table.
+    fn pack(&mut self, log: &SharedLog) {
+        let kept = std::mem::take(&mut self.unpacked);
+        let frames = Vec::from_iter(kept.iter().map(OwnedFrame::frame));
+        let at = |number: usize| kept.get(number).map_or(0, |frame| frame.position().at);
+        let mut done = 0;
+        for packed in log.pack(&frames, &|number| at(number).saturating_sub(at(number - 1))) {
+            let offset = self.offset();
+            packed.encode(at(done), &mut self.buffer);
+            self.frames += 1;
+            for _ in packed.frames {
+                self.pairs.extend_from_slice(&at(done).to_le_bytes());
+                self.pairs.extend_from_slice(&offset.to_le_bytes());
+                done += 1;
+            }
+        }
     }
 
     /// Writes the buffered frames to the compacted file once they fill a batch, and syncs after

@@ -1,12 +1,13 @@
 //! Erases records in a copy of a segment, such as one in a backup.
 //!
-//! Each record is overwritten with an `erased` frame and padded with zeros. The copy keeps its
-//! length and all other frames keep their offsets, so it remains a valid segment. In the live log,
-//! compaction removes erased records instead.
+//! Each record is overwritten with an `erased` frame, or in a row with an erased cell, and padded
+//! with zeros. The copy keeps its length and all other frames keep their offsets, so it remains a
+//! valid segment. In the live log, compaction removes erased records instead.
 
 use super::batch::{BATCH_HEADER, BATCH_MAGIC, BatchHeader, BatchOwner};
 use super::bytes::{align, narrow, wide};
-use super::frame::Frame;
+use super::frame::{CheckedFrame, Frame};
+use super::row::FrameContents;
 use super::segment::{HeaderError, SEGMENT_HEADER, SegmentHeader};
 use super::walk::{BatchPiece, is_misplaced, pieces};
 use model::RecordId;
@@ -106,7 +107,7 @@ impl CopiedSegment<'_> {
 
     /// Erases records among the frames in a stretch of `bytes`.
     fn erase(&self, bytes: &mut [u8], stretch: Range<u32>) -> bool {
-        // The ranges to overwrite, each with its replacement frame, if any.
+        // The offsets to write at, each with its new bytes.
         let mut found = Vec::new();
         let base = stretch.start;
         pieces(
@@ -115,30 +116,39 @@ impl CopiedSegment<'_> {
             self.compacted,
             &mut |piece| match piece {
                 BatchPiece::Frame(offset, frame) => {
-                    if let Ok(Frame::Record(record) | Frame::Hint(record)) = frame.decode()
-                        && let Some(erasure) = self.erased.get(&record.id)
-                    {
-                        let end = offset + narrow(frame.bytes.len());
-                        found.push((offset..end, Some((frame.header.at, *erasure))));
+                    found.extend(self.replacement(frame).map(|new| (offset, new)));
+                }
+                BatchPiece::Bad(from, to) => {
+                    if self.names_one(slice(bytes, &(from..to))) {
+                        found.push((from, vec![0; wide(to - from)]));
                     }
                 }
-                BatchPiece::Bad(from, to) => found.push((from..to, None)),
             },
         );
-        found.retain(|(place, erasure)| erasure.is_some() || self.names_one(slice(bytes, place)));
-        for (place, erasure) in &found {
-            let mut left = Vec::new();
-            let length = wide(place.end - place.start);
-            // A record includes a signature, so its frame is longer than its `erased` frame.
-            if let Some((at, erasure)) = erasure
-                && erasure.length() <= length
-            {
-                erasure.encode(*at, &mut left);
-            }
-            left.resize(length, 0);
-            put(bytes, place.start, &left);
+        for (offset, new) in &found {
+            put(bytes, *offset, new);
         }
         !found.is_empty()
+    }
+
+    /// The bytes that replace a frame, as many as it has; `None` if it holds no record to erase.
+    fn replacement(&self, checked: CheckedFrame<'_>) -> Option<Vec<u8>> {
+        let record = match FrameContents::of(checked).ok()? {
+            FrameContents::Row(row) => return row.erasing(self.erased),
+            FrameContents::Plain {
+                frame: Frame::Record(record) | Frame::Hint(record),
+                ..
+            } => record,
+            FrameContents::Plain { .. } => return None,
+        };
+        let erasure = self.erased.get(&record.id)?;
+        let mut new = Vec::new();
+        // A record includes a signature, so its frame is longer than its `erased` frame.
+        if erasure.length() <= checked.bytes.len() {
+            erasure.encode(checked.header.at, &mut new);
+        }
+        new.resize(checked.bytes.len(), 0);
+        Some(new)
     }
 
     /// Whether `bytes` contain the id of a record to erase.

@@ -23,6 +23,10 @@ pub(super) const PAIR: usize = 8;
 const VERSION: u8 = 12;
 /// The format version that introduced `Frame::Version`.
 pub(crate) const VERSION_SINCE: u8 = 3;
+/// The type number of a [row](super::row), which readers see as one `Frame::Record` for each claim.
+pub(super) const ROW: u8 = 13;
+/// The format version from which the log stores claims in rows.
+pub const ROWS_SINCE: u8 = 4;
 /// The length of a `lost` payload: segment, `at`, length, kind, id.
 const LOST_PAYLOAD: usize = 4 + 4 + 4 + RECORD_PREFIX;
 /// The frame types that belong to no partition: ceiling, seal, offsets and version. Their partition
@@ -35,6 +39,7 @@ fn version_of(number: u8) -> Option<u8> {
     match number {
         1..=11 => Some(1),
         VERSION => Some(VERSION_SINCE),
+        ROW => Some(ROWS_SINCE),
         _ => None,
     }
 }
@@ -249,7 +254,7 @@ pub enum FrameError {
 
 impl Frame<'_> {
     /// The frame's encoded length in bytes, including the header, as [`super::LogReader::read`]
-    /// expects it.
+    /// expects it. A claim that is stored in a row takes less space.
     pub fn length(&self) -> usize {
         FRAME_HEADER + self.payload_length()
     }
@@ -330,19 +335,9 @@ impl Frame<'_> {
     ///
     /// Cost: one copy of the payload and one CRC, about 0.1 ns a byte each.
     pub fn encode(&self, at: u32, buffer: &mut Vec<u8>) {
-        let start = buffer.len();
         let (number, home, stamp) = self.header();
-        buffer.extend_from_slice(&narrow(self.payload_length()).to_le_bytes());
-        buffer.extend_from_slice(&[0; 4]);
-        buffer.extend_from_slice(&[version_of(number).unwrap_or_default(), number]);
-        buffer.extend_from_slice(&home.number().to_le_bytes());
-        buffer.extend_from_slice(&at.to_le_bytes());
-        buffer.extend_from_slice(&stamp.to_bits().to_le_bytes());
-        self.encode_payload(buffer);
-        let crc = crc32c::crc32c(buffer.get(start + COVERED_AT..).unwrap_or_default());
-        if let Some(slot) = buffer.get_mut(start + 4..start + COVERED_AT) {
-            slot.copy_from_slice(&crc.to_le_bytes());
-        }
+        let header = FrameHeader::new(number, home, at, stamp);
+        header.encode(self.payload_length(), buffer, |it| self.encode_payload(it));
     }
 
     fn encode_payload(&self, buffer: &mut Vec<u8>) {
@@ -392,6 +387,20 @@ impl Frame<'_> {
     }
 }
 
+/// Appends the frame of a row to `buffer`. Its header describes its `first` claim.
+pub(super) fn encode_row(first: &RecordFrame<'_>, at: u32, payload: &[u8], buffer: &mut Vec<u8>) {
+    let header = FrameHeader::new(ROW, first.home, at, first.stamp);
+    header.encode(payload.len(), buffer, |it| it.extend_from_slice(payload));
+}
+
+/// Computes the CRC of an encoded frame, and writes it into the frame's header.
+pub(super) fn write_crc(frame: &mut [u8]) {
+    let crc = crc32c::crc32c(frame.get(COVERED_AT..).unwrap_or_default());
+    if let Some(slot) = frame.get_mut(4..COVERED_AT) {
+        slot.copy_from_slice(&crc.to_le_bytes());
+    }
+}
+
 /// A frame's header, not yet validated.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FrameHeader {
@@ -402,10 +411,45 @@ pub(super) struct FrameHeader {
     home: u16,
     /// The frame's original offset in its segment, before any compaction.
     pub(super) at: u32,
-    stamp: Stamp,
+    pub(super) stamp: Stamp,
 }
 
 impl FrameHeader {
+    /// Starts a header, whose length and CRC [`FrameHeader::encode`] supplies.
+    fn new(number: u8, home: Home, at: u32, stamp: Stamp) -> Self {
+        Self {
+            payload: 0,
+            crc: 0,
+            version: version_of(number).unwrap_or_default(),
+            number,
+            home: home.number(),
+            at,
+            stamp,
+        }
+    }
+
+    /// Appends a frame to `buffer`: this header, and the `length` bytes that `payload` writes.
+    fn encode(&self, length: usize, buffer: &mut Vec<u8>, payload: impl FnOnce(&mut Vec<u8>)) {
+        let start = buffer.len();
+        buffer.extend_from_slice(&narrow(length).to_le_bytes());
+        buffer.extend_from_slice(&[0; 4]);
+        buffer.extend_from_slice(&[self.version, self.number]);
+        buffer.extend_from_slice(&self.home.to_le_bytes());
+        buffer.extend_from_slice(&self.at.to_le_bytes());
+        buffer.extend_from_slice(&self.stamp.to_bits().to_le_bytes());
+        payload(buffer);
+        write_crc(buffer.get_mut(start..).unwrap_or_default());
+    }
+
+    pub(super) fn is_row(&self) -> bool {
+        (self.version, self.number) == (ROWS_SINCE, ROW)
+    }
+
+    /// The frame's partition; `None` if there is none of that number.
+    pub(super) fn home(&self) -> Option<Home> {
+        Home::from_number(self.home)
+    }
+
     /// Reads the header at the start of `bytes`; `None` if the slice is too short.
     pub(super) fn read(bytes: &[u8]) -> Option<Self> {
         let [version, number] = array(bytes, 8)?;
@@ -427,7 +471,7 @@ impl FrameHeader {
 
     /// Whether this release could have written the header. The payload is not checked.
     pub(super) fn is_plausible(&self) -> bool {
-        version_of(self.number) == Some(self.version) && Home::from_number(self.home).is_some()
+        version_of(self.number) == Some(self.version) && self.home().is_some()
     }
 }
 
@@ -454,7 +498,7 @@ impl<'a> CheckedFrame<'a> {
         FrameHeader::read(bytes).map(|header| Self { header, bytes })
     }
 
-    /// Decodes the frame's type and payload.
+    /// Decodes the frame's type and payload. A row needs [`super::row::FrameContents`].
     pub(super) fn decode(self) -> Result<Frame<'a>, FrameError> {
         let FrameHeader {
             version,
@@ -467,7 +511,7 @@ impl<'a> CheckedFrame<'a> {
             Ordering::Equal if version_of(number).is_some() => {}
             Ordering::Equal | Ordering::Less => return Err(FrameError::Type(number)),
         }
-        let home = Home::from_number(self.header.home).ok_or(FrameError::Payload(number))?;
+        let home = self.header.home().ok_or(FrameError::Payload(number))?;
         let payload = self.bytes.get(FRAME_HEADER..).unwrap_or_default();
         decode_payload(number, home, stamp, payload).ok_or(FrameError::Payload(number))
     }

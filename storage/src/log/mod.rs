@@ -15,6 +15,7 @@
 mod batch;
 mod bytes;
 mod compact;
+mod conversion;
 mod copied;
 mod error;
 mod extent;
@@ -25,6 +26,7 @@ mod position;
 mod reader;
 mod recovery;
 mod report;
+mod row;
 mod segment;
 mod shared;
 mod spare;
@@ -32,6 +34,7 @@ mod survey;
 mod tail;
 mod verify;
 mod walk;
+mod window;
 mod writer;
 
 #[cfg(test)]
@@ -43,11 +46,12 @@ pub use error::{FrameReadError, LogError};
 pub use extent::SegmentExtent;
 pub(crate) use frame::VERSION_SINCE;
 pub use frame::{
-    ArchiveKind, FRAME_HEADER, Frame, FrameError, LostRecord, RecordFrame, SealReason,
+    ArchiveKind, FRAME_HEADER, Frame, FrameError, LostRecord, ROWS_SINCE, RecordFrame, SealReason,
 };
 pub use position::LogPosition;
 pub use reader::{LogReader, OwnedFrame, ScanItem};
 pub use report::{DamageKind, LogDamage, LogRecovery};
+pub(crate) use row::CELL_STRIDE;
 pub use spare::SpareJob;
 pub use tail::LogTail;
 pub use verify::{LogScrubber, ScrubProgress};
@@ -63,12 +67,19 @@ pub const FIRST_VERSION: u16 = 1;
 pub const SEGMENT_BYTES_LIMIT: u32 = 1 << 30;
 /// The minimum segment size in bytes.
 pub const SEGMENT_BYTES_LEAST: u32 = 1024;
+/// The length of a small log's segments in bytes.
+const SEGMENT_BYTES_FIRST: u32 = 2 << 20;
+/// A new segment is this many times shorter than the log before it, which bounds the share of the
+/// disk that is preallocated.
+const LOG_BYTES_PER_SEGMENT_BYTE: u64 = 16;
+/// The bytes of a segment that the frames of its first batch cannot use.
+const SEGMENT_OVERHEAD: u32 = SEGMENT_HEADER + BATCH_HEADER + writer::RESERVE + 8;
 
 /// Tuning settings for the claim log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogSettings {
-    /// The length of a segment in bytes, [`SEGMENT_BYTES_LEAST`] to [`SEGMENT_BYTES_LIMIT`].
-    /// Segments that exist keep theirs. Default 64 MiB.
+    /// The length in bytes that new segments reach as the log grows, [`SEGMENT_BYTES_LEAST`] to
+    /// [`SEGMENT_BYTES_LIMIT`]. Segments that exist keep theirs. Default 64 MiB.
     pub segment_bytes_max: u32,
     /// The longest batch in bytes; a longer append is several batches and several syncs. Default 8
     /// MiB.
@@ -99,11 +110,14 @@ impl LogSettings {
         ))
     }
 
+    /// The length of the segment that follows `log_bytes` of log.
+    pub(crate) fn segment_bytes_after(&self, log_bytes: u64) -> u32 {
+        let share = u32::try_from(log_bytes / LOG_BYTES_PER_SEGMENT_BYTE).unwrap_or(u32::MAX);
+        share.max(SEGMENT_BYTES_FIRST).min(self.segment_bytes_max)
+    }
+
     /// The longest frame that fits in a segment.
     fn frame_bytes_max(&self) -> usize {
-        bytes::wide(
-            self.segment_bytes_max
-                .saturating_sub(SEGMENT_HEADER + BATCH_HEADER + writer::RESERVE + 8),
-        )
+        bytes::wide(self.segment_bytes_max.saturating_sub(SEGMENT_OVERHEAD))
     }
 }

@@ -5,7 +5,8 @@
 //! checks the frame. If the table is damaged, the frames are scanned instead.
 
 use super::bytes::{narrow, u32_at, wide};
-use super::frame::{CheckedFrame, Frame, PAIR};
+use super::frame::{Frame, PAIR};
+use super::row::FrameContents;
 use super::shared::SharedSegment;
 use super::walk::{BatchPiece, SegmentWalk, WalkItem, pieces};
 use std::io;
@@ -16,16 +17,24 @@ const STRIDE: usize = 256;
 /// The offset table of one compacted segment.
 #[derive(Debug)]
 pub(super) enum SegmentOffsets {
-    /// A sparse index of the offset table on disk: the first original offset and the CRC of every
-    /// [`STRIDE`] entries, plus the table's location and number of entries.
+    /// A sparse index of the offset table on disk: a mark for every [`STRIDE`] entries, plus the
+    /// table's location and number of entries.
     Sparse {
-        every: Vec<(u32, u32)>,
+        every: Vec<OffsetMark>,
         pairs_at: u32,
         count: usize,
     },
     /// The original and the current offset of every frame, ascending and held in memory. Used when
     /// the table on disk is damaged.
     Full(Vec<(u32, u32)>),
+}
+
+/// The first of [`STRIDE`] entries of an offset table, and the CRC of them all.
+#[derive(Debug)]
+pub(super) struct OffsetMark {
+    at: u32,
+    offset: u32,
+    crc: u32,
 }
 
 impl SegmentOffsets {
@@ -60,9 +69,13 @@ impl SegmentOffsets {
                 && let Ok(Frame::Offsets { pairs, .. }) = frame.decode()
             {
                 let pairs_at = at.saturating_add(narrow(frame.bytes.len() - pairs.len()));
-                let every = pairs
-                    .chunks(STRIDE * PAIR)
-                    .filter_map(|chunk| Some((u32_at(chunk, 0)?, crc32c::crc32c(chunk))));
+                let every = pairs.chunks(STRIDE * PAIR).filter_map(|chunk| {
+                    Some(OffsetMark {
+                        at: u32_at(chunk, 0)?,
+                        offset: u32_at(chunk, 4)?,
+                        crc: crc32c::crc32c(chunk),
+                    })
+                });
                 let every = every.collect();
                 offsets = Some(Self::Sparse {
                     every,
@@ -89,8 +102,11 @@ impl SegmentOffsets {
                 } => from,
             };
             pieces(walk.bytes(), from, true, &mut |piece| {
-                if let BatchPiece::Frame(offset, CheckedFrame { header, .. }) = piece {
-                    all.push((header.at, offset));
+                if let BatchPiece::Frame(offset, checked) = piece {
+                    match FrameContents::of(checked) {
+                        Ok(contents) => contents.each(|at, _| all.push((at, offset))),
+                        Err(_) => all.push((checked.header.at, offset)), // a read reports it
+                    }
                 }
             });
         }
@@ -114,11 +130,23 @@ impl SegmentOffsets {
             .file
             .read_exact_at(&mut pairs, u64::from(*pairs_at))?;
         let crcs = pairs.chunks(STRIDE * PAIR).map(crc32c::crc32c);
-        if !crcs.eq(every.iter().map(|(_, crc)| *crc)) {
+        if !crcs.eq(every.iter().map(|mark| mark.crc)) {
             return Ok(None);
         }
         let pair = |pair| u32_at(pair, 0).zip(u32_at(pair, 4));
         Ok(pairs.chunks(PAIR).map(pair).collect())
+    }
+
+    /// An offset before which no frame has the position `at` or a later one. Reads nothing.
+    pub(super) fn offset_before(&self, at: u32) -> u32 {
+        match self {
+            Self::Sparse { every, .. } => {
+                let earlier = every.iter().take_while(|mark| mark.at <= at);
+                earlier.last().map_or(0, |mark| mark.offset)
+            }
+            // The segment is damaged, so its frames may be out of order.
+            Self::Full(_) => 0,
+        }
     }
 
     /// The offset of the frame that was at `at`; `None` if it was dropped.
@@ -136,10 +164,7 @@ impl SegmentOffsets {
                 count,
             } => (every, *pairs_at, *count),
         };
-        let Some(group) = every
-            .partition_point(|(first, _)| *first <= at)
-            .checked_sub(1)
-        else {
+        let Some(group) = every.partition_point(|mark| mark.at <= at).checked_sub(1) else {
             return Ok(None);
         };
         let first = group * STRIDE;
@@ -150,7 +175,7 @@ impl SegmentOffsets {
         )?;
         if every
             .get(group)
-            .is_none_or(|(_, crc)| *crc != crc32c::crc32c(&pairs))
+            .is_none_or(|mark| mark.crc != crc32c::crc32c(&pairs))
         {
             return Self::from_frames(segment)?.find(segment, at);
         }

@@ -9,9 +9,10 @@ use super::error::FrameReadError;
 use super::frame::{CheckedFrame, Frame};
 use super::position::LogPosition;
 use super::report::{DamageKind, LogDamage};
+use super::row::FrameContents;
 use super::shared::{SharedLog, SharedSegment};
 use super::walk::{BatchPiece, SegmentWalk, WalkItem, is_whole};
-use std::io;
+use super::window::SegmentWindow;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
@@ -45,6 +46,12 @@ pub struct OwnedFrame {
 }
 
 impl OwnedFrame {
+    pub(super) fn new(position: LogPosition, frame: &Frame<'_>) -> Self {
+        let mut bytes = Vec::with_capacity(frame.length());
+        frame.encode(position.at, &mut bytes);
+        Self { position, bytes }
+    }
+
     /// The frame's position in the log.
     pub fn position(&self) -> LogPosition {
         self.position
@@ -54,7 +61,7 @@ impl OwnedFrame {
     pub fn frame(&self) -> Frame<'_> {
         let decoded = CheckedFrame::trust(&self.bytes).and_then(|frame| frame.decode().ok());
         let Some(frame) = decoded else {
-            unreachable!("it was decoded once when it was read")
+            unreachable!("these bytes were encoded from a frame")
         };
         frame
     }
@@ -72,9 +79,20 @@ impl LogReader {
         self.shared.end()
     }
 
+    /// About how many bytes of log lie before `position`.
+    pub fn bytes_before(&self, position: LogPosition) -> u64 {
+        self.shared.bytes_before(position)
+    }
+
+    /// The length of a segment's durable part in bytes; 0 if it is missing.
+    pub fn segment_bytes(&self, number: u32) -> u32 {
+        self.shared.segment(number).map_or(0, |it| it.end())
+    }
+
     /// Reads the frame at `position`; `length` is that of the whole frame, [`Frame::length`].
     ///
-    /// Cost: one read of `length` bytes and its CRC; in a compacted segment one read of 2 KiB more.
+    /// Cost: one read of 3 KiB more than `length`, and the CRC of the frame or its row. A long row
+    /// takes another read, and so does a compacted segment.
     ///
     /// # Errors
     ///
@@ -82,25 +100,15 @@ impl LogReader {
     /// [`FrameReadError::Damaged`] if the bytes are not a frame of that length written at that
     /// position.
     pub fn read(&self, position: LogPosition, length: u32) -> Result<OwnedFrame, FrameReadError> {
-        let failed = |source| FrameReadError::Io {
-            at: position,
-            source,
-        };
         if position >= self.end() {
             return Err(FrameReadError::Gone(position));
         }
-        let segment = self
-            .shared
-            .segment(position.segment)
-            .ok_or(FrameReadError::Damaged(position))?;
-        if !segment.is_compacted() {
-            return read_at(&segment, position, position.at, length);
-        }
-        let found = segment.offset_of(position.at).map_err(failed)?;
-        match found {
-            Some(offset) => read_at(&segment, position, offset, length),
-            None => Err(FrameReadError::Gone(position)),
-        }
+        let segment = self.shared.segment(position.segment);
+        let mut window = SegmentWindow::new(segment.ok_or(FrameReadError::Damaged(position))?);
+        let contents = window.contents(position, length)?;
+        wanted_frame(&contents, position, length, &mut Vec::new())
+            .map(|frame| OwnedFrame::new(position, &frame))
+            .ok_or(FrameReadError::Damaged(position))
     }
 
     /// Reads `frames`, given as ascending positions with lengths, and passes each to `visit` with
@@ -115,48 +123,46 @@ impl LogReader {
             one.segment == next.segment
                 && next.at <= one.at.saturating_add(*length).saturating_add(GAP_BYTES_MAX)
         };
-        let mut buffer = Vec::new();
-        let mut numbers = 0..;
+        let mut done = 0;
         for run in frames
             .chunk_by(are_near)
             .flat_map(|run| run.chunks(RUN_FRAMES_MAX))
         {
-            let start = self.read_run(run, &mut buffer);
-            for (&(position, length), number) in run.iter().zip(&mut numbers) {
-                let bytes = start.and_then(|start| {
-                    buffer
-                        .get(wide(position.at.checked_sub(start)?)..)?
-                        .get(..wide(length))
-                });
-                if let Some(Ok(frame)) = bytes.map(|bytes| checked_frame(bytes, position)) {
-                    visit(number, frame);
-                } else if let Ok(owned) = self.read(position, length) {
-                    visit(number, owned.frame());
-                }
-            }
+            self.read_run(run, &mut |number, frame| visit(done + number, frame));
+            done += run.len();
         }
     }
 
-    /// Reads the bytes that span a run of frames in one segment into `buffer`, and returns their
-    /// start offset. Returns `None` if the frames must be read one by one.
-    fn read_run(&self, run: &[(LogPosition, u32)], buffer: &mut Vec<u8>) -> Option<u32> {
-        let (first, _) = run.first()?;
-        let (last, length) = run.last()?;
-        let segment = self.shared.segment(first.segment)?;
-        let end = last.at.checked_add(*length)?;
-        if segment.is_compacted() || *last >= self.end() || end > segment.end() {
-            return None;
+    /// Reads nearby frames of one segment. A row is checked and parsed once for all its claims.
+    fn read_run(&self, run: &[(LogPosition, u32)], visit: &mut dyn FnMut(usize, Frame<'_>)) {
+        let Some(((first, _), (last, last_length))) = run.first().zip(run.last()) else {
+            return;
+        };
+        let Some(mut window) = self.shared.segment(first.segment).map(SegmentWindow::new) else {
+            return;
+        };
+        window.expect(first.at..last.at.saturating_add(*last_length));
+        let mut archive = Vec::new();
+        let mut next = 0;
+        while let Some(&(position, length)) = run.get(next) {
+            let tried = next;
+            if let Ok(contents) = window.contents(position, length) {
+                while let Some(&(position, length)) = run.get(next)
+                    && let Some(frame) = wanted_frame(&contents, position, length, &mut archive)
+                {
+                    visit(next, frame);
+                    next += 1;
+                }
+            }
+            next = next.max(tried + 1);
         }
-        buffer.resize(wide(end.checked_sub(first.at)?), 0);
-        segment.file.read_exact_at(buffer, first.at.into()).ok()?;
-        Some(first.at)
     }
 
     /// Whether the batch that contains the frame at `position` is intact. A frame records its
     /// offset but not its segment, so only the batch's CRC reveals a frame misplaced from another
     /// segment.
     ///
-    /// Reads the batch and all earlier batch headers, or in a compacted segment all earlier bytes.
+    /// Reads the batch and all earlier batch headers.
     ///
     /// # Errors
     ///
@@ -169,7 +175,7 @@ impl LogReader {
             at: position,
             source,
         };
-        let mut walk = segment.walk().skipping_to(position.at);
+        let mut walk = segment.walk_from(position.at).map_err(failed)?;
         loop {
             let found = walk.step().map_err(failed)?;
             let (base, is_whole) = match found {
@@ -180,8 +186,11 @@ impl LogReader {
             };
             let mut is_here = false;
             let read = segment.pieces((walk.bytes(), base), !is_whole, &mut |piece| {
-                is_here |=
-                    matches!(piece, BatchPiece::Frame(_, frame) if frame.header.at == position.at);
+                if let BatchPiece::Frame(_, checked) = piece
+                    && let Ok(contents) = FrameContents::of(checked)
+                {
+                    is_here |= contents.get(position.at, &mut Vec::new()).is_some();
+                }
             });
             read.map_err(failed)?;
             if is_here {
@@ -230,7 +239,8 @@ impl LogReader {
             } else {
                 u32::MAX
             };
-            let mut walk = segment.walk().skipping_to(skip_to).until(limit);
+            let failed = |source| FrameReadError::Io { at: from, source };
+            let mut walk = segment.walk_from(skip_to).map_err(failed)?.until(limit);
             let mut stopped = None;
             let mut above = |item: ScanItem<'_>| match item {
                 ScanItem::Frame(at, _) if at < from || at >= end => ControlFlow::Continue(()),
@@ -262,45 +272,15 @@ impl LogReader {
     }
 }
 
-/// Reads and checks the frame at `position`, whose current file offset is `offset`.
-fn read_at(
-    segment: &SharedSegment,
+/// The frame at `position`, if `contents` has it, with this length and not as a mark of its loss.
+fn wanted_frame<'a>(
+    contents: &'a FrameContents<'_>,
     position: LogPosition,
-    offset: u32,
     length: u32,
-) -> Result<OwnedFrame, FrameReadError> {
-    let end = u64::from(offset) + u64::from(length);
-    if end > u64::from(segment.end()) {
-        return Err(FrameReadError::Damaged(position));
-    }
-    let mut bytes = vec![0; wide(length)];
-    match segment.file.read_exact_at(&mut bytes, u64::from(offset)) {
-        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
-            return Err(FrameReadError::Damaged(position));
-        }
-        other => other.map_err(|source| FrameReadError::Io {
-            at: position,
-            source,
-        })?,
-    }
-    checked_frame(&bytes, position)?;
-    Ok(OwnedFrame { position, bytes })
-}
-
-/// Decodes `bytes`, checking that they are exactly the frame written at `position`.
-fn checked_frame(bytes: &[u8], position: LogPosition) -> Result<Frame<'_>, FrameReadError> {
-    let whole = CheckedFrame::read(bytes).filter(|frame| frame.header.at == position.at);
-    let frame = whole
-        .filter(|frame| frame.bytes.len() == bytes.len())
-        .ok_or(FrameReadError::Damaged(position))?;
-    let decoded = frame.decode().map_err(|source| FrameReadError::Upgrade {
-        at: position,
-        source,
-    })?;
-    if decoded.marks_loss_at(position) {
-        return Err(FrameReadError::Damaged(position));
-    }
-    Ok(decoded)
+    archive: &'a mut Vec<u8>,
+) -> Option<Frame<'a>> {
+    let frame = contents.get(position.at, archive)?;
+    (frame.length() == wide(length) && !frame.marks_loss_at(position)).then_some(frame)
 }
 
 /// The result of one step through a segment.
@@ -379,17 +359,20 @@ pub(super) fn visit_next(
             BatchPiece::Frame(offset, frame) => {
                 let at = place(frame.header.at);
                 let to = offset.saturating_add(narrow(frame.bytes.len()));
-                let decoded = frame
-                    .decode()
+                let contents = FrameContents::of(frame)
                     .map_err(|source| FrameReadError::Upgrade { at, source });
-                decoded.map(|frame| {
-                    if frame.marks_loss_at(at) {
-                        let damage = LogDamage::new(DamageKind::Frames, segment, offset, to);
-                        if visit(ScanItem::Damage(damage)).is_break() {
-                            return ControlFlow::Break(());
+                contents.map(|contents| {
+                    let mut flow = ControlFlow::Continue(());
+                    contents.each(|at, frame| {
+                        if flow.is_continue() && frame.marks_loss_at(place(at)) {
+                            let damage = LogDamage::new(DamageKind::Frames, segment, offset, to);
+                            flow = visit(ScanItem::Damage(damage));
                         }
-                    }
-                    visit(ScanItem::Frame(at, frame))
+                        if flow.is_continue() {
+                            flow = visit(ScanItem::Frame(place(at), frame));
+                        }
+                    });
+                    flow
                 })
             }
         };

@@ -10,12 +10,14 @@
 
 use super::LogSettings;
 use super::batch::BatchOwner;
-use super::bytes::{align, is_zero, wide};
+use super::bytes::{align, is_zero, narrow, wide};
 use super::error::LogError;
 use super::frame::{Frame, SealReason};
 use super::manifest::{LogManifest, ManifestEntry, ManifestError};
 use super::position::LogPosition;
+use super::reader::OwnedFrame;
 use super::report::{DamageKind, LogDamage, LogRecovery};
+use super::row::FrameContents;
 use super::segment::{HeaderError, SEGMENT_HEADER, SegmentHeader, file_name, parse_name};
 use super::shared::{DAMAGED, SharedLog, SharedSegment, copy_aside, failed};
 use super::survey::SegmentSurvey;
@@ -109,11 +111,12 @@ fn finish(
         bytes,
     }) = cut
     {
-        let frames = salvage(
+        let salvaged = salvage(
             &segment,
             frames_at,
             bytes.get(wide(frames_at - from)..).unwrap_or_default(),
         )?;
+        let frames = Vec::from_iter(salvaged.iter().map(OwnedFrame::frame));
         recovery.salvaged = u64::try_from(frames.len()).unwrap_or(u64::MAX);
         if log.fits_in_one_batch(&frames) {
             log.append(&frames)?;
@@ -129,7 +132,7 @@ fn finish(
     }
     if log.active.is_none() {
         match log
-            .prepared()
+            .prepared(0)
             .and_then(|prepared| log.begin_segment(prepared))
         {
             Ok(()) | Err(LogError::DiskFull(_)) => {}
@@ -149,7 +152,7 @@ fn finish(
 fn go_on_in_a_new_segment(log: &mut LogWriter, frames: &[Frame<'_>]) -> Result<(), LogError> {
     let left = log.active.take();
     match log
-        .prepared()
+        .prepared(narrow(frames.iter().map(Frame::length).sum()))
         .and_then(|prepared| log.begin_segment(prepared))
     {
         // Leaving the tail in place loses nothing; the next start retries.
@@ -161,11 +164,7 @@ fn go_on_in_a_new_segment(log: &mut LogWriter, frames: &[Frame<'_>]) -> Result<(
 }
 
 /// Returns the intact frames in `bytes`, except seals and offset tables.
-fn salvage<'a>(
-    segment: &SharedSegment,
-    from: u32,
-    bytes: &'a [u8],
-) -> Result<Vec<Frame<'a>>, LogError> {
+fn salvage(segment: &SharedSegment, from: u32, bytes: &[u8]) -> Result<Vec<OwnedFrame>, LogError> {
     let mut frames = Ok(Vec::new());
     pieces(bytes, from, segment.is_compacted(), &mut |piece| {
         let BatchPiece::Frame(_, frame) = piece else {
@@ -175,9 +174,13 @@ fn salvage<'a>(
             segment: segment.number(),
             at: frame.header.at,
         };
-        match (frame.decode(), &mut frames) {
-            (Ok(Frame::Seal { .. } | Frame::Offsets { .. }), _) | (_, Err(_)) => {}
-            (Ok(frame), Ok(frames)) => frames.push(frame),
+        match (FrameContents::of(frame), &mut frames) {
+            (_, Err(_)) => {}
+            (Ok(contents), Ok(frames)) => contents.each(|own, frame| {
+                if !matches!(frame, Frame::Seal { .. } | Frame::Offsets { .. }) {
+                    frames.push(OwnedFrame::new(LogPosition { at: own, ..at }, &frame));
+                }
+            }),
             (Err(source), _) => frames = Err(LogError::Upgrade { at, source }),
         }
     });

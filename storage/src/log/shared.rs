@@ -8,15 +8,17 @@ use super::LogSettings;
 use super::batch::BatchOwner;
 use super::bytes::narrow;
 use super::error::LogError;
+use super::frame::{Frame, ROWS_SINCE};
 use super::manifest::LogManifest;
 use super::offsets::SegmentOffsets;
 use super::position::LogPosition;
+use super::row::{self, PackedFrame};
 use super::walk::{BatchPiece, SegmentWalk, listed_pieces, pieces};
 use crate::disk::{Disk, DiskFile, DiskLock, is_full};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU16, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 
 /// The log's subfolder for copies of damaged bytes that recovery or compaction removed.
@@ -39,6 +41,8 @@ pub(super) struct SharedSegment {
     /// The offset of a sealed segment's last batch. In a compacted segment, that batch holds the
     /// offset table.
     pub(super) last_at: u32,
+    /// Whether this sealed segment was written before the log had rows, once that is known.
+    pub(super) predates_rows: OnceLock<bool>,
 }
 
 impl SharedSegment {
@@ -58,6 +62,7 @@ impl SharedSegment {
             offsets: OnceLock::new(),
             path: OnceLock::new(),
             last_at,
+            predates_rows: OnceLock::new(),
         }
     }
 
@@ -122,6 +127,15 @@ impl SharedSegment {
         Ok(())
     }
 
+    /// Starts a walk that reads only the headers of most batches before the position `at`.
+    pub(super) fn walk_from(&self, at: u32) -> io::Result<SegmentWalk<'_>> {
+        let offset = match self.is_compacted() && at > 0 {
+            true => self.offsets()?.offset_before(at),
+            false => at,
+        };
+        Ok(self.walk().skipping_to(offset))
+    }
+
     /// Starts a walk through the segment's durable batches.
     pub(super) fn walk(&self) -> SegmentWalk<'_> {
         SegmentWalk::new(
@@ -139,7 +153,8 @@ impl SharedSegment {
 pub(super) enum SpareSegment {
     Absent,
     BeingMade,
-    Ready,
+    /// The file is complete, with this length in bytes.
+    Ready(u32),
 }
 
 /// The state shared by a log's writer, readers and compactor.
@@ -151,6 +166,8 @@ pub(super) struct SharedLog {
     pub(super) store: [u8; 16],
     table: RwLock<BTreeMap<u32, Arc<SharedSegment>>>,
     manifest: Mutex<LogManifest>,
+    /// A copy of the manifest's format version, so that appends need not wait for its lock.
+    version: AtomicU16,
     spare: Mutex<SpareSegment>,
     /// Held during a compaction, so that only one runs at a time.
     pub(super) compacting: Mutex<()>,
@@ -172,6 +189,7 @@ impl SharedLog {
             settings,
             store: manifest.store,
             table: RwLock::new(table),
+            version: AtomicU16::new(manifest.version),
             manifest: Mutex::new(manifest),
             spare: Mutex::new(SpareSegment::Absent),
             compacting: Mutex::new(()),
@@ -190,8 +208,41 @@ impl SharedLog {
         let mut next = current.clone();
         change(&mut next);
         next.store(self.disk.as_ref(), &self.dir)?;
+        self.version.store(next.version, Ordering::Release);
         *current = next;
         Ok(())
+    }
+
+    /// Whether the log's format version has rows.
+    pub(super) fn has_rows(&self) -> bool {
+        self.version.load(Ordering::Acquire) >= ROWS_SINCE.into()
+    }
+
+    /// Gives `frames` the form that the log's format version has on disk; see [`row::pack`].
+    pub(super) fn pack<'a>(
+        &self,
+        frames: &'a [Frame<'a>],
+        gap: &dyn Fn(usize) -> u32,
+    ) -> Vec<PackedFrame<'a>> {
+        if self.has_rows() {
+            row::pack(frames, self.settings.frame_bytes_max(), gap)
+        } else {
+            row::plain(frames)
+        }
+    }
+
+    /// The bytes of log before `position`; an estimate within a compacted segment.
+    pub(super) fn bytes_before(&self, position: LogPosition) -> u64 {
+        let table = self.table.read().unwrap_or_else(PoisonError::into_inner);
+        let earlier = table.range(..position.segment).map(|(_, it)| it.end());
+        let own = table.get(&position.segment);
+        let own = own.map(|segment| segment.end().min(position.at));
+        earlier.chain(own).map(u64::from).sum()
+    }
+
+    /// The length that the next segment should have.
+    pub(super) fn next_segment_bytes(&self) -> u32 {
+        (self.settings).segment_bytes_after(self.bytes_before(self.end()))
     }
 
     pub(super) fn spare(&self) -> MutexGuard<'_, SpareSegment> {

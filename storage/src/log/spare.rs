@@ -23,12 +23,23 @@ pub(super) const CHUNK: u32 = 1 << 20;
 /// concurrent appends.
 pub(super) const PIECE: u32 = 256 << 10;
 
+/// A file of zeros that can become the next segment.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct PreparedSegment {
+    pub(super) name: &'static str,
+    pub(super) length: u32,
+}
+
 /// A job that preallocates the next segment, outside the append path.
 #[derive(Debug)]
 pub struct SpareJob {
     shared: Arc<SharedLog>,
     /// The end of the log when the job was created.
     taken_at: LogPosition,
+    /// The bytes that the open segment had free when the job was created.
+    free_bytes: u32,
+    /// The length of the file to prepare.
+    length: u32,
     /// The partly written file; `None` before the first step.
     zeros: Option<ZeroedFile>,
     /// Whether the spare file is complete, and must be kept when the job is dropped.
@@ -38,7 +49,7 @@ pub struct SpareJob {
 impl SpareJob {
     /// Reserves the job of preallocating the next segment. Returns `None` if that file is ready or
     /// already being prepared.
-    pub(super) fn take(shared: &Arc<SharedLog>) -> Option<Self> {
+    pub(super) fn take(shared: &Arc<SharedLog>, free_bytes: u32) -> Option<Self> {
         let mut spare = shared.spare();
         if *spare != SpareSegment::Absent {
             return None;
@@ -48,6 +59,8 @@ impl SpareJob {
         Some(Self {
             shared: Arc::clone(shared),
             taken_at,
+            free_bytes,
+            length: shared.next_segment_bytes(),
             zeros: None,
             finished: false,
         })
@@ -65,7 +78,7 @@ impl SpareJob {
         let more = self.grow();
         if let Ok(false) = more {
             self.finished = true;
-            *self.shared.spare() = SpareSegment::Ready;
+            *self.shared.spare() = SpareSegment::Ready(self.length);
         }
         more.map_err(failed("prepare the next segment"))
     }
@@ -75,12 +88,12 @@ impl SpareJob {
     /// when it began.
     pub fn is_late(&self) -> bool {
         let end = self.shared.end();
-        let length = u64::from(self.shared.settings.segment_bytes_max);
+        let length = u64::from(self.length);
         let taken_at = u64::from(self.taken_at.at);
         let written = self.zeros.as_ref().map_or(0, |zeros| zeros.written);
         let filled = u64::from(end.at).saturating_sub(taken_at);
         end.segment == self.taken_at.segment
-            && u64::from(written) * (length - taken_at.min(length)) < 2 * length * filled
+            && u64::from(written) * u64::from(self.free_bytes) < 2 * length * filled
     }
 
     /// Runs all remaining steps of preparing the next segment's file.
@@ -97,18 +110,13 @@ impl SpareJob {
         if self.finished {
             return Ok(false);
         }
-        let SharedLog {
-            disk,
-            dir,
-            settings,
-            ..
-        } = self.shared.as_ref();
+        let SharedLog { disk, dir, .. } = self.shared.as_ref();
         let zeros = match &mut self.zeros {
             Some(zeros) => zeros,
             none => none.insert(ZeroedFile::create(
                 disk.as_ref(),
                 &dir.join(SPARE),
-                settings.segment_bytes_max,
+                self.length,
             )?),
         };
         zeros.grow(PIECE)?;

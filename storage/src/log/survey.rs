@@ -9,6 +9,7 @@ use super::frame::{Frame, FrameError, SealReason};
 use super::manifest::{ManifestEntry, SealedSegment};
 use super::position::LogPosition;
 use super::report::{DamageKind, LogDamage};
+use super::row::FrameContents;
 use super::segment::SEGMENT_HEADER;
 use super::shared::{SharedSegment, failed};
 use super::walk::{BatchPiece, WalkItem, pieces};
@@ -27,7 +28,7 @@ pub(super) struct SegmentSurvey {
     pub(super) batches: u64,
     /// Number of intact frames.
     pub(super) frames: u64,
-    /// The highest format version in any `Version` frame.
+    /// The highest format version that a frame has or announces.
     pub(super) version: u16,
     /// The highest clock ceiling in the segment.
     pub(super) ceiling: Stamp,
@@ -105,7 +106,7 @@ impl SegmentSurvey {
             &mut |piece| match piece {
                 BatchPiece::Bad(..) if is_reported => {}
                 BatchPiece::Bad(from, to) => self.damage(segment, DamageKind::Frames, from, to),
-                BatchPiece::Frame(offset, checked) => match checked.decode() {
+                BatchPiece::Frame(offset, checked) => match FrameContents::of(checked) {
                     Ok(_) if u16::from(checked.header.version) > version_max => {
                         let at = LogPosition {
                             segment: segment.number(),
@@ -116,16 +117,17 @@ impl SegmentSurvey {
                             source: FrameError::Version(checked.header.version),
                         });
                     }
-                    Ok(frame) => {
+                    Ok(contents) => contents.each(|at, frame| {
+                        self.version = self.version.max(checked.header.version.into());
                         if frame.marks_loss_at(LogPosition {
                             segment: segment.number(),
-                            at: checked.header.at,
+                            at,
                         }) {
                             let to = offset.saturating_add(narrow(checked.bytes.len()));
                             self.damage(segment, DamageKind::Frames, offset, to);
                         }
                         self.count(&frame);
-                    }
+                    }),
                     Err(source) => {
                         let at = LogPosition {
                             segment: segment.number(),

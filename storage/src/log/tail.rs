@@ -7,7 +7,6 @@ use super::error::FrameReadError;
 use super::position::LogPosition;
 use super::reader::{LogReader, ScanItem, WalkStep, visit_next};
 use super::shared::SharedSegment;
-use super::walk::SegmentWalk;
 use std::cell::Cell;
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -99,16 +98,17 @@ impl LogTail {
         let resumed = self
             .within
             .filter(|(generation, ..)| *generation == segment.generation);
-        let mut walk: SegmentWalk<'_> = segment.walk();
+        let mut walk = match resumed {
+            Some((_, at, number)) => segment.walk().resumed(at, number),
+            // The segment is new or was compacted meanwhile, so resume by position rather than by
+            // file offset.
+            None => segment
+                .walk_from(from.at)
+                .map_err(|source| FrameReadError::Io { at: from, source })?,
+        };
         if until.segment == segment.number() {
             walk = walk.until(until.at);
         }
-        walk = match resumed {
-            Some((_, at, number)) => walk.resumed(at, number),
-            // The segment is new or was compacted meanwhile, so resume by position rather than by
-            // file offset.
-            None => walk.skipping_to(from.at),
-        };
         let any = Cell::new(false);
         let last = Cell::new(from);
         let mut hand_on = |item: ScanItem<'_>| {

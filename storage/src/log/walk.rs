@@ -12,6 +12,7 @@
 use super::batch::{BATCH_HEADER, BATCH_MAGIC, BatchHeader, BatchOwner};
 use super::bytes::{align, is_zero, narrow, wide};
 use super::frame::{CheckedFrame, FRAME_HEADER, Frame, FrameHeader};
+use super::row::FrameContents;
 use super::segment::SEGMENT_HEADER;
 use crate::disk::DiskFile;
 use std::io;
@@ -148,7 +149,7 @@ impl<'f> SegmentWalk<'f> {
     /// Reads only the headers of batches that end at or before `offset`.
     pub(super) fn skipping_to(self, offset: u32) -> Self {
         Self {
-            skip_to: if self.compacted { 0 } else { offset },
+            skip_to: offset,
             ..self
         }
     }
@@ -548,9 +549,9 @@ pub(super) fn is_whole(bytes: &[u8], base: u32, compacted: bool) -> bool {
 pub fn frames_written(bytes: &[u8], at: u32, visit: &mut dyn FnMut(Frame<'_>)) {
     pieces(bytes, at, false, &mut |piece| {
         if let BatchPiece::Frame(_, frame) = piece
-            && let Ok(frame) = frame.decode()
+            && let Ok(contents) = FrameContents::of(frame)
         {
-            visit(frame);
+            contents.each(|_, frame| visit(frame));
         }
     });
 }

@@ -6,7 +6,6 @@
 //! log also stops if the open segment disappears from its folder, since a restart would not find
 //! the batch.
 
-use super::LogSettings;
 use super::batch::{BATCH_HEADER, BatchHeader};
 use super::bytes::{align, narrow, wide};
 use super::compact::LogCompactor;
@@ -17,9 +16,11 @@ use super::position::LogPosition;
 use super::reader::LogReader;
 use super::recovery;
 use super::report::{LogDamage, LogRecovery};
+use super::row::{CELL_STRIDE, PackedFrame, plain};
 use super::segment::{SEGMENT_HEADER, SegmentHeader, file_name};
 use super::shared::{SharedLog, SharedSegment, SpareSegment, failed};
-use super::spare::{NEXT, SPARE, SpareJob, prepare};
+use super::spare::{NEXT, PreparedSegment, SPARE, SpareJob, prepare};
+use super::{LogSettings, SEGMENT_OVERHEAD};
 use crate::disk::{Disk, DiskFile, is_full, must_be_at};
 use model::Stamp;
 use std::io;
@@ -122,7 +123,8 @@ impl LogWriter {
             });
         }
         let mut positions = Vec::with_capacity(frames.len());
-        let mut rest = frames;
+        let packed = self.shared.pack(frames, &|_| CELL_STRIDE);
+        let mut rest = packed.as_slice();
         while !rest.is_empty() {
             let (count, length) = self.first_batch(rest);
             let (batch, later) = rest.split_at_checked(count).unwrap_or((rest, &[]));
@@ -141,10 +143,10 @@ impl LogWriter {
     pub fn seal(&mut self, now: Stamp) -> Result<(), LogError> {
         match &self.active {
             Some(active) if !active.is_sealed && !self.stopped => self.write_batch(
-                &[Frame::Seal {
+                &plain(&[Frame::Seal {
                     now,
                     reason: SealReason::CleanStop,
-                }],
+                }]),
                 &mut Vec::new(),
             ),
             Some(_) | None => self.check(),
@@ -159,7 +161,7 @@ impl LogWriter {
     pub fn roll_early(&mut self) -> Result<(), LogError> {
         self.check()?;
         if self.active.is_some() {
-            self.roll()
+            self.roll(0)
         } else {
             Ok(())
         }
@@ -174,7 +176,7 @@ impl LogWriter {
     /// Fails in the same cases as [`LogWriter::append`]. The loss is then not recorded yet.
     pub fn leave_gap(&mut self) -> Result<LogDamage, LogError> {
         self.check()?;
-        let prepared = self.prepared()?;
+        let prepared = self.prepared(0)?;
         self.end_segment()?;
         let lost = ManifestEntry {
             first: self.next_number,
@@ -257,11 +259,9 @@ impl LogWriter {
     /// Returns a job that preallocates the next segment, once the open one is half full. Returns
     /// `None` before that, or if the job is already taken or done.
     pub fn wants_spare(&self) -> Option<SpareJob> {
-        let wanted = self
-            .active
-            .as_ref()
-            .is_some_and(|active| active.next > active.capacity / 2);
-        wanted.then(|| SpareJob::take(&self.shared)).flatten()
+        let active = self.active.as_ref();
+        let active = active.filter(|active| active.next > active.capacity / 2)?;
+        SpareJob::take(&self.shared, active.capacity.saturating_sub(active.end))
     }
 
     fn check(&self) -> Result<(), LogError> {
@@ -274,10 +274,10 @@ impl LogWriter {
 
     /// Returns the count (at least one) and total length of the leading `frames` that form the next
     /// batch. They fit in the open segment, or in a new one if the first frame does not.
-    fn first_batch(&self, frames: &[Frame<'_>]) -> (usize, u32) {
+    fn first_batch(&self, frames: &[PackedFrame<'_>]) -> (usize, u32) {
         let mut count = 0;
         let mut length = 0;
-        let first = frames.first().map_or(0, Frame::length);
+        let first = frames.first().map_or(0, PackedFrame::length);
         let room = self
             .active
             .as_ref()
@@ -298,7 +298,8 @@ impl LogWriter {
 
     /// Whether all of `frames` fit in the open segment as one batch.
     pub(super) fn fits_in_one_batch(&self, frames: &[Frame<'_>]) -> bool {
-        let length: usize = frames.iter().map(Frame::length).sum();
+        let packed = self.shared.pack(frames, &|_| CELL_STRIDE);
+        let length: usize = packed.iter().map(PackedFrame::length).sum();
         let room = self.active.as_ref().and_then(ActiveSegment::room);
         room.is_some_and(|room| length <= wide(room.min(self.shared.settings.batch_bytes_max)))
     }
@@ -309,17 +310,18 @@ impl LogWriter {
         self.check()?;
         match &self.active {
             Some(active) if active.room().is_some_and(|room| length <= room) => Ok(()),
-            Some(_) => self.roll(),
+            Some(_) => self.roll(length),
             None => {
-                let prepared = self.prepared()?;
+                let prepared = self.prepared(length)?;
                 self.begin_segment(prepared)
             }
         }
     }
 
-    /// Seals the open segment and begins the next. The steps that may meet a full disk come first.
-    fn roll(&mut self) -> Result<(), LogError> {
-        let prepared = self.prepared()?;
+    /// Seals the open segment and begins the next, with room for `frame_bytes` of frames. The steps
+    /// that may meet a full disk come first.
+    fn roll(&mut self, frame_bytes: u32) -> Result<(), LogError> {
+        let prepared = self.prepared(frame_bytes)?;
         self.end_segment()?;
         self.begin_segment(prepared)
     }
@@ -331,7 +333,7 @@ impl LogWriter {
                 now: self.greatest_stamp,
                 reason: SealReason::Full,
             };
-            self.write_batch(&[full], &mut Vec::new())?;
+            self.write_batch(&plain(&[full]), &mut Vec::new())?;
         }
         self.active
             .take()
@@ -365,28 +367,31 @@ impl LogWriter {
         Ok(())
     }
 
-    /// Returns the name of a preallocated file for the next segment, creating one if no spare is
-    /// ready.
-    pub(super) fn prepared(&self) -> Result<&'static str, LogError> {
-        let mut spare = self.shared.spare();
-        if *spare == SpareSegment::Ready {
+    /// Returns a preallocated file for the next segment, with room for `frame_bytes` of frames if a
+    /// segment may be that long. Creates the file unless such a spare is ready.
+    pub(super) fn prepared(&self, frame_bytes: u32) -> Result<PreparedSegment, LogError> {
+        let shared = self.shared.as_ref();
+        let needed = frame_bytes.saturating_add(SEGMENT_OVERHEAD);
+        let needed = needed.min(shared.settings.segment_bytes_max);
+        let mut spare = shared.spare();
+        if let SpareSegment::Ready(length) = *spare
+            && length >= needed
+        {
             *spare = SpareSegment::Absent;
-            return Ok(SPARE);
+            return Ok(PreparedSegment {
+                name: SPARE,
+                length,
+            });
         }
         drop(spare);
-        let SharedLog {
-            disk,
-            dir,
-            settings,
-            ..
-        } = self.shared.as_ref();
-        prepare(disk.as_ref(), &dir.join(NEXT), settings.segment_bytes_max)
+        let length = shared.next_segment_bytes().max(needed);
+        prepare(shared.disk.as_ref(), &shared.dir.join(NEXT), length)
             .map_err(failed("prepare the next segment"))?;
-        Ok(NEXT)
+        Ok(PreparedSegment { name: NEXT, length })
     }
 
     /// Makes the prepared file the open segment.
-    pub(super) fn begin_segment(&mut self, prepared: &str) -> Result<(), LogError> {
+    pub(super) fn begin_segment(&mut self, prepared: PreparedSegment) -> Result<(), LogError> {
         let last = self
             .shared
             .manifest()
@@ -400,7 +405,7 @@ impl LogWriter {
             store: self.shared.store,
             ceiling: self.ceiling,
         };
-        let segment = self.adopt(prepared, &header);
+        let segment = self.adopt(prepared.name, &header);
         let segment = Arc::new(self.or_stop(segment)?);
         let stored = self.shared.switch(|manifest| {
             manifest.segments.insert(
@@ -418,7 +423,7 @@ impl LogWriter {
             segment,
             end: SEGMENT_HEADER,
             next: SEGMENT_HEADER,
-            capacity: self.shared.settings.segment_bytes_max,
+            capacity: prepared.length,
             last: None,
             is_sealed: false,
         });
@@ -449,7 +454,7 @@ impl LogWriter {
     /// Writes and syncs one batch. The caller has ensured that it fits.
     fn write_batch(
         &mut self,
-        frames: &[Frame<'_>],
+        frames: &[PackedFrame<'_>],
         positions: &mut Vec<LogPosition>,
     ) -> Result<(), LogError> {
         self.check()?;
@@ -481,16 +486,17 @@ impl LogWriter {
             active.end = end;
             active.next = align(end);
             active.last = Some((at, header));
-            active.is_sealed = matches!(frames, [Frame::Seal { .. }]);
+            active.is_sealed =
+                matches!(frames, [only] if matches!(only.frames, [Frame::Seal { .. }]));
         }
-        self.note(frames);
+        frames.iter().for_each(|packed| self.note(packed.frames));
         Ok(())
     }
 
     /// Encodes a batch into the buffer.
     fn encode(
         &mut self,
-        frames: &[Frame<'_>],
+        frames: &[PackedFrame<'_>],
         frames_at: u32,
         previous_end: u32,
         segment: &SharedSegment,
@@ -500,10 +506,10 @@ impl LogWriter {
         self.buffer.resize(wide(BATCH_HEADER), 0);
         for frame in frames {
             let at = frames_at + narrow(self.buffer.len()) - BATCH_HEADER;
-            positions.push(LogPosition {
+            positions.extend((0..narrow(frame.frames.len())).map(|cell| LogPosition {
                 segment: segment.number(),
-                at,
-            });
+                at: at + cell * CELL_STRIDE,
+            }));
             frame.encode(at, &mut self.buffer);
         }
         let (head, body) = self

@@ -5,6 +5,7 @@
 //! those of the prefix that it shares with the key before it, of the rest of the key, and of the
 //! value plus one; zero stands for a deletion. Source: the data blocks of LevelDB's tables.
 
+use crate::varint::{push_length, take_length};
 use std::io;
 
 /// A key with its value, or with `None` if it is deleted.
@@ -111,29 +112,6 @@ pub(super) fn malformed() -> io::Error {
         io::ErrorKind::InvalidData,
         "a block of index entries is malformed",
     )
-}
-
-fn push_length(bytes: &mut Vec<u8>, mut length: usize) {
-    loop {
-        let [low, ..] = length.to_le_bytes();
-        length >>= 7;
-        if length == 0 {
-            return bytes.push(low);
-        }
-        bytes.push(low | 0x80);
-    }
-}
-
-fn take_length(bytes: &mut &[u8]) -> Option<usize> {
-    let mut length = 0;
-    for shift in [0, 7, 14, 21] {
-        let byte = bytes.split_off_first()?;
-        length |= usize::from(byte & 0x7f) << shift;
-        if byte & 0x80 == 0 {
-            return Some(length);
-        }
-    }
-    None
 }
 
 #[test]

@@ -14,6 +14,8 @@ enum CrashStep {
     FailThenCrash(u64, u64),
     Spare,
     Compact,
+    /// Raises the format version, so that appends and compactions write rows.
+    Raise,
 }
 
 fn step() -> impl Strategy<Value = CrashStep> {
@@ -28,15 +30,15 @@ fn step() -> impl Strategy<Value = CrashStep> {
             .prop_map(|(call, seed)| CrashStep::FailThenCrash(call, seed)),
         1 => Just(CrashStep::Spare),
         1 => Just(CrashStep::Compact),
+        2 => Just(CrashStep::Raise),
     ]
 }
 
-/// Runs the steps against a map of what was acknowledged.
-fn run(steps: &[CrashStep]) {
+/// Runs the steps against a map of what was acknowledged. Records are numbered from `next`.
+fn run(steps: &[CrashStep], mut next: u64) {
     let disk = MemoryDisk::new();
     let (mut log, _) = open(&disk).unwrap();
     let mut expected = BTreeMap::new();
-    let mut next = 0;
     for step in steps {
         match step {
             CrashStep::Append(count) => {
@@ -72,6 +74,7 @@ fn run(steps: &[CrashStep]) {
                 disk.crash(DiskCrash::Torn(*seed));
                 log = reopen(&disk);
             }
+            CrashStep::Raise => log.raise(WITH_ROWS).unwrap(),
             CrashStep::Spare => log
                 .wants_spare()
                 .into_iter()
@@ -123,6 +126,7 @@ proptest! {
 
     #[test]
     fn nothing_acknowledged_is_ever_missing(steps in prop::collection::vec(step(), 1..60)) {
-        run(&steps);
+        run(&steps, 0);
+        run(&steps, ALIKE_FROM);
     }
 }

@@ -32,6 +32,18 @@ fn work(disk: &MemoryDisk, expected: &mut BTreeMap<u64, LogPosition>) -> Result<
             log = open(disk)?.0;
         }
     }
+    // The same with rows, and with the conversion of a segment that has none.
+    let old = log.end().segment + 1;
+    for (step, n) in (ALIKE_FROM..).step_by(3).take(12).enumerate() {
+        if step == 4 {
+            log.raise(WITH_ROWS)?;
+        }
+        expected.extend((n..n + 3).zip(append(&mut log, n..n + 3)?));
+    }
+    for segment in [old, log.end().segment - 1] {
+        log.compactor()
+            .compact(segment, Stamp::ZERO, &mut |_, _| true)?;
+    }
     log.reader().verify(&mut |_| ()).map_err(LogError::from)
 }
 

@@ -6,8 +6,8 @@ use model::{AgentId, Timestamp};
 use std::fs;
 use std::path::PathBuf;
 
-fn fixture() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/log-v1")
+fn fixture(version: u16) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("fixtures/log-v{version}"))
 }
 
 /// A log with a frame of every type, a compacted segment, a sealed one and an open one.
@@ -88,6 +88,27 @@ fn write_example(disk: Arc<dyn Disk>, dir: &Path) {
     log.seal(now).unwrap();
 }
 
+/// A log with a converted row, a new one, one with an erased cell, and one of a single claim.
+fn write_rows(disk: Arc<dyn Disk>, dir: &Path) {
+    let (mut log, _) = LogWriter::open(disk, dir, SMALL, STORE).unwrap();
+    let archives = Vec::from_iter((0..7).map(rows::claim));
+    let claims = rows::records(&archives);
+    for row in claims[..6].chunks(2) {
+        log.append(row).unwrap();
+        log.roll_early().unwrap();
+        log.raise(WITH_ROWS).unwrap();
+    }
+    log.append(&claims[6..]).unwrap();
+    log.compactor()
+        .compact(1, Stamp::ZERO, &mut |_, _| true)
+        .unwrap();
+    log.seal(Stamp::ZERO).unwrap();
+    let third = dir.join(segment::file_name(3, 0));
+    let mut bytes = fs::read(&third).unwrap();
+    assert!(erase_in_copy(&mut bytes, &[rows::erasure(4)].into()).unwrap());
+    fs::write(third, bytes).unwrap();
+}
+
 /// Describes every frame and damaged range of the log as text.
 fn describe(log: &LogWriter) -> String {
     let mut text = String::new();
@@ -103,9 +124,14 @@ fn describe(log: &LogWriter) -> String {
 }
 
 #[test]
-fn the_first_release_s_log_is_read_for_ever() {
+fn the_log_of_each_format_version_is_read_for_ever() {
+    check_read(FIRST_VERSION);
+    check_read(WITH_ROWS);
+}
+
+fn check_read(version: u16) {
     let folder = tempfile::tempdir().unwrap();
-    for entry in fs::read_dir(fixture()).unwrap() {
+    for entry in fs::read_dir(fixture(version)).unwrap() {
         let path = entry.unwrap().path();
         fs::copy(&path, folder.path().join(path.file_name().unwrap())).unwrap();
     }
@@ -115,15 +141,20 @@ fn the_first_release_s_log_is_read_for_ever() {
         recovery.clean && !recovery.created && recovery.damages.is_empty(),
         "{recovery}"
     );
-    expect_test::expect_file![fixture().join("contents.txt")].assert_eq(&describe(&log));
+    expect_test::expect_file![fixture(version).join("contents.txt")].assert_eq(&describe(&log));
 }
 
 #[test]
-fn this_release_writes_the_same_bytes_as_the_first() {
+fn this_release_writes_the_same_bytes_as_the_first_of_each_format_version() {
+    check_written(FIRST_VERSION, write_example);
+    check_written(WITH_ROWS, write_rows);
+}
+
+fn check_written(version: u16, write: fn(Arc<dyn Disk>, &Path)) {
     let folder = tempfile::tempdir().unwrap();
-    write_example(Arc::new(StdDisk), folder.path());
+    write(Arc::new(StdDisk), folder.path());
     if std::env::var_os("UPDATE_EXPECT").is_some() {
-        fs::create_dir_all(fixture()).unwrap();
+        fs::create_dir_all(fixture(version)).unwrap();
     }
     let mut names: Vec<_> = fs::read_dir(folder.path())
         .unwrap()
@@ -134,10 +165,10 @@ fn this_release_writes_the_same_bytes_as_the_first() {
     for name in names {
         let written = fs::read(folder.path().join(&name)).unwrap();
         if std::env::var_os("UPDATE_EXPECT").is_some() {
-            fs::write(fixture().join(&name), &written).unwrap();
+            fs::write(fixture(version).join(&name), &written).unwrap();
         }
         assert_eq!(
-            fs::read(fixture().join(&name)).unwrap(),
+            fs::read(fixture(version).join(&name)).unwrap(),
             written,
             "{name:?}"
         );

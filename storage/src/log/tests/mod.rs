@@ -7,6 +7,7 @@ mod faults;
 mod format;
 mod full;
 mod room;
+mod rows;
 mod tail;
 mod versions;
 
@@ -25,8 +26,11 @@ const STORE: [u8; 16] = [7; 16];
 const SMALL: LogSettings = LogSettings {
     segment_bytes_max: 2048,
     batch_bytes_max: 700,
-    version_max: FIRST_VERSION,
+    version_max: WITH_ROWS,
 };
+const WITH_ROWS: u16 = ROWS_SINCE as u16;
+/// Records from this number on have much in common, so that a log can pack them into rows.
+const ALIKE_FROM: u64 = 1 << 20;
 
 fn open(disk: &MemoryDisk) -> Result<(LogWriter, LogRecovery), LogError> {
     LogWriter::open(Arc::new(disk.clone()), Path::new(DIR), SMALL, STORE)
@@ -34,6 +38,9 @@ fn open(disk: &MemoryDisk) -> Result<(LogWriter, LogRecovery), LogError> {
 
 /// The archive of the record number `n`: its length and bytes depend on it.
 fn archive(n: u64) -> Vec<u8> {
+    if n >= ALIKE_FROM {
+        return rows::claim(n);
+    }
     let length = usize::try_from(n * 37 % 190).unwrap();
     (0..length)
         .map(|at| u8::try_from((n * 31 + at as u64 * 7) % 251).unwrap())

@@ -137,3 +137,26 @@ fn a_segment_that_was_left_without_a_seal_is_sound_and_can_be_compacted() {
     drop(log);
     check_all(&open(&disk).unwrap().0, &expected);
 }
+
+#[test]
+fn segments_start_small_grow_with_the_log_and_fit_any_frame() {
+    const MIB: u64 = 1 << 20;
+    let disk = MemoryDisk::new();
+    let settings = LogSettings::default();
+    let (mut log, _) =
+        LogWriter::open(Arc::new(disk.clone()), Path::new(DIR), settings, STORE).unwrap();
+    let open_mib = |log: &LogWriter| {
+        let name = segment::file_name(log.end().segment, 0);
+        disk.file_length(&Path::new(DIR).join(name)).unwrap() / MIB
+    };
+    assert_eq!(open_mib(&log), 2);
+    log.append(&[record(0, &vec![1; 1 << 20])]).unwrap();
+    log.wants_spare().unwrap().run().unwrap();
+    log.append(&[record(1, &vec![1; 48 << 20])]).unwrap();
+    assert_eq!(open_mib(&log), 48, "the spare was too short");
+    log.roll_early().unwrap();
+    assert_eq!(open_mib(&log), 2, "the spare is used after all");
+    log.roll_early().unwrap();
+    assert_eq!(open_mib(&log), 3);
+    assert_eq!(settings.segment_bytes_after(u64::MAX), 64 << 20);
+}

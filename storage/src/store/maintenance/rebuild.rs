@@ -138,7 +138,9 @@ impl SharedStore {
         match (summary.ids >= end, summary.ids > summary.postings) {
             (true, true) => RebuildPass::Postings,
             (false, true) => RebuildPass::Ids,
-            (_, false) if fresh && self.bytes_before(end) > ONE_PASS_BYTES_MAX => RebuildPass::Ids,
+            (_, false) if fresh && self.log.bytes_before(end) > ONE_PASS_BYTES_MAX => {
+                RebuildPass::Ids
+            }
             (_, false) => RebuildPass::All,
         }
     }

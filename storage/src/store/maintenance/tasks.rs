@@ -154,9 +154,9 @@ impl StoreMaintenance {
 
     /// Compacts the sealed segment that needs it most. Returns `None` if no segment is due.
     ///
-    /// A segment is due if it holds an erased body, exceeds the garbage limit, or was passed to
-    /// [`StoreMaintenance::mend`]. Reads and appends continue; `rest` is called every few
-    /// milliseconds to yield CPU and disk time to them.
+    /// A segment is due if it holds an erased body, exceeds the garbage limit, predates rows, or
+    /// was passed to [`StoreMaintenance::mend`]. Reads and appends continue; `rest` is called every
+    /// few milliseconds to yield CPU and disk time to them.
     ///
     /// # Errors
     ///
@@ -315,15 +315,21 @@ impl StoreMaintenance {
             Ok(())
         })?;
         let settings = &self.shared.place.settings;
-        let bytes_max = u64::from(settings.log.segment_bytes_max)
-            * u64::from(settings.garbage_percent_max)
-            / 100;
-        let open = self.shared.log.end().segment;
-        let mended = self.shared.mended().clone();
-        let is_due = |segment: &u32, garbage: &SegmentGarbage| {
-            garbage.erased > 0 || garbage.bytes > bytes_max || mended.contains(segment)
+        let is_wasteful = |segment: u32, garbage: &SegmentGarbage| {
+            let length = self.shared.log.segment_bytes(segment);
+            let length = u64::from(length.max(settings.log.segment_bytes_after(0)));
+            // A claim counts with the length of a separate frame, which overstates a row's cells.
+            garbage.bytes.min(length) > length * u64::from(settings.garbage_percent_max) / 100
         };
-        let unnamed: Vec<_> = mended
+        let open = self.shared.log.end().segment;
+        let mut requested = self.shared.mended().clone();
+        if settings.garbage_percent_max < 100 {
+            requested.extend(self.shared.compactor.next_to_convert());
+        }
+        let is_due = |segment: &u32, garbage: &SegmentGarbage| {
+            garbage.erased > 0 || is_wasteful(*segment, garbage) || requested.contains(segment)
+        };
+        let unnamed: Vec<_> = requested
             .iter()
             .filter(|segment| due.iter().all(|(other, _)| other != *segment))
             .collect();

@@ -12,7 +12,7 @@ use super::check_progress::CheckProgress;
 use super::index_state_file::{IndexCondition, IndexNote};
 use super::read_timestamp::ReadTimestamp;
 use super::settings::StoreSettings;
-use super::verified_ids::{BYTES_A_BIT, NamedRecords};
+use super::verified_ids::NamedRecords;
 use super::watch_list::WatchList;
 use crate::disk::Disk;
 use crate::index::mirror::IndexMirror;
@@ -428,12 +428,11 @@ impl SharedStore {
     /// Publishes the index's progress and counts to readers. The caller holds the writer lock.
     pub(crate) fn publish(&self, summary: &IndexSummary) {
         let end = self.log.end();
-        let done = self.bytes_before(summary.ids) + self.bytes_before(summary.postings);
         let state = if summary.postings >= end {
             StoreState::Ready
         } else {
             let progress = RebuildProgress {
-                done,
+                done: self.log.bytes_before(summary.ids) + self.log.bytes_before(summary.postings),
                 total: self.total(),
                 seconds_left: self.rebuilt_in(),
             };
@@ -561,13 +560,7 @@ impl SharedStore {
 
     /// About how many bytes a rebuild reads: the log, twice.
     fn total(&self) -> u64 {
-        self.bytes_before(self.log.end()) * 2
-    }
-
-    /// About how many bytes of log lie before `position`.
-    pub(crate) fn bytes_before(&self, position: LogPosition) -> u64 {
-        let whole = u64::from(position.segment.saturating_sub(1));
-        whole * u64::from(self.place.settings.log.segment_bytes_max) + u64::from(position.at)
+        self.log.bytes_before(self.log.end()) * 2
     }
 
     /// Whether the record read at `position` hashes to its id. If not, it is damaged even though
@@ -577,9 +570,7 @@ impl SharedStore {
             return true;
         }
         let is_right = record.computed_id() == Some(record.id());
-        let has_a_bit =
-            usize::try_from(BYTES_A_BIT).is_ok_and(|bytes| record.archive().len() >= bytes);
-        if is_right && has_a_bit {
+        if is_right {
             self.named.insert(position);
         }
         is_right

@@ -4,17 +4,16 @@
 //! hashed the first time it is served after the store is opened. Once is enough: a position is
 //! never reused, and every read verifies the checksum.
 
-use crate::log::LogPosition;
+use crate::log::{CELL_STRIDE, LogPosition};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{PoisonError, RwLock};
 
-/// Bytes of log per bit of the bitmap. Shorter records are not cached, so that no two records share
-/// a bit.
-pub(super) const BYTES_A_BIT: u32 = 128;
-/// Number of 64-bit words per bitmap chunk. A 4 KiB chunk covers 4 MiB of the log.
+/// Bytes of log per bit of the bitmap. No two records have positions that are closer.
+const BYTES_A_BIT: u32 = CELL_STRIDE;
+/// Number of 64-bit words per bitmap chunk. A 4 KiB chunk covers 1 MiB of the log.
 const WORDS: usize = 512;
-/// Maximum number of bitmap chunks: 16 MiB, covering 16 GiB of the log. The lowest positions are
+/// Maximum number of bitmap chunks: 16 MiB, covering 4 GiB of the log. The lowest positions are
 /// evicted first.
 const STRETCHES_MAX: usize = 4_096;
 

@@ -19,6 +19,7 @@ mod queries;
 mod read_ahead;
 mod records;
 mod room;
+mod rows;
 mod sets;
 mod stamps;
 mod watch;

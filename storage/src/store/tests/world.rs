@@ -22,7 +22,7 @@ pub(super) const START_MS: u64 = 1_785_000_000_000;
 const LOG: log::LogSettings = log::LogSettings {
     segment_bytes_max: 8 << 10,
     batch_bytes_max: 4 << 10,
-    version_max: log::FIRST_VERSION,
+    version_max: log::ROWS_SINCE as u16,
 };
 
 /// The set key of the test stores.

@@ -1,0 +1,139 @@
+//! The claims of a row share a frame, and are still erased and repaired one by one.
+
+use super::super::{IdLookup, StoreReader, StoreWriter};
+use super::erasure::log_holds;
+use super::world::{TestStore, agent, key, record};
+use crate::disk::Disk;
+use crate::log::{FIRST_VERSION, ROWS_SINCE};
+use model::record::{Object, Predicate, Subject, Text};
+use model::{Record, RecordBody, Timestamp, acceptance};
+use std::path::Path;
+
+/// Ten claims by one author, on one subject, with one time and source.
+fn row(subject: &str) -> Vec<Record> {
+    let cell = |column: u8| {
+        let RecordBody::Assertion(mut claim) = record(3).envelope().body().clone() else {
+            panic!("the first records are claims")
+        };
+        claim.subject = Subject::new(subject).unwrap();
+        claim.predicate = Predicate::new(format!("{column}th")).unwrap();
+        claim.object = Object::Text(Text::new(value(column)).unwrap());
+        acceptance::sign(RecordBody::Assertion(claim), &[key(0)]).unwrap()
+    };
+    (0..10).map(cell).collect()
+}
+
+/// Eight letters that no other cell of the row has.
+fn value(column: u8) -> String {
+    char::from(b'a' + column).to_string().repeat(8)
+}
+
+fn open(world: &TestStore, version: u16) -> (StoreWriter, StoreReader) {
+    let (mut writer, reader, _) = world.open();
+    writer.raise_version(version).unwrap();
+    (writer, reader)
+}
+
+fn check_served(reader: &StoreReader, claims: &[Record]) {
+    for claim in claims {
+        let IdLookup::Found(found) = reader.get(&claim.id()).unwrap() else {
+            panic!("{} is not served", claim.id())
+        };
+        assert_eq!(&found.to_envelope().unwrap(), claim.envelope());
+    }
+    let verified = reader.verify(&mut |_| {}).unwrap();
+    assert!(verified.is_sound(), "{verified:?}");
+}
+
+fn log_bytes(reader: &StoreReader) -> u64 {
+    reader.shared.log.bytes_before(reader.shared.log.end())
+}
+
+#[test]
+fn a_claim_in_a_row_takes_little_more_than_its_id_and_signature() {
+    let bytes_a_claim = |version, cells: u8| {
+        let world = TestStore::new();
+        let (mut writer, reader) = open(&world, version);
+        writer.append(vec![record(0)], world.wall_ms).unwrap();
+        let before = log_bytes(&reader);
+        let claims = row("item://i0000001")[..cells.into()].to_vec();
+        writer.append(claims, world.wall_ms).unwrap();
+        (log_bytes(&reader) - before) / u64::from(cells)
+    };
+    let versions = [FIRST_VERSION, ROWS_SINCE.into()];
+    let bytes = [10, 1].map(|cells| versions.map(|version| bytes_a_claim(version, cells)));
+    expect_test::expect!["[[372, 136], [407, 308]]"].assert_eq(&format!("{bytes:?}"));
+}
+
+#[test]
+fn erasing_one_claim_leaves_the_rest_of_its_row() {
+    let world = TestStore::new();
+    let (mut writer, reader) = open(&world, ROWS_SINCE.into());
+    let subject = "person://ada";
+    let claims = row(subject);
+    writer.append(claims.clone(), world.wall_ms).unwrap();
+    for (column, claim) in (0..).zip(&claims) {
+        let secret = value(column);
+        assert!(log_holds(&world.disk, secret.as_bytes()));
+        let at = Timestamp::from_ms(9).unwrap();
+        writer.erase(claim.id(), agent(5), at).unwrap();
+        while writer.maintenance().compact().unwrap().is_some() {}
+        assert!(!log_holds(&world.disk, secret.as_bytes()));
+        check_served(&reader, &claims[usize::from(column) + 1..]);
+    }
+    assert!(!log_holds(&world.disk, subject.as_bytes()));
+}
+
+#[test]
+fn each_claim_of_a_damaged_row_stays_known_through_a_rebuild_and_is_repaired() {
+    let world = TestStore::new();
+    let (mut writer, reader) = open(&world, ROWS_SINCE.into());
+    let claims = Vec::from_iter((0..9).flat_map(|n| row(&format!("item://{n}"))));
+    writer.append(claims.clone(), world.wall_ms).unwrap();
+    let hit = &claims[10..20];
+    let entry = reader.shared.id_entry(&hit[4].id()).unwrap().unwrap();
+    let file = world.disk.open(Path::new("/wal/0000000001-0000.log"));
+    file.unwrap()
+        .write_all_at(b"damage", entry.position.at.into())
+        .unwrap();
+
+    let mut maintenance = writer.maintenance();
+    let damages = maintenance.scrub(u64::MAX).unwrap().damages;
+    let mut expected = Vec::from_iter(hit.iter().map(|claim| (claim.home(), claim.id())));
+    expected.sort();
+    assert_eq!(maintenance.unreadable_in(&damages[0]).unwrap(), expected);
+    maintenance.mend(&damages[0]);
+    maintenance.compact().unwrap().unwrap();
+    drop((writer, reader, maintenance));
+
+    let (mut writer, reader, _) = world.open();
+    for claim in hit {
+        assert!(matches!(reader.get(&claim.id()), Ok(IdLookup::Damaged(_))));
+    }
+    writer.append(hit.to_vec(), world.wall_ms).unwrap();
+    writer.maintenance().mend(&damages[0]);
+    writer.maintenance().compact().unwrap().unwrap();
+    check_served(&reader, &claims);
+}
+
+#[test]
+fn old_segments_are_converted_once_the_version_has_rows_unless_compaction_is_off() {
+    for (garbage_percent_max, converts) in [(50, true), (100, false)] {
+        let mut world = TestStore::new();
+        world.settings.garbage_percent_max = garbage_percent_max;
+        let (mut writer, reader) = open(&world, FIRST_VERSION);
+        let claims = Vec::from_iter((0..20).flat_map(|n| row(&format!("item://{n}"))));
+        writer.append(claims.clone(), world.wall_ms).unwrap();
+        assert_eq!(writer.maintenance().compact().unwrap(), None);
+        let before = log_bytes(&reader);
+        writer.raise_version(ROWS_SINCE.into()).unwrap();
+        for _ in writer.sealed_segments() {
+            assert_eq!(writer.maintenance().compact().unwrap().is_some(), converts);
+        }
+        assert_eq!(writer.maintenance().compact().unwrap(), None);
+        assert_eq!(log_bytes(&reader) < before * 3 / 5, converts);
+        check_served(&reader, &claims);
+        drop((writer, reader));
+        check_served(&world.open().1, &claims);
+    }
+}
