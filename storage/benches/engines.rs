@@ -30,7 +30,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::disk::StdDisk;
 use storage::index::entry::{
-    IdEntry, IndexTable, Posting, StatementKey, claims_on, origin_key, predicate_key,
+    IdBucket, IdEntry, IndexTable, Posting, RecordEntry, StatementKey, claims_on, origin_key,
+    predicate_key,
 };
 use storage::index::{Index, IndexBatch, IndexEngine};
 use storage::log::{ArchiveKind, Frame, LogPosition, LogWriter, RecordFrame};
@@ -266,7 +267,7 @@ impl EnginePhase {
     fn read(&self, index: &dyn Index, when: &str) {
         let keys: Vec<_> = self
             .numbers(LOOKUPS)
-            .map(|number| IdEntry::key(&id(number)))
+            .map(|number| IdBucket::key(&id(number)))
             .collect();
         let (took, found) = timed(|| {
             keys.iter()
@@ -439,7 +440,15 @@ fn entries_of(number: u64, batch: &mut IndexBatch) {
         erased: false,
     };
     let statement = StatementKey::new(&agent(number), Timestamp::from_ms(number).unwrap());
-    batch.put(IdEntry::key(&id(number)), entry.encode());
+    let record = RecordEntry {
+        id: id(number),
+        entry,
+        leaf: None,
+    };
+    let mut bucket = IdBucket::default();
+    bucket.insert(entry.place());
+    batch.put(IdBucket::key(&record.id), bucket.value());
+    batch.put(record.key(), record.value());
     batch.put(
         Posting::claim_key(&question, (&statement, true), position),
         Posting {

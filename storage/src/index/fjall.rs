@@ -7,7 +7,7 @@ use super::guard::guarded;
 use super::{EntryVisitor, Index, IndexBatch, IndexEngine, IndexError, IndexSettings, scan_start};
 use ::fjall::compaction::Leveled;
 use ::fjall::config::PartitioningPolicy;
-use ::fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode};
+use ::fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode, Readable as _};
 use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
@@ -150,7 +150,10 @@ impl Index for FjallIndex {
     }
 
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, IndexError> {
-        let value = self.call("read", || self.entries()?.get(key))?;
+        // Without a snapshot, fjall shows the keys of a batch one by one.
+        let value = self.call("read", || {
+            self.database()?.snapshot().get(self.entries()?, key)
+        })?;
         Ok(value.map(|value| value.to_vec()))
     }
 

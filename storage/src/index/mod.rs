@@ -31,7 +31,7 @@ use std::ops::{Bound, ControlFlow};
 /// An ordered map from byte strings to byte strings, written in atomic batches.
 ///
 /// Any thread may call it. Each key is read as of either before or after a batch, and the whole
-/// batch is visible once it is applied. Dropping an index without [`Index::flush`] may lose the
+/// batch is visible once any of it is. Dropping an index without [`Index::flush`] may lose the
 /// last batches, but never part of a batch.
 pub trait Index: Send + Sync + fmt::Debug {
     /// Applies all of `batch` or none of it. Visible to every call that starts after it.

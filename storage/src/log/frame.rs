@@ -277,7 +277,7 @@ impl Frame<'_> {
         }
     }
 
-    /// The record's id, if this is a type of frame that an `i` index entry can point to.
+    /// The record's id, if this is a type of frame that an `s` index entry can point to.
     pub fn record_id(&self) -> Option<RecordId> {
         match self {
             Self::Record(record) => Some(record.id),

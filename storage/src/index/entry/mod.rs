@@ -6,16 +6,19 @@
 //! since control characters are refused in both.
 
 pub mod hint;
+mod record;
 pub mod set;
 
-use crate::log::{ArchiveKind, LogPosition};
+pub use record::{IdBucket, IdEntry, RecordEntry, SetPlace};
+
+use crate::log::LogPosition;
 use crate::reference::{ReferenceAnchor, ReferenceKind};
 use model::record::{KnownKind, Predicate, Subject};
-use model::{AgentId, Home, Question, RecordId, Stamp, Timestamp};
+use model::{AgentId, Question, Stamp, Timestamp};
 
 /// The format version of index entries. An index of another version is rebuilt. Each kind of opaque
 /// record that becomes indexed raises the version.
-pub const FORMAT: u16 = 12 + KnownKind::LISTED;
+pub const FORMAT: u16 = 13 + KnownKind::LISTED;
 
 /// The byte that terminates a subject or a predicate inside a key.
 const END: u8 = 0;
@@ -23,7 +26,7 @@ const END: u8 = 0;
 /// One of the eleven kinds of entry: the first byte of every key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum IndexTable {
-    /// Maps a record's id to its log position, or marks it as erased. Key: `i id`.
+    /// Leads from the first bytes of an id to its `s` entry. Key: `i short-id`.
     Id,
     /// Lists the claims on a question, by author and then newest first. Key:
     /// `q subject 00 predicate 00 author time place position`.
@@ -35,7 +38,8 @@ pub enum IndexTable {
     Origin,
     /// Lists the records that refer to an anchor. Key: `r anchor relation position`.
     Reference,
-    /// Lists the elements of a partition's record set, by stamp. Key: `s partition stamp id`.
+    /// Lists a partition's records by stamp, with their log positions and set elements. Key:
+    /// `s partition stamp id`.
     Element,
     /// Holds the set sum of a partition, and that of its newest hour. Key: `t partition`.
     Sum,
@@ -92,89 +96,6 @@ impl IndexTable {
     /// The prefix of all keys in this table.
     pub fn prefix(self) -> Vec<u8> {
         vec![self.byte()]
-    }
-}
-
-/// The 23-byte value of an id (`i`) index entry, which locates a record in the log.
-///
-/// | at | bytes | what |
-/// |---|---|---|
-/// | 0 | 4 | segment |
-/// | 4 | 4 | `at` |
-/// | 8 | 4 | length of the whole frame |
-/// | 12 | 2 | partition |
-/// | 14 | 8 | stamp |
-/// | 22 | 1 | flags |
-///
-/// Bit 0 of the flags means erased; the position is then that of the `erased` frame. The other bits
-/// are the kind's number, 0 for opaque.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct IdEntry {
-    /// The log position of the frame that holds the record, or its erasure.
-    pub position: LogPosition,
-    /// The length of the whole frame in bytes.
-    pub length: u32,
-    /// The record's partition.
-    pub home: Home,
-    /// The time at which a node accepted the indexed record.
-    pub stamp: Stamp,
-    /// The record's kind. `Opaque` for an erased record whose body this index never saw.
-    pub kind: ArchiveKind,
-    /// Whether the record was erased. Erasure is permanent.
-    pub erased: bool,
-}
-
-/// The flag bit that marks a record as erased in its id (`i`) index entry.
-const ERASED: u8 = 1;
-
-/// Encodes a record's kind as bits 1 to 7 of the flags of an `i` entry.
-fn kind_bits(kind: ArchiveKind) -> u8 {
-    if kind == ArchiveKind::Opaque {
-        0
-    } else {
-        kind.number() << 1
-    }
-}
-
-impl IdEntry {
-    /// The key of the entry for `id`.
-    pub fn key(id: &RecordId) -> Vec<u8> {
-        joined(IndexTable::Id, &[&id.0])
-    }
-
-    /// Encodes the record's location and metadata as a 23-byte index value.
-    pub fn encode(&self) -> Vec<u8> {
-        let mut value = Vec::with_capacity(23);
-        value.extend(self.position.segment.to_le_bytes());
-        value.extend(self.position.at.to_le_bytes());
-        value.extend(self.length.to_le_bytes());
-        value.extend(self.home.number().to_le_bytes());
-        value.extend(self.stamp.to_bits().to_le_bytes());
-        value.push(kind_bits(self.kind) | if self.erased { ERASED } else { 0 });
-        value
-    }
-
-    /// The inverse of [`IdEntry::encode`]; `None` if the value is malformed.
-    pub fn decode(mut value: &[u8]) -> Option<Self> {
-        let position = position(
-            u32::from_le_bytes(take(&mut value)?),
-            u32::from_le_bytes(take(&mut value)?),
-        );
-        let length = u32::from_le_bytes(take(&mut value)?);
-        let home = Home::from_number(u16::from_le_bytes(take(&mut value)?))?;
-        let stamp = Stamp::from_bits(u64::from_le_bytes(take(&mut value)?));
-        let [flags] = take(&mut value)?;
-        let kind = ArchiveKind::ALL
-            .into_iter()
-            .find(|kind| kind_bits(*kind) == flags & !ERASED)?;
-        value.is_empty().then_some(Self {
-            position,
-            length,
-            home,
-            stamp,
-            kind,
-            erased: flags & ERASED != 0,
-        })
     }
 }
 
@@ -380,13 +301,6 @@ pub fn reference_tail(key: &[u8]) -> Option<&[u8]> {
     key.strip_prefix(b"r")?.get(ReferenceAnchor::LENGTH + 1..)
 }
 
-/// Parses the record id from an id (`i`) index key.
-pub fn entry_id(key: &[u8]) -> Option<RecordId> {
-    let mut rest = key.strip_prefix(b"i")?;
-    let id = take(&mut rest)?;
-    rest.is_empty().then_some(RecordId(id))
-}
-
 /// The prefix of the questions with `predicate`, about subjects that start with `subject_prefix`.
 pub fn subjects_with(predicate: &Predicate, subject_prefix: &str) -> Vec<u8> {
     joined(
@@ -478,6 +392,7 @@ pub fn position_bytes(position: LogPosition) -> [u8; 8] {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use model::RecordId;
     use proptest::prelude::*;
     use std::cmp::Reverse;
 
@@ -585,43 +500,11 @@ mod tests {
                 origin_question(&origin_key(&origin, &question)),
                 Some((origin, question))
             );
-            prop_assert_eq!(entry_id(&IdEntry::key(&target)), Some(target));
-            for (kind, erased) in ArchiveKind::ALL
-                .into_iter()
-                .flat_map(|kind| [(kind, false), (kind, true)])
-            {
-                let length = 9;
-                let home = Home::GLOBAL;
-                let stamp = posting.stamp;
-                let entry = IdEntry {
-                    position: at,
-                    length,
-                    home,
-                    stamp,
-                    kind,
-                    erased,
-                };
-                prop_assert_eq!(IdEntry::decode(&entry.encode()), Some(entry));
-            }
         }
     }
 
     #[test]
     fn values_of_another_form_are_refused() {
-        let entry = IdEntry {
-            position: position(1, 64),
-            length: 9,
-            home: Home::GLOBAL,
-            stamp: Stamp::ZERO,
-            kind: ArchiveKind::Vote,
-            erased: false,
-        };
-        let mut value = entry.encode();
-        for length in 0..value.len() {
-            assert_eq!(IdEntry::decode(&value[..length]), None);
-        }
-        value[22] = 9 << 1;
-        assert_eq!(IdEntry::decode(&value), None);
         assert_eq!(Posting::decode(&[0; 8], &[0; 11]), None);
         assert_eq!(Posting::decode(&[0; 7], &[0; 12]), None);
     }

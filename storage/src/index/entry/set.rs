@@ -6,63 +6,13 @@
 //! Unix epoch.
 
 use super::{IndexTable, joined, take};
-use model::set::{SetLeaf, SetSum};
+use model::Home;
+use model::set::SetSum;
 use model::tree::TimeSpan;
-use model::{Home, RecordId, Stamp};
-
-/// The value of a record's set element (`s`) index entry: its hash (16 bytes), then flags (1 byte;
-/// bit 0 = erased).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ElementEntry {
-    /// The element's contribution to its partition's set sum.
-    pub leaf: SetLeaf,
-    /// Whether the record was erased. Its hash still counts towards the partition's checksum.
-    pub erased: bool,
-}
-
-impl ElementEntry {
-    /// The key of the entry for `id` under `stamp` in `home`.
-    pub fn key(home: Home, stamp: Stamp, id: &RecordId) -> Vec<u8> {
-        joined(
-            IndexTable::Element,
-            &[
-                &home.number().to_be_bytes(),
-                &stamp.to_bits().to_be_bytes(),
-                &id.0,
-            ],
-        )
-    }
-
-    /// Encodes the element's leaf hash and erased flag as an index value.
-    pub fn encode(&self) -> Vec<u8> {
-        [self.leaf.0.as_slice(), &[u8::from(self.erased)]].concat()
-    }
-
-    /// The inverse of [`ElementEntry::encode`]; `None` if the value is malformed.
-    pub fn decode(mut value: &[u8]) -> Option<Self> {
-        let leaf = SetLeaf(take(&mut value)?);
-        let erased = match value {
-            [0] => false,
-            [1] => true,
-            _ => return None,
-        };
-        Some(Self { leaf, erased })
-    }
-}
 
 /// The prefix of the elements of `home`.
 pub fn elements_of(home: Home) -> Vec<u8> {
     joined(IndexTable::Element, &[&home.number().to_be_bytes()])
-}
-
-/// Parses the partition, stamp and record id from a set element (`s`) index key; `None` if it is
-/// malformed.
-pub fn element(key: &[u8]) -> Option<(Home, Stamp, RecordId)> {
-    let mut rest = key.strip_prefix(b"s")?;
-    let home = Home::from_number(u16::from_be_bytes(take(&mut rest)?))?;
-    let stamp = Stamp::from_bits(u64::from_be_bytes(take(&mut rest)?));
-    let id = RecordId(take(&mut rest)?);
-    rest.is_empty().then_some((home, stamp, id))
 }
 
 /// The value of a partition's `t` index entry: the checksum of all its records (24 bytes), the
@@ -153,6 +103,8 @@ const DEPTH_BITS: u32 = 4;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::index::entry::SetPlace;
+    use model::{RecordId, Stamp};
     use proptest::prelude::*;
 
     fn elements() -> impl Strategy<Value = (Home, Stamp, RecordId)> {
@@ -169,9 +121,8 @@ mod tests {
         #[test]
         fn elements_sort_by_home_stamp_and_id_and_read_back(a in elements(), b in elements()) {
             let key =
-                |(home, stamp, id): (Home, Stamp, RecordId)| ElementEntry::key(home, stamp, &id);
+                |(home, stamp, id): (Home, Stamp, RecordId)| SetPlace { home, stamp }.key(&id.0);
             prop_assert_eq!(key(a).cmp(&key(b)), a.cmp(&b));
-            prop_assert_eq!(element(&key(a)), Some(a));
             prop_assert!(key(a).starts_with(&elements_of(a.0)));
             prop_assert_eq!(sum_home(&sum_key(a.0)), Some(a.0));
             let hour = |(home, stamp, _): (Home, Stamp, RecordId)| {
@@ -199,18 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn an_element_of_another_form_is_refused() {
-        for erased in [false, true] {
-            let entry = ElementEntry {
-                leaf: SetLeaf([3; 16]),
-                erased,
-            };
-            assert_eq!(ElementEntry::decode(&entry.encode()), Some(entry));
-        }
-        for wrong in [&[3; 16][..], &[3; 17], &[0; 18]] {
-            assert_eq!(ElementEntry::decode(wrong), None);
-        }
-        assert_eq!(element(&[b's'; 44]), None);
+    fn a_sum_of_another_form_is_refused() {
         assert_eq!(sum_home(b"t\x01\x01"), None);
         assert_eq!(
             (

@@ -5,6 +5,7 @@
 //! incomplete; it is then discarded.
 
 use super::block::{BlockReader, BlockWriter, malformed};
+use super::compression::{compress, decompress};
 use super::plain;
 use crate::index::IndexBatch;
 use ::sled::{Batch, Tree};
@@ -121,7 +122,7 @@ impl IndexJournal {
             tree.remove(key(obsolete)).map_err(plain)?;
             self.first += 1;
         }
-        let value = [&[kind], block.bytes()].concat();
+        let value = [&[kind], &*compress(block.bytes())].concat();
         tree.insert(key(self.next), value).map_err(plain)?;
         self.next += 1;
         Ok(())
@@ -136,7 +137,8 @@ fn key(number: u64) -> [u8; 9] {
 }
 
 fn decode_into(memtable: &mut IndexBatch, block: &[u8]) -> io::Result<()> {
-    let mut changes = BlockReader::seek(block, &[])?;
+    let block = decompress(block)?;
+    let mut changes = BlockReader::seek(&block, &[])?;
     while let Some((key, value)) = changes.current() {
         memtable.set(key, value);
         changes.advance()?;

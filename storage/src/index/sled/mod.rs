@@ -11,6 +11,7 @@
 //! batch: entries lost in a crash are replayed from the log.
 
 mod block;
+mod compression;
 mod flusher;
 mod journal;
 mod page;
@@ -32,9 +33,9 @@ use std::time::Duration;
 
 /// Name of sled's data file, which sled locks.
 const FILE: &str = "db";
-/// Name of the sled tree. Older releases store each entry separately in the default tree, so each
+/// Name of the sled tree. Older releases use other trees for their layouts, so each
 /// layout sees the other's index as empty and rebuilds it.
-const TREE: &str = "pages";
+const TREE: &str = "blocks";
 /// Number of pages that fit in one sled segment. A sled tree node has up to 17 values, and is moved
 /// to a separate file if it exceeds a quarter of a segment.
 const PAGES_PER_SEGMENT: usize = 256;

@@ -5,9 +5,11 @@
 //! to the next one.
 
 use super::block::{BlockReader, BlockWriter, KeyChange};
+use super::compression::{compress, decompress};
 use super::plain;
 use crate::index::EntryVisitor;
 use ::sled::{Batch, IVec, Tree};
+use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::io;
 use std::ops::ControlFlow;
@@ -21,7 +23,9 @@ const LAST: &[u8] = b"Q";
 #[derive(Debug)]
 pub(super) struct IndexPage {
     sled_key: IVec,
-    block: IVec,
+    stored: IVec,
+    /// The block, unless it is stored plain.
+    decompressed: Option<Vec<u8>>,
 }
 
 impl IndexPage {
@@ -29,8 +33,20 @@ impl IndexPage {
     pub(super) fn of(tree: &Tree, key: &[u8]) -> io::Result<Self> {
         let found = tree.range([BOUNDED, key].concat()..).next();
         let found = found.transpose().map_err(plain)?;
-        let (sled_key, block) = found.unwrap_or_else(|| (LAST.into(), IVec::default()));
-        Ok(Self { sled_key, block })
+        let (sled_key, stored) = found.unwrap_or_else(|| (LAST.into(), IVec::default()));
+        let decompressed = match decompress(&stored)? {
+            Cow::Owned(block) => Some(block),
+            Cow::Borrowed(_) => None,
+        };
+        Ok(Self {
+            sled_key,
+            stored,
+            decompressed,
+        })
+    }
+
+    fn block(&self) -> &[u8] {
+        self.decompressed.as_deref().unwrap_or(&self.stored)
     }
 
     /// The greatest key that the page may hold; `None` for the last page.
@@ -44,7 +60,7 @@ impl IndexPage {
     }
 
     pub(super) fn get(&self, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
-        let entries = BlockReader::seek(&self.block, key)?;
+        let entries = BlockReader::seek(self.block(), key)?;
         let entry = entries.current().filter(|(found, _)| *found == key);
         Ok(entry.and_then(|(_, value)| value).map(<[u8]>::to_vec))
     }
@@ -56,7 +72,7 @@ impl IndexPage {
         changes: impl Iterator<Item = KeyChange<'a>>,
         visit: &mut EntryVisitor<'_>,
     ) -> io::Result<ControlFlow<()>> {
-        let mut entries = BlockReader::seek(&self.block, from)?;
+        let mut entries = BlockReader::seek(self.block(), from)?;
         let mut changes = changes.peekable();
         loop {
             let order = match (entries.current(), changes.peek()) {
@@ -93,9 +109,9 @@ impl IndexPage {
             ControlFlow::Continue(())
         })?;
         match merged.bytes() {
-            same if same == &*self.block => {}
+            same if same == self.block() => {}
             [] => writes.remove(&self.sled_key),
-            short if short.len() <= bytes_max => writes.insert(&self.sled_key, short),
+            short if short.len() <= bytes_max => writes.insert(&self.sled_key, &*compress(short)),
             long => self.split(long, long.len().div_ceil(bytes_max), writes)?,
         }
         Ok(())
@@ -107,13 +123,16 @@ impl IndexPage {
         let mut entries = BlockReader::seek(block, &[])?;
         while let Some(entry) = entries.current() {
             if part.bytes().len() >= part_bytes {
-                writes.insert([BOUNDED, part.last_key()].concat(), part.bytes());
+                writes.insert(
+                    [BOUNDED, part.last_key()].concat(),
+                    &*compress(part.bytes()),
+                );
                 part.clear();
             }
             part.push(entry);
             entries.advance()?;
         }
-        writes.insert(&self.sled_key, part.bytes());
+        writes.insert(&self.sled_key, &*compress(part.bytes()));
         Ok(())
     }
 }

@@ -1,8 +1,10 @@
 //! The elements of a partition's set, and scans over their `s` entries.
 
+use super::id::scan_records;
 use crate::index::Index;
-use crate::index::entry::set::{ElementEntry, element, elements_of};
-use crate::store::error::{ReadError, unreadable};
+use crate::index::entry::set::elements_of;
+use crate::index::entry::{IdEntry, SetPlace};
+use crate::store::error::ReadError;
 use crate::stored::StoredRecord;
 use model::set::SetLeaf;
 use model::{Home, RecordId, Stamp};
@@ -29,17 +31,9 @@ pub(crate) fn digest_of(record: Option<&StoredRecord>) -> [u8; 32] {
     record.map_or(UNREADABLE, StoredRecord::signatures_digest)
 }
 
-/// The value of an element's `s` index entry.
-pub(crate) fn element_of(element: &HomeElement) -> ElementEntry {
-    ElementEntry {
-        leaf: element.leaf,
-        erased: element.erased,
-    }
-}
-
 /// The start key for scanning a partition's elements from `stamp` on.
 pub(crate) fn from_stamp(home: Home, stamp: Stamp) -> Vec<u8> {
-    ElementEntry::key(home, stamp, &RecordId([0; RecordId::LENGTH]))
+    SetPlace { home, stamp }.key(&[0; RecordId::LENGTH])
 }
 
 /// The start key for scanning a partition's elements after `after`, or from the beginning for
@@ -48,7 +42,7 @@ pub(crate) fn behind(home: Home, after: Option<(Stamp, RecordId)>) -> Vec<u8> {
     let Some((stamp, id)) = after else {
         return Vec::new();
     };
-    let mut key = ElementEntry::key(home, stamp, &id);
+    let mut key = SetPlace { home, stamp }.key(&id.0);
     key.push(0);
     key
 }
@@ -82,23 +76,17 @@ pub(crate) fn scan(
     until: Stamp,
     visit: &mut dyn FnMut(HomeElement) -> ControlFlow<()>,
 ) -> Result<(), ReadError> {
-    let mut broken = None;
-    index.scan(
-        &elements_of(home),
-        from,
-        &mut |key, value| match element(key).zip(ElementEntry::decode(value)) {
-            Some(((_, stamp, _), _)) if stamp > until => ControlFlow::Break(()),
-            Some(((_, stamp, id), ElementEntry { leaf, erased })) => visit(HomeElement {
-                id,
+    scan_records(index, &elements_of(home), from, &mut |record| {
+        let IdEntry { stamp, erased, .. } = record.entry;
+        match record.leaf {
+            _ if stamp > until => ControlFlow::Break(()),
+            Some(leaf) => visit(HomeElement {
+                id: record.id,
                 stamp,
                 leaf,
                 erased,
             }),
-            None => {
-                broken = Some(unreadable("s", &key.escape_ascii()));
-                ControlFlow::Break(())
-            }
-        },
-    )?;
-    broken.map_or(Ok(()), |broken| Err(broken.into()))
+            None => ControlFlow::Continue(()),
+        }
+    })
 }

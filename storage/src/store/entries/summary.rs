@@ -66,9 +66,9 @@ impl RecordCounts {
 /// entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct IndexSummary {
-    /// The log position up to which the id (`i`) index entries are complete.
+    /// The log position up to which all ids can be looked up.
     pub(crate) ids: LogPosition,
-    /// The log position up to which all index entries other than the id (`i`) entries are complete.
+    /// The log position up to which the postings and set elements are complete too.
     /// It is never after `ids`.
     pub(crate) postings: LogPosition,
     /// The record counts for the part of the log before the position `ids`.

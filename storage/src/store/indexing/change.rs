@@ -8,18 +8,18 @@
 //! A rebuild makes two passes over the log. [`IndexChanges::note`] determines each id's position
 //! and which ids are erased; [`IndexChanges::post`] then adds the postings of the remaining
 //! records. [`IndexChanges::take`] does both for one frame, and removes the entries of the frame
-//! that it replaces. Invariant: a record has postings for a position if and only if its `i` entry
+//! that it replaces. Invariant: a record has postings for a position if and only if its `s` entry
 //! points there.
 
-use crate::index::entry::{IdEntry, Posting};
-use crate::index::{Index, IndexBatch};
+use crate::index::entry::{IdEntry, Posting, RecordEntry};
+use crate::index::{Index, IndexBatch, IndexError};
 use crate::log::{self, ArchiveKind, Frame, LogPosition, LogReader, LostRecord};
 use crate::store::entries::element::{UNREADABLE, digest_of};
 use crate::store::entries::posting_keys::{RecordFiling, read_posting};
 use crate::store::entries::summary::{
     RecordCounts, SegmentGarbage, superseded, superseded_key, superseded_position,
 };
-use crate::store::error::{ReadError, unreadable};
+use crate::store::error::ReadError;
 use crate::store::sums::set_sums::{SetChange, SetSums};
 use crate::stored::StoredRecord;
 use model::set::SetKey;
@@ -103,13 +103,10 @@ impl<'a> IndexChanges<'a> {
 
     /// Looks up the index entry that locates record `id` in the log, including pending changes.
     pub(crate) fn id_entry(&self, id: &RecordId) -> Result<Option<IdEntry>, ReadError> {
-        let value = self.get(&IdEntry::key(id))?;
-        value
-            .map(|value| IdEntry::decode(&value).ok_or_else(|| unreadable("i", id).into()))
-            .transpose()
+        Ok(self.record(id)?.map(|record| record.entry))
     }
 
-    /// Indexes a new frame completely: its `i` entry, postings and set element.
+    /// Indexes a new frame completely: its `s` entry, postings and set element.
     pub(crate) fn take(
         &mut self,
         position: LogPosition,
@@ -119,21 +116,20 @@ impl<'a> IndexChanges<'a> {
         self.post(position, frame)
     }
 
-    /// Indexes a new record without a lookup. The caller has checked that neither the index nor
-    /// these changes contain its id.
+    /// Indexes a new record without a lookup. The caller has checked that these changes lack its
+    /// id, and that the index has no id that begins like it.
     pub(crate) fn take_unknown(
         &mut self,
         position: LogPosition,
         record: &log::RecordFrame<'_>,
     ) -> Result<(), ReadError> {
         *self.counts.count(record.kind) += 1;
-        let entry = self.put_entry(position, frame_length(&Frame::Record(*record)), record);
+        let entry = entry_of(position, record);
         let digest = self.file(position, record, &entry)?;
-        self.add_element(&record.id, &entry, &digest);
-        Ok(())
+        self.add_record(record.id, entry, &digest)
     }
 
-    /// First pass of a rebuild: applies a frame to the `i` entries, assuming that no postings exist
+    /// First pass of a rebuild: applies a frame to the `s` entries, assuming that no postings exist
     /// yet.
     pub(crate) fn note(
         &mut self,
@@ -150,35 +146,25 @@ impl<'a> IndexChanges<'a> {
         position: LogPosition,
         frame: &Frame<'_>,
     ) -> Result<(), ReadError> {
-        match frame {
-            Frame::Record(record) => match self.id_entry(&record.id)? {
-                Some(entry) if entry.position == position && !entry.erased => {
-                    let digest = self.file(position, record, &entry)?;
-                    self.set_element(&record.id, &entry, &digest)
-                }
-                _ => Ok(()),
-            },
+        let known = frame.record_id().map(|id| self.record(&id));
+        let Some(known) = known.transpose()?.flatten() else {
+            return Ok(());
+        };
+        match (frame, known.entry) {
+            (Frame::Record(record), entry) if entry.position == position && !entry.erased => {
+                let digest = self.file(position, record, &entry)?;
+                self.set_element(known, &digest);
+            }
             // Both copies of an erasure hold the signatures digest.
-            Frame::Erased { id, signatures, .. } => match self.id_entry(id)? {
-                Some(entry) if entry.erased => self.set_element(id, &entry, signatures),
-                _ => Ok(()),
-            },
-            Frame::Lost(lost) => match self.id_entry(&lost.id)? {
-                Some(entry) if entry.position == lost.position => {
-                    self.add_unread_element(&lost.id, &entry)
-                }
-                _ => Ok(()),
-            },
-            Frame::Stamp { .. }
-            | Frame::Close { .. }
-            | Frame::Ceiling { .. }
-            | Frame::HomeDropped { .. }
-            | Frame::Hint(_)
-            | Frame::HintDone { .. }
-            | Frame::Seal { .. }
-            | Frame::Offsets { .. }
-            | Frame::Version { .. } => Ok(()),
+            (Frame::Erased { signatures, .. }, entry) if entry.erased => {
+                self.set_element(known, signatures);
+            }
+            (Frame::Lost(lost), entry) if entry.position == lost.position => {
+                self.add_unread_element(known);
+            }
+            _ => {}
         }
+        Ok(())
     }
 
     fn note_and(
@@ -232,12 +218,12 @@ impl<'a> IndexChanges<'a> {
                 kind,
                 erased,
             };
-            self.batch.put(IdEntry::key(&id), entry.encode());
+            self.put_record(id, None, entry)?;
         }
         Ok(())
     }
 
-    /// Updates the `i` entry for a record frame. If the id is already stored, the later frame wins.
+    /// Updates the `s` entry for a record frame. If the id is already stored, the later frame wins.
     fn note_record(
         &mut self,
         position: LogPosition,
@@ -245,7 +231,8 @@ impl<'a> IndexChanges<'a> {
         record: &log::RecordFrame<'_>,
         filed: bool,
     ) -> Result<(), ReadError> {
-        match self.id_entry(&record.id)? {
+        let known = self.record(&record.id)?;
+        match known.map(|known| known.entry) {
             Some(old) if old.position == position => return Ok(()),
             Some(old) if old.erased => {
                 self.garbage_at(position, length, 1);
@@ -261,48 +248,21 @@ impl<'a> IndexChanges<'a> {
                         .posting_keys(old.position)
                         .for_each(|key| self.batch.delete(key));
                 }
-                if filed && old.stamp != record.stamp {
-                    self.take_element(&record.id, &old)?;
-                }
             }
             None => *self.counts.count(record.kind) += 1,
         }
-        self.put_entry(position, length, record);
+        self.put_record(record.id, known, entry_of(position, record))?;
         Ok(())
-    }
-
-    /// Writes an `i` entry that points the record's id to `position`.
-    fn put_entry(
-        &mut self,
-        position: LogPosition,
-        length: u32,
-        record: &log::RecordFrame<'_>,
-    ) -> IdEntry {
-        let log::RecordFrame {
-            home, stamp, kind, ..
-        } = *record;
-        let entry = IdEntry {
-            position,
-            length,
-            home,
-            stamp,
-            kind,
-            erased: false,
-        };
-        self.batch.put(IdEntry::key(&record.id), entry.encode());
-        entry
     }
 
     /// Applies a `Stamp` frame. A stamp is only ever lowered, and an erased record keeps its stamp.
     fn note_stamp(&mut self, id: &RecordId, stamp: Stamp, filed: bool) -> Result<(), ReadError> {
-        let Some(old) = self
-            .id_entry(id)?
-            .filter(|old| stamp < old.stamp && !old.erased)
-        else {
+        let is_later = |old: &RecordEntry| stamp < old.entry.stamp && !old.entry.erased;
+        let Some(old) = self.record(id)?.filter(is_later) else {
             return Ok(());
         };
-        let entry = IdEntry { stamp, ..old };
-        self.batch.put(IdEntry::key(id), entry.encode());
+        let entry = IdEntry { stamp, ..old.entry };
+        let restamped = self.put_record(*id, Some(old), entry)?;
         if !filed {
             return Ok(());
         }
@@ -311,18 +271,17 @@ impl<'a> IndexChanges<'a> {
             length: entry.length,
             stamp,
         };
-        self.take_element(id, &old)?;
         match read_posting(self.log, &posting) {
             Ok(record) => {
                 let filing = RecordFiling::of(&record);
                 filing
                     .posting_keys(entry.position)
                     .for_each(|key| self.batch.put(key, posting.value()));
-                self.add_element(id, &entry, &digest_of(Some(&record)));
+                self.set_element(restamped, &digest_of(Some(&record)));
             }
             Err(ReadError::Log(log::FrameReadError::Damaged(_)) | ReadError::Archive(_)) => {
                 self.restamp_unread(&posting)?;
-                self.add_element(id, &entry, &UNREADABLE);
+                self.set_element(restamped, &UNREADABLE);
             }
             Err(error) => return Err(error),
         }
@@ -336,15 +295,13 @@ impl<'a> IndexChanges<'a> {
         (id, home, stamp): (RecordId, Home, Stamp),
         filed: bool,
     ) -> Result<(), ReadError> {
-        let old = self.id_entry(&id)?;
+        let known = self.record(&id)?;
+        let old = known.map(|known| known.entry);
         match old {
             Some(old) if old.erased => return Ok(()),
             Some(old) => {
                 if filed {
                     self.take_back(&old)?;
-                }
-                if filed && old.stamp != stamp {
-                    self.take_element(&id, &old)?;
                 }
                 self.garbage_at(old.position, old.length, 1);
                 let count = self.counts.count(old.kind);
@@ -364,7 +321,7 @@ impl<'a> IndexChanges<'a> {
             kind,
             erased: true,
         };
-        self.batch.put(IdEntry::key(&id), entry.encode());
+        self.put_record(id, known, entry)?;
         Ok(())
     }
 
@@ -412,10 +369,10 @@ impl<'a> IndexChanges<'a> {
         self.index
     }
 
-    pub(crate) fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
+    pub(crate) fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, IndexError> {
         match self.batch.change(key) {
             Some(change) => Ok(change.map(<[u8]>::to_vec)),
-            None => Ok(self.index.get(key)?),
+            None => self.index.get(key),
         }
     }
 
@@ -430,6 +387,18 @@ impl<'a> IndexChanges<'a> {
         let garbage = self.garbage.entry(position.segment).or_default();
         garbage.bytes += u64::from(length);
         garbage.erased += erased;
+    }
+}
+
+/// The entry of a record whose frame is at `position`.
+fn entry_of(position: LogPosition, record: &log::RecordFrame<'_>) -> IdEntry {
+    IdEntry {
+        position,
+        length: frame_length(&Frame::Record(*record)),
+        home: record.home,
+        stamp: record.stamp,
+        kind: record.kind,
+        erased: false,
     }
 }
 

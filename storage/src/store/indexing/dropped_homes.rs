@@ -8,7 +8,7 @@ use crate::index::entry::{IdEntry, Posting, claims_on, origin_key, predicate_key
 use crate::log::{self, Frame, LogPosition, LogReader};
 use crate::reference::ReferenceAnchor;
 use crate::store::entries::dropped_home::DroppedHome;
-use crate::store::entries::element::{HomeElement, element_of};
+use crate::store::entries::element::HomeElement;
 use crate::store::entries::posting_keys::RecordFiling;
 use crate::store::entries::summary::{RetiredHint, superseded_key};
 use crate::store::error::{ReadError, unreadable};
@@ -67,9 +67,10 @@ impl IndexChanges<'_> {
         let mut later = BTreeMap::new();
         let mut unread = BTreeSet::new();
         for element in elements {
-            let Some(entry) = self.id_entry(&element.id)? else {
+            let Some(known) = self.record(&element.id)? else {
                 continue;
             };
+            let entry = known.entry;
             if entry.erased || entry.position >= before {
                 continue;
             }
@@ -86,8 +87,7 @@ impl IndexChanges<'_> {
                 }
                 None => drop(unread.insert(position)),
             }
-            self.batch.delete(IdEntry::key(&element.id));
-            self.drop_element(&element.id, (home, element.stamp), element_of(element));
+            self.remove_record(known)?;
             let count = self.counts.count(kind);
             *count = count.saturating_sub(1);
             self.garbage_at(position, length, 0);
@@ -175,7 +175,7 @@ impl IndexChanges<'_> {
     }
 }
 
-/// The record that an `i` entry names; `None` if its frame is damaged, or its archive is not
+/// The record that an `s` entry names; `None` if its frame is damaged, or its archive is not
 /// well-formed.
 fn read_before(log: &LogReader, entry: &IdEntry) -> Result<Option<StoredRecord>, ReadError> {
     let owned = match log.read(entry.position, entry.length) {

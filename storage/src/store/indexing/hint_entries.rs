@@ -1,6 +1,6 @@
 //! Derives the index entries of hints from frames: a part of [`IndexChanges`].
 //!
-//! A hint is not one of the store's own records, so nothing here changes an `i` entry, a posting or
+//! A hint is not one of the store's own records, so nothing here changes an `s` entry, a posting or
 //! a set.
 //!
 //! Invariants: each id has at most one hint, whose `h` entry points to its latest frame. Every

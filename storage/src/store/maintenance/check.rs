@@ -6,16 +6,16 @@
 //! which keeps writes out while it runs.
 
 use crate::index::entry::hint::{HintEntry, hint_home_key, hint_home_value};
-use crate::index::entry::set::ElementEntry;
 use crate::index::entry::{IdEntry, Posting, origin_key, predicate_key};
 use crate::index::{Index, IndexError};
 use crate::log::{self, Frame, LogPosition, LogReader, ScanItem};
 use crate::store::entries::dropped_home::{DroppedHome, dropped_in};
 use crate::store::entries::element::digest_of;
 use crate::store::entries::hint::{hint_entry, hint_in};
+use crate::store::entries::id::{id_entry_in, record_at};
 use crate::store::entries::posting_keys::RecordFiling;
 use crate::store::entries::summary::{RecordCounts, SegmentGarbage, superseded_key};
-use crate::store::error::{ReadError, disagrees, unreadable};
+use crate::store::error::{ReadError, disagrees};
 use crate::store::indexing::change::frame_length;
 use crate::store::shared::check_progress::{CheckProgress, FrameCounts};
 use crate::store::shared::state::{IndexWriter, SharedStore};
@@ -315,21 +315,9 @@ impl IndexCheck<'_> {
         entry: &IdEntry,
         signatures: Option<&[u8; 32]>,
     ) -> Result<(), ReadError> {
-        let key = ElementEntry::key(entry.home, entry.stamp, id);
-        let found = self
-            .index
-            .get(&key)?
-            .as_deref()
-            .and_then(ElementEntry::decode);
-        let fits = found.is_some_and(|found| {
-            let leaf = signatures.map_or(found.leaf, |signatures| {
-                SetLeaf::of(id, entry.stamp, signatures)
-            });
-            found
-                == ElementEntry {
-                    leaf,
-                    erased: entry.erased,
-                }
+        let found = record_at(entry.place(), id, &|key| self.index.get(key))?;
+        let fits = found.and_then(|record| record.leaf).is_some_and(|leaf| {
+            signatures.is_none_or(|signatures| leaf == SetLeaf::of(id, entry.stamp, signatures))
         });
         if fits {
             Ok(())
@@ -379,10 +367,7 @@ impl IndexCheck<'_> {
     }
 
     pub(crate) fn id_entry(&self, id: &RecordId) -> Result<Option<IdEntry>, ReadError> {
-        let value = self.index.get(&IdEntry::key(id))?;
-        value
-            .map(|value| IdEntry::decode(&value).ok_or_else(|| unreadable("i", id).into()))
-            .transpose()
+        id_entry_in(self.index, id)
     }
 }
 

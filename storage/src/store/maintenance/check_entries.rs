@@ -6,9 +6,10 @@
 use super::check::{IndexCheck, STEP};
 use crate::index::IndexError;
 use crate::index::entry::hint::{HintEntry, hint, hint_home};
-use crate::index::entry::set::{ElementEntry, SumEntry, element, home_hour, sum_home, sum_key};
+use crate::index::entry::set::{SumEntry, home_hour, sum_home, sum_key};
 use crate::index::entry::{
-    self, IdEntry, IndexTable, Posting, claims_on, origin_question, predicate_question,
+    self, IdBucket, IdEntry, IndexTable, Posting, RecordEntry, claims_on, origin_question,
+    predicate_question,
 };
 use crate::log::{self, Frame};
 use crate::store::entries::element::scan;
@@ -93,12 +94,9 @@ impl IndexCheck<'_> {
         let truthful = match IndexTable::of(key).ok_or_else(broken)? {
             IndexTable::Meta => true,
             IndexTable::Element => {
-                let (home, stamp, id) = element(key).ok_or_else(broken)?;
-                let erased = ElementEntry::decode(value).ok_or_else(broken)?.erased;
-                let known = self.id_entry(&id)?;
-                known.is_some_and(|entry| {
-                    (entry.home, entry.stamp, entry.erased) == (home, stamp, erased)
-                })
+                let RecordEntry { id, entry, .. } =
+                    RecordEntry::decode(key, value).ok_or_else(broken)?;
+                self.id_entry(&id)? == Some(entry) && self.id_entry_is_true(&id, &entry)?
             }
             IndexTable::Sum => sum_home(key).is_some(),
             IndexTable::Hour => home_hour(key).is_some(),
@@ -111,8 +109,8 @@ impl IndexCheck<'_> {
                 self.hint_entry(home, &id)?.is_some()
             }
             IndexTable::Id => {
-                let id = entry::entry_id(key).ok_or_else(broken)?;
-                self.id_entry_is_true(&id, &IdEntry::decode(value).ok_or_else(broken)?)?
+                let short_id = IdBucket::short_id(key).ok_or_else(broken)?;
+                self.bucket_is_true(short_id, &IdBucket::decode(value).ok_or_else(broken)?)?
             }
             IndexTable::Question => {
                 let (_, tail) = entry::claim_question(key).ok_or_else(broken)?;
@@ -144,7 +142,22 @@ impl IndexCheck<'_> {
         }
     }
 
-    /// Whether an `i` entry points to the right frame. A damaged frame passes, since it is not the
+    /// Whether an `i` entry lists each of its places once for each record that is there.
+    fn bucket_is_true(&self, short_id: &[u8], bucket: &IdBucket) -> Result<bool, ReadError> {
+        for place in bucket.places() {
+            let mut records = 0;
+            self.index.scan(&place.key(short_id), &[], &mut |_, _| {
+                records += 1;
+                ControlFlow::Continue(())
+            })?;
+            if records != bucket.places().iter().filter(|it| *it == place).count() {
+                return Ok(false);
+            }
+        }
+        Ok(!bucket.places().is_empty())
+    }
+
+    /// Whether an `s` entry points to the right frame. A damaged frame passes, since it is not the
     /// index's fault.
     fn id_entry_is_true(&self, id: &RecordId, entry: &IdEntry) -> Result<bool, ReadError> {
         if !entry.erased && entry.position < self.dropped(entry.home)?.out {

@@ -1,7 +1,7 @@
 //! Decides which frames of a segment compaction keeps, and removes the entries of the others.
 
 use crate::index::IndexBatch;
-use crate::index::entry::{IdEntry, IndexTable, entry_id};
+use crate::index::entry::IdEntry;
 use crate::log::{Frame, FrameKnowledge, LogPosition, LostRecord};
 use crate::store::entries::summary::{
     SegmentGarbage, all_superseded, superseded, superseded_position,
@@ -47,37 +47,22 @@ impl FrameKnowledge for CompactionKnowledge<'_> {
             })
     }
 
-    /// Scans all `i` entries. Called only if the segment is damaged.
+    /// Scans all `s` entries. Called only if the segment is damaged.
     fn lost(&mut self, from: LogPosition, to: LogPosition) -> io::Result<Vec<LostRecord>> {
-        let mut lost = Vec::new();
-        let asked = self.shared.with_index(|index| {
-            index.scan(&IndexTable::Id.prefix(), &[], &mut |key, value| {
-                if let Some((id, entry)) = entry_id(key).zip(IdEntry::decode(value))
-                    && (from..to).contains(&entry.position)
-                {
-                    let IdEntry {
-                        position,
-                        length,
-                        home,
-                        stamp,
-                        kind,
-                        erased,
-                    } = entry;
-                    lost.push(LostRecord {
-                        home,
-                        stamp,
-                        position,
-                        length,
-                        kind: (!erased).then_some(kind),
-                        id,
-                    });
-                }
-                ControlFlow::Continue(())
-            })?;
-            Ok(())
+        let is_there = |entry: &IdEntry| (from..to).contains(&entry.position);
+        let records = self
+            .shared
+            .records_where(is_there)
+            .map_err(io::Error::other)?;
+        let lost = records.into_iter().map(|(id, entry)| LostRecord {
+            home: entry.home,
+            stamp: entry.stamp,
+            position: entry.position,
+            length: entry.length,
+            kind: (!entry.erased).then_some(entry.kind),
+            id,
         });
-        asked.map_err(io::Error::other)?;
-        Ok(lost)
+        Ok(lost.collect())
     }
 
     fn erases(&self) -> bool {

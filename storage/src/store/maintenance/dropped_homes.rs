@@ -3,7 +3,7 @@
 //! Once the `HomeDropped` frame is written, the partition's earlier records no longer belong to
 //! this store, even before a step removes them. Reads by id, sets and writes therefore check
 //! [`DroppedHome::before`]. A record appended later is new and stays. Hints stay, since they must
-//! still be delivered. Erased ids keep their `i` entry and their element, so that no sum changes if
+//! still be delivered. Erased ids keep their `s` entry and their element, so that no sum changes if
 //! the partition returns.
 //!
 //! Only the index records the progress of the steps. A rebuild starts them again and ends with the

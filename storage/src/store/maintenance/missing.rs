@@ -2,15 +2,16 @@
 //! stay known.
 //!
 //! A set tells other nodes which records this store holds. If a lost record kept its element, no
-//! node would send it back. Its `i` entry and its postings stay, so a read reports it as damaged
+//! node would send it back. Its `s` entry and its postings stay, so a read reports it as damaged
 //! and no answer silently omits it. Once the record is written again, it is like any other.
 
 use crate::index::Index;
-use crate::index::entry::{IdEntry, IndexTable, entry_id};
+use crate::index::entry::{IndexTable, RecordEntry};
+use crate::store::entries::id::scan_records;
 use crate::store::error::ReadError;
 use crate::store::indexing::change::IndexChanges;
 use crate::store::shared::state::SharedStore;
-use model::{RecordId, Stamp};
+use model::Stamp;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
@@ -28,7 +29,7 @@ pub(crate) struct MissingSegments {
 
 impl SharedStore {
     /// Removes the records of `missing` log segments from their partitions' anti-entropy sets, by
-    /// scanning all id (`i`) entries. Requires the writer lock and an open index. `newest` is the
+    /// scanning all `s` entries. Requires the writer lock and an open index. `newest` is the
     /// greatest stamp in the log.
     pub(crate) fn leave_out(
         &self,
@@ -43,7 +44,7 @@ impl SharedStore {
                 let mut changes =
                     IndexChanges::new(index, &self.log, self.counts(), self.place.set_key);
                 page.iter()
-                    .try_for_each(|(id, entry)| changes.take_element(id, entry))?;
+                    .for_each(|record| changes.set_leaf(*record, None));
                 let (batch, set) = changes.into_batch(self.sums())?;
                 index.apply(batch)?;
                 self.sums().publish(set);
@@ -65,28 +66,31 @@ fn page(
     missing: &BTreeSet<u32>,
     from: &mut Vec<u8>,
     known: &mut MissingSegments,
-) -> Result<Vec<(RecordId, IdEntry)>, ReadError> {
+) -> Result<Vec<RecordEntry>, ReadError> {
     let mut page = Vec::with_capacity(TAKEN_AT_ONCE);
     let begin = std::mem::take(from);
-    index.scan(&IndexTable::Id.prefix(), &begin, &mut |key, value| {
-        let Some((id, entry)) = entry_id(key).zip(IdEntry::decode(value)) else {
-            return ControlFlow::Continue(());
-        };
-        if !missing.contains(&entry.position.segment) {
-            return ControlFlow::Continue(());
-        }
-        if entry.erased {
-            known.newest_erased = known.newest_erased.max(entry.stamp);
-            return ControlFlow::Continue(());
-        }
-        page.push((id, entry));
-        known.records += 1;
-        *from = [key, &[0]].concat();
-        if page.len() == TAKEN_AT_ONCE {
-            ControlFlow::Break(())
-        } else {
-            ControlFlow::Continue(())
-        }
-    })?;
+    scan_records(
+        index,
+        &IndexTable::Element.prefix(),
+        &begin,
+        &mut |record| {
+            let entry = record.entry;
+            if !missing.contains(&entry.position.segment) {
+                return ControlFlow::Continue(());
+            }
+            if entry.erased {
+                known.newest_erased = known.newest_erased.max(entry.stamp);
+                return ControlFlow::Continue(());
+            }
+            page.push(record);
+            known.records += 1;
+            *from = [record.key(), vec![0]].concat();
+            if page.len() == TAKEN_AT_ONCE {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            }
+        },
+    )?;
     Ok(page)
 }

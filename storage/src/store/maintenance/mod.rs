@@ -3,6 +3,7 @@
 //! Nothing here appends a record. [`tasks::StoreMaintenance`] is the handle. The writer calls in
 //! here too, to bring the index up to date after a failed append and to close it.
 
+mod census;
 pub(super) mod check;
 mod check_entries;
 mod compaction;

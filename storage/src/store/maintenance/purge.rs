@@ -7,7 +7,6 @@
 //! The `m` `purged` entry holds the number of erased ids at the start of the last purge, and is
 //! written last. So a purge is due again after an interruption, a rebuild or another erasure.
 
-use crate::index::entry::{IdEntry, IndexTable, entry_id};
 use crate::index::{Index, IndexBatch, folder};
 use crate::store::entries::summary::{SegmentGarbage, meta_key};
 use crate::store::error::{ReadError, StoreError};
@@ -15,7 +14,6 @@ use crate::store::read::reader::StoreReader;
 use crate::store::shared::index_state_file::IndexCondition;
 use crate::store::shared::state::{IndexNeeds, SharedStore};
 use model::RecordId;
-use std::collections::BTreeSet;
 use std::io;
 use std::ops::ControlFlow;
 use std::sync::PoisonError;
@@ -182,21 +180,12 @@ impl SharedStore {
         if copies.is_empty() {
             return Ok(());
         }
-        let mut erased = BTreeSet::new();
-        self.with_index(|index| {
-            index.scan(&IndexTable::Id.prefix(), &[], &mut |key, value| {
-                if IdEntry::decode(value).is_some_and(|entry| entry.erased) {
-                    erased.extend(entry_id(key).map(|id| id.0));
-                }
-                ControlFlow::Continue(())
-            })?;
-            Ok(())
-        })?;
+        let erased = self.records_where(|entry| entry.erased)?;
         let disk = &self.place.disk;
         for path in copies {
             let bytes = disk.read_small(&path, u64::MAX).map_err(unreadable)?;
-            let mut places = bytes.windows(RecordId::LENGTH);
-            if places.any(|place| erased.contains(place)) {
+            let mut places = bytes.array_windows();
+            if places.any(|place| erased.contains_key(&RecordId(*place))) {
                 disk.remove(&path)
                     .and_then(|()| path.parent().map_or(Ok(()), |dir| disk.sync_dir(dir)))
                     .map_err(failed("remove a copy of damaged bytes"))?;

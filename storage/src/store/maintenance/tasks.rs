@@ -6,7 +6,7 @@
 use super::compaction::CompactionKnowledge;
 use super::read_ahead::IndexReadAhead;
 use crate::index::IndexBatch;
-use crate::index::entry::{IdEntry, IndexTable, entry_id};
+use crate::index::entry::IdEntry;
 use crate::log::{
     DamageKind, Frame, FrameReadError as LogReadError, LogDamage, LogError, LogPosition,
     LogScrubber, ScanItem, SegmentCompaction,
@@ -262,14 +262,13 @@ impl StoreMaintenance {
 
     /// Lists the unreadable records in a damaged range, excluding erased ones.
     ///
-    /// Scans all `i` entries and reads the records in the range, using 48 bytes of memory for each.
+    /// Scans all `s` entries and reads the records in the range, using 90 bytes of memory for each.
     /// In a compacted segment it reads all records, because positions there are not file offsets.
     ///
     /// # Errors
     ///
     /// Returns a [`ReadError`] if the index or the disk fails. Damage is not an error.
     pub fn unreadable_in(&self, damage: &LogDamage) -> Result<Vec<(Home, RecordId)>, ReadError> {
-        let mut places = Vec::new();
         let is_there = |entry: &IdEntry| {
             let IdEntry {
                 position, length, ..
@@ -280,19 +279,13 @@ impl StoreMaintenance {
         };
         let is_wanted =
             |entry: &IdEntry| !entry.erased && !self.shared.dropped(entry.home).takes(entry);
-        self.shared.with_index(|index| {
-            index.scan(&IndexTable::Id.prefix(), &[], &mut |key, value| {
-                let here = entry_id(key).zip(IdEntry::decode(value));
-                let here = here.filter(|(_, entry)| is_there(entry) && is_wanted(entry));
-                places
-                    .extend(here.map(|(id, entry)| (entry.position, entry.length, entry.home, id)));
-                ControlFlow::Continue(())
-            })?;
-            Ok(())
-        })?;
+        let records = self
+            .shared
+            .records_where(|entry| is_there(entry) && is_wanted(entry))?;
         let mut unreadable = Vec::new();
-        for (position, length, home, id) in places {
-            match self.shared.log.read(position, length) {
+        for (id, entry) in records {
+            let home = entry.home;
+            match self.shared.log.read(entry.position, entry.length) {
                 Ok(read) if read.frame().record_id() == Some(id) => {}
                 Ok(_) => unreadable.push((home, id)),
                 Err(LogReadError::Damaged(_) | LogReadError::Gone(_)) => {

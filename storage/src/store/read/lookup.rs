@@ -34,7 +34,7 @@ pub enum IdLookup {
 }
 
 impl SharedStore {
-    /// The `i` entry of `id`, unless the record was dropped with its partition.
+    /// The `s` entry of `id`, unless the record was dropped with its partition.
     ///
     /// # Errors
     ///
@@ -46,7 +46,7 @@ impl SharedStore {
             .filter(|entry| !self.dropped(entry.home).takes(entry)))
     }
 
-    /// The `i` entry of `id`, even if the record was dropped and is awaiting removal.
+    /// The `s` entry of `id`, even if the record was dropped and is awaiting removal.
     pub(crate) fn id_entry_left(&self, id: &RecordId) -> Result<Option<IdEntry>, ReadError> {
         self.index_with(IndexNeeds::Ids, |index, _| id_entry_in(index, id))
     }
@@ -58,7 +58,7 @@ impl SharedStore {
         }
     }
 
-    /// Reads the record or erasure that an `i` entry points to. If the record was erased or
+    /// Reads the record or erasure that an `s` entry points to. If the record was erased or
     /// rewritten meanwhile, follows the newer entry.
     pub(crate) fn lookup_at(&self, id: &RecordId, entry: &IdEntry) -> Result<IdLookup, ReadError> {
         let mut entry = *entry;

@@ -5,7 +5,6 @@
 
 use super::lookup::IdLookup;
 use crate::index::IndexEngine;
-use crate::index::entry::IdEntry;
 use crate::log::{self, Frame, LogDamage, LogPosition, ScanItem};
 use crate::store::entries::summary::RecordCounts;
 use crate::store::error::ReadError;
@@ -58,7 +57,7 @@ impl StoreReader {
 
     /// Adds a record to this reader's watches, as if it had been read.
     pub fn watch_record(&self, id: &RecordId) {
-        self.note(&IdEntry::key(id));
+        self.note(&id.0);
     }
 
     /// Whether this reader has a watch, so that even lookups with no result must be tracked.
@@ -81,7 +80,7 @@ impl StoreReader {
     /// the index or the log is unavailable. Never returns [`ReadError::TooMany`] or
     /// [`ReadError::TooLarge`].
     pub fn get(&self, id: &RecordId) -> Result<IdLookup, ReadError> {
-        self.note(&IdEntry::key(id));
+        self.note(&id.0);
         self.shared.lookup(id)
     }
 

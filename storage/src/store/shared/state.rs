@@ -505,7 +505,7 @@ impl SharedStore {
         (published.state, published.applied)
     }
 
-    /// The log position up to which the `i` entries are complete.
+    /// The log position up to which all ids can be looked up.
     pub(crate) fn ids(&self) -> LogPosition {
         self.published().ids
     }

@@ -5,6 +5,7 @@
 use crate::index::IndexBatch;
 use crate::index::entry::{IndexTable, StatementKey, position_at_the_end_of};
 use crate::log::LogPosition;
+use model::RecordId;
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::atomic::{AtomicU8, Ordering};
@@ -72,12 +73,10 @@ impl WatchList {
             (IndexTable::Question, StatementKey::LENGTH + 1 + POSITION),
             (IndexTable::Reference, POSITION),
         ];
-        let tables = postings.into_iter().chain([(IndexTable::Id, 0)]);
         let changes = |(table, tail): (IndexTable, usize)| {
             let under = table.prefix();
             let concerned = batch.changes_under(&under).filter_map(|(key, value)| {
-                let is_behind =
-                    tail > 0 && position_at_the_end_of(key).is_some_and(|position| position >= end);
+                let is_behind = position_at_the_end_of(key).is_some_and(|position| position >= end);
                 let becomes = if is_behind && value.is_some() {
                     GROWN
                 } else {
@@ -90,7 +89,15 @@ impl WatchList {
             });
             concerned.collect::<Vec<_>>()
         };
-        tables.flat_map(changes).collect()
+        // A record is watched by its id, with which the key of its entry ends.
+        let records = IndexTable::Element.prefix();
+        let ids = batch.changes_under(&records).filter_map(|(key, _)| {
+            Some(ChangedPrefix {
+                prefix: PrefixHash::of(key.last_chunk::<{ RecordId::LENGTH }>()?),
+                becomes: CHANGED,
+            })
+        });
+        postings.into_iter().flat_map(changes).chain(ids).collect()
     }
 
     /// Updates the watches on the `concerned` prefixes, after their batch was applied.

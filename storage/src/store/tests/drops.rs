@@ -14,7 +14,7 @@ use super::world::{
 };
 use crate::disk::{DiskCrash, DiskFault};
 use crate::index::IndexEngine;
-use crate::index::entry::{IdEntry, IndexTable};
+use crate::index::entry::{IndexTable, RecordEntry};
 use model::set::SetSum;
 use model::{Home, Stamp, StoreRole, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,15 +27,15 @@ fn of_first_home() -> Vec<usize> {
         .collect()
 }
 
-/// All index entries except metadata and the `i` entries of erased ids, whose kind a rebuilt index
-/// may not know.
+/// All index entries except metadata. An erased id has only its leaf, since a rebuilt index may not
+/// know its kind.
 fn entries(reader: &StoreReader) -> BTreeMap<Vec<u8>, Vec<u8>> {
     let mut entries = BTreeMap::new();
     let scanned = reader.shared.with_index(|index| {
         index.scan(&[], &[], &mut |key, value| {
-            let is_erased = IndexTable::of(key) == Some(IndexTable::Id)
-                && IdEntry::decode(value).is_some_and(|entry| entry.erased);
-            if IndexTable::of(key) != Some(IndexTable::Meta) && !is_erased {
+            if let Some(erased) = RecordEntry::decode(key, value).filter(|it| it.entry.erased) {
+                entries.insert(key.to_vec(), erased.leaf.unwrap().0.to_vec());
+            } else if IndexTable::of(key) != Some(IndexTable::Meta) {
                 entries.insert(key.to_vec(), value.to_vec());
             }
             ControlFlow::Continue(())

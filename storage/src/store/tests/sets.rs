@@ -254,6 +254,7 @@ fn a_check_finds_every_wrong_entry_of_a_set_or_a_hint() {
     let entries = |reader: &StoreReader| {
         let mut entries = Vec::new();
         for table in [
+            IndexTable::Id,
             IndexTable::Element,
             IndexTable::Sum,
             IndexTable::Hour,

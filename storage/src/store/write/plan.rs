@@ -8,9 +8,10 @@
 
 use super::merge_terms::MergeTerms;
 use crate::log::{self, Frame};
+use crate::store::entries::id::IdSearch;
 use crate::store::error::{AppendError, ReadError};
 use crate::store::read::lookup::IdLookup;
-use crate::store::shared::state::SharedStore;
+use crate::store::shared::state::{IndexNeeds, SharedStore};
 use crate::stored::RecordArchive;
 use model::{Home, Record, RecordId, Signature, Stamp, StoreRole};
 use std::collections::{BTreeMap, BTreeSet};
@@ -300,7 +301,8 @@ impl MergePlan {
 pub(super) enum KnownId {
     /// The id has no index entry.
     No,
-    /// The id still has an index entry, but its record was dropped.
+    /// The record is not stored, but indexing it takes a lookup: it was dropped and still has its
+    /// entry, or another id begins like its own.
     Gone,
     Erased,
     Sound {
@@ -316,8 +318,13 @@ pub(super) enum KnownId {
 
 impl SharedStore {
     fn known(&self, id: &RecordId) -> Result<KnownId, ReadError> {
-        let Some(entry) = self.id_entry_left(id)? else {
-            return Ok(KnownId::No);
+        let search = self.index_with(IndexNeeds::Ids, |index, _| {
+            Ok(IdSearch::of(id, &|key| index.get(key))?)
+        });
+        let entry = match search? {
+            IdSearch::Found(record) => record.entry,
+            IdSearch::OnlyOthers => return Ok(KnownId::Gone),
+            IdSearch::NoBucket => return Ok(KnownId::No),
         };
         if self.dropped(entry.home).takes(&entry) {
             return Ok(KnownId::Gone);
