@@ -168,7 +168,7 @@ settings! {
     /// Memory the index may use for its cache.
     index_cache_bytes: u64 = "64MiB", "index.cache_bytes",
         SettingKind::Bytes { min: MIB, max: 1024 * GIB };
-    /// The size at which a segment of the claim log is sealed and the next one is started.
+    /// The maximum size of a segment of the claim log. New segments grow with the log, from 2 MiB.
     log_segment_bytes_max: u64 = "64MiB", "log.segment_bytes_max",
         SettingKind::Bytes { min: MIB, max: GIB };
     /// The minimum free space on the disks of the log and the index. Below it, other nodes store

@@ -12,7 +12,7 @@ from nodes import run
 
 BLOCK = 16 * 1024  # what a disk or its controller loses or misplaces at once
 SEGMENT_HEADER, BATCH_HEADER, FRAME_HEADER = 64, 32, 24  # as docs/formats.md has them
-RECORD = 1  # the type of a frame
+RECORD, ROW = 1, 13  # types of frame
 
 
 def segments(folder: Path) -> list[Path]:
@@ -84,14 +84,14 @@ def misplace_frame(path: Path) -> bool:
 
 
 def records(content: bytes):
-    """Where the records of a segment are, and how long each frame is."""
+    """Where the records and rows of a segment are, and how long each frame is."""
     at = SEGMENT_HEADER
     while content[at : at + 4] == b"BTCH":
         (length,) = struct.unpack_from("<I", content, at + 4)
         frame, end = at + BATCH_HEADER, at + BATCH_HEADER + length
         while frame < end:
             (payload,) = struct.unpack_from("<I", content, frame)
-            if content[frame + 9] == RECORD:
+            if content[frame + 9] in (RECORD, ROW):
                 yield frame, FRAME_HEADER + payload
             frame += FRAME_HEADER + payload
         at = (end + 7) // 8 * 8
