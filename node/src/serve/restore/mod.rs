@@ -26,6 +26,7 @@ use crate::serve::init::{holds_files, keep_founder};
 use crate::serve::opening::{engine, set_key, setup};
 use crate::settings::Settings;
 use crate::store::state::NodeState;
+use ::cluster::control::LIFELONG_SINCE;
 use host::chain;
 use model::acceptance::{KeyCache, accept_batch_with};
 use model::set::SetKey;
@@ -38,7 +39,7 @@ use std::error::Error;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use storage::index::IndexEngine;
-use storage::log::{DamageKind, LogDamage, LogPosition};
+use storage::log::{DamageKind, FIRST_VERSION, LogDamage, LogPosition};
 use storage::store::{
     IdLookup, IncomingRecord, MergeOutcome, RecordSource, Store, StoreReader, StoreWriter,
 };
@@ -148,7 +149,7 @@ fn restore_if(
     let clear = |_: &NodeFailure| drop(std::fs::remove_dir_all(&fetched));
     let logs = runtime.block_on(fetch(&repository, &chosen, &fetched, progress));
     let logs = logs.map_err(unreadable).inspect_err(clear)?;
-    let restorer = NodeRestoration::new(&settings, &world).inspect_err(clear)?;
+    let mut restorer = NodeRestoration::new(&settings, &world).inspect_err(clear)?;
     let copies = [logs.newest.as_slice(), &logs.branches].concat();
     let readers = restorer.open_copies(&copies, progress).inspect_err(clear)?;
     if chosen.cluster.is_none() && order.nodes.is_empty() {
@@ -159,14 +160,17 @@ fn restore_if(
     let erased = erased
         .map_err(|error| cannot(error.as_ref()))
         .inspect_err(clear)?;
-    let mut restored = restorer.unite(&copies, readers, &erased, order.until, progress)?;
-
-    progress("founding the cluster");
     let mut control = chosen.control;
     // Enrolments belong with the access keys, which are not set back to the restore point.
     control.rulings.retain(|ruled| {
         ruled.ruling.is_bookkeeping() || order.until.is_none_or(|until| ruled.at <= until)
     });
+    if (control.rulings.iter()).any(|it| it.ruling.since() >= LIFELONG_SINCE) {
+        restorer.log_version = LIFELONG_SINCE.0;
+    }
+    let mut restored = restorer.unite(&copies, readers, &erased, order.until, progress)?;
+
+    progress("founding the cluster");
     let founded = founding::found(&world, &folder, key, &control);
     runtime
         .block_on(founded)
@@ -281,6 +285,8 @@ struct NodeRestoration<'a> {
     state: NodeState,
     identity: NodeSecret,
     key: SetKey,
+    /// The format version in which the log is written. The new cluster must have it active.
+    log_version: u16,
 }
 
 impl<'a> NodeRestoration<'a> {
@@ -308,6 +314,7 @@ impl<'a> NodeRestoration<'a> {
             state,
             identity,
             key,
+            log_version: FIRST_VERSION,
         })
     }
 
@@ -353,6 +360,7 @@ impl<'a> NodeRestoration<'a> {
         progress: &mut dyn FnMut(&str),
     ) -> Result<RestoreReport, NodeFailure> {
         let (mut appender, _) = self.open(self.settings, engine(self.settings.index_engine))?;
+        (appender.raise_version(self.log_version)).map_err(|error| cannot(&error))?;
         let mut union = RestoredUnion {
             until: until.unwrap_or(Stamp::MAX),
             wall_ms: self.world.clock.wall_ms(),
