@@ -15,6 +15,7 @@ use model::RecordId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
+use storage::log::CELL_STRIDE;
 use storage::store::IdLookup;
 
 /// How fast the scrubber reads logs, in bytes a second. A log of this scenario takes less than a
@@ -92,8 +93,13 @@ fn rot(
     // A record that was written again, for example with other signatures, is read from its last
     // place.
     let once = |place: &(RecordId, PathBuf, usize)| times.get(&place.0) == Some(&1);
-    let mut places: Vec<_> = places
-        .into_iter()
+    // Damage to a row takes all its claims, and another node may have lost one of them already.
+    let alone = places
+        .chunk_by(|(.., one), (.., next)| *next == one + CELL_STRIDE as usize)
+        .filter(|row| row.len() == 1);
+    let mut places: Vec<_> = alone
+        .flatten()
+        .cloned()
         .filter(once)
         .rev()
         .skip(LAST_WHOLE)

@@ -51,7 +51,7 @@ pub use frame::{
 pub use position::LogPosition;
 pub use reader::{LogReader, OwnedFrame, ScanItem};
 pub use report::{DamageKind, LogDamage, LogRecovery};
-pub(crate) use row::CELL_STRIDE;
+pub use row::CELL_STRIDE;
 pub use spare::SpareJob;
 pub use tail::LogTail;
 pub use verify::{LogScrubber, ScrubProgress};

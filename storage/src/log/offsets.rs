@@ -4,12 +4,13 @@
 //! A damaged table never yields a wrong frame: the table is checked when it is read, and the caller
 //! checks the frame. If the table is damaged, the frames are scanned instead.
 
-use super::bytes::{narrow, u32_at, wide};
+use super::bytes::{narrow, u32_at};
 use super::frame::{Frame, PAIR};
 use super::row::FrameContents;
 use super::shared::SharedSegment;
 use super::walk::{BatchPiece, SegmentWalk, WalkItem, pieces};
 use std::io;
+use std::sync::OnceLock;
 
 /// Number of offset table entries per entry kept in memory.
 const STRIDE: usize = 256;
@@ -23,10 +24,22 @@ pub(super) enum SegmentOffsets {
         every: Vec<OffsetMark>,
         pairs_at: u32,
         count: usize,
+        /// The table as rebuilt from the frames, if it was damaged after it was loaded.
+        rebuilt: OnceLock<Box<Self>>,
     },
     /// The original and the current offset of every frame, ascending and held in memory. Used when
     /// the table on disk is damaged.
     Full(Vec<(u32, u32)>),
+}
+
+/// The place of a frame in a compacted segment.
+#[derive(Debug)]
+pub(super) enum FrameOffset {
+    At(u32),
+    /// Compaction dropped the frame, or it never existed.
+    Dropped,
+    /// The segment has no such intact frame, and no intact table that says whether it should.
+    Unknown,
 }
 
 /// The first of [`STRIDE`] entries of an offset table, and the CRC of them all.
@@ -81,6 +94,7 @@ impl SegmentOffsets {
                     every,
                     pairs_at,
                     count: pairs.len() / PAIR,
+                    rebuilt: OnceLock::new(),
                 });
             }
         });
@@ -121,6 +135,7 @@ impl SegmentOffsets {
             every,
             pairs_at,
             count,
+            ..
         } = self
         else {
             return Ok(None);
@@ -149,39 +164,45 @@ impl SegmentOffsets {
         }
     }
 
-    /// The offset of the frame that was at `at`; `None` if it was dropped.
-    pub(super) fn find(&self, segment: &SharedSegment, at: u32) -> io::Result<Option<u32>> {
-        let (every, pairs_at, count) = match self {
+    /// The offset of the frame that was at `at`.
+    pub(super) fn find(&self, segment: &SharedSegment, at: u32) -> io::Result<FrameOffset> {
+        let (every, pairs_at, count, rebuilt) = match self {
             Self::Full(all) => {
                 let found = all.binary_search_by_key(&at, |(at, _)| *at).ok();
-                return Ok(found
-                    .and_then(|index| all.get(index))
-                    .map(|(_, offset)| *offset));
+                let found = found.and_then(|index| all.get(index));
+                return Ok(found.map_or(FrameOffset::Unknown, |(_, it)| FrameOffset::At(*it)));
             }
             Self::Sparse {
                 every,
                 pairs_at,
                 count,
-            } => (every, *pairs_at, *count),
+                rebuilt,
+            } => (every, *pairs_at, *count, rebuilt),
         };
         let Some(group) = every.partition_point(|mark| mark.at <= at).checked_sub(1) else {
-            return Ok(None);
+            return Ok(FrameOffset::Dropped);
         };
         let first = group * STRIDE;
         let mut pairs = vec![0; STRIDE.min(count.saturating_sub(first)) * PAIR];
-        segment.file.read_exact_at(
-            &mut pairs,
-            u64::from(pairs_at) + u64::from(narrow(first * PAIR)),
-        )?;
+        let from = u64::from(pairs_at) + u64::from(narrow(first * PAIR));
+        match segment.file.read_exact_at(&mut pairs, from) {
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
+                return Ok(FrameOffset::Unknown);
+            }
+            read => read?,
+        }
         if every
             .get(group)
             .is_none_or(|mark| mark.crc != crc32c::crc32c(&pairs))
         {
-            return Self::from_frames(segment)?.find(segment, at);
+            if let Some(rebuilt) = rebuilt.get() {
+                return rebuilt.find(segment, at);
+            }
+            let all = Box::new(Self::from_frames(segment)?);
+            return rebuilt.get_or_init(|| all).find(segment, at);
         }
         let found = pairs.chunks(PAIR).find(|pair| u32_at(pair, 0) == Some(at));
-        Ok(found
-            .and_then(|pair| u32_at(pair, 4))
-            .filter(|offset| wide(*offset) < wide(segment.end())))
+        let offset = found.and_then(|pair| u32_at(pair, 4));
+        Ok(offset.map_or(FrameOffset::Dropped, FrameOffset::At))
     }
 }

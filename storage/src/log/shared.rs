@@ -10,7 +10,7 @@ use super::bytes::narrow;
 use super::error::LogError;
 use super::frame::{Frame, ROWS_SINCE};
 use super::manifest::LogManifest;
-use super::offsets::SegmentOffsets;
+use super::offsets::{FrameOffset, SegmentOffsets};
 use super::position::LogPosition;
 use super::row::{self, PackedFrame};
 use super::walk::{BatchPiece, SegmentWalk, listed_pieces, pieces};
@@ -94,8 +94,11 @@ impl SharedSegment {
         self.end.store(end, Ordering::Release);
     }
 
-    /// The offset of the frame that was at `at` before compaction; `None` if it was dropped.
-    pub(super) fn offset_of(&self, at: u32) -> io::Result<Option<u32>> {
+    /// The offset of the frame that was at `at` before any compaction.
+    pub(super) fn offset_of(&self, at: u32) -> io::Result<FrameOffset> {
+        if !self.is_compacted() {
+            return Ok(FrameOffset::At(at));
+        }
         self.offsets()?.find(self, at)
     }
 

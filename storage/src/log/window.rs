@@ -7,6 +7,7 @@
 use super::bytes::{narrow, wide};
 use super::error::FrameReadError;
 use super::frame::{CheckedFrame, FRAME_HEADER, FrameHeader};
+use super::offsets::FrameOffset;
 use super::position::LogPosition;
 use super::row::{CELL_STRIDE, CELLS_MAX, FrameContents, ROW_BYTES_MAX};
 use super::shared::SharedSegment;
@@ -50,11 +51,11 @@ impl SegmentWindow {
     ) -> Result<FrameContents<'_>, FrameReadError> {
         let at = position;
         let failed = |source| FrameReadError::Io { at, source };
-        let offset = match self.segment.is_compacted() {
-            true => self.segment.offset_of(position.at).map_err(failed)?,
-            false => Some(position.at),
+        let offset = match self.segment.offset_of(position.at).map_err(failed)? {
+            FrameOffset::At(offset) => offset,
+            FrameOffset::Dropped => return Err(FrameReadError::Gone(position)),
+            FrameOffset::Unknown => return Err(FrameReadError::Damaged(position)),
         };
-        let offset = offset.ok_or(FrameReadError::Gone(position))?;
         self.read_around(offset..offset.saturating_add(length));
         let range = self.find(offset, length).map_err(failed)?;
         let checked = range.and_then(|range| CheckedFrame::trust(self.buffered(&range)?));

@@ -47,7 +47,7 @@ FAKETIME = Path("/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1")
 
 NODES = 3
 # are there from the beginning, and are read; enough to fill a small segment on every node
-KNOWN_CLAIMS = 6_000
+KNOWN_CLAIMS = 9_000
 WRITTEN_CLAIMS_MAX = 30_000  # are written; when all are, they are sent again, which is a write too
 
 # How long something has to hold, and the windows of rates.

@@ -14,7 +14,7 @@ pub(super) use unpack::FrameContents;
 /// The distance between the positions of a new row's cells, which is the length of an id. A row
 /// begins with its ids, so a reader that steps back from a cell to the row's header passes only
 /// hashes, in which no client can forge a header.
-pub(crate) const CELL_STRIDE: u32 = 32;
+pub const CELL_STRIDE: u32 = 32;
 /// The maximum number of cells in a row. One damaged byte makes all of them unreadable.
 pub(super) const CELLS_MAX: u32 = 32;
 /// The maximum length of a row's claims as separate frames. Reading one claim reads its whole row.

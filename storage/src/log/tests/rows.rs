@@ -149,6 +149,24 @@ fn compaction_converts_an_old_segment_once_and_keeps_its_positions() {
 }
 
 #[test]
+fn the_claims_that_a_cut_takes_from_a_compacted_segment_are_damaged_and_not_gone() {
+    let archives = Vec::from_iter((0..90).map(claim));
+    let disk = MemoryDisk::new();
+    let mut log = open_roomy(&disk, WITH_ROWS);
+    let all = stored(&mut log, &records(&archives));
+    log.roll_early().unwrap();
+    let half = compact(&log).bytes_after / 2;
+    let read = |log: &LogWriter, n: usize| log.reader().read(all[n].0, length_of(&all[n].1));
+    read(&log, 89).unwrap();
+    disk.open(&first_file(1)).unwrap().set_length(half).unwrap();
+    assert!(matches!(read(&log, 89), Err(FrameReadError::Damaged(_))));
+    drop(log);
+    let log = open_roomy(&disk, WITH_ROWS);
+    assert!(matches!(read(&log, 89), Err(FrameReadError::Damaged(_))));
+    assert_eq!(read(&log, 5).unwrap().frame(), all[5].1);
+}
+
+#[test]
 fn a_flipped_byte_damages_its_row_and_no_other() {
     let archives = Vec::from_iter((0..9).map(claim));
     let disk = MemoryDisk::new();

@@ -46,6 +46,8 @@ pub(crate) struct IndexChanges<'a> {
     pub(crate) rewrote: bool,
     /// Whether these changes remove a hint.
     pub(crate) discharged: bool,
+    /// Whether these changes give a record another stamp.
+    pub(crate) restamped: bool,
 }
 
 impl<'a> IndexChanges<'a> {
@@ -71,6 +73,7 @@ impl<'a> IndexChanges<'a> {
             garbage,
             rewrote,
             discharged,
+            restamped: false,
         }
     }
 

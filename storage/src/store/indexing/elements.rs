@@ -52,6 +52,7 @@ impl IndexChanges<'_> {
     ) -> Result<RecordEntry, ReadError> {
         let staying = old.filter(|old| old.entry.place() == entry.place());
         if staying.is_none() {
+            self.restamped |= old.is_some();
             old.map_or(Ok(()), |moving| self.remove_record(moving))?;
             let mut bucket = bucket_of(&id, &|key| self.get(key))?;
             bucket.insert(entry.place());

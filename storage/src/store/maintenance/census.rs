@@ -8,29 +8,37 @@ use crate::store::shared::state::{IndexNeeds, SharedStore};
 use model::{Home, RecordId};
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
+use std::sync::atomic::Ordering;
 
 impl SharedStore {
-    /// Returns the entries that are `wanted`. Blocks appends while it scans a partition, since a
-    /// record that is restamped meanwhile could move behind the scan.
+    /// Returns the entries that are `wanted`.
+    ///
+    /// A record that gets another stamp can move behind the scan. So if that may have happened
+    /// during the scan of a partition, the scan is repeated, and blocks appends that time.
     pub(super) fn records_where(
         &self,
         wanted: impl Fn(&IdEntry) -> bool,
     ) -> Result<BTreeMap<RecordId, IdEntry>, ReadError> {
-        let mut found = BTreeMap::new();
-        for home in (0..).map_while(Home::from_number) {
-            let prefix = elements_of(home);
-            // A first scan without the lock brings the pages into the cache, and lets appends run.
-            let pass = &mut |_: &[u8], _: &[u8]| ControlFlow::Continue(());
-            self.with_index(|index| Ok(index.scan(&prefix, &[], pass)?))?;
-            let _writer = self.writer();
-            self.must_have(IndexNeeds::Ids)?;
-            self.with_index(|index| {
-                scan_records(index, &prefix, &[], &mut |record| {
+        let scan = |home| {
+            self.index_with(IndexNeeds::Ids, |index, _| {
+                let mut found = Vec::new();
+                scan_records(index, &elements_of(home), &[], &mut |record| {
                     found.extend(wanted(&record.entry).then_some((record.id, record.entry)));
                     ControlFlow::Continue(())
-                })
-            })?;
+                })?;
+                Ok(found)
+            })
+        };
+        let mut all = BTreeMap::new();
+        for home in (0..).map_while(Home::from_number) {
+            let before = self.restamps.load(Ordering::SeqCst);
+            let mut found = scan(home)?;
+            if before % 2 == 1 || self.restamps.load(Ordering::SeqCst) != before {
+                let _writer = self.writer();
+                found = scan(home)?;
+            }
+            all.extend(found);
         }
-        Ok(found)
+        Ok(all)
     }
 }

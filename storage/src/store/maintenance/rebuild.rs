@@ -204,10 +204,11 @@ impl SharedStore {
         summary.counts = changes.counts;
         let rewrote = changes.rewrote;
         let discharged = changes.discharged;
+        let restamped = changes.restamped;
         let (mut batch, set) = changes.into_batch(self.sums())?;
         batch.put(IndexSummary::key(), summary.encode());
         let concerned = self.watches.concerned(&batch, from);
-        index.apply(batch)?;
+        self.counting_restamps(restamped, || index.apply(batch))?;
         self.sums().publish(set);
         Ok(RebuildStep {
             frames: frames.max(1),

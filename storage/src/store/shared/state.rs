@@ -120,6 +120,9 @@ pub(crate) struct SharedStore {
     pub(crate) place: StorePlace,
     pub(crate) log: LogReader,
     pub(crate) compactor: LogCompactor,
+    /// Counts the starts and the ends of the index writes that may give a record another stamp. So
+    /// it is odd during such a write.
+    pub(crate) restamps: AtomicU64,
     writer: Mutex<IndexWriter>,
     slot: RwLock<IndexSlot>,
     /// The copy of the index that a purge is making.
@@ -199,6 +202,7 @@ impl SharedStore {
             place,
             log,
             compactor,
+            restamps: AtomicU64::new(0),
             writer: Mutex::new(IndexWriter::new()),
             slot: RwLock::new(IndexSlot::Broken),
             mirror: IndexMirror::default(),
@@ -574,6 +578,16 @@ impl SharedStore {
             self.named.insert(position);
         }
         is_right
+    }
+
+    /// Runs an index write, and counts it in `restamps` if it may give a record another stamp.
+    pub(crate) fn counting_restamps<T>(&self, may_restamp: bool, write: impl FnOnce() -> T) -> T {
+        self.restamps
+            .fetch_add(may_restamp.into(), Ordering::SeqCst);
+        let written = write();
+        self.restamps
+            .fetch_add(may_restamp.into(), Ordering::SeqCst);
+        written
     }
 
     /// A partition's removal state; `DroppedHome::NONE` if it was never dropped.

@@ -276,10 +276,11 @@ impl StoreWriter {
                 postings: end,
                 counts: changes.counts,
             };
+            let restamped = changes.restamped;
             let (mut batch, set) = changes.into_batch(shared.sums())?;
             batch.put(IndexSummary::key(), summary.encode());
             concerned = shared.watches.concerned(&batch, applied_before);
-            index.apply(batch)?;
+            shared.counting_restamps(restamped, || index.apply(batch))?;
             shared.sums().publish(set);
             Ok(summary)
         });
