@@ -352,6 +352,44 @@ fn every_read_follows_aliases() {
     predicates_are_joined_under_the_preferred_name_and_its_definition(&cluster);
     references_agree_through_the_aliases_that_a_key_may_read(&cluster);
     a_long_list_is_whole_and_a_thing_with_too_many_names_is_reported(&cluster);
+    a_cached_joined_answer_is_that_of_all_owners(&cluster);
+}
+
+fn a_cached_joined_answer_is_that_of_all_owners(cluster: &AliasCluster) {
+    let query = "subject=kept://a&predicate=town&aliases=follow";
+    let hits = || -> f64 {
+        let of_node = |node| cluster.0.metric(node, "stemedb_cache_hits_total");
+        (0..NODES).map(of_node).sum()
+    };
+    let other = says(2, "kept://b", "town", "Quito");
+    let joining = same("kept://b", "kept://a");
+    for records in [
+        vec![says(1, "kept://a", "town", "Lima"), other, joining.clone()],
+        vec![says(3, "kept://b", "town", "Quito")],
+        vec![
+            says(4, "kept://b", "seat", "Lima"),
+            same_predicate("seat", "town"),
+        ],
+        vec![gold("kept://b", "seat", "Cusco")],
+        vec![retraction(&joining)],
+    ] {
+        cluster.store(&records);
+        let expected = get(
+            &cluster.0.clients[0],
+            "/v1/query",
+            &format!("{query}&consistency=all"),
+        );
+        let hits_before = hits();
+        // Among three nodes, any two partitions have an owner in common.
+        until("an answer comes from a cache", || {
+            for client in &cluster.0.clients {
+                let page = get(client, "/v1/query", query);
+                assert_eq!(page["result"], expected["result"]);
+                assert_eq!(page["meta"]["names"], expected["meta"]["names"]);
+            }
+            (hits() > hits_before).then_some(()).ok_or("not yet")
+        });
+    }
 }
 
 fn a_key_follows_only_aliases_between_names_that_it_may_read(cluster: &AliasCluster) {

@@ -80,8 +80,13 @@ impl<K: Ord, V> SharedMap<K, V> {
 
     /// Iterates over the entries whose keys are at least `first`.
     pub fn iter_from(&self, first: &K) -> MapEntries<'_, K, V> {
+        self.iter_past(|key| key < first)
+    }
+
+    /// Iterates from the first key that is not skipped. All skipped keys must sort before the rest.
+    pub fn iter_past(&self, is_skipped: impl Fn(&K) -> bool) -> MapEntries<'_, K, V> {
         let root = self.root.as_deref();
-        let leaf = root.map(|root| root.leaf_from(&|key| key < first));
+        let leaf = root.map(|root| root.leaf_from(&is_skipped));
         MapEntries {
             root,
             leaf: leaf.unwrap_or_default(),

@@ -59,4 +59,4 @@ pub const WRITE_TOKEN: &str = "stemedb-write-token";
 
 /// Maximum number of subject aliases in force, and separately of predicate aliases. Above it,
 /// requests that follow aliases are refused.
-pub const ALIASES_MAX: usize = 250_000;
+pub const ALIASES_MAX: usize = 2_000_000;

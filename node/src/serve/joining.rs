@@ -400,6 +400,7 @@ fn assemble(
         settings: CoordinatorSettings {
             owner_deadline: Duration::from_millis(settings.write_owner_deadline_ms),
             write_deadline: Duration::from_millis(settings.write_deadline_ms),
+            answer_cache_bytes: usize::try_from(settings.read_cache_bytes).unwrap_or(usize::MAX),
             read_hedge: Duration::from_millis(settings.read_hedge_ms),
             read_deadline: Duration::from_millis(settings.read_deadline_ms),
             clock_offset_max: Duration::from_millis(settings.clock_offset_max_ms),

@@ -227,6 +227,10 @@ settings! {
     read_hedge_ms: u64 = "20ms", "read.hedge_ms", SettingKind::Millis { min: 1, max: 60_000 };
     /// How long a read waits for other nodes in total before it gets 503.
     read_deadline_ms: u64 = "2s", "read.deadline_ms", SettingKind::Millis { min: 10, max: 600_000 };
+    /// Memory for the cached answers to repeated queries. An answer with three short claims takes
+    /// about 8 KiB.
+    read_cache_bytes: u64 = "96MiB", "read.cache_bytes",
+        SettingKind::Bytes { min: 0, max: 1024 * GIB };
     /// The maximum number of concurrent subscribers to `GET /v1/feed`; further ones get 503 with
     /// `Retry-After`.
     feed_readers_max: u64 = "1024", "feed.readers_max",

@@ -8,7 +8,6 @@ use model::record::{OpaqueKind as _, Predicate, PredicateDefinition};
 use model::{RecordId, Stamp, Timestamp};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{self, StoreReader};
 use storage::stored::StoredRecord;
@@ -52,9 +51,9 @@ pub(crate) fn has_one_value(
 ) -> Result<bool, store::ReadError> {
     // Aliases that cannot be read cannot be followed either.
     let aliases = aliases
-        .get(reader, Arc::new(standing.clone()), as_of)
+        .predicates(reader, standing, as_of)
         .unwrap_or_default();
-    let names = aliases.predicates.get(predicate);
+    let names = aliases.get(predicate);
     for name in names.map_or(std::slice::from_ref(predicate), |names| names) {
         let (cardinality, ..) = defined((reader, standing), name, &[], as_of)?;
         if cardinality == Cardinality::Many {

@@ -168,6 +168,10 @@ impl ClaimGatherer {
         standing: Arc<AuthorStanding>,
         as_of: Stamp,
     ) -> Result<Arc<AliasSet>, ReadError> {
+        if let Some(set) = (self.caches.aliases).cached(self.node.store.reader(), &standing, as_of)
+        {
+            return Ok(set);
+        }
         let has_none = |relation| matches!(self.node.store.reader().has_none(relation), Ok(true));
         if has_none(ReferenceKind::Alias) && has_none(ReferenceKind::Opaque) {
             return Ok(Arc::default());

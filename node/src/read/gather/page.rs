@@ -103,7 +103,7 @@ pub(crate) async fn gather_page(
 
 /// Returns the highest stamp that a read must include to see every acknowledged write. In a
 /// cluster, other nodes' clocks may be ahead of this one.
-pub(super) fn latest_stamp(gatherer: &ClaimGatherer, now: Stamp) -> Stamp {
+pub(crate) fn latest_stamp(gatherer: &ClaimGatherer, now: Stamp) -> Stamp {
     match gatherer.node.is_alone() {
         true => now,
         false => gatherer.node.ahead_of(now),

@@ -60,9 +60,9 @@ impl QueryCoordinator {
     pub(crate) fn new(node: Arc<LocalNode>, replica: Arc<LocalReplica>) -> Self {
         Self {
             gatherer: Arc::new(ClaimGatherer::new(Arc::clone(&node), Arc::clone(&replica))),
+            answers: Arc::new(AnswerCache::new(node.settings.answer_cache_bytes)),
             node,
             replica,
-            answers: Arc::default(),
             small_questions: Arc::default(),
             large_questions: Arc::new(Semaphore::new(1)),
         }

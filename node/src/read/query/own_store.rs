@@ -4,16 +4,18 @@
 //! afterwards, so that it does not delay them.
 
 use crate::read::gather::owners::older;
-use crate::read::gather::page::empty_page;
+use crate::read::gather::page::{empty_page, latest_stamp};
 use crate::read::gather::tenure::HomeTenure;
 use crate::read::plan::request;
 use crate::read::query::QueryCoordinator;
 use crate::read::resolve::answer_cache;
+use crate::read::resolve::answer_cache::joined::JoinedNames;
 use crate::read::resolve::answer_cache::{CacheableAnswer, QuestionSize};
 use api::database::{AnswerPage, QueryPlan, ReadError};
 use model::lens::AuthorStanding;
 use model::{Home, Stamp};
 use node_transport::batching::{OpenBatch, RequestBatcher};
+use proto::HomeSet;
 use std::sync::Arc;
 use storage::store::StoreReader;
 
@@ -40,13 +42,14 @@ pub(super) enum OwnAnswer {
 pub(super) struct UncachedQuestion {
     key: String,
     plan: QueryPlan,
+    joined: Option<JoinedNames>,
     now: Stamp,
     standing: Arc<AuthorStanding>,
 }
 
 impl QueryCoordinator {
-    /// Answers a cacheable single-question query locally, if this node may answer for its
-    /// partition.
+    /// Answers a cacheable single-question query locally, if this node may answer for the
+    /// partitions of all names of its subject.
     pub(super) async fn from_own_store(
         self: &Arc<Self>,
         plan: &QueryPlan,
@@ -57,10 +60,31 @@ impl QueryCoordinator {
         let Some(home) = home.filter(|home| self.reads_by_itself(*home)) else {
             return Ok(OwnAnswer::None);
         };
-        let Some(key) = answer_cache::key(plan) else {
+        let Some(mut key) = answer_cache::key(plan) else {
             return Ok(OwnAnswer::None);
         };
-        let homes = [home].into_iter().collect();
+        // Read this before the aliases and the standing, so that it cannot cover an alias or a
+        // ruling that arrives in between.
+        let global_stable_at = self.replica.global_stable_at();
+        let mut homes = HomeSet::from_iter([home]);
+        let mut joined = None;
+        let mut aliases_as_of = Stamp::MAX;
+        if plan.selection.follow_aliases {
+            aliases_as_of = latest_stamp(&self.gatherer, now);
+            let aliases = (self.gatherer).aliases_within(&plan.selection.within, aliases_as_of);
+            let names = JoinedNames::of(&plan.selection, Box::pin(aliases).await?);
+            let Some(names) = names.filter(|it| it.aliases.changed_at() <= now) else {
+                return Ok(OwnAnswer::None);
+            };
+            let their_homes = Vec::from_iter(names.subjects.iter().map(Home::of));
+            // The subject's own partition may have moved away while the aliases were read.
+            if !their_homes.iter().all(|it| self.reads_by_itself(*it)) {
+                return Ok(OwnAnswer::None);
+            }
+            homes = HomeSet::from_iter(their_homes);
+            names.extend_key(&mut key);
+            joined = Some(names);
+        }
         let tenure = HomeTenure::begin(&self.node, homes);
         if self.gatherer.catch_up(self.node.id, homes).await.is_err() {
             return Ok(OwnAnswer::None);
@@ -72,8 +96,7 @@ impl QueryCoordinator {
                 self.replica.global_age_ms(),
             ),
         };
-        // Read this before the standing, so that it cannot cover a ruling made in between.
-        let stable_at = (self.replica.stable_at(&homes)).min(self.replica.global_stable_at());
+        let stable_at = self.replica.stable_at(&homes).min(global_stable_at);
         let standing = self.node.standing(now);
         let mut page = Box::new(AnswerPage {
             copies_consulted: 1,
@@ -81,7 +104,7 @@ impl QueryCoordinator {
             stable_at,
             ..empty_page(&self.gatherer, now)
         });
-        let cached = self.answers.get(&key, &standing, now);
+        let cached = self.answers.get((&key, joined.as_ref()), &standing, now);
         let lookups = match cached {
             Some(_) => &self.node.store.metrics().readers.cache_hits,
             None => &self.node.store.metrics().readers.cache_misses,
@@ -92,6 +115,7 @@ impl QueryCoordinator {
                 let question = Arc::new(UncachedQuestion {
                     key,
                     plan: plan.clone(),
+                    joined: joined.clone(),
                     now,
                     standing,
                 });
@@ -105,6 +129,11 @@ impl QueryCoordinator {
             CacheableAnswer::Whole(answer) => {
                 let seen = answer.claims.iter().map(|claim| claim.received_at);
                 page.as_of = seen.fold(self.gatherer.not_before_own_writes(now), Stamp::max);
+                // A claim arrived after the aliases were read, and so may an alias have.
+                if page.as_of > aliases_as_of {
+                    return Ok(OwnAnswer::None);
+                }
+                page.names = joined.map(|it| it.subjects).unwrap_or_default();
                 page.answers.push(answer);
                 lookups.inc();
             }
@@ -154,6 +183,7 @@ impl QueryCoordinator {
         let request = request(plan, (*now, self.node.ahead_of(*now)), None, 1);
         let standing = Arc::clone(&question.standing);
         let store = (reader, &*self.gatherer.caches);
-        (self.answers).make((key, plan), (&request, *now), standing, store, size)
+        let asked = (key.as_str(), plan, question.joined.as_ref());
+        (self.answers).make(asked, (&request, *now), standing, store, size)
     }
 }

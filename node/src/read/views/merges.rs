@@ -1,11 +1,12 @@
 //! Derives the history of a merge from this node's copy of the global partition.
 
+use crate::read::curation::aliases::set::AliasSet;
 use crate::read::curation::curated::{said_by, upheld, whole};
 use crate::read::curation::editions::{ALL_TABLE_EDITIONS, EditionLookup, EditionView};
 use crate::read::curation::tables::tables_of;
 use crate::read::error::ContextError;
 use crate::read::gather::ClaimGatherer;
-use api::database::{AliasedNames, MergeQuestion, ReadError, StoredMerge};
+use api::database::{MergeQuestion, ReadError, StoredMerge};
 use api_types::access::SubjectScope;
 use model::editions::ContentDigest;
 use model::lens::AuthorStanding;
@@ -46,7 +47,7 @@ pub(crate) async fn stored_merge(
             sources: with_rows.map(|(source, _)| keys(source)).collect(),
             editions,
             last_run: records.last_run(editions)?,
-            aliases: records.aliases(&aliases.by_id, &question)?,
+            aliases: records.aliases(&aliases, &question)?,
         })
     });
     read.await
@@ -140,20 +141,20 @@ impl<'a> MergeRecords<'a> {
     /// One page of the aliases `in_force` that the merge made.
     fn aliases(
         &self,
-        in_force: &BTreeMap<RecordId, AliasedNames>,
+        in_force: &AliasSet,
         question: &MergeQuestion,
     ) -> Result<Vec<RecordId>, ReadError> {
         let mut made = BTreeSet::new();
         for record in self.in_force(|record| record.view::<MergeAliases>().is_some())? {
             // As for the alias itself, a curator of its two subjects suffices.
             let has_prefix = self.is_curated(&record, &[self.prefix.as_str()]);
-            let counts = |id: &RecordId| match in_force.get(id) {
-                Some(AliasedNames::Subjects(from, to)) => {
-                    let names = [from.as_str(), to.as_str()];
+            let counts = |id: &RecordId| match in_force.subjects.get(id) {
+                Some(link) => {
+                    let names = [link.from.as_str(), link.to.as_str()];
                     let is_below = |name: &&str| name.starts_with(self.prefix.as_str());
                     names.iter().all(is_below) && (has_prefix || self.is_curated(&record, &names))
                 }
-                Some(AliasedNames::Predicates(..)) | None => false,
+                None => false,
             };
             let list = record.view::<MergeAliases>().into_iter();
             let ids = list.flat_map(|list| list.aliases);

@@ -9,7 +9,6 @@ use api_types::access::SubjectScope;
 use model::lens::KnownRule;
 use model::{Stamp, SubjectPrefix};
 use std::collections::BTreeMap;
-use std::ops::Bound;
 use std::sync::Arc;
 
 /// Lists the predicate definitions in force on all subjects of a scope, sorted by predicate. Reads
@@ -82,14 +81,5 @@ pub(crate) async fn list_aliases(
         return read.await.or(Err(ReadError::Fault))?;
     }
     let set = gatherer.aliases_within(&plan.within, Stamp::MAX).await?.set;
-    let after = plan.after.map_or(Bound::Unbounded, Bound::Excluded);
-    let aliases = set.by_id.range((after, Bound::Unbounded));
-    let aliases = aliases
-        .filter(|(_, names)| plan.shows(names))
-        .take(plan.limit);
-    let aliases = aliases.map(|(id, names)| CountingAlias {
-        id: *id,
-        names: names.clone(),
-    });
-    Ok(aliases.collect())
+    Ok(set.page(&plan))
 }

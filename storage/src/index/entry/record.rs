@@ -86,10 +86,15 @@ impl RecordEntry {
         value
     }
 
+    /// Parses the key of an `s` entry; `None` if it is malformed.
+    pub fn decode_key(key: &[u8]) -> Option<(SetPlace, RecordId)> {
+        let mut key = key.strip_prefix(&[IndexTable::Element.byte()])?;
+        Some((SetPlace::take(&mut key)?, RecordId(key.try_into().ok()?)))
+    }
+
     /// Parses an `s` entry; `None` if it is malformed.
     pub fn decode(key: &[u8], mut value: &[u8]) -> Option<Self> {
-        let mut key = key.strip_prefix(&[IndexTable::Element.byte()])?;
-        let SetPlace { home, stamp } = SetPlace::take(&mut key)?;
+        let (SetPlace { home, stamp }, id) = Self::decode_key(key)?;
         let [flags] = take(&mut value)?;
         let mut number = || u32::try_from(varint::take(&mut value)?).ok();
         let mut kinds = ArchiveKind::ALL.into_iter();
@@ -108,7 +113,6 @@ impl RecordEntry {
             [] => None,
             leaf => Some(SetLeaf(leaf.try_into().ok()?)),
         };
-        let id = RecordId(key.try_into().ok()?);
         Some(Self { id, entry, leaf })
     }
 }

@@ -1,93 +1,76 @@
-//! Lists the records of the global partition with their kinds, and lets a cache fetch only the new
-//! ones.
+//! Lists the records of the global partition, and tells a cache which of them have changed.
 //!
 //! It serves kinds that have no list in the index, such as aliases, and reads only the index.
 
 use crate::log::ArchiveKind;
-use crate::store::entries::element::HomeElement;
+use crate::store::entries::element::{HomeElement, behind, from_stamp};
 use crate::store::error::ReadError;
 use crate::store::read::reader::StoreReader;
-use model::set::SetSum;
 use model::{Home, RecordId, Stamp};
+use std::ops::RangeInclusive;
 
 /// How many elements are held in memory at a time.
-const ELEMENTS_AT_ONCE: usize = 1_024;
+const ELEMENTS_AT_ONCE: usize = 128;
 
-/// A checkpoint of how much of the global partition a reader has seen. The default has seen
-/// nothing.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+/// A checkpoint of the global partition. Reads that begin after it see every change before it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct GlobalMark {
-    /// The index generation and the count of erased records at this checkpoint. A change in either
-    /// invalidates the checkpoint.
-    version: (u64, u64),
-    sum: SetSum,
-    last: Option<(Stamp, RecordId)>,
+    /// The generation of the index.
+    index: u64,
+    batch: u64,
 }
 
 impl StoreReader {
-    /// Visits the global partition's elements after `after` and up to the stamp `until`, in order,
-    /// each with its record's kind. Costs two index reads per element.
-    ///
-    /// # Errors
-    ///
-    /// Fails in the same cases as [`StoreReader::root`].
-    pub fn visit_global(
-        &self,
-        mut after: Option<(Stamp, RecordId)>,
-        until: Stamp,
-        visit: &mut dyn FnMut(&HomeElement, ArchiveKind),
-    ) -> Result<(), ReadError> {
-        loop {
-            let page = self.elements(Home::GLOBAL, after, until, ELEMENTS_AT_ONCE)?;
-            for element in &page {
-                let entry = self.shared.id_entry(&element.id)?;
-                visit(
-                    element,
-                    entry.map_or(ArchiveKind::Opaque, |entry| entry.kind),
-                );
-            }
-            match page.last().filter(|_| page.len() == ELEMENTS_AT_ONCE) {
-                Some(last) => after = Some((last.stamp, last.id)),
-                None => return Ok(()),
-            }
+    /// Returns a checkpoint of the global partition. Never waits for the disk.
+    pub fn global_mark(&self) -> GlobalMark {
+        GlobalMark {
+            index: self.index_number(),
+            batch: self.shared.watches.global().applied,
         }
     }
 
-    /// Visits the global partition's elements added since `mark`, or all of them if anything else
-    /// has changed. Returns the new mark, and whether all elements were visited.
+    /// Whether the global partition is as it was at `mark`. Never waits for the disk.
+    pub fn is_global_unchanged(&self, mark: GlobalMark) -> bool {
+        mark.index == self.index_number() && mark.batch == self.shared.watches.global().begun
+    }
+
+    /// Returns spans of stamps that hold every global record that was added, restamped or erased
+    /// since `mark`, and perhaps others. `None` if records may have vanished, as in a rebuild.
+    pub fn global_changes(&self, mark: GlobalMark) -> Option<Vec<RangeInclusive<Stamp>>> {
+        let spans = self.shared.watches.global().after(mark.batch);
+        spans.filter(|_| mark.index == self.index_number())
+    }
+
+    /// Iterates in order over the global partition's elements with these stamps. Ends after an
+    /// error, which occurs in the same cases as for [`StoreReader::root`].
+    pub fn global_elements(
+        &self,
+        stamps: RangeInclusive<Stamp>,
+    ) -> impl Iterator<Item = Result<HomeElement, ReadError>> {
+        let (first, last) = stamps.into_inner();
+        let mut from = Some(from_stamp(Home::GLOBAL, first));
+        let mut page = Vec::new().into_iter();
+        std::iter::from_fn(move || {
+            if let Some(key) = from.take_if(|_| page.len() == 0) {
+                match (self.shared).elements_held(Home::GLOBAL, key, last, ELEMENTS_AT_ONCE) {
+                    Ok(elements) => {
+                        let end = elements.get(ELEMENTS_AT_ONCE - 1);
+                        from = end.map(|end| behind(Home::GLOBAL, Some((end.stamp, end.id))));
+                        page = elements.into_iter();
+                    }
+                    Err(error) => return Some(Err(error)),
+                }
+            }
+            page.next().map(Ok)
+        })
+    }
+
+    /// Returns the kind of a global record from the index, even if the record is erased or damaged.
     ///
     /// # Errors
     ///
-    /// Fails in the same cases as [`StoreReader::root`].
-    pub fn follow_global(
-        &self,
-        mark: GlobalMark,
-        visit: &mut dyn FnMut(&HomeElement, ArchiveKind),
-    ) -> Result<(GlobalMark, bool), ReadError> {
-        let version = (self.index_number(), self.counts().erased);
-        let total = self.root(Home::GLOBAL, Stamp::MAX)?;
-        // More may arrive meanwhile, so the sum can reach the total before the last element.
-        let mut advance = |mut mark: GlobalMark| {
-            let mut adds_up = mark.sum == total;
-            if !adds_up {
-                self.visit_global(mark.last, Stamp::MAX, &mut |element, kind| {
-                    mark.sum.add(&self.shared.place.set_key, element.leaf);
-                    mark.last = Some((element.stamp, element.id));
-                    adds_up |= mark.sum == total;
-                    visit(element, kind);
-                })?;
-            }
-            Ok::<_, ReadError>((mark, adds_up))
-        };
-        if mark.version == version
-            && let (mark, true) = advance(mark)?
-        {
-            return Ok((mark, false));
-        }
-        let (mark, _) = advance(GlobalMark {
-            version,
-            ..GlobalMark::default()
-        })?;
-        Ok((mark, true))
+    /// Fails in the same cases as [`StoreReader::get`].
+    pub fn global_kind(&self, id: &RecordId) -> Result<Option<ArchiveKind>, ReadError> {
+        Ok(self.shared.id_entry(id)?.map(|entry| entry.kind))
     }
 }

@@ -12,6 +12,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 /// Maximum prefixes per watch. A result that depends on more changes too often to be worth caching.
 const PREFIXES_MAX: usize = 16_384;
+/// The memory that one watched prefix takes, in the watch and in the list of all watches.
+const PREFIX_BYTES: usize = 56;
 
 /// Detects whether any data read through its `StoreReader` has since changed.
 #[derive(Debug)]
@@ -45,12 +47,20 @@ impl ReadWatch {
             self.state.store(CHANGED, Ordering::Release);
             return;
         }
-        prefixes.push(prefix);
-        watched
+        let key = (prefix, Arc::as_ptr(&self.state).addr());
+        if watched
             .by_prefix
-            .entry(prefix)
-            .or_default()
-            .push(Arc::clone(&self.state));
+            .insert(key, Arc::clone(&self.state))
+            .is_none()
+        {
+            prefixes.push(prefix);
+        }
+    }
+
+    /// An estimate of the memory that the store uses for this watch.
+    pub fn memory_bytes(&self) -> usize {
+        let prefixes = self.prefixes.lock().unwrap_or_else(PoisonError::into_inner);
+        prefixes.len() * PREFIX_BYTES
     }
 
     /// Whether all watched data is unchanged. Once false, it stays false.
@@ -77,12 +87,9 @@ impl Drop for ReadWatch {
         );
         let mut watched = self.shared.watches.lock();
         for prefix in prefixes {
-            if let Some(watching) = watched.by_prefix.get_mut(&prefix) {
-                watching.retain(|state| !Arc::ptr_eq(state, &self.state));
-                if watching.is_empty() {
-                    watched.by_prefix.remove(&prefix);
-                }
-            }
+            watched
+                .by_prefix
+                .remove(&(prefix, Arc::as_ptr(&self.state).addr()));
         }
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! Every writer of an index batch notifies this list; [`super::watch`] is the readers' side.
 
+use super::global_changes::GlobalChanges;
 use crate::index::IndexBatch;
 use crate::index::entry::{IndexTable, StatementKey, position_at_the_end_of};
 use crate::log::LogPosition;
@@ -23,7 +24,10 @@ pub(super) const CHANGED: u8 = 2;
 
 /// The registry of all watched index prefixes.
 #[derive(Debug, Default)]
-pub(crate) struct WatchList(Mutex<WatchedPrefix>);
+pub(crate) struct WatchList {
+    prefixes: Mutex<WatchedPrefix>,
+    global: Mutex<GlobalChanges>,
+}
 
 /// The hash of a key prefix, which saves memory since an answer may depend on thousands. A
 /// collision only makes a watch stale needlessly.
@@ -40,8 +44,9 @@ impl PrefixHash {
 
 #[derive(Debug, Default)]
 pub(super) struct WatchedPrefix {
-    /// The states of the watches on each prefix.
-    pub(super) by_prefix: BTreeMap<PrefixHash, Vec<Arc<AtomicU8>>>,
+    /// The states of the watches, by prefix and by the address of the state. Every cached answer
+    /// watches some of the same prefixes, so a watch must find its own entries without a search.
+    pub(super) by_prefix: BTreeMap<(PrefixHash, usize), Arc<AtomicU8>>,
     /// Whether a batch is being applied whose keys were not collected, because nothing was watched.
     /// A watch that starts meanwhile may read stale data, so it is marked as changed.
     pub(super) is_blind: bool,
@@ -57,12 +62,18 @@ pub(crate) struct ChangedPrefix {
 
 impl WatchList {
     pub(super) fn lock(&self) -> MutexGuard<'_, WatchedPrefix> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.prefixes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The recent changes to the global partition.
+    pub(crate) fn global(&self) -> MutexGuard<'_, GlobalChanges> {
+        self.global.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the prefixes that `batch` is about to change, or none if nothing is watched. `end`
     /// is the indexed log position before the batch.
     pub(crate) fn concerned(&self, batch: &IndexBatch, end: LogPosition) -> Vec<ChangedPrefix> {
+        self.global().begin(batch);
         let mut watched = self.lock();
         watched.is_blind = watched.by_prefix.is_empty();
         if watched.is_blind {
@@ -102,14 +113,12 @@ impl WatchList {
 
     /// Updates the watches on the `concerned` prefixes, after their batch was applied.
     pub(crate) fn touch(&self, concerned: Vec<ChangedPrefix>) {
+        self.global().finish();
         let mut watched = self.lock();
         watched.is_blind = false;
         for ChangedPrefix { prefix, becomes } in concerned {
-            let watching = match becomes {
-                GROWN => watched.by_prefix.get(&prefix).cloned(),
-                _ => watched.by_prefix.remove(&prefix),
-            };
-            for state in watching.into_iter().flatten() {
+            let following = watched.by_prefix.range((prefix, 0)..);
+            for (_, state) in following.take_while(|((other, _), _)| *other == prefix) {
                 state.fetch_max(becomes, Ordering::AcqRel);
             }
         }

@@ -2,10 +2,10 @@
 //!
 //! The graph does no I/O, and serves both subjects and predicates.
 
-use model::{RecordId, SubjectPrefix};
+use model::{RecordId, SharedMap, Stamp, SubjectPrefix};
+use std::cmp::{Ordering, Reverse};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Display;
-use std::ops::Bound;
 use std::sync::Arc;
 
 /// Maximum number of names for one entity. Beyond that its aliases are not followed, and answers
@@ -14,7 +14,7 @@ pub(crate) const NAMES_MAX: usize = 256;
 
 /// The queried names for which an alias applies. A curator who is limited to prefixes affects only
 /// names under those prefixes.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct AliasReach {
     /// Whether the alias applies under each of these prefixes. The longest match decides.
     pub(crate) under: BTreeMap<SubjectPrefix, bool>,
@@ -38,63 +38,148 @@ impl AliasReach {
 /// Tests whether the caller may see a name. Aliases that involve a hidden name are ignored.
 pub(crate) type SeenNames<'a, Name> = &'a dyn Fn(&Name) -> bool;
 
-/// For each name, the names that an alias links it with.
+/// Aliases, ordered by id and by each of their names. Each alias is stored once, and clones of the
+/// graph share all that they have in common.
 #[derive(Clone, Debug)]
-pub(crate) struct NameGraph<Name>(BTreeMap<Name, BTreeMap<Name, NameLink>>);
-
-/// All aliases between one name and another, the newest last.
-#[derive(Clone, Debug, Default)]
-struct NameLink(Vec<LinkingAlias>);
-
-#[derive(Clone, Debug)]
-struct LinkingAlias {
-    id: RecordId,
-    prefers_other: bool,
-    reach: AliasReach,
+pub(crate) struct NameGraph<Name: Ord> {
+    by_id: SharedMap<LinkById<Name>, ()>,
+    ends: SharedMap<LinkEnd<Name>, ()>,
 }
 
-impl NameLink {
-    fn prefers_other(&self) -> bool {
-        self.0.last().is_some_and(|newest| newest.prefers_other)
+/// An alias in force: `to` is the preferred name of `from`.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct NameLink<Name> {
+    pub(crate) id: RecordId,
+    pub(crate) stamp: Stamp,
+    pub(crate) from: Name,
+    pub(crate) to: Name,
+    pub(crate) reach: Arc<AliasReach>,
+}
+
+#[derive(Clone, Debug)]
+struct LinkById<Name>(Arc<NameLink<Name>>);
+
+/// An alias as seen from one of its two names.
+#[derive(Clone, Debug)]
+struct LinkEnd<Name> {
+    link: Arc<NameLink<Name>>,
+    prefers_other: bool,
+}
+
+impl<Name> LinkById<Name> {
+    fn key(&self) -> &RecordId {
+        &self.0.id
     }
 }
 
-impl<Name> Default for NameGraph<Name> {
+impl<Name> LinkEnd<Name> {
+    fn both(link: &Arc<NameLink<Name>>) -> [Self; 2] {
+        [true, false].map(|prefers_other| Self {
+            link: Arc::clone(link),
+            prefers_other,
+        })
+    }
+
+    fn name(&self) -> &Name {
+        match self.prefers_other {
+            true => &self.link.from,
+            false => &self.link.to,
+        }
+    }
+
+    fn other(&self) -> &Name {
+        match self.prefers_other {
+            true => &self.link.to,
+            false => &self.link.from,
+        }
+    }
+
+    /// Among the aliases between two names, the newest sorts first.
+    fn key(&self) -> (&Name, &Name, Reverse<(Stamp, &RecordId)>) {
+        (
+            self.name(),
+            self.other(),
+            Reverse((self.link.stamp, &self.link.id)),
+        )
+    }
+}
+
+/// Makes types compare by their method `key`.
+macro_rules! ordered_by_key {
+    ($($entry:ident),*) => {$(
+        impl<Name: Ord> Ord for $entry<Name> {
+            fn cmp(&self, other: &Self) -> Ordering {
+                Ord::cmp(&self.key(), &other.key())
+            }
+        }
+
+        impl<Name: Ord> PartialOrd for $entry<Name> {
+            fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+                Some(self.cmp(other))
+            }
+        }
+
+        impl<Name: Ord> PartialEq for $entry<Name> {
+            fn eq(&self, other: &Self) -> bool {
+                self.key() == other.key()
+            }
+        }
+
+        impl<Name: Ord> Eq for $entry<Name> {}
+    )*};
+}
+
+ordered_by_key!(LinkById, LinkEnd);
+
+impl<Name: Ord> Default for NameGraph<Name> {
     fn default() -> Self {
-        Self(BTreeMap::new())
+        Self {
+            by_id: SharedMap::default(),
+            ends: SharedMap::default(),
+        }
     }
 }
 
 impl<Name: Ord + Clone + Display> NameGraph<Name> {
-    /// Adds an alias. Aliases must be added oldest first.
-    pub(crate) fn link(&mut self, id: RecordId, from: &Name, to: &Name, reach: &AliasReach) {
-        for (name, other, prefers_other) in [(from, to, true), (to, from, false)] {
-            let links = self.0.entry(name.clone()).or_default();
-            let NameLink(aliases) = links.entry(other.clone()).or_default();
-            aliases.reserve_exact(1);
-            aliases.push(LinkingAlias {
-                id,
-                prefers_other,
-                reach: reach.clone(),
-            });
-        }
+    /// The number of aliases.
+    pub(crate) fn len(&self) -> usize {
+        self.by_id.len()
     }
 
-    /// Removes an alias, as if it had never been added.
-    pub(crate) fn unlink(&mut self, id: RecordId, from: &Name, to: &Name) {
-        for (name, other) in [(from, to), (to, from)] {
-            if let Some(links) = self.0.get_mut(name)
-                && let Some(NameLink(aliases)) = links.get_mut(other)
-            {
-                aliases.retain(|it| it.id != id);
-                if aliases.is_empty() {
-                    links.remove(other);
-                }
-                if links.is_empty() {
-                    self.0.remove(name);
-                }
-            }
+    /// Returns the alias with this id.
+    pub(crate) fn get(&self, id: &RecordId) -> Option<&Arc<NameLink<Name>>> {
+        let (LinkById(link), ()) = self.by_id.iter_past(|it| it.key() < id).next()?;
+        (link.id == *id).then_some(link)
+    }
+
+    /// Iterates in id order over the aliases after `id`, or over all for `None`.
+    pub(crate) fn after(&self, id: Option<RecordId>) -> impl Iterator<Item = &NameLink<Name>> {
+        let links = self.by_id.iter_past(|it| Some(*it.key()) <= id);
+        links.map(|(LinkById(link), ())| &**link)
+    }
+
+    /// Adds an alias, or replaces the alias with its id. Returns whether the id is new.
+    pub(crate) fn link(&mut self, link: Arc<NameLink<Name>>) -> bool {
+        let is_new = match self.get(&link.id) {
+            Some(former) if *former == link => return false,
+            Some(_) => self.unlink(&link.id).is_none(),
+            None => true,
+        };
+        for end in LinkEnd::both(&link) {
+            self.ends.insert(end, ());
         }
+        self.by_id.insert(LinkById(link), ());
+        is_new
+    }
+
+    /// Removes an alias, as if it had never been added, and returns it.
+    pub(crate) fn unlink(&mut self, id: &RecordId) -> Option<Arc<NameLink<Name>>> {
+        let link = Arc::clone(self.get(id)?);
+        for end in LinkEnd::both(&link) {
+            self.ends.remove(&end);
+        }
+        self.by_id.remove(&LinkById(Arc::clone(&link)));
+        Some(link)
     }
 
     /// Iterates in ascending order over the names that have an alias, from `first` until `wanted`
@@ -105,18 +190,18 @@ impl<Name: Ord + Clone + Display> NameGraph<Name> {
         wanted: impl Fn(&Name) -> bool + 'a,
         is_seen: SeenNames<'a, Name>,
     ) -> impl Iterator<Item = &'a Name> {
-        let first = first.map_or(Bound::Unbounded, Bound::Included);
-        let names = self.0.range::<Name, _>((first, Bound::Unbounded));
-        names
-            .take_while(move |(name, _)| wanted(name))
-            .filter(move |(name, links)| is_seen(name) && links.keys().any(is_seen))
-            .map(|(name, _)| name)
+        let ends = self.ends.iter_past(|end| Some(end.name()) < first);
+        let mut previous = None;
+        ends.map(|(end, ())| end)
+            .take_while(move |end| wanted(end.name()))
+            .filter(move |end| is_seen(end.name()) && is_seen(end.other()))
+            .map(LinkEnd::name)
+            .filter(move |name| previous.replace(*name) != Some(*name))
     }
 
     /// Whether `name` has an alias that `is_seen` accepts.
     pub(crate) fn is_linked(&self, name: &Name, is_seen: SeenNames<'_, Name>) -> bool {
-        let links = self.0.get(name);
-        links.is_some_and(|links| links.keys().any(is_seen))
+        self.ends_at(name).any(|end| is_seen(end.other()))
     }
 
     /// Returns `names`, followed by their aliases that apply to a query for the first name, nearest
@@ -134,7 +219,7 @@ impl<Name: Ord + Clone + Display> NameGraph<Name> {
         names: &[Name],
         is_seen: SeenNames<'_, Name>,
     ) -> Option<Vec<Name>> {
-        let counts = |link: &NameLink| link.0.iter().any(|it| it.reach.covers(asked));
+        let counts = |link: &NameLink<Name>| link.reach.covers(asked);
         let names = self.walk(names, is_seen, &counts, NAMES_MAX + 1);
         (names.len() <= NAMES_MAX).then(|| names.into_iter().cloned().collect())
     }
@@ -176,8 +261,8 @@ impl<Name: Ord + Clone + Display> NameGraph<Name> {
         is_seen: SeenNames<'_, Name>,
     ) -> Vec<&'a Name> {
         let is_end = |name: &Name| {
-            let mut links = self.links(name);
-            !links.any(|(other, link)| link.prefers_other() && is_seen(other))
+            let mut links = self.newest_ends_at(name);
+            !links.any(|end| end.prefers_other && is_seen(end.other()))
         };
         let ends = names.iter().copied().filter(|name| is_end(name));
         let mut waiting: VecDeque<_> = ends.map(|name| (name, 0)).collect();
@@ -185,10 +270,9 @@ impl<Name: Ord + Clone + Display> NameGraph<Name> {
         while let Some((name, distance)) = waiting.pop_front() {
             if !distances.contains_key(name) {
                 distances.insert(name, distance);
-                let links = self.links(name);
-                let pointing =
-                    links.filter(|(other, link)| !link.prefers_other() && is_seen(other));
-                waiting.extend(pointing.map(|(other, _)| (other, distance + 1)));
+                let links = self.newest_ends_at(name);
+                let pointing = links.filter(|end| !end.prefers_other && is_seen(end.other()));
+                waiting.extend(pointing.map(|end| (end.other(), distance + 1)));
             }
         }
         let mut names = names.to_vec();
@@ -201,7 +285,7 @@ impl<Name: Ord + Clone + Display> NameGraph<Name> {
         &'a self,
         start: &'a [Name],
         is_seen: SeenNames<'_, Name>,
-        counts: &dyn Fn(&NameLink) -> bool,
+        counts: &dyn Fn(&NameLink<Name>) -> bool,
         max: usize,
     ) -> Vec<&'a Name> {
         let mut names: Vec<_> = start.iter().collect();
@@ -209,19 +293,23 @@ impl<Name: Ord + Clone + Display> NameGraph<Name> {
         let mut at = 0;
         while let Some(name) = names.get(at).copied() {
             at += 1;
-            let links = self.links(name);
-            let new =
-                links.filter(|(other, link)| is_seen(other) && counts(link) && known.insert(other));
-            names.extend(new.map(|(other, _)| other).take(max - names.len()));
+            let links = self.ends_at(name).filter(|end| counts(&end.link));
+            let new = (links.map(LinkEnd::other)).filter(|it| is_seen(it) && known.insert(*it));
+            names.extend(new.take(max - names.len()));
         }
         names
     }
 
-    fn links<'a>(
-        &'a self,
-        name: &Name,
-    ) -> impl Iterator<Item = (&'a Name, &'a NameLink)> + use<'a, Name> {
-        self.0.get(name).into_iter().flatten()
+    /// The aliases of a name, in the order of their other names.
+    fn ends_at<'a>(&'a self, name: &'a Name) -> impl Iterator<Item = &'a LinkEnd<Name>> {
+        let ends = self.ends.iter_past(|end| end.name() < name);
+        (ends.map(|(end, ())| end)).take_while(move |end| end.name() == name)
+    }
+
+    /// The newest alias between a name and each other name, which decides the preference.
+    fn newest_ends_at<'a>(&'a self, name: &'a Name) -> impl Iterator<Item = &'a LinkEnd<Name>> {
+        let mut previous = None;
+        (self.ends_at(name)).filter(move |&end| previous.replace(end.other()) != Some(end.other()))
     }
 }
 
@@ -229,19 +317,26 @@ impl<Name: Ord + Clone + Display> NameGraph<Name> {
 mod tests {
     use super::*;
 
-    const ID: RecordId = RecordId([0; 32]);
+    fn link<Name: Display>(from: Name, to: Name, reach: AliasReach) -> NameLink<Name> {
+        NameLink {
+            id: RecordId(blake3::hash(format!("{from} {to}").as_bytes()).into()),
+            stamp: Stamp::ZERO,
+            from,
+            to,
+            reach: Arc::new(reach),
+        }
+    }
 
     /// Renders the rows of a list of the lower-case names. The name `?` is hidden, and repeating an
     /// alias removes it.
     fn rows(aliases: &str) -> String {
         let mut graph = NameGraph::default();
-        let mut known = BTreeSet::new();
-        for alias in aliases.split(' ') {
+        for (alias, ms) in aliases.split(' ').zip(1..) {
             let [from, to]: [char; 2] = Vec::from_iter(alias.chars()).try_into().unwrap();
-            let id = RecordId(blake3::hash(alias.as_bytes()).into());
-            match known.insert(id) {
-                true => graph.link(id, &from, &to, &AliasReach::EVERYWHERE),
-                false => graph.unlink(id, &from, &to),
+            let mut link = link(from, to, AliasReach::EVERYWHERE);
+            link.stamp = Stamp::end_of_ms(ms);
+            if graph.unlink(&link.id).is_none() {
+                graph.link(Arc::new(link));
             }
         }
         let rows = graph.rows(&'a', &|name| *name != '?', &|name| name.is_lowercase());
@@ -275,10 +370,10 @@ mod tests {
     fn too_many_names_are_not_joined_at_all() {
         let mut graph = NameGraph::default();
         for name in 1..NAMES_MAX {
-            graph.link(ID, &name, &0, &AliasReach::EVERYWHERE);
+            graph.link(link(name, 0, AliasReach::EVERYWHERE).into());
         }
         assert_eq!(graph.names(&[7], &|_| true).unwrap().len(), NAMES_MAX);
-        graph.link(ID, &NAMES_MAX, &0, &AliasReach::EVERYWHERE);
+        graph.link(link(NAMES_MAX, 0, AliasReach::EVERYWHERE).into());
         assert_eq!(graph.names(&[7], &|_| true), None);
         let rows = graph.rows(&7, &|_| true, &|_| true);
         assert!(rows.iter().all(|(name, row)| **row == [*name]));
@@ -291,8 +386,8 @@ mod tests {
             elsewhere: false,
         };
         let mut graph = NameGraph::default();
-        graph.link(ID, &"own/a", &"own/b", &own);
-        graph.link(ID, &"own/b", &"other", &AliasReach::EVERYWHERE);
+        graph.link(link("own/a", "own/b", own).into());
+        graph.link(link("own/b", "other", AliasReach::EVERYWHERE).into());
         let rows = graph.rows(&"other", &|_| true, &|_| true);
         assert_eq!(
             graph.names_for(&"other", &["own/a"], &|_| true).unwrap(),

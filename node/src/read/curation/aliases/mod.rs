@@ -7,6 +7,9 @@
 mod graph;
 pub(crate) mod refusals;
 pub(crate) mod set;
+#[cfg(test)]
+mod tests;
+mod update;
 
 use crate::read::curation::aliases::set::AliasSet;
 use api::database::QuestionSelection;
@@ -82,7 +85,7 @@ impl FollowedAliases {
 
     /// Whether no alias is in force, in any scope.
     pub(crate) fn is_empty(&self) -> bool {
-        self.set.by_id.is_empty()
+        self.set.len() == 0
     }
 
     /// Maps every name of each entity that `claims` reference to that entity's smallest name. Uses

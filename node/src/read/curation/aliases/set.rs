@@ -1,387 +1,189 @@
-//! Reads all aliases in force at a given time from this node's copy of the global partition.
+//! The aliases in force at one time, and a cache of such sets.
 //!
-//! The result is cached until a curator's alias or opaque record arrives, or a retraction of one.
+//! Sets share their memory. A set that is not cached is [derived](super::update) from the cached
+//! set that differs least from it.
 
-use crate::read::curation::aliases::graph::{AliasReach, NameGraph};
-use crate::read::curation::curated::{curated, curation_withdrawals, upheld, whole};
-use crate::read::error::to_client_error;
-use api::database::{AliasedNames, ReadError};
+use crate::read::curation::aliases::graph::NameGraph;
+use crate::read::curation::aliases::update::{KeptAliasSet, checked, derive, too_many};
+use api::database::{AliasPlan, AliasedNames, CountingAlias, ReadError};
 use api_types::ALIASES_MAX;
 use host::lock;
 use model::lens::AuthorStanding;
 use model::record::{OpaqueKind as _, Predicate, PredicateAlias, Subject};
-use model::{AgentId, RecordId, Stamp, SubjectPrefix};
-use std::collections::{BTreeMap, VecDeque};
+use model::{SharedMap, Stamp};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
-use storage::log::ArchiveKind;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
-use storage::store::{self, GlobalMark, IdLookup, PostedRecords, StoreReader};
-use storage::stored::StoredRecord;
+use storage::store::{GlobalMark, StoreReader};
 
 /// Number of cached alias sets: the current one, and earlier ones that clients are paging through.
 const SETS_KEPT_MAX: usize = 4;
 pub(crate) const PREDICATE_ALIASES: ReferenceAnchor =
     ReferenceAnchor::list(PredicateAlias::LIST.unwrap());
 
-/// The aliases in force at one time. Empty by default.
+/// The aliases in force at one time. Empty by default. Cloning it takes constant time.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AliasSet {
-    pub(crate) by_id: BTreeMap<RecordId, AliasedNames>,
     pub(crate) subjects: NameGraph<Subject>,
     /// Hash of all subject-alias ids; equal on nodes with the same aliases.
     pub(crate) digest: u64,
+    pub(super) predicate_graph: NameGraph<Predicate>,
     /// Maps each aliased predicate to all its names, preferred name first.
-    pub(crate) predicates: BTreeMap<Predicate, Arc<[Predicate]>>,
-    /// The stamp of the last record that may have changed this set.
+    pub(crate) predicates: SharedMap<Predicate, Arc<[Predicate]>>,
+    /// No record that is stamped later than this has changed the set.
     pub(crate) changed_at: Stamp,
-}
-
-/// A cached alias set, valid under `standing` from its last change up to `until`.
-#[derive(Debug)]
-struct KeptAliasSet {
-    set: Arc<AliasSet>,
-    until: Stamp,
-    standing: Arc<AuthorStanding>,
 }
 
 /// A cache of the most recently used alias sets.
 #[derive(Debug, Default)]
 pub(crate) struct AliasCache {
+    /// Never locked while the store is read.
     kept: Mutex<KeptAliases>,
-    /// The number of aliases in the present set, when that was last loaded.
+    /// Held while a set is derived, so that concurrent queries do that work only once.
+    deriving: Mutex<()>,
+    /// The number of aliases in the present set, when that was last derived.
     in_force: Arc<AtomicUsize>,
 }
 
 #[derive(Debug, Default)]
 struct KeptAliases {
-    mark: GlobalMark,
-    /// The stamp of the latest record that may affect aliases.
-    settled_at: Stamp,
     /// The cached sets, most recently used first.
-    sets: VecDeque<KeptAliasSet>,
+    sets: Vec<KeptAliasSet>,
+    /// The last checkpoint at which the store held no alias record at all.
+    empty_at: Option<GlobalMark>,
+}
+
+impl AliasSet {
+    /// The number of aliases of subjects and of predicates.
+    pub(crate) fn len(&self) -> usize {
+        self.subjects.len() + self.predicate_graph.len()
+    }
+
+    /// Lists one page of the aliases, in id order.
+    pub(crate) fn page(&self, plan: &AliasPlan) -> Vec<CountingAlias> {
+        let subjects = self.subjects.after(plan.after).map(|it| CountingAlias {
+            id: it.id,
+            names: AliasedNames::Subjects(it.from.clone(), it.to.clone()),
+        });
+        let predicates = (self.predicate_graph.after(plan.after)).map(|it| CountingAlias {
+            id: it.id,
+            names: AliasedNames::Predicates(it.from.clone(), it.to.clone()),
+        });
+        let subjects = subjects.filter(|it| plan.shows(&it.names)).take(plan.limit);
+        let mut page = Vec::from_iter(subjects.chain(predicates.take(plan.limit)));
+        page.sort_by_key(|it| it.id);
+        page.truncate(plan.limit);
+        page
+    }
 }
 
 impl AliasCache {
-    /// Returns the aliases in force at `as_of`. Blocks while another caller is loading a set.
+    /// Returns the aliases in force at `as_of` if they are cached. Never waits for the disk.
+    pub(crate) fn cached(
+        &self,
+        reader: &StoreReader,
+        standing: &Arc<AuthorStanding>,
+        as_of: Stamp,
+    ) -> Option<Arc<AliasSet>> {
+        let mut kept = lock(&self.kept);
+        if (kept.empty_at).is_some_and(|mark| reader.is_global_unchanged(mark)) {
+            return Some(Arc::default());
+        }
+        let holds = |it: &KeptAliasSet| {
+            it.spans(as_of) && reader.is_global_unchanged(it.mark) && it.suits(standing)
+        };
+        let place = kept.sets.iter().position(holds)?;
+        kept.sets.get_mut(..=place)?.rotate_right(1);
+        let used = kept.sets.first_mut()?;
+        // The next query then compares only the addresses of the standings.
+        used.standing = Arc::clone(standing);
+        Some(Arc::clone(&used.set))
+    }
+
+    /// Returns the aliases in force at `as_of`. Unless they are cached, blocks while another caller
+    /// is deriving a set.
     pub(crate) fn get(
         &self,
         reader: &StoreReader,
         standing: Arc<AuthorStanding>,
         as_of: Stamp,
     ) -> Result<Arc<AliasSet>, ReadError> {
-        if has_none(reader, &standing).map_err(|error| to_client_error(&error))? {
+        let mark = reader.global_mark();
+        if checked(reader.has_none(ReferenceKind::Alias))?
+            && !has_predicate_aliases(reader, &standing)?
+        {
+            self.in_force.store(0, Ordering::Relaxed);
+            let empty = KeptAliases {
+                sets: Vec::new(),
+                empty_at: Some(mark),
+            };
+            // The former sets are dropped after the lock is released.
+            let _former = std::mem::replace(&mut *lock(&self.kept), empty);
             return Ok(Arc::default());
         }
-        let mut kept = lock(&self.kept);
-        kept.catch_up(reader)
-            .map_err(|error| to_client_error(&error))?;
-        let holds = |it: &KeptAliasSet| {
-            (it.set.changed_at..=it.until).contains(&as_of) && it.standing == standing
-        };
-        let place = kept.sets.iter().position(holds);
-        let used = match place.and_then(|place| kept.sets.remove(place)) {
-            Some(known) => known,
-            None => KeptAliasSet {
-                set: Arc::new(self.load(&kept, reader, &standing, as_of)?),
-                until: if as_of < kept.settled_at {
-                    as_of
-                } else {
-                    Stamp::MAX
-                },
-                standing,
-            },
-        };
-        let set = Arc::clone(&used.set);
-        kept.sets.push_front(used);
-        kept.sets.truncate(SETS_KEPT_MAX);
+        if let Some(set) = self.cached(reader, &standing, as_of) {
+            return Ok(set);
+        }
+        let _turn = lock(&self.deriving);
+        if let Some(set) = self.cached(reader, &standing, as_of) {
+            return Ok(set);
+        }
+        // These clones also ensure that no large set is freed while `kept` is locked.
+        let known = lock(&self.kept).sets.clone();
+        let derived = derive(reader, &known, standing, as_of).inspect_err(|error| {
+            if *error == too_many() && as_of >= reader.last_stamp() {
+                self.in_force.store(ALIASES_MAX, Ordering::Relaxed);
+            }
+        })?;
+        let set = Arc::clone(&derived.set);
+        if derived.spans(Stamp::MAX) {
+            self.in_force.store(set.len(), Ordering::Relaxed);
+        }
+        lock(&self.kept).keep(reader, derived, as_of);
         Ok(set)
+    }
+
+    /// Returns the names of each aliased predicate at `as_of`. Loads no set if there is none.
+    pub(crate) fn predicates(
+        &self,
+        reader: &StoreReader,
+        standing: &AuthorStanding,
+        as_of: Stamp,
+    ) -> Result<SharedMap<Predicate, Arc<[Predicate]>>, ReadError> {
+        if !has_predicate_aliases(reader, standing)? {
+            return Ok(SharedMap::default());
+        }
+        let set = self.get(reader, Arc::new(standing.clone()), as_of)?;
+        Ok(set.predicates.clone())
     }
 
     /// The number of aliases in force when a query last followed them, for metrics.
     pub(crate) fn in_force(&self) -> Arc<AtomicUsize> {
         Arc::clone(&self.in_force)
     }
-
-    /// Builds a set that is not cached, and notes its size if it is the present one.
-    fn load(
-        &self,
-        kept: &KeptAliases,
-        reader: &StoreReader,
-        standing: &Arc<AuthorStanding>,
-        as_of: Stamp,
-    ) -> Result<AliasSet, ReadError> {
-        let made = kept.make_set(reader, standing, as_of);
-        let size = match &made {
-            Ok(set) => Some(set.by_id.len()),
-            Err(error) => (*error == too_many()).then_some(ALIASES_MAX),
-        };
-        if let Some(size) = size.filter(|_| as_of >= kept.settled_at) {
-            self.in_force.store(size, Ordering::Relaxed);
-        }
-        made
-    }
 }
 
 impl KeptAliases {
-    /// Builds the set for `as_of`, from the latest earlier cached set if possible. A new or
-    /// retracted alias then delays queries only while the set is cloned, not while every alias is
-    /// read again.
-    fn make_set(
-        &self,
-        reader: &StoreReader,
-        standing: &Arc<AuthorStanding>,
-        as_of: Stamp,
-    ) -> Result<AliasSet, ReadError> {
-        let as_of = as_of.min(self.settled_at);
-        let is_earlier = |it: &&KeptAliasSet| {
-            (it.set.changed_at..=as_of).contains(&it.until) && it.standing == *standing
-        };
-        if let Some(earlier) = self
-            .sets
-            .iter()
-            .filter(is_earlier)
-            .max_by_key(|it| it.until)
-        {
-            let after = Some((earlier.until, RecordId([u8::MAX; 32])));
-            let mut set = Some(AliasSet::clone(&earlier.set));
-            let visited = reader.visit_global(after, as_of, &mut |element, kind| {
-                if kind == ArchiveKind::Retraction {
-                    set = (set.take())
-                        .and_then(|it| it.after_retraction(reader, standing, &element.id, as_of));
-                }
-            });
-            visited.map_err(|error| to_client_error(&error))?;
-            if let Some(set) = set {
-                return set.extended(reader, standing, after, as_of);
-            }
-        }
-        AliasSet::default().extended(reader, standing, None, as_of)
-    }
-
-    fn catch_up(&mut self, reader: &StoreReader) -> Result<(), store::ReadError> {
-        let mut changed_at = None;
-        let (mark, is_anew) = reader.follow_global(self.mark, &mut |element, kind| {
-            if changes_aliases(kind) {
-                changed_at = changed_at.max(Some(element.stamp));
-                for kept in self.sets.iter_mut().filter(|it| it.until >= element.stamp) {
-                    if may_count(reader, &element.id, &kept.standing).unwrap_or(true) {
-                        kept.until = element.stamp.previous();
-                    }
-                }
-            }
-        })?;
-        self.mark = mark;
-        if is_anew {
-            self.settled_at = Stamp::ZERO;
-            self.sets.clear();
-        }
-        self.settled_at = changed_at.unwrap_or(self.settled_at);
-        Ok(())
-    }
-}
-
-impl AliasSet {
-    /// Adds the subject aliases that follow `after` in the global partition, and reloads all
-    /// predicate aliases. Visits every index entry from there on, and reads each alias.
-    fn extended(
-        mut self,
-        reader: &StoreReader,
-        standing: &AuthorStanding,
-        after: Option<(Stamp, RecordId)>,
-        as_of: Stamp,
-    ) -> Result<Self, ReadError> {
-        self.predicates.clear();
-        self.by_id
-            .retain(|_, names| matches!(names, AliasedNames::Subjects(..)));
-        let mut added = Ok(());
-        let visited = reader.visit_global(after, as_of, &mut |element, kind| {
-            if changes_aliases(kind) {
-                self.changed_at = element.stamp;
-            }
-            if kind == ArchiveKind::Alias && added.is_ok() {
-                added = self.add_subjects((reader, standing), &element.id, as_of);
-            }
+    /// Adds the set for `as_of`. Drops its former version, and sets that cannot be updated.
+    fn keep(&mut self, reader: &StoreReader, new: KeptAliasSet, as_of: Stamp) {
+        self.empty_at = None;
+        self.sets.retain(|it| {
+            let is_replaced = it.spans(as_of) && it.suits(&new.standing);
+            !is_replaced && reader.global_changes(it.mark).is_some()
         });
-        visited.map_err(|error| to_client_error(&error))?;
-        added?;
-        self.add_predicates((reader, standing), as_of)?;
-        Ok(self)
-    }
-
-    /// Removes the alias that the retraction `id` targets. Returns `None` if the set must be
-    /// rebuilt, because the retraction has some other effect on subject aliases or is unreadable.
-    fn after_retraction(
-        mut self,
-        reader: &StoreReader,
-        standing: &AuthorStanding,
-        id: &RecordId,
-        as_of: Stamp,
-    ) -> Option<Self> {
-        let retraction = posted(reader, id).ok()?.records.pop()?;
-        let id = RecordId::from(&retraction.retraction()?.body.target);
-        let target = posted(reader, &id).ok()?.records.pop()?;
-        let Some((from, to)) = subjects_of(&target) else {
-            return (target.kind() != ArchiveKind::Retraction).then_some(self);
-        };
-        if self.by_id.remove(&id).is_none() {
-            return Some(self);
+        self.sets.insert(0, new);
+        // Reads of the past never evict the present set.
+        if self.sets.iter().position(|it| it.spans(Stamp::MAX)) == Some(SETS_KEPT_MAX) {
+            self.sets.remove(SETS_KEPT_MAX - 1);
         }
-        self.subjects.unlink(id, &from, &to);
-        self.digest ^= digest_of(&id);
-        let reach = reach_of((reader, standing), &target, [&from, &to], as_of).ok()?;
-        (!reach.covers(&from)).then_some(self)
-    }
-
-    /// Adds the subject alias `id`, if it applies to any name.
-    fn add_subjects(
-        &mut self,
-        (reader, standing): (&StoreReader, &AuthorStanding),
-        id: &RecordId,
-        as_of: Stamp,
-    ) -> Result<(), ReadError> {
-        let Some(alias) = whole(posted(reader, id))?.pop() else {
-            return Ok(());
-        };
-        let Some((from, to)) = subjects_of(&alias) else {
-            return Ok(());
-        };
-        let reach = reach_of((reader, standing), &alias, [&from, &to], as_of)?;
-        if reach.covers(&from) {
-            self.subjects.link(*id, &from, &to, &reach);
-            self.digest ^= digest_of(id);
-            self.by_id.insert(*id, AliasedNames::Subjects(from, to));
-        }
-        within_limit(self.by_id.len())
-    }
-
-    fn add_predicates(
-        &mut self,
-        (reader, standing): (&StoreReader, &AuthorStanding),
-        as_of: Stamp,
-    ) -> Result<(), ReadError> {
-        let all = (PREDICATE_ALIASES, ReferenceKind::Opaque);
-        let said = whole(curated((reader, standing), all, as_of, usize::MAX))?;
-        let in_force = upheld(reader, said, standing, as_of)?;
-        within_limit(in_force.len())?;
-        let mut graph = NameGraph::default();
-        for record in in_force {
-            if let Some(PredicateAlias { from, to, .. }) = record.view() {
-                graph.link(record.id(), &from, &to, &AliasReach::EVERYWHERE);
-                let names = AliasedNames::Predicates(from, to);
-                self.by_id.insert(record.id(), names);
-            }
-        }
-        for name in graph.linked(None, |_| true, &|_| true) {
-            if !self.predicates.contains_key(name) {
-                let rows = graph.rows(name, &|_| true, &|_| true);
-                self.predicates.extend(rows);
-            }
-        }
-        Ok(())
+        self.sets.truncate(SETS_KEPT_MAX);
     }
 }
 
-/// Determines the queried names for which an alias applies. An alias changes the answers on both
-/// its names and on the queried name, so a curator must cover all three to state or retract it.
-fn reach_of(
-    (reader, standing): (&StoreReader, &AuthorStanding),
-    alias: &StoredRecord,
-    names: [&Subject; 2],
-    as_of: Stamp,
-) -> Result<AliasReach, ReadError> {
-    let authors = alias.agents();
-    let counts = |standing: &AuthorStanding| {
-        let is_stated = standing.has_curator::<AgentId>(&authors, alias.stamp())
-            && standing.admission.bar(&authors, alias.stamp()).is_none();
-        let withdrawn = || {
-            whole(curation_withdrawals(
-                reader,
-                (alias.id(), &authors),
-                standing,
-                as_of,
-            ))
-        };
-        Ok::<_, ReadError>(is_stated && withdrawn()?.is_empty())
-    };
-    let [from, to] = names.map(Subject::as_str);
-    let covers_both = |terms: &&BTreeMap<SubjectPrefix, Stamp>| {
-        let covers = |name| terms.keys().any(|prefix| prefix.covers(name));
-        covers(from) && covers(to)
-    };
-    let mut under = BTreeMap::new();
-    let concerned = standing.prefix_curators.values().filter(covers_both);
-    for prefix in concerned.flat_map(BTreeMap::keys) {
-        let standing = standing.on(&[from, to, prefix.as_str()]);
-        under.insert(prefix.clone(), counts(&standing)?);
-    }
-    Ok(AliasReach {
-        under,
-        elsewhere: counts(standing)?,
-    })
-}
-
-fn has_none(reader: &StoreReader, standing: &AuthorStanding) -> Result<bool, store::ReadError> {
+fn has_predicate_aliases(
+    reader: &StoreReader,
+    standing: &AuthorStanding,
+) -> Result<bool, ReadError> {
     let relation = ReferenceKind::Opaque;
-    Ok(reader.has_none(ReferenceKind::Alias)?
-        && !reader.may_be_referred_to(PREDICATE_ALIASES, relation, &standing.curators)?)
-}
-
-/// Whether a record is by a curator, or may retract one that is. `None` if it cannot be read.
-fn may_count(reader: &StoreReader, id: &RecordId, standing: &AuthorStanding) -> Option<bool> {
-    let mut record = posted(reader, id).ok()?.records.pop()?;
-    if let Some(retraction) = record.retraction() {
-        record = match reader.get(&(&retraction.body.target).into()).ok()? {
-            IdLookup::Found(target) => target,
-            IdLookup::Absent | IdLookup::Erased(_) => return Some(false),
-            IdLookup::Damaged(_) => return None,
-        };
-    }
-    let authors = record.agents();
-    Some(
-        record.kind() == ArchiveKind::Retraction
-            || standing.all_curators().any(|it| authors.contains(it)),
-    )
-}
-
-fn digest_of(id: &RecordId) -> u64 {
-    u64::from_le_bytes(id.0.first_chunk().copied().unwrap_or_default())
-}
-
-fn changes_aliases(kind: ArchiveKind) -> bool {
-    matches!(
-        kind,
-        ArchiveKind::Alias | ArchiveKind::Retraction | ArchiveKind::Opaque
-    )
-}
-
-fn posted(reader: &StoreReader, id: &RecordId) -> Result<PostedRecords, store::ReadError> {
-    let mut posted = PostedRecords::default();
-    match reader.get(id)? {
-        IdLookup::Found(record) => posted.records.push(record),
-        IdLookup::Damaged(position) => posted.damaged.push(position),
-        IdLookup::Erased(_) | IdLookup::Absent => {}
-    }
-    Ok(posted)
-}
-
-fn subjects_of(alias: &StoredRecord) -> Option<(Subject, Subject)> {
-    let pair = &alias.alias()?.body.pair;
-    let from = Subject::new(pair.from().as_str()).ok()?;
-    Some((from, Subject::new(pair.to().as_str()).ok()?))
-}
-
-fn within_limit(aliases: usize) -> Result<(), ReadError> {
-    match aliases <= ALIASES_MAX {
-        true => Ok(()),
-        false => Err(too_many()),
-    }
-}
-
-fn too_many() -> ReadError {
-    let what = format!(
-        "curators have stated more than {ALIASES_MAX} aliases; retract some, or ask without \
-         following aliases"
-    );
-    ReadError::NotReady { what }
+    checked(reader.may_be_referred_to(PREDICATE_ALIASES, relation, &standing.curators))
 }

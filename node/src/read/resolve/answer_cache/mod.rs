@@ -8,7 +8,9 @@
 //! in, while a client that scans all questions does not evict the others. Source: bimodal
 //! insertion, Qureshi et al., ISCA 2007.
 
-use crate::read::curation::aliases::has_other_names;
+pub(crate) mod joined;
+
+use crate::read::curation::aliases::composed_name;
 use crate::read::error::{ContextError, to_client_error};
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
@@ -20,23 +22,26 @@ use api::database::{
     ValidAt,
 };
 use host::lock;
+use joined::{AliasBasis, JoinedNames};
 use lru::LruCache;
 use model::lens::{AuthorStanding, HalfLife, LensTerms};
 use model::{Question, Stamp, Timestamp};
 use proto::{ScanRequest, VoteForm};
 use std::collections::hash_map::DefaultHasher;
 use std::hash::{BuildHasher as _, BuildHasherDefault};
-use std::num::NonZeroUsize;
 use std::sync::{Arc, Mutex, MutexGuard};
 use storage::store::{self, ReadWatch, StoreReader};
 
-/// Maximum number of cached answers.
-const VIEWS_MAX: NonZeroUsize = NonZeroUsize::new(4_096).expect("it is not zero");
 /// Maximum number of claims in a cached answer. Larger answers are rare and use much memory.
 const CLAIMS_MAX: usize = 1_024;
-/// Maximum total number of claims in the cache. A typical claim takes about 2 KB, including its
-/// rendered form.
-const CLAIMS_IN_ALL_MAX: usize = 50_000;
+/// No answer may take more than one in this many bytes of the cache.
+const LARGEST_SHARE: usize = 8;
+/// The estimated memory of a cached answer without its claims, including its printed form.
+const ANSWER_BYTES: usize = 2_048;
+/// The estimated memory of a short claim in a cached answer, including its printed form.
+const CLAIM_BYTES: usize = 1_536;
+/// A text is held up to this many times: decoded, and printed at two levels of detail.
+const TEXT_COPIES: usize = 3;
 /// When the answer cache is full, only one in this many misses on questions with few claims adds an
 /// entry.
 const ADMITTED_ONE_IN: u64 = 16;
@@ -65,15 +70,19 @@ pub(crate) enum CacheableAnswer {
     Nothing,
 }
 
-/// An LRU cache of answers, keyed by query plan. Its hasher is deterministic, for the simulation.
+/// An LRU cache of answers, keyed by query plan and bounded by bytes. Its hasher is deterministic,
+/// for the simulation.
 #[derive(Debug)]
 pub(crate) struct AnswerCache(Mutex<CachedAnswer>);
 
 #[derive(Debug)]
 struct CachedAnswer {
     views: LruCache<String, AnswerView, BuildHasherDefault<DefaultHasher>>,
-    /// Total number of claims in the cached answers.
-    claims: usize,
+    /// The estimated memory of all cached answers.
+    bytes: usize,
+    bytes_max: usize,
+    /// The size of the answer that was cached last, as a forecast for the next one.
+    last_bytes: usize,
     /// How many small questions have missed the cache.
     misses: u64,
 }
@@ -85,6 +94,9 @@ struct AnswerView {
     watch: Arc<ReadWatch>,
     /// When this entry expires: the next time that a claim's validity begins or ends, if ever.
     until: Option<Timestamp>,
+    /// The aliases that the answer depends on, if its query follows aliases.
+    aliases: Option<AliasBasis>,
+    bytes: usize,
 }
 
 impl AnswerView {
@@ -114,31 +126,52 @@ fn next_change(claims: &[ClaimView], now: Stamp) -> Option<Timestamp> {
         .min()
 }
 
+/// Estimates the memory of a cache entry once its answer has been printed.
+fn entry_bytes(key: &str, answer: &ResolvedQuestion, watch: &ReadWatch) -> usize {
+    let claims = answer.claims.iter().map(|claim| &claim.assertion);
+    let names = claims.map(|it| {
+        it.subject.as_str().len() + it.predicate.as_str().len() + size_of_val(it.authors.as_slice())
+    });
+    let reasons = answer.retraction_reasons.values().map(String::len);
+    let texts = key.len() + names.chain(reasons).sum::<usize>();
+    ANSWER_BYTES + answer.page_cost() * CLAIM_BYTES + texts * TEXT_COPIES + watch.memory_bytes()
+}
+
+#[cfg(test)]
 impl Default for AnswerCache {
     fn default() -> Self {
-        Self(Mutex::new(CachedAnswer {
-            views: LruCache::with_hasher(VIEWS_MAX, BuildHasherDefault::default()),
-            claims: 0,
-            misses: 0,
-        }))
+        Self::new(16 << 20)
     }
 }
 
 impl AnswerCache {
+    /// Creates a cache that takes about `bytes_max` of memory when it is full.
+    pub(crate) fn new(bytes_max: usize) -> Self {
+        Self(Mutex::new(CachedAnswer {
+            views: LruCache::unbounded_with_hasher(BuildHasherDefault::default()),
+            bytes: 0,
+            bytes_max,
+            last_bytes: ANSWER_BYTES,
+            misses: 0,
+        }))
+    }
+
     fn lock(&self) -> MutexGuard<'_, CachedAnswer> {
         lock(&self.0)
     }
 
-    /// Returns the cached answer for `key`, if it is still valid at `now` and under `standing`.
+    /// Returns the cached answer for `key`, if it is still valid at `now`, under `standing` and
+    /// with the aliases of `joined`.
     pub(crate) fn get(
         &self,
-        key: &str,
+        (key, joined): (&str, Option<&JoinedNames>),
         standing: &Arc<AuthorStanding>,
         now: Stamp,
     ) -> Option<Arc<ResolvedQuestion>> {
         let mut kept = self.lock();
         let view = kept.views.get(key)?;
-        if view.holds(standing, now) {
+        let has_same_aliases = |basis: &AliasBasis| joined.is_some_and(|it| basis.holds(it));
+        if view.holds(standing, now) && view.aliases.as_ref().is_none_or(has_same_aliases) {
             return Some(Arc::clone(&view.answer));
         }
         let gone = kept.views.pop(key);
@@ -147,10 +180,10 @@ impl AnswerCache {
     }
 
     /// Resolves a plan by running the scan `request`, and caches the answer under `key` if
-    /// eligible.
+    /// eligible. A plan that follows aliases needs `joined`.
     pub(crate) fn make(
         &self,
-        (key, plan): (&str, &QueryPlan),
+        (key, plan, joined): (&str, &QueryPlan, Option<&JoinedNames>),
         (request, now): (&ScanRequest, Stamp),
         standing: Arc<AuthorStanding>,
         (reader, caches): (&StoreReader, &ReadCaches),
@@ -173,9 +206,23 @@ impl AnswerCache {
             QuestionSize::Small => SMALL_BYTES_MAX,
             QuestionSize::Any => SCAN_BYTES_MAX,
         };
-        let mut found = match claims((reader, caches), &question, (request, &standing), bytes_max) {
+        let sweep = ClaimSweep {
+            reader,
+            caches,
+            request,
+            standing: &standing,
+        };
+        let found = match joined {
+            Some(joined) => joined.claims(sweep, &question, bytes_max),
+            None => claims((reader, caches), &question, (request, &standing), bytes_max),
+        };
+        let mut found = match found {
             Err(store::ReadError::TooLarge(_) | store::ReadError::TooMany(_)) if is_small => {
                 return Ok(CacheableAnswer::TooLarge);
+            }
+            // The general read path allows more for all names together.
+            Err(store::ReadError::TooLarge(_)) if joined.is_some() => {
+                return Ok(CacheableAnswer::Nothing);
             }
             found => found.map_err(|error| to_client_error(&error))?,
         };
@@ -187,15 +234,19 @@ impl AnswerCache {
         }
         let mut claim_context =
             ClaimContext::new((reader, caches), Arc::clone(&standing), request.as_of);
-        let sweep = ClaimSweep {
-            reader,
-            caches,
-            request,
-            standing: &standing,
-        };
         let mut companions = CompanionFinder::new(reader, caches, &standing, request.as_of);
-        match companions.read(plan, &mut found, sweep) {
+        let read = match joined {
+            Some(joined) => {
+                claim_context = claim_context.following(&joined.aliases);
+                joined.read_companions(companions, plan, &mut found, sweep)
+            }
+            None => companions.read(plan, &mut found, sweep),
+        };
+        match read {
             Ok(()) => {}
+            Err(ContextError::Read(ReadError::TooLarge { .. })) if joined.is_some() => {
+                return Ok(CacheableAnswer::Nothing);
+            }
             Err(ContextError::Damaged(_)) => return Ok(CacheableAnswer::Nothing),
             Err(ContextError::Read(error)) => return Err(error),
         }
@@ -221,15 +272,15 @@ impl AnswerCache {
             && let Some((_, watch)) = watched
             && watch.is_current()
         {
-            self.lock().keep(
-                key.to_owned(),
-                AnswerView {
-                    answer: Arc::clone(&answer),
-                    standing,
-                    watch,
-                    until: next_change(&answer.claims, time),
-                },
-            );
+            let view = AnswerView {
+                bytes: entry_bytes(key, &answer, &watch),
+                answer: Arc::clone(&answer),
+                standing,
+                watch,
+                until: next_change(&answer.claims, time),
+                aliases: joined.map(|joined| AliasBasis::of(joined, &found)),
+            };
+            self.lock().keep(key.to_owned(), view);
         }
         Ok(CacheableAnswer::Whole(answer))
     }
@@ -239,8 +290,7 @@ impl CachedAnswer {
     /// Decides whether to cache the answer to the next small question.
     fn admits(&mut self) -> bool {
         self.misses += 1;
-        let has_room =
-            self.views.len() < VIEWS_MAX.get() && self.claims + CLAIMS_MAX <= CLAIMS_IN_ALL_MAX;
+        let has_room = self.bytes + self.last_bytes <= self.bytes_max;
         // Hash the counter, so that no repeating pattern of queries excludes one question for ever.
         let lot = BuildHasherDefault::<DefaultHasher>::default().hash_one(self.misses);
         has_room || lot.is_multiple_of(ADMITTED_ONE_IN)
@@ -248,22 +298,27 @@ impl CachedAnswer {
 
     /// Inserts an answer, evicting the least recently used ones as needed.
     fn keep(&mut self, key: String, view: AnswerView) {
-        self.claims += view.answer.claims.len();
+        if view.bytes > self.bytes_max / LARGEST_SHARE {
+            return;
+        }
+        self.bytes += view.bytes;
+        self.last_bytes = view.bytes;
         let replaced = self.views.push(key, view);
         self.forget(replaced.map(|(_, view)| view));
-        while self.claims > CLAIMS_IN_ALL_MAX {
+        while self.bytes > self.bytes_max {
             let oldest = self.views.pop_lru();
             self.forget(oldest.map(|(_, view)| view));
         }
     }
 
     fn forget(&mut self, view: Option<AnswerView>) {
-        self.claims -= view.map_or(0, |view| view.answer.claims.len());
+        self.bytes -= view.map_or(0, |view| view.bytes);
     }
 }
 
 /// Returns the cache key for a plan. `None` if it is not cacheable: it covers several questions, a
-/// past time, or uses options that are rarely repeated.
+/// past time, or uses options that are rarely repeated. If the plan follows aliases, the key must
+/// be [extended](JoinedNames::extend_key).
 pub(crate) fn key(plan: &QueryPlan) -> Option<String> {
     let QueryPlan {
         selection,
@@ -278,7 +333,8 @@ pub(crate) fn key(plan: &QueryPlan) -> Option<String> {
         plan.as_of.is_none() && plan.after.is_none() && plan.consistency == Consistency::One;
     if !is_now
         || plan.half_life != HalfLife::Off
-        || has_other_names(selection)
+        || selection.part_of.is_some()
+        || selection.subject.as_ref().and_then(composed_name).is_some()
         || selection.near.is_some()
         || selection.quarantined
         || selection.conflicts.is_some()

@@ -93,7 +93,7 @@ fn written() -> impl Strategy<Value = WrittenChange> {
     ]
 }
 
-fn key(number: u8) -> SigningKey {
+pub(crate) fn key(number: u8) -> SigningKey {
     SigningKey::from_bytes(&[number + 1; 32])
 }
 
@@ -309,7 +309,7 @@ fn ask(
     standing: &Arc<AuthorStanding>,
 ) -> (Option<Arc<ResolvedQuestion>>, bool) {
     let key = key_of(plan);
-    if let Some(kept) = views.get(&key, standing, reader.last_stamp()) {
+    if let Some(kept) = views.get((&key, None), standing, reader.last_stamp()) {
         return (Some(kept), true);
     }
     let request = request(plan, (reader.last_stamp(), Stamp::MAX), None, 1);
@@ -324,7 +324,7 @@ fn made(
     standing: &Arc<AuthorStanding>,
 ) -> Option<Arc<ResolvedQuestion>> {
     let made = views.make(
-        (&key_of(plan), plan),
+        (&key_of(plan), plan, None),
         (request, reader.last_stamp()),
         Arc::clone(standing),
         (reader, caches),
@@ -686,7 +686,14 @@ fn make_small(views: &AnswerCache, reader: &StoreReader, key: &str) -> Cacheable
     let request = request(&plan, (now, Stamp::MAX), None, 1);
     let store = (reader, &ReadCaches::default());
     let size = QuestionSize::Small;
-    (views.make((key, &plan), (&request, now), Arc::default(), store, size)).unwrap()
+    (views.make(
+        (key, &plan, None),
+        (&request, now),
+        Arc::default(),
+        store,
+        size,
+    ))
+    .unwrap()
 }
 
 #[test]
@@ -697,19 +704,39 @@ fn a_question_with_many_claims_is_not_read_among_small_ones() {
 }
 
 #[test]
+fn the_cache_holds_fewer_answers_the_larger_they_are() {
+    let [short, long, too_long] = [1, 8, 40].map(|claims| {
+        let reader = with_claims(claims);
+        let views = AnswerCache::new(256 << 10);
+        for number in 0..100 {
+            make_small(&views, &reader, &number.to_string());
+        }
+        let kept = views.lock();
+        assert!(kept.bytes <= kept.bytes_max);
+        kept.views.len()
+    });
+    assert!(short > 2 * long && long > 0, "{short} and {long}");
+    assert_eq!(too_long, 0);
+}
+
+#[test]
 fn a_pass_over_other_questions_spares_the_cache_and_a_repeated_question_gets_in() {
     let reader = with_claims(1);
     let views = AnswerCache::default();
     let is_kept = |key: &str| {
         views
-            .get(key, &Arc::default(), reader.last_stamp())
+            .get((key, None), &Arc::default(), reader.last_stamp())
             .is_some()
     };
-    let size = VIEWS_MAX.get();
+    let name = |number: usize| format!("{number:08}");
+    make_small(&views, &reader, &name(0));
+    let bytes_max = views.lock().bytes_max;
+    let size = bytes_max / views.lock().bytes;
     for number in 0..2 * size {
-        make_small(&views, &reader, &number.to_string());
+        make_small(&views, &reader, &name(number));
     }
-    let spared = (0..size).filter(|number| is_kept(&number.to_string()));
+    assert_eq!(views.lock().views.len(), size);
+    let spared = (0..size).filter(|number| is_kept(&name(*number)));
     assert!((size * 9 / 10..size).contains(&spared.count()));
     for _ in 0..100 {
         make_small(&views, &reader, "repeated");
