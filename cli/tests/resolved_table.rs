@@ -2,7 +2,7 @@
 
 use crate::aliased_reads::{AliasCluster, get, gold, in_year, same, same_predicate, says};
 use crate::disputes::{surveyed, taken_back};
-use crate::support::cluster::until;
+use crate::support::cluster::{TIMEOUT, until, until_within};
 use crate::support::folder::NodeFolder;
 use crate::support::{claim, key};
 use crate::timelines::measured;
@@ -61,6 +61,86 @@ fn the_table_is_the_same_at_every_node_and_in_every_form() {
         first
     );
     assert!(file(&cluster.0.clients[0]) == with_all_nodes);
+}
+
+#[test]
+fn a_filter_by_a_rare_value_needs_no_scan() {
+    let node = NodeFolder::start();
+    let client = NodeClient::new(&node.node.url).unwrap();
+    // The first stretch of a scan would fill the page, and end before the last of these claims.
+    let claims = (0..2_100).map(|it| {
+        let column = if it < 100 { "code" } else { "other" };
+        says(1, &format!("v://{}", it % 100), column, &format!("c{it}"))
+    });
+    let lines = Vec::from_iter(claims.map(|it| envelope_json(it.envelope()))).join(&b'\n');
+    client
+        .post("/v1/records", &[], "application/x-ndjson", &lines)
+        .unwrap();
+    let page = |condition| get(&client, "/v1/table", &format!("where={condition}&limit=1"));
+    let scanned = page("code contains c0");
+    assert!(scanned["meta"]["cursor"].is_string());
+    // The indexer has a low priority, so it is slow on a busy machine.
+    until_within(10 * TIMEOUT, "no further row can follow", || {
+        // A search waits for the index, which leaves the processor to the indexer.
+        get(&client, "/v1/search", "q=c0");
+        let page = page("code = c0");
+        assert_eq!(page["result"], scanned["result"]);
+        page["meta"]["cursor"].is_null().then_some(()).ok_or(page)
+    });
+}
+
+#[test]
+fn a_filter_by_a_rare_value_gives_the_rows_of_a_scan() {
+    let mut cluster = AliasCluster::start();
+    let subject = |number: usize| format!("v://a/{number:03}");
+    let city = |author, number, name| says(author, &subject(number), "city", name);
+    let gone = says(1, &subject(204), "gone", "soon");
+    let mut records = Vec::from_iter((70..210).map(|number| city(1, number, "Lima")));
+    records.extend([
+        says(1, "v://a/0", "city", "Cusco"),
+        says(1, "v://a/spelt", "city", "NEW-YORK"),
+        says(1, "v://a/town", "town", "New York"),
+        says(1, "w://outside", "city", "New York"),
+        says(1, "v://a/joined", "note", "has another name"),
+        in_year(30, 1, says(1, "v://a/dated", "city", "New York")),
+        city(2, 200, "Lima"),
+        city(3, 200, "New York"),
+        gold(&subject(201), "city", "new york"),
+        measured(1, &subject(202), 5.0, "kg"),
+        measured(1, &subject(203), 5_000.0, "g"),
+        measured(1, &subject(204), 7.0, "m"),
+        taken_back(&gone),
+        gone,
+    ]);
+    let before = cluster.store(&records).into_iter().max().unwrap();
+    cluster.store(&[
+        same_predicate("town", "city"),
+        same("w://outside", "v://a/joined"),
+        claim(&key(1), "v://a/spelt", "city", "Quito", 9),
+    ]);
+    let mut clients = cluster.0.clients.iter().cycle();
+    for (terms, count) in [
+        ("where=city = New York", 4),
+        (&format!("where=city = New York&as_of={before}"), 3),
+        ("where=town in (Quito, Cusco)", 2),
+        ("where=city = Nowhere&columns=city,is,nmae", 0),
+        ("where=gone = never", 0),
+        ("where=is = 5,000", 1),
+        ("where=is = 5 kg", 2),
+        ("where=is > 1 kg and city = lima", 2),
+    ] {
+        let client = clients.next().unwrap();
+        let [narrowed, scanned] = ["one", "all"].map(|consistency| {
+            let query = format!("prefix=v://a/&{terms}&consistency={consistency}");
+            let meta = &get(client, "/v1/table/count", &query)["meta"];
+            (rows(client, &query), json!([meta["absent"], meta["gaps"]]))
+        });
+        assert_eq!(narrowed, scanned, "{terms}");
+        assert_eq!(narrowed.0.len(), count, "{terms}");
+    }
+    cluster.0.kill(2);
+    let paged = "prefix=v://a/&where=city = New York&limit=1";
+    assert_eq!(rows(&cluster.0.clients[0], paged).len(), 4);
 }
 
 /// Starts a node on which `t://b` has a figure for each of `YEARS`, and a long undated text.

@@ -3,11 +3,12 @@
 //! A list meets it if one of its values does, and the negation if none does. As in SQL, an empty
 //! cell meets no comparison, negated or not.
 
-use super::{CellView, TableColumn};
+use super::{CellView, TableColumn, ValueFingerprint};
 use crate::comparison::{Quantity, ValueComparison, WrittenDate, with_folded_letters};
 use crate::lens::ClaimValue;
 use crate::record::Subject;
 use std::cmp::Ordering;
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 /// A condition on one column.
@@ -60,6 +61,31 @@ impl ColumnCondition {
             }
         };
         Some(is_met != self.is_negated)
+    }
+
+    /// Returns fingerprints of which a cell needs one: for any other cell, [`Self::is_met`] is
+    /// `Some(false)`. `None` if there is no such list, as for a range or an amount with a unit.
+    pub fn fingerprints(&self) -> Option<BTreeSet<ValueFingerprint>> {
+        let operands: Vec<_> = match (&self.test, self.is_negated) {
+            (CellTest::Value(ValueTest::OneOf(all)), false) => {
+                all.iter().map(String::as_str).collect()
+            }
+            (CellTest::Value(ValueTest::RefersTo(all)), false) => {
+                all.iter().map(Subject::as_str).collect()
+            }
+            _ => return None,
+        };
+        let mut all = BTreeSet::new();
+        for operand in operands {
+            if Quantity::parse(operand).is_some() {
+                return None;
+            }
+            all.insert(ValueFingerprint::of(ClaimValue::Text(operand)));
+            let number = plain_number(operand).map(ClaimValue::Number);
+            all.extend(number.map(ValueFingerprint::of));
+            all.extend(WrittenDate::read(operand).map(|_| ValueFingerprint::INSTANT));
+        }
+        Some(all)
     }
 
     /// Whether this condition needs [`CellView::is_contested`].

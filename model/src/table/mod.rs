@@ -1,12 +1,14 @@
 //! Filters and sort orders for the rows of the resolved table. They see only the winning values.
 
 mod condition;
+mod fingerprint;
 mod order;
 mod syntax;
 #[cfg(test)]
 mod tests;
 
 pub use condition::ColumnCondition;
+pub use fingerprint::ValueFingerprint;
 pub use order::ColumnOrder;
 pub use syntax::{parse_columns, parse_conditions, parse_order, quoted_column};
 

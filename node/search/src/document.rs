@@ -1,8 +1,10 @@
 //! The fields of a record that the index receives.
 
 use crate::dates;
-use crate::schema::{ClaimLink, Fields, key, question_hash};
+use crate::schema::{ClaimLink, Fields, key};
 use crate::vectors;
+use model::lens::ClaimValue;
+use model::table::ValueFingerprint;
 use model::{AgentId, Home, RecordId, Stamp};
 use tantivy::TantivyDocument;
 
@@ -106,7 +108,12 @@ impl ClaimText<'_> {
         }
         document.add_text(fields.subject, self.subject);
         document.add_text(fields.predicate, self.predicate);
-        document.add_u64(fields.question, question_hash(self.subject, self.predicate));
+        let fingerprint = ValueFingerprint::of(match self.value {
+            TextValue::Text(text) => ClaimValue::Text(text),
+            TextValue::Number(number) => ClaimValue::Number(number),
+            TextValue::Boolean(boolean) => ClaimValue::Boolean(boolean),
+        });
+        document.add_u64(fields.fingerprint, fingerprint.0.into());
         for agent in &self.agents {
             document.add_text(fields.agent, agent.to_string());
         }
@@ -143,6 +150,7 @@ impl ClaimText<'_> {
 impl SourceText<'_> {
     pub(crate) fn document(&self, fields: &Fields) -> TantivyDocument {
         let mut document = document_of(&self.id, fields);
+        document.add_u64(fields.source_key, key(&self.id));
         for agent in self.agents {
             document.add_text(fields.agent, agent.to_string());
         }
@@ -156,9 +164,6 @@ impl SourceText<'_> {
 fn document_of(id: &RecordId, fields: &Fields) -> TantivyDocument {
     let mut document = TantivyDocument::new();
     document.add_u64(fields.key, key(id));
-    for (field, part) in fields.id.iter().zip(id.0.as_chunks().0) {
-        document.add_u64(*field, u64::from_be_bytes(*part));
-    }
     document
 }
 

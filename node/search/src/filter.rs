@@ -5,27 +5,34 @@ use model::Stamp;
 use model::search::{ClaimSearch, SubjectPart};
 use std::ops::Bound::Included;
 use tantivy::Term;
-use tantivy::query::{BooleanQuery, InvertedIndexRangeQuery, Query, RangeQuery, TermQuery};
+use tantivy::query::{BooleanQuery, Query, RangeQuery, TermQuery};
 use tantivy::schema::{Field, IndexRecordOption};
 
 type AnyQuery = Box<dyn Query>;
 
-/// Builds a query for the claims that pass all filters, or `None` if the search has no filters.
+/// The keys that a search's ranges of ids allow. Both ends of the ranges are in ascending order.
+pub(crate) struct KeyRanges(Vec<[u64; 2]>);
+
+impl KeyRanges {
+    /// Returns `None` if the search allows every id.
+    pub(crate) fn of(search: &ClaimSearch) -> Option<Self> {
+        let mut ranges = Vec::from_iter(search.ids.iter().map(|ends| ends.map(|id| key(&id))));
+        ranges.sort_unstable();
+        ranges.dedup_by(|[_, last], [_, earlier_last]| last <= earlier_last);
+        (!ranges.is_empty()).then_some(Self(ranges))
+    }
+
+    pub(crate) fn contain(&self, key: u64) -> bool {
+        let next = self.0.partition_point(|[_, last]| *last < key);
+        self.0.get(next).is_some_and(|[first, _]| *first <= key)
+    }
+}
+
+/// Builds a query for the claims that pass all filters but [`KeyRanges`]; `None` if there are none.
 pub(crate) fn conditions(fields: &Fields, search: &ClaimSearch) -> Option<AnyQuery> {
-    let ids = search.ids.iter().map(|ends| -> AnyQuery {
-        let [first, last] = ends.map(|id| Term::from_field_u64(fields.key, key(&id)));
-        match first == last {
-            true => equal(first),
-            false => Box::new(InvertedIndexRangeQuery::new(
-                Included(first),
-                Included(last),
-            )),
-        }
-    });
     let text = |field, text: &str| equal(Term::from_field_text(field, text));
     let later = [search.after.to_bits().saturating_add(1), u64::MAX];
     let all = [
-        (!search.ids.is_empty()).then(|| any_of(ids)),
         (!search.subjects.is_empty()).then(|| subjects(fields, search)),
         (search.predicate.as_ref()).map(|name| text(fields.predicate, name.as_str())),
         search.agent.map(|id| text(fields.agent, &id.to_string())),

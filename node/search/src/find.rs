@@ -1,13 +1,13 @@
 //! Finds matching claims and ranks them.
 
 use crate::index::SearchError;
-use crate::ranking::{RankedClaim, SCORE_ONE, TopQuestions, shown};
-use crate::schema::Fields;
+use crate::ranking::{SCORE_ONE, TopQuestions, shown};
+use crate::schema::{Fields, short_id};
 use crate::segment::OpenSegment;
 use crate::visible::{SearchScope, VisiblePart};
 use crate::walk::{ScoredClaim, SegmentWalk};
-use model::Stamp;
 use model::search::{ClaimSearch, FoundClaim, SearchRank, SearchWeights};
+use model::{Question, Stamp};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -29,10 +29,12 @@ pub struct ClaimFinder {
     pub(crate) has_too_many_vectors: bool,
 }
 
+/// The top questions of one segment, by their ordinals, which are cheaper to read than names.
+type SegmentTop = TopQuestions<[Option<u64>; 2], ScoredClaim>;
+
 /// Ranks the claims of one segment.
 struct SegmentRanking<'a> {
     part: &'a VisiblePart<'a>,
-    place: usize,
     search: &'a ClaimSearch,
     is_whole: bool,
 }
@@ -122,7 +124,8 @@ impl ClaimFinder {
     }
 
     /// Finds up to `wanted` questions, each with its best-matching claim. Claims that match every
-    /// word rank above partial matches. Without words or a vector, the newest come first.
+    /// word rank above partial matches. Without words or a vector, the newest come first. The
+    /// ranks have [short ids](short_id).
     ///
     /// # Errors
     ///
@@ -134,51 +137,57 @@ impl ClaimFinder {
         wanted: usize,
     ) -> Result<Vec<FoundClaim>, SearchError> {
         self.prepare((search, weights), scope, |prepared| {
-            let mut top = TopQuestions::new(wanted);
+            let mut top = TopQuestions::new(wanted, None);
             for is_whole in [true, false] {
                 let is_due = match is_whole {
                     true => search.below.is_none_or(|below| below.is_whole),
                     false => prepared.has_partial_matches() && top.worst().is_none(),
                 };
-                for (place, part) in prepared.parts.iter().enumerate().filter(|_| is_due) {
+                for part in prepared.parts.iter().filter(|_| is_due) {
                     let is_newer = |worst: &SearchRank| {
                         !search.is_scored() && worst.time > part.segment.accepted.max_value()
                     };
                     if !top.worst().is_some_and(is_newer) {
                         let ranking = SegmentRanking {
                             part,
-                            place,
                             search,
                             is_whole,
                         };
-                        ranking.offer_all(prepared.walk(part.segment, is_whole)?, &mut top);
+                        let mut own = SegmentTop::new(wanted, top.worst().copied());
+                        ranking.offer_all(prepared.walk(part.segment, is_whole)?, &mut own);
+                        ranking.merge(own, &mut top);
                     }
                 }
             }
-            Ok(top
-                .best_first()
-                .filter_map(|best| self.found(best))
-                .collect())
-        })
-    }
-
-    fn found(&self, (rank, claim): (SearchRank, RankedClaim)) -> Option<FoundClaim> {
-        let (segment, document) = claim.at;
-        let segment = self.segments.get(segment)?;
-        Some(FoundClaim {
-            question: segment.question(document)?,
-            rank,
-            accepted: Stamp::from_bits(segment.accepted.first(document)?),
-            is_guess: claim.is_guess,
+            Ok(top.best_first().map(|(_, found)| found).collect())
         })
     }
 }
 
 impl SegmentRanking<'_> {
+    /// Adds the segment's top questions to those of all segments.
+    fn merge(&self, own: SegmentTop, all: &mut TopQuestions<Question, FoundClaim>) {
+        let segment = self.part.segment;
+        for (rank, claim) in own.best_first() {
+            if all.worst() < Some(&rank)
+                && let Some(question) = segment.question(claim.document)
+                && let Some(accepted) = segment.accepted.first(claim.document)
+            {
+                let found = FoundClaim {
+                    question: question.clone(),
+                    rank,
+                    accepted: Stamp::from_bits(accepted),
+                    is_guess: claim.is_guess,
+                };
+                all.offer(rank, question, found);
+            }
+        }
+    }
+
     /// Offers the segment's matches to `top`. The newest claim wins a tie, so each batch is
     /// processed in reverse; otherwise every claim would displace the previous one.
     #[expect(clippy::cast_possible_truncation, reason = "it was a whole number")]
-    fn offer_all(&self, mut walk: SegmentWalk<'_>, top: &mut TopQuestions) {
+    fn offer_all(&self, mut walk: SegmentWalk<'_>, top: &mut SegmentTop) {
         let mut matches = Vec::new();
         loop {
             let worst = top.worst().filter(|worst| worst.is_whole == self.is_whole);
@@ -196,7 +205,7 @@ impl SegmentRanking<'_> {
         }
     }
 
-    fn offer(&self, claim: ScoredClaim, top: &mut TopQuestions) {
+    fn offer(&self, claim: ScoredClaim, top: &mut SegmentTop) {
         let (segment, document) = (self.part.segment, claim.document);
         let times = if self.search.is_scored() {
             &segment.stated
@@ -219,15 +228,12 @@ impl SegmentRanking<'_> {
             is_whole: self.is_whole,
             score_bits: order.1,
             time,
-            id: segment.id(document),
+            id: segment.short_id(document),
         };
-        if below.is_none_or(|below| rank < *below) {
-            let ranked = RankedClaim {
-                question_hash: segment.question_hash.first(document).unwrap_or(0),
-                at: (self.place, document),
-                is_guess: claim.is_guess,
-            };
-            top.offer(rank, ranked);
+        if top.worst() < Some(&rank)
+            && below.is_none_or(|below| (order, rank.id) < (order_of(below), short_id(&below.id)))
+        {
+            top.offer(rank, segment.question_ordinals(document), claim);
         }
     }
 }

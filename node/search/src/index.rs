@@ -4,6 +4,7 @@ use crate::document::{ClaimText, SourceText};
 use crate::find::ClaimFinder;
 use crate::folder::UnsyncedFolder;
 use crate::recent::RecentClaims;
+use crate::removals::RemovalBatch;
 use crate::schema::{Fields, VERSION, key, schema};
 use crate::words;
 use model::{RecordId, Stamp};
@@ -48,6 +49,7 @@ pub struct ClaimIndex {
     /// The snapshot as of the last commit.
     finder: ClaimFinder,
     recent: RecentClaims,
+    removals: RemovalBatch,
     /// Whether a record was erased since the last commit.
     has_erased: bool,
     /// Whether files may still hold words of records that were erased before the last commit.
@@ -121,6 +123,7 @@ impl ClaimIndex {
             reader,
             fields,
             recent: RecentClaims::after(finder.latest()),
+            removals: RemovalBatch::default(),
             finder,
             has_erased: false,
             is_unswept: false,
@@ -134,38 +137,48 @@ impl ClaimIndex {
     /// [`SearchError`] if the index writer has failed.
     pub fn add(&mut self, claim: &ClaimText<'_>) -> Result<(), SearchError> {
         self.recent.note(key(&claim.id), claim.accepted);
-        self.writer.add_document(claim.document(&self.fields))?;
-        Ok(())
+        let document = claim.document(&self.fields);
+        Ok(self.removals.add(key(&claim.id), document, &self.writer)?)
     }
 
     /// Whether the claim may already have been added, with this stamp or a later one. This avoids
-    /// removing every claim before adding it, which costs a lookup in every segment.
+    /// removing every claim before adding it, which costs each commit a pass over all keys.
     pub fn may_have(&self, id: &RecordId, accepted: Stamp) -> bool {
         self.recent.may_have(key(id), accepted)
     }
 
-    /// Adds a source that is not yet in the index.
+    /// Adds a source, replacing any earlier copy.
     ///
     /// # Errors
     ///
     /// [`SearchError`] if the index writer has failed.
     pub fn add_source(&mut self, source: &SourceText<'_>) -> Result<(), SearchError> {
-        self.writer.add_document(source.document(&self.fields))?;
-        Ok(())
+        let key = key(&source.id);
+        self.writer
+            .delete_term(Term::from_field_u64(self.fields.source_key, key));
+        let document = source.document(&self.fields);
+        Ok(self.removals.add(key, document, &self.writer)?)
     }
 
     /// Removes a record, without affecting a copy that is added later. The record's words may
     /// remain in the files.
-    pub fn remove(&mut self, id: &RecordId) {
-        self.writer
-            .delete_term(Term::from_field_u64(self.fields.key, key(id)));
+    ///
+    /// # Errors
+    ///
+    /// [`SearchError`] if the index writer has failed.
+    pub fn remove(&mut self, id: &RecordId) -> Result<(), SearchError> {
+        Ok(self.removals.remove(key(id), &self.writer)?)
     }
 
     /// Removes a record and marks its words for purging. After the next commit,
     /// [`ClaimIndex::sweep`] reports when they are gone from all files.
-    pub fn erase(&mut self, id: &RecordId) {
-        self.remove(id);
+    ///
+    /// # Errors
+    ///
+    /// [`SearchError`] if the index writer has failed.
+    pub fn erase(&mut self, id: &RecordId) -> Result<(), SearchError> {
         self.has_erased = true;
+        self.remove(id)
     }
 
     /// Treats every record removed so far as erased, so that its words are purged too.
@@ -185,6 +198,7 @@ impl ClaimIndex {
     ///
     /// [`SearchError`] if the index cannot be written or reloaded.
     pub fn commit(&mut self, note: &str) -> Result<ClaimFinder, SearchError> {
+        self.removals.apply(&self.writer)?;
         let mut commit = self.writer.prepare_commit()?;
         commit.set_payload(&format!("{VERSION} {note}"));
         commit.commit()?;

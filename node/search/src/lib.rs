@@ -8,6 +8,8 @@
 //! the [weights](model::search::SearchWeights) of the search. The weights come from the sum of all
 //! owners' [statistics](ClaimFinder::statistics), so a cluster ranks as one index would.
 //!
+//! The index keeps only [short ids](short_id), which the node completes from its store.
+//!
 //! [Tantivy](https://docs.rs/tantivy) keeps the dictionaries, postings and columns.
 
 mod count;
@@ -22,11 +24,13 @@ mod matches;
 mod phrase;
 mod ranking;
 mod recent;
+mod removals;
 mod schema;
 mod segment;
 mod statistics;
 #[cfg(test)]
 mod tests;
+mod values;
 mod variants;
 mod vectors;
 mod visible;
@@ -37,5 +41,7 @@ pub use document::{ClaimText, SourceText, TextValue};
 pub use find::ClaimFinder;
 pub use index::{ClaimIndex, SearchError};
 pub use phrase::search_words;
+pub use schema::short_id;
 pub use statistics::weights;
-pub use visible::SearchScope;
+pub use values::ValueLookup;
+pub use visible::{ClaimLocator, SearchScope};

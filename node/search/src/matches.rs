@@ -74,7 +74,7 @@ impl<'a> SearchWord<'a> {
                     .into_iter()
                     .filter(|at| !segment.reader.is_deleted(*at))
                 {
-                    let id = segment.id(source);
+                    let id = segment.short_id(source);
                     let citation = |author| ClaimLink::Citation(&id, &author).hash();
                     match is_confined {
                         true => links.extend(segment.agents(source).map(citation)),
@@ -95,7 +95,8 @@ impl<'a> SearchWord<'a> {
     ) -> Result<(), SearchError> {
         for part in parts {
             for (kind, labels) in self.labels(part)? {
-                let counts = |at: &DocId| !(scope.is_retracted)(&part.segment.id(*at));
+                let counts =
+                    |at: &DocId| !part.segment.locator(*at).is_some_and(scope.is_retracted);
                 let subjects = labels.into_iter().filter(counts);
                 let subjects = subjects.filter_map(|at| part.segment.subject(at));
                 let links = subjects.map(|subject| ClaimLink::Subject(&subject).hash());

@@ -6,7 +6,6 @@
 use crate::matches::ONCE;
 use model::search::SearchRank;
 use std::collections::BTreeMap;
-use tantivy::DocId;
 use tantivy::fieldnorm::FieldNormReader;
 
 /// The fixed-point representation of a score of 1. Any score up to 1,024 converts exactly to `f32`.
@@ -67,59 +66,51 @@ fn whole(number: f32) -> u32 {
     number as u32
 }
 
-/// A claim in the top results.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct RankedClaim {
-    pub(crate) question_hash: u64,
-    /// The index of the claim's segment in the finder, and its document id there.
-    pub(crate) at: (usize, DocId),
-    pub(crate) is_guess: bool,
-}
-
-/// The highest-ranked questions seen so far.
-pub(crate) struct TopQuestions {
+/// The highest-ranked questions seen so far, each known by a `Key` and with its best `Claim`.
+pub(crate) struct TopQuestions<Key, Claim> {
     wanted: usize,
-    by_rank: BTreeMap<SearchRank, RankedClaim>,
-    by_question: BTreeMap<u64, SearchRank>,
-    /// The lowest rank kept; `None` until there are `wanted` questions.
+    by_rank: BTreeMap<SearchRank, (Key, Claim)>,
+    by_question: BTreeMap<Key, SearchRank>,
     worst: Option<SearchRank>,
 }
 
-impl TopQuestions {
-    pub(crate) fn new(wanted: usize) -> Self {
+impl<Key: Clone + Ord, Claim> TopQuestions<Key, Claim> {
+    /// Makes room for `wanted` questions that rank above `floor`.
+    pub(crate) fn new(wanted: usize, floor: Option<SearchRank>) -> Self {
         Self {
             wanted,
             by_rank: BTreeMap::new(),
             by_question: BTreeMap::new(),
-            worst: None,
+            worst: floor,
         }
     }
 
-    /// Returns the rank that a claim has to beat, or `None` while there are free slots.
+    /// Returns the rank that a claim has to beat, or `None` while any claim is kept.
     pub(crate) fn worst(&self) -> Option<&SearchRank> {
         self.worst.as_ref()
     }
 
     /// Keeps a claim if it is the best one for its question and ranks among the top results.
-    pub(crate) fn offer(&mut self, rank: SearchRank, claim: RankedClaim) {
-        if self.by_question.get(&claim.question_hash).max(self.worst()) >= Some(&rank) {
+    pub(crate) fn offer(&mut self, rank: SearchRank, question: Key, claim: Claim) {
+        if self.by_question.get(&question).max(self.worst()) >= Some(&rank) {
             return;
         }
-        if let Some(before) = self.by_question.insert(claim.question_hash, rank) {
+        if let Some(before) = self.by_question.insert(question.clone(), rank) {
             self.by_rank.remove(&before);
         }
-        self.by_rank.insert(rank, claim);
+        self.by_rank.insert(rank, (question, claim));
         if self.by_rank.len() > self.wanted
-            && let Some((_, last)) = self.by_rank.pop_first()
+            && let Some((_, (last, _))) = self.by_rank.pop_first()
         {
-            self.by_question.remove(&last.question_hash);
+            self.by_question.remove(&last);
         }
         if self.by_rank.len() == self.wanted {
             self.worst = self.by_rank.keys().next().copied();
         }
     }
 
-    pub(crate) fn best_first(self) -> impl Iterator<Item = (SearchRank, RankedClaim)> {
-        self.by_rank.into_iter().rev()
+    pub(crate) fn best_first(self) -> impl Iterator<Item = (SearchRank, Claim)> {
+        let best_first = self.by_rank.into_iter().rev();
+        best_first.map(|(rank, (_, claim))| (rank, claim))
     }
 }

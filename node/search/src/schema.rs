@@ -3,33 +3,32 @@
 use crate::words;
 use model::{AgentId, RecordId};
 use tantivy::schema::{
-    FAST, Field, INDEXED, IndexRecordOption, STORED, STRING, Schema, TextFieldIndexing, TextOptions,
+    FAST, Field, IndexRecordOption, NumericOptions, STORED, Schema, TextFieldIndexing, TextOptions,
 };
 
-/// The index format version. Raise it when the fields or the tokenisation change; an index of
-/// another version is rebuilt.
-pub(crate) const VERSION: &str = "2";
+/// The index format version. Raise it when the fields, the tokenisation or the fingerprints change;
+/// an index of another version is rebuilt.
+pub(crate) const VERSION: &str = "3";
 
 /// Names of the columns (fast fields), which are opened by name.
-pub(crate) const ID_PARTS: [&str; 4] = ["id_0", "id_1", "id_2", "id_3"];
+pub(crate) const KEY: &str = "key";
 pub(crate) const SUBJECT: &str = "subject";
 pub(crate) const PREDICATE: &str = "predicate";
-pub(crate) const QUESTION: &str = "question";
+pub(crate) const FINGERPRINT: &str = "fingerprint";
 pub(crate) const AGENT: &str = "agent";
 pub(crate) const SOURCE: &str = "source";
 pub(crate) const HOME: &str = "home";
 pub(crate) const ACCEPTED: &str = "accepted";
 pub(crate) const STATED: &str = "stated";
 
-/// The fields of a document, which is a claim or a source. A source has only `id`, `key`, `agent`
-/// and `source_words`.
+/// The fields of a document, which is a claim or a source. A source has only `key`, `source_key`,
+/// `agent` and `source_words`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Fields {
-    /// The record id, split over four fields of eight bytes.
-    pub(crate) id: [Field; 4],
-    /// The first 8 bytes of the record id, used to remove records. Indexing whole ids costs three
-    /// times as much.
+    /// The first 8 bytes of the record id.
     pub(crate) key: Field,
+    /// The key of a source as a term, so that replacing a source needs no pass over all keys.
+    pub(crate) source_key: Field,
     /// The subject, predicate and value, tokenised.
     pub(crate) words: Field,
     /// The claim's notes, tokenised.
@@ -42,8 +41,8 @@ pub(crate) struct Fields {
     pub(crate) subject: Field,
     /// The predicate, untokenised.
     pub(crate) predicate: Field,
-    /// The hash of subject and predicate, used to collapse claims by question.
-    pub(crate) question: Field,
+    /// The fingerprint of the claim's value.
+    pub(crate) fingerprint: Field,
     /// The id of each author.
     pub(crate) agent: Field,
     /// The id of the source that the claim cites.
@@ -82,12 +81,12 @@ pub(crate) enum ClaimLink<'a> {
 impl ClaimLink<'_> {
     pub(crate) fn hash(self) -> u64 {
         match self {
-            Self::Subject(subject) => question_hash(subject, ""),
+            Self::Subject(subject) => shortened(blake3::hash(subject.as_bytes()).as_bytes()),
             Self::Source(source) => key(source),
             Self::Citation(source, author) => {
                 let mut hash = blake3::Hasher::new();
                 shortened(
-                    hash.update(&source.0)
+                    hash.update(&key(source).to_be_bytes())
                         .update(&author.0)
                         .finalize()
                         .as_bytes(),
@@ -103,12 +102,17 @@ pub(crate) fn key(id: &RecordId) -> u64 {
     shortened(&id.0)
 }
 
-/// Hashes a subject and a predicate to 64 bits.
-pub(crate) fn question_hash(subject: &str, predicate: &str) -> u64 {
-    let mut hash = blake3::Hasher::new();
-    // NUL is a safe separator: subjects contain no control characters.
-    hash.update(subject.as_bytes()).update(&[0]);
-    shortened(hash.update(predicate.as_bytes()).finalize().as_bytes())
+/// Returns an id as the index knows it: its first 8 bytes, followed by zeros.
+pub fn short_id(id: &RecordId) -> RecordId {
+    id_of_key(key(id))
+}
+
+pub(crate) fn id_of_key(key: u64) -> RecordId {
+    let mut id = [0; RecordId::LENGTH];
+    if let Some(first) = id.first_chunk_mut() {
+        *first = key.to_be_bytes();
+    }
+    RecordId(id)
 }
 
 fn shortened(hash: &[u8; 32]) -> u64 {
@@ -123,17 +127,24 @@ pub(crate) fn schema() -> (Schema, Fields) {
     let text = TextOptions::default().set_indexing_options(indexing.clone());
     // Only the length of `words` affects scores, so the other fields need no field norms.
     let other_text = TextOptions::default().set_indexing_options(indexing.set_fieldnorms(false));
+    let whole = TextFieldIndexing::default()
+        .set_tokenizer("raw")
+        .set_fieldnorms(false);
+    let name = TextOptions::default()
+        .set_indexing_options(whole)
+        .set_fast("raw");
+    let hash = NumericOptions::default().set_indexed();
     let fields = Fields {
-        id: ID_PARTS.map(|name| schema.add_u64_field(name, FAST)),
-        key: schema.add_u64_field("key", INDEXED),
+        key: schema.add_u64_field(KEY, FAST),
+        source_key: schema.add_u64_field("source_key", hash.clone()),
         words: schema.add_text_field("words", text),
         notes: schema.add_text_field("notes", other_text.clone()),
         label: schema.add_text_field("label", other_text.clone()),
-        links: schema.add_u64_field("links", INDEXED),
+        links: schema.add_u64_field("links", hash),
         subject: schema.add_text_field(SUBJECT, TextOptions::default().set_fast("raw")),
-        predicate: schema.add_text_field(PREDICATE, STRING | FAST),
-        question: schema.add_u64_field(QUESTION, FAST),
-        agent: schema.add_text_field(AGENT, STRING | FAST),
+        predicate: schema.add_text_field(PREDICATE, name.clone()),
+        fingerprint: schema.add_u64_field(FINGERPRINT, FAST),
+        agent: schema.add_text_field(AGENT, name),
         source: schema.add_text_field(SOURCE, TextOptions::default().set_fast("raw")),
         source_words: schema.add_text_field("source_words", other_text),
         home: schema.add_u64_field(HOME, FAST),

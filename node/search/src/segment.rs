@@ -2,11 +2,14 @@
 
 use crate::index::SearchError;
 use crate::schema::{
-    ACCEPTED, AGENT, ClaimLink, Fields, HOME, ID_PARTS, PREDICATE, QUESTION, STATED, SUBJECT,
+    ACCEPTED, AGENT, ClaimLink, FINGERPRINT, Fields, HOME, KEY, PREDICATE, STATED, SUBJECT,
+    id_of_key,
 };
 use crate::vectors::SegmentVectors;
+use crate::visible::ClaimLocator;
 use model::record::{Predicate, Subject};
-use model::{AgentId, Home, Question, RecordId};
+use model::table::ValueFingerprint;
+use model::{AgentId, Home, Question, RecordId, Stamp};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use tantivy::columnar::{Column, StrColumn};
@@ -19,13 +22,13 @@ use tantivy::{DocId, SegmentReader, Term};
 /// One count per partition.
 pub(crate) type HomeCounts = [u64; Home::COUNT as usize];
 
-/// A segment with its columns opened. For a source, only the id and author columns have values.
+/// A segment with its columns opened. For a source, only the key and author columns have values.
 pub(crate) struct OpenSegment {
     pub(crate) reader: SegmentReader,
     pub(crate) fields: Fields,
     pub(crate) accepted: Column<u64>,
     pub(crate) stated: Column<u64>,
-    pub(crate) question_hash: Column<u64>,
+    pub(crate) subject: Option<StrColumn>,
     /// How many words each claim has.
     pub(crate) lengths: FieldNormReader,
     pub(crate) vectors: Arc<SegmentVectors>,
@@ -33,9 +36,9 @@ pub(crate) struct OpenSegment {
     pub(crate) totals: [HomeCounts; 2],
     /// Cache for frequent words: the number of claims that contain the word, per partition.
     pub(crate) frequent: Mutex<BTreeMap<String, Arc<HomeCounts>>>,
-    id: Vec<Column<u64>>,
+    key: Column<u64>,
+    fingerprint: Column<u64>,
     home: Column<u64>,
-    subject: Option<StrColumn>,
     predicate: Option<StrColumn>,
     agents: Option<StrColumn>,
 }
@@ -49,18 +52,17 @@ impl OpenSegment {
         known: Option<Arc<SegmentVectors>>,
     ) -> Result<Self, SearchError> {
         let columns = reader.fast_fields();
-        let id = ID_PARTS.iter().map(|name| columns.u64(name));
         let mut segment = Self {
             reader: reader.clone(),
             fields,
             accepted: columns.u64(ACCEPTED)?,
             stated: columns.u64(STATED)?,
-            question_hash: columns.u64(QUESTION)?,
+            fingerprint: columns.u64(FINGERPRINT)?,
             lengths: reader.get_fieldnorms_reader(fields.words)?,
             vectors: known.clone().unwrap_or_default(),
             totals: [[0; _]; 2],
             frequent: Mutex::default(),
-            id: id.collect::<Result<_, _>>()?,
+            key: columns.u64(KEY)?,
             home: columns.u64(HOME)?,
             subject: columns.str(SUBJECT)?,
             predicate: columns.str(PREDICATE)?,
@@ -108,12 +110,30 @@ impl OpenSegment {
         self.home.first(document)?.try_into().ok()
     }
 
-    pub(crate) fn id(&self, document: DocId) -> RecordId {
-        let mut id = [0; RecordId::LENGTH];
-        for (part, column) in id.as_chunks_mut().0.iter_mut().zip(&self.id) {
-            *part = column.first(document).unwrap_or(0).to_be_bytes();
-        }
-        RecordId(id)
+    pub(crate) fn key(&self, document: DocId) -> u64 {
+        self.key.first(document).unwrap_or(0)
+    }
+
+    pub(crate) fn short_id(&self, document: DocId) -> RecordId {
+        id_of_key(self.key(document))
+    }
+
+    pub(crate) fn locator(&self, document: DocId) -> Option<ClaimLocator> {
+        Some(ClaimLocator {
+            short_id: self.short_id(document),
+            home: Home::from_number(self.home(document)?.try_into().ok()?)?,
+            accepted: Stamp::from_bits(self.accepted.first(document)?),
+        })
+    }
+
+    pub(crate) fn fingerprint(&self, document: DocId) -> Option<ValueFingerprint> {
+        let bits = self.fingerprint.first(document)?;
+        bits.try_into().ok().map(ValueFingerprint)
+    }
+
+    /// Returns the ordinals of a claim's subject and predicate, which hold only in this segment.
+    pub(crate) fn question_ordinals(&self, document: DocId) -> [Option<u64>; 2] {
+        [&self.subject, &self.predicate].map(|column| column.as_ref()?.ords().first(document))
     }
 
     pub(crate) fn subject(&self, document: DocId) -> Option<String> {

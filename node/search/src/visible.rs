@@ -20,7 +20,18 @@ pub struct SearchScope<'a> {
     /// Whether this node should search the given partition.
     pub homes: &'a dyn Fn(Home) -> bool,
     /// Whether a claim was retracted. Called only for claims that name their subject.
-    pub is_retracted: &'a dyn Fn(&RecordId) -> bool,
+    pub is_retracted: &'a dyn Fn(ClaimLocator) -> bool,
+}
+
+/// The facts by which a node finds an indexed claim in its store.
+#[derive(Clone, Copy, Debug)]
+pub struct ClaimLocator {
+    /// The claim's [short id](crate::short_id).
+    pub short_id: RecordId,
+    /// The partition of the claim's subject.
+    pub home: Home,
+    /// The stamp that the claim had when it was indexed.
+    pub accepted: Stamp,
 }
 
 impl fmt::Debug for SearchScope<'_> {

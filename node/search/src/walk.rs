@@ -4,7 +4,7 @@
 //! than the most common words alone can reach, those words are only checked in claims that contain
 //! a rarer word.
 
-use crate::filter;
+use crate::filter::{self, KeyRanges};
 use crate::find::ClaimFinder;
 use crate::index::SearchError;
 use crate::matches::{SearchWord, WordCursor, place_from};
@@ -24,6 +24,7 @@ pub(crate) struct PreparedSearch<'a> {
     words: Vec<(SearchWord<'a>, u32)>,
     likeness: Option<WantedLikeness>,
     conditions: Option<Box<dyn Weight>>,
+    keys: Option<KeyRanges>,
     scorer: Bm25Scorer,
 }
 
@@ -93,6 +94,7 @@ impl ClaimFinder {
             words,
             likeness,
             conditions: conditions.map(|query| query.weight(scoring)).transpose()?,
+            keys: KeyRanges::of(search),
             scorer: Bm25Scorer::new(weights.mean_length),
         })
     }
@@ -188,6 +190,10 @@ impl SegmentWalk<'_> {
     }
 
     fn score(&mut self, document: DocId) -> Option<ScoredClaim> {
+        let keys = self.search.keys.as_ref();
+        if keys.is_some_and(|keys| !keys.contain(self.segment.key(document))) {
+            return None;
+        }
         let length = self.segment.lengths.fieldnorm_id(document);
         let (mut score, mut matched, mut is_guess) = (0_u32, 0, false);
         for (word, weight) in &mut self.words {

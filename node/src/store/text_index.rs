@@ -5,11 +5,14 @@
 //! purged from the index, and no older index is left in its folder.
 
 use api::database::ReadError;
-use search::ClaimFinder;
+use model::record::Subject;
+use search::{ClaimFinder, ValueLookup};
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use storage::log::LogPosition;
-use storage::store::StoreReader;
+use storage::store::{StoreChange, StoreReader};
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 
@@ -17,6 +20,16 @@ use tokio::time::timeout;
 const SWEPT_AFTER_MAX: Duration = Duration::from_secs(1);
 /// How long a search waits for the index to catch up. It then proceeds, and reports the lag.
 const CAUGHT_UP_AFTER_MAX: Duration = Duration::from_secs(1);
+/// A range of fewer subjects is scanned faster than its values are looked up.
+const LOOKUP_SUBJECTS_MIN: u64 = 64;
+/// A value that the index has on more subjects than this is not rare.
+const RARE_SUBJECTS_MAX: usize = 4_096;
+/// Maximum number of unindexed records that a lookup reads from the log. A long record counts once
+/// for every `RECORD_BYTES`.
+const TAIL_RECORDS_MAX: u64 = 8_192;
+const RECORD_BYTES: usize = 4 << 10;
+/// Number of table reads that are remembered as declined.
+const DECLINED_READS_MAX: usize = 64;
 
 /// The published state of a node's text index, and signals to its indexer.
 #[derive(Debug)]
@@ -32,6 +45,8 @@ pub(crate) struct TextIndex {
     pub(super) is_missed: AtomicBool,
     /// Set when a search times out waiting for the index; cleared by the indexer's next fast step.
     pub(super) is_lagging: AtomicBool,
+    /// Hashes of the latest table reads that the index could not narrow, newest first.
+    declined: Mutex<VecDeque<blake3::Hash>>,
 }
 
 #[derive(Clone, Debug)]
@@ -48,6 +63,8 @@ pub(crate) struct IndexedClaims {
     pub(crate) end: LogPosition,
     /// When `end` was the end of the log, in milliseconds since the Unix epoch.
     pub(crate) at_ms: u64,
+    /// Whether claims may be missing because they were damaged when the index was built.
+    pub(super) has_gaps: bool,
 }
 
 impl TextIndex {
@@ -60,6 +77,7 @@ impl TextIndex {
             wanted: Notify::new(),
             is_missed: AtomicBool::new(false),
             is_lagging: AtomicBool::new(false),
+            declined: Mutex::default(),
         }
     }
 
@@ -113,6 +131,57 @@ impl TextIndex {
         let waited = timeout(CAUGHT_UP_AFTER_MAX, state.wait_for(is_current)).await;
         self.is_lagging.store(waited.is_err(), Ordering::Relaxed);
         waited.is_ok()
+    }
+
+    /// Returns the subjects of all stored claims that match `lookup`, including those that are not
+    /// indexed yet. Never waits. Returns `None` if one might be missing, or a scan is cheaper.
+    pub(crate) fn subjects_with_value(
+        &self,
+        store: &StoreReader,
+        lookup: &ValueLookup<'_>,
+    ) -> Option<BTreeSet<Subject>> {
+        let indexed = self.claims().ok();
+        let IndexedClaims { finder, end, .. } =
+            indexed.filter(|it| self.has_words && !it.has_gaps)?;
+        let in_range = finder.subjects_in_range(lookup).ok();
+        let in_range = in_range.filter(|it| *it >= LOOKUP_SUBJECTS_MIN)?;
+        let mut subjects = finder
+            .subjects_with_value(lookup, RARE_SUBJECTS_MAX)
+            .ok()??;
+        let mut tail = store.resumed_tail([end; 2]).ok()??;
+        let end = tail.end().ok()?;
+        let mut records_left = in_range.min(TAIL_RECORDS_MAX);
+        while let Some(changes) = tail.next(end, &|_| true).ok()? {
+            self.is_missed.store(true, Ordering::Relaxed);
+            let mut records = 0;
+            for change in changes {
+                let StoreChange::Record(record) = change else {
+                    continue;
+                };
+                records += record.archive().len().div_ceil(RECORD_BYTES) as u64;
+                if let Some(claim) = record.assertion().map(|it| &it.body) {
+                    let subject = claim.subject.as_str();
+                    if lookup.matches(subject, claim.predicate.as_str(), (&claim.object).into()) {
+                        subjects.insert(Subject::new(subject).ok()?);
+                    }
+                }
+            }
+            records_left = records_left.checked_sub(records.max(1))?;
+        }
+        Some(subjects)
+    }
+
+    /// Notes that the index could not narrow a table read, so that its later batches do not try.
+    pub(crate) fn note_declined(&self, read: blake3::Hash) {
+        let mut declined = self.declined.lock().unwrap_or_else(PoisonError::into_inner);
+        declined.push_front(read);
+        declined.truncate(DECLINED_READS_MAX);
+    }
+
+    /// Whether a table read was recently [declined](Self::note_declined).
+    pub(crate) fn has_declined(&self, read: &blake3::Hash) -> bool {
+        let declined = self.declined.lock().unwrap_or_else(PoisonError::into_inner);
+        declined.contains(read)
     }
 
     /// Notes that this node has no text index files and will create none, so nothing waits for

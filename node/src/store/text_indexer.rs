@@ -234,6 +234,7 @@ impl TextIndexWorker {
                 finder: whole.index.finder(),
                 end: whole.position(),
                 at_ms,
+                has_gaps: whole.has_gaps,
             }));
     }
 
@@ -293,6 +294,11 @@ mod tests {
     use super::*;
     use crate::read::resolve::answer_cache::tests::{WALL_MS, WrittenChange, open, record};
     use host::clock::SystemClock;
+    use model::lens::ClaimValue;
+    use model::record::{Object, Predicate, Subject, Text};
+    use model::table::ValueFingerprint;
+    use model::{Record, RecordBody};
+    use search::ValueLookup;
     use storage::disk::{Disk as _, MemoryDisk};
 
     const CLAIM: WrittenChange = WrittenChange::Claim {
@@ -339,6 +345,66 @@ mod tests {
             disk.set_capacity(capacity);
             worker.step(&mut indexes).unwrap();
             assert_eq!(found(), expected);
+        }
+    }
+
+    /// Signs a claim on each numbered subject. Every fiftieth value is `Rare`.
+    fn rows(numbers: std::ops::Range<usize>) -> Vec<Record> {
+        let (body, _) = record(CLAIM, 1, &[]).unwrap().into_envelope().into_parts();
+        let RecordBody::Assertion(mut claim) = body else {
+            panic!("it is no claim");
+        };
+        let keys = [ed25519_dalek::SigningKey::from_bytes(&[2; 32])];
+        Vec::from_iter(numbers.map(|number| {
+            let value = if number.is_multiple_of(50) {
+                "Rare"
+            } else {
+                "common"
+            };
+            claim.subject = Subject::new(format!("s://{number:03}")).unwrap();
+            claim.object = Object::Text(Text::new(value).unwrap());
+            model::acceptance::sign(RecordBody::Assertion(claim.clone()), &keys).unwrap()
+        }))
+    }
+
+    #[test]
+    fn a_lookup_by_value_names_every_subject_or_declines() {
+        let folder = tempfile::tempdir().unwrap();
+        let (mut writer, reader) = open();
+        let worker = worker(reader, folder.path(), &MemoryDisk::new());
+        let mut indexes = FollowedIndexes::default();
+        let found = |index: &TextIndex, prefix: &str, after: &str| {
+            let lookup = ValueLookup {
+                prefix,
+                after,
+                predicates: &[Predicate::new("is").unwrap()],
+                fingerprints: [ValueFingerprint::of(ClaimValue::Text("rare"))].into(),
+            };
+            let all = index.subjects_with_value(&worker.reader, &lookup);
+            all.map_or("declined".to_owned(), |all| {
+                Vec::from_iter(all.iter().map(|it| it.as_str().replace("s://", ""))).join(" ")
+            })
+        };
+        let index = &*worker.index;
+        writer.append(rows(0..140), WALL_MS).unwrap();
+        assert_eq!(found(index, "", ""), "declined", "it is not built");
+        worker.step(&mut indexes).unwrap();
+        writer.append(rows(140..160), WALL_MS).unwrap();
+        assert_eq!(found(index, "", ""), "000 050 100 150");
+        assert_eq!(found(index, "s://0", "s://000"), "050");
+        writer.append(rows(160..360), WALL_MS).unwrap();
+        assert_eq!(found(index, "", ""), "declined", "it is far behind");
+        worker.step(&mut indexes).unwrap();
+        assert_eq!(found(index, "s://", "s://249"), "250 300 350");
+
+        for (has_words, has_gaps) in [(false, false), (true, true)] {
+            let partial = TextIndex::new(has_words);
+            let claims = IndexedClaims {
+                has_gaps,
+                ..index.claims().unwrap()
+            };
+            partial.state.send_replace(TextIndexState::Whole(claims));
+            assert_eq!(found(&partial, "", ""), "declined");
         }
     }
 

@@ -23,6 +23,8 @@ pub(super) struct FollowingIndex {
     pub(super) folder: PathBuf,
     /// Number of records read into this index since the node started.
     pub(super) records: u64,
+    /// Whether the initial build skipped damaged records.
+    pub(super) has_gaps: bool,
     has_words: bool,
     /// Yields the changes to the log since the index was created.
     tail: StoreTail,
@@ -37,6 +39,7 @@ pub(super) struct FollowingIndex {
 struct CommitNote {
     store_id: [u8; 16],
     has_words: bool,
+    has_gaps: bool,
     /// The log range that the text index covers: [`StoreTail::span`], encoded as integers.
     span: [u64; 2],
     /// Number of erased records at the time of the commit. An index that missed a later erasure is
@@ -73,6 +76,7 @@ impl FollowingIndex {
             records: 0,
             has_words,
             tail,
+            has_gaps: false,
             filling: Some(LogPosition::START),
             is_changed: true,
         })
@@ -107,6 +111,7 @@ impl FollowingIndex {
             records: 0,
             has_words,
             tail,
+            has_gaps: note.has_gaps,
             filling: None,
             is_changed: note.erased > 0,
         }))
@@ -141,6 +146,7 @@ impl FollowingIndex {
             }
         })?;
         outcome?;
+        self.has_gaps |= read.lost > 0 || !read.damages.is_empty() || !read.misnamed.is_empty();
         let is_whole = left > 0;
         self.filling = Some(read.next).filter(|_| !is_whole);
         Ok(is_whole)
@@ -161,7 +167,7 @@ impl FollowingIndex {
                 (self.is_changed, has_news) = (true, true);
                 match change {
                     StoreChange::Record(record) => self.take(&record)?,
-                    StoreChange::Erased(erased) => self.index.erase(&erased.id),
+                    StoreChange::Erased(erased) => self.index.erase(&erased.id)?,
                 }
             }
         }
@@ -172,6 +178,7 @@ impl FollowingIndex {
             let note = CommitNote {
                 store_id: reader.store_id(),
                 has_words: self.has_words,
+                has_gaps: self.has_gaps,
                 span: self.tail.span().map(LogPosition::to_bits),
                 erased,
             };
@@ -183,8 +190,8 @@ impl FollowingIndex {
 
     /// Indexes a record, replacing any earlier copy with a different stamp.
     fn take(&mut self, record: &StoredRecord) -> Result<(), IndexFailure> {
-        if record.source().is_some() || self.index.may_have(&record.id(), record.stamp()) {
-            self.index.remove(&record.id());
+        if record.assertion().is_some() && self.index.may_have(&record.id(), record.stamp()) {
+            self.index.remove(&record.id())?;
         }
         self.add(record)
     }

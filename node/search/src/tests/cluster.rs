@@ -3,7 +3,7 @@
 use super::{ALL, claim, words};
 use crate::{ClaimFinder, ClaimIndex, SearchScope, TextValue, weights};
 use model::Home;
-use model::search::{ClaimSearch, FoundClaim, SearchStatistics};
+use model::search::{ClaimSearch, FoundClaim, SearchRank, SearchStatistics};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -95,7 +95,10 @@ proptest! {
                     prop_assert_eq!(&in_cluster(&nodes, down, &search), &page, "{:?}", search);
                 }
                 let Some(last) = page.last() else { break };
-                search.below = Some(last.rank);
+                // A cursor has the whole id.
+                let id = super::id(last.rank.id.0[0]);
+                prop_assert!(search.below.is_none_or(|below| below.id != id));
+                search.below = Some(SearchRank { id, ..last.rank });
             }
         }
     }

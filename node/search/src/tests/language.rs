@@ -1,7 +1,7 @@
 //! Tests of matching by words, subject names and vectors.
 
 use super::{ALL, claim, found, id, words};
-use crate::{ClaimFinder, ClaimIndex, ClaimText, SearchScope, TextValue};
+use crate::{ClaimFinder, ClaimIndex, ClaimLocator, ClaimText, SearchScope, TextValue, short_id};
 use model::near::SimilarityQuery;
 use model::record::Vector;
 use model::search::ClaimSearch;
@@ -99,8 +99,8 @@ fn a_subject_is_found_by_its_name_until_that_is_retracted() {
         let whole = found.filter(|found| found.rank.is_whole);
         whole.map(|found| found.rank.id).collect::<Vec<_>>()
     };
-    assert_eq!(whole(ALL), [id(1)]);
-    let is_retracted = &|other: &_| *other == id(2);
+    assert_eq!(whole(ALL), [short_id(&id(1))]);
+    let is_retracted = &|other: ClaimLocator| other.short_id == short_id(&id(2));
     assert_eq!(
         whole(SearchScope {
             is_retracted,

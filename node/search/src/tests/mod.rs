@@ -1,8 +1,10 @@
 //! Tests which claims a search finds, and which it does not.
 
 mod cluster;
+mod fingerprints;
 mod language;
 mod reopening;
+mod short_ids;
 
 use crate::{ClaimFinder, ClaimIndex, ClaimText, SearchScope, SourceText, TextValue};
 use model::record::{Predicate, Subject};
@@ -258,7 +260,7 @@ fn a_search_is_narrowed_by_shared_properties_of_claims() {
     ] {
         assert_eq!(found(&finder, &search), expected, "{search:?}");
     }
-    let ids = vec![[id(6), id(6)], [id(8), id(99)]];
+    let ids = vec![[id(8), id(99)], [id(6), id(6)], [id(9), id(9)]];
     assert_eq!(
         found(&finder, &ClaimSearch { ids, ..none() }),
         ["drug://aspirin founded"]
@@ -323,7 +325,7 @@ fn claims_are_counted_by_name() {
             TextValue::Text("Berlin"),
         ))
         .unwrap();
-    index.remove(&id(6));
+    index.remove(&id(6)).unwrap();
     let finder = index.commit("").unwrap();
     assert_eq!(
         counted(&finder, &all, predicates, "", 2),
@@ -341,7 +343,7 @@ fn an_erased_claim_is_in_no_file() {
         contents.any(|content| content.windows(word.len()).any(|found| found == word))
     };
     assert!(has(b"city/Paris"), "the test looks for it as it is written");
-    index.erase(&id(5));
+    index.erase(&id(5)).unwrap();
     let finder = index.commit("").unwrap();
     assert!(index.sweep().unwrap());
     assert_eq!(found(&finder, &words("lutetia")), Vec::<String>::new());

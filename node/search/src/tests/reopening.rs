@@ -57,3 +57,16 @@ fn an_index_with_a_damaged_file_is_not_opened() {
         assert!(ClaimIndex::open(folder.path()).is_none(), "{number}");
     }
 }
+
+#[test]
+fn an_index_of_an_earlier_version_is_not_opened() {
+    let folder = tempfile::tempdir().unwrap();
+    drop(filled(folder.path()));
+    let file = folder.path().join("meta.json");
+    let current = format!("\"{} \"", crate::schema::VERSION);
+    let earlier = std::fs::read_to_string(&file)
+        .unwrap()
+        .replace(&current, "\"2 \"");
+    std::fs::write(file, earlier).unwrap();
+    assert!(ClaimIndex::open(folder.path()).is_none());
+}

@@ -2,7 +2,7 @@
 
 use crate::read::curation::curated::retractions;
 use crate::read::curation::judgements::is_under;
-use crate::read::error::to_search_error;
+use crate::read::error::{to_client_error, to_search_error};
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::owners::ATTEMPTS_MAX;
 use crate::read::gather::tenure::HomeTenure;
@@ -13,19 +13,23 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use model::lens::{AuthorStanding, DECISION_META_KEY};
 use model::record::Subject;
+use model::search::FoundClaim;
 use model::{Home, RecordId, Stamp};
 use node_transport::rpc::CallError;
 use proto::{FindReply, FindRequest, FindTask};
-use search::{SearchError, SearchScope};
+use search::{ClaimLocator, SearchError, SearchScope, short_id};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
-use storage::store::{IdLookup, StoreReader};
+use storage::store::{self, IdLookup, StoreReader};
 use storage::stored::StoredRecord;
 
 /// Number of top hits requested from a node of an earlier release, which cannot resume below a
 /// rank.
 const EARLIER_RELEASE_FOUND: u32 = 1_024;
+/// Limits on the claims that are read to find a hit whose stamp has changed since it was indexed.
+const RESTAMPED_CLAIMS_MAX: usize = 256;
+const RESTAMPED_BYTES_MAX: u64 = 1 << 20;
 
 /// Runs a search on enough owners to cover the request's partitions, and returns their responses.
 pub(crate) async fn find_everywhere(
@@ -138,7 +142,7 @@ pub(crate) async fn find_here(
     let found = store.read(move |reader| {
         let scope = SearchScope {
             homes: &|home| request.homes.contains(home),
-            is_retracted: &|id| is_retracted((reader, &standing), id, as_of) == Some(true),
+            is_retracted: &|claim| is_retracted((reader, &standing), claim, as_of) == Some(true),
         };
         let search = (&request.search, request.weights.as_ref());
         let limit = usize::try_from(request.limit).unwrap_or(usize::MAX);
@@ -158,19 +162,70 @@ pub(crate) async fn find_here(
                 reply.counts = finder.count(search, scope, (*field, after, limit))?;
             }
         }
-        Ok(reply)
+        Ok(with_whole_ids(reader, reply))
     });
     let found: Result<_, SearchError> = found.await.or(Err(ReadError::Fault))?;
     tenure.confirm()?;
-    found.map_err(|error| to_search_error(&error))
+    let found = found.map_err(|error| to_search_error(&error))?;
+    found.map_err(|error| to_client_error(&error))
+}
+
+/// Completes the short ids of the hits. A claim that the store no longer has keeps its short id, so
+/// that it matches no claim of an answer.
+fn with_whole_ids(
+    reader: &StoreReader,
+    mut reply: FindReply,
+) -> Result<FindReply, store::ReadError> {
+    for found in &mut reply.found {
+        let claim = ClaimLocator {
+            short_id: found.rank.id,
+            home: Home::of(&found.question.subject),
+            accepted: found.accepted,
+        };
+        match whole_id(reader, claim)?.or_else(|| restamped_id(reader, found)) {
+            Some(id) => found.rank.id = id,
+            None => reply.is_behind = true,
+        }
+    }
+    Ok(reply)
+}
+
+/// Finds a claim in its partition's set, which is ordered by stamp and id.
+fn whole_id(
+    reader: &StoreReader,
+    claim: ClaimLocator,
+) -> Result<Option<RecordId>, store::ReadError> {
+    let after = Some((claim.accepted, claim.short_id));
+    let next = reader.elements(claim.home, after, claim.accepted, 1)?;
+    Ok(next
+        .first()
+        .map(|it| it.id)
+        .filter(|id| short_id(id) == claim.short_id))
+}
+
+/// Finds a hit among the claims on its question, whatever its stamp.
+fn restamped_id(reader: &StoreReader, found: &FoundClaim) -> Option<RecordId> {
+    let newest = reader.newest_claims(
+        &found.question,
+        Stamp::MAX,
+        RESTAMPED_CLAIMS_MAX,
+        RESTAMPED_BYTES_MAX,
+    );
+    let (claims, _) = newest.ok()?;
+    let mut ids = claims.records.iter().map(StoredRecord::id);
+    ids.find(|id| short_id(id) == found.rank.id)
 }
 
 /// Whether a local claim was retracted at `as_of`. `None` if it cannot be read.
 fn is_retracted(
     (reader, standing): (&StoreReader, &AuthorStanding),
-    id: &RecordId,
+    claim: ClaimLocator,
     as_of: Stamp,
 ) -> Option<bool> {
+    if reader.has_none(ReferenceKind::Retraction).ok()? {
+        return Some(false);
+    }
+    let id = &whole_id(reader, claim).ok()??;
     let anchor = ReferenceAnchor::from(id);
     if !reader
         .may_be_referred_to(anchor, ReferenceKind::Retraction, &[])

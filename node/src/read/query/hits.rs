@@ -256,6 +256,7 @@ impl PageRequest<'_> {
             plan.limit = NonZeroUsize::MIN;
             plan.search.ids = ids.iter().map(|id| [*id; 2]).collect();
             plan.search.subjects = vec![SubjectPart::One(question.subject.clone())];
+            plan.search.predicate = Some(question.predicate.clone());
             plan.search.below = None;
             let found = search(&self.queries.gatherer, plan).await?.found;
             best.extend(found.into_iter().find(|found| ids.contains(&found.rank.id)));

@@ -24,6 +24,8 @@ pub struct ExportSummary {
     pub damages: Vec<LogDamage>,
     /// The positions of records that were skipped because they do not hash to their ids.
     pub misnamed: Vec<LogPosition>,
+    /// The number of `lost` frames that stand in the place of damaged records.
+    pub lost: u64,
     /// The position at which to resume the export: just after the last record visited, or the end
     /// of the log.
     pub next: LogPosition,
@@ -182,6 +184,10 @@ impl StoreReader {
                         return ControlFlow::Continue(());
                     }
                     live
+                }
+                ScanItem::Frame(position, Frame::Lost(lost)) => {
+                    exported.lost += u64::from(lost.position == position);
+                    Ok(None)
                 }
                 ScanItem::Frame(..) => Ok(None),
                 ScanItem::Damage(damage) => {

@@ -11,6 +11,7 @@
 //! | `statements`, `comparison` | alternatives to rows: authors' latest statements; change counts |
 //! | `ended_retractions` | the retractions that counted only at the earlier time of a count |
 //! | `own_store` | a stretch of some partitions, resolved by their owner on all cores |
+//! | `rare_values` | the few subjects that an owner reads if a condition asks for a rare value |
 //! | `joined` | a stretch of the subjects with aliases, resolved by the coordinator on all cores |
 //! | `walk` | the stretches of all partitions, in subject order |
 //! | `pages`, `counts`, `slices` | the results returned to clients |
@@ -23,6 +24,7 @@ mod ended_retractions;
 mod joined;
 mod own_store;
 mod pages;
+mod rare_values;
 mod rows;
 mod slices;
 mod statements;

@@ -3,6 +3,7 @@
 //! Columns used in conditions are read first; the rest are read only for subjects that may match.
 
 use super::budget::{SUBJECT_BYTES_MAX, memory_per_core, too_large};
+use super::rare_values::narrowed_stretch;
 use super::rows::{RowMaker, StretchError};
 use super::stretch::{TableStretch, TableTask};
 use crate::read::curation::aliases::FollowedAliases;
@@ -20,7 +21,8 @@ use futures_util::future::try_join_all;
 use model::record::Subject;
 use model::{Question, Stamp};
 use proto::limits::ANSWER_BYTES_MAX;
-use proto::{HomeSet, RowsReply, RowsRequest, ScanRequest};
+use proto::{HomeSet, NamedQuestions, RowsReply, RowsRequest, ScanRequest, ScanSelector};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use storage::store::{ListedQuestion, ListingTerms, StoreReader};
 
@@ -76,12 +78,26 @@ pub(super) async fn own_stretch(
     task: &Arc<TableTask>,
     request: &RowsRequest,
 ) -> Result<TableStretch, ReadError> {
+    match Box::pin(narrowed_stretch(gatherer, task, request)).await? {
+        Some(stretch) => Ok(stretch),
+        None => stretch_of(gatherer, task, request, None).await,
+    }
+}
+
+/// Like [`own_stretch`], but reads only the given subjects, or all for `None`.
+pub(super) async fn stretch_of(
+    gatherer: &ClaimGatherer,
+    task: &Arc<TableTask>,
+    request: &RowsRequest,
+    subjects: Option<&BTreeSet<Subject>>,
+) -> Result<TableStretch, ReadError> {
     let cores = gatherer.scan_cores();
     let shares = cores.shares(request.homes);
     let share = |homes: &HomeSet| {
         let share = StretchShare {
             prefix: request.prefix.clone(),
             after: request.after.clone(),
+            subjects: subjects.cloned(),
             homes: *homes,
             claims: request.claims as usize,
             bytes_full: STRETCH_BYTES_FULL / shares.len(),
@@ -113,6 +129,7 @@ pub(super) async fn own_stretch(
 struct StretchShare {
     prefix: Option<Subject>,
     after: Option<Subject>,
+    subjects: Option<BTreeSet<Subject>>,
     homes: HomeSet,
     claims: usize,
     bytes_full: usize,
@@ -140,6 +157,12 @@ impl StretchShare {
                 1,
             )
         };
+        if let Some(subjects) = self.subjects.clone() {
+            request.selector = ScanSelector::Named(NamedQuestions {
+                subjects,
+                predicates: BTreeSet::new(),
+            });
+        }
         let aliases = &task.aliases;
         if aliases.aliased_predicates().next().is_some() {
             request.votes = joinable_votes(request.votes);
