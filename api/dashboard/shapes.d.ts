@@ -83,6 +83,7 @@ export interface Answer extends Dated {
   held?: Claim[];
   runners_up?: Claim[];
   excluded: Excluded[];
+  more_excluded?: boolean;
   reason?: string;
   explanation?: string;
   confidence?: number;

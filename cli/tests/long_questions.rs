@@ -2,6 +2,7 @@
 //! and blocks no other question.
 
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
+use crate::support::folder::NodeFolder;
 use crate::support::{NodeServer, claim, client, get, key, post};
 use api_types::json::envelope_json;
 use ed25519_dalek::SigningKey;
@@ -11,6 +12,7 @@ use serde_json::Value;
 
 /// Number of large claims: about 36 MB in total, more than one read may load.
 const NOTES: u64 = 600;
+const IMPORT: &str = "import p.csv --subject p://{sku} --source Shop";
 
 #[test]
 fn a_question_of_any_size_is_answered_by_the_last_word_and_a_list_goes_on_behind_it() {
@@ -204,4 +206,68 @@ fn a_flood_of_one_author_pushes_no_other_out_of_an_answer() {
     let page: Value = serde_json::from_str(&get(&client, &url).1).unwrap();
     assert_eq!(page["meta"]["abridged"][0]["subject"], "notes/m");
     assert!(page["result"]["answers"][0]["winner"]["object"]["value"] == "brief");
+}
+
+/// Imports the prices of the given days. The price of `a` changes daily, and that of `b` never.
+fn import_days(node: &NodeFolder, days: std::ops::RangeInclusive<u32>) {
+    for day in days {
+        node.write("p.csv", &format!("sku,price\na,{day}\nb,0\n"));
+        let said = node.run(&format!("{IMPORT} --date 2025-01-{day:02}"));
+        let counted = "1 answer changed: 0 new, 1 with another value";
+        assert!(day == 1 || said.contains(counted), "{said}");
+    }
+}
+
+#[test]
+fn after_many_editions_an_answer_lists_the_recent_claims_and_leads_to_the_rest() {
+    let node = NodeFolder::start();
+    import_days(&node, 1..=22);
+    let ask = |flags: &str| node.json(&format!("query p://a price{flags}"))["result"].clone();
+    let listed = |flags| {
+        let answer = &ask(flags)["answers"][0];
+        let count = answer["excluded"].as_array().unwrap().len();
+        (count, answer["more_excluded"] == true)
+    };
+    assert_eq!(listed(""), (9, true));
+    assert_eq!(listed(" --lens none"), (21, false));
+    assert_eq!(ask(""), ask(" --consistency all"));
+    assert!(node.prints("query p://a price").contains("--lens none"));
+    let table = || node.prints("show table --prefix p:// --csv");
+    assert!(table().contains("p://a,22"));
+
+    // The latest edition wins, although the index has its claim behind all others.
+    node.write("p.csv", "sku,price\na,77\nb,0\n");
+    node.run(&format!("{IMPORT} --date 2024-01-01"));
+    assert!(table().contains("p://a,77"));
+    assert_eq!(ask("")["answers"][0]["winner"]["object"]["value"], 77);
+}
+
+#[test]
+fn a_decision_under_an_alias_is_compared_with_the_whole_history_of_its_sources() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    let state = |days: std::ops::Range<u64>| {
+        for day in days {
+            let body = envelope_json(claim(&key(1), "p://a", "is", "same", day).envelope());
+            let url = format!("{}/v1/assert", node.node.url);
+            assert_eq!(post(&client(), &url, &body).unwrap().0, 201);
+        }
+    };
+    state(1..2);
+    node.run("assert p://b is other --meta decision=checked");
+    node.run("alias add p://b p://a");
+    let now_ms =
+        node.json("query p://a is")["result"]["answers"][0]["winner"]["timestamp"].as_u64();
+    state(now_ms.unwrap() + 1..now_ms.unwrap() + 30);
+    // The decision signs no basis, so only the first claim shows that the source has not changed.
+    for read in [
+        "query?subject=p://a&predicate=is&aliases=follow",
+        "table?prefix=p://&marks=true",
+    ] {
+        let (_, said) = get(&client(), &format!("{}/v1/{read}", node.node.url));
+        assert!(
+            said.contains("decided") && !said.contains("\"sources_changed\":true"),
+            "{said}"
+        );
+    }
 }

@@ -292,7 +292,7 @@ impl StoredRecord {
 
     /// The references under which the record is indexed: those of `references`, plus a copy of each
     /// per signer. Outside the global partition, only retractions and successor claims get
-    /// per-signer copies.
+    /// per-signer copies. Those two are also indexed under the subject that they name.
     pub fn filed_under(&self) -> Vec<RecordReference> {
         let mut all = self.references();
         let counts_by_signer = |reference: &RecordReference| match reference.relation {
@@ -328,6 +328,17 @@ impl StoredRecord {
                     .collect::<Vec<_>>()
             };
             all.extend(by_signer.iter().flat_map(per_signer));
+        }
+        let retracting = self.retraction().and_then(|it| it.body.subject());
+        let retracting = retracting.map(|it| (it.as_str(), ReferenceKind::Retraction));
+        let following = self.assertion().filter(|it| it.body.parent_hash.is_some());
+        let following = following.map(|it| (it.body.subject.as_str(), ReferenceKind::Successor));
+        if let Some((subject, relation)) = retracting.or(following) {
+            let to = ReferenceAnchor::text(subject);
+            let by_subject = RecordReference { to, relation };
+            if !all.contains(&by_subject) {
+                all.push(by_subject);
+            }
         }
         all
     }

@@ -249,7 +249,7 @@ function excluded(visit, answer, meta) {
   );
   const title = `${counted(lines.length, "claim")} that ${
     lines.length > 1 ? "do" : "does"
-  } not count`;
+  } not count${answer.more_excluded ? "; older ones are not listed" : ""}`;
   return lines.length > 0 &&
     h("details.card.excluded", { open: !answer.winner }, h("summary", title), lines);
 }

@@ -239,7 +239,7 @@ fn more(answer: &database::ResolvedQuestion, window: ClaimWindow) -> Option<More
             rows.iter().map(|row| row.claims.len()).max().unwrap_or(0)
         }
     };
-    let longest = longest.max(resolution.excluded.len());
+    let longest = longest.max(resolution.excluded.len() - answer.unlisted.claims.len());
     let claims_from = window.from.saturating_add(window.max);
     (claims_from < longest).then(|| MoreClaims {
         subject: answer.question.subject.to_string(),
@@ -258,7 +258,9 @@ fn answer(
     let claims = NumberedClaims::of(answer, detail).within(window);
     let subject = answer.question.subject.to_string();
     let predicate = answer.question.predicate.to_string();
-    let excluded = claims.all_excluded(&answer.resolution.excluded);
+    let mut excluded = answer.resolution.excluded.clone();
+    excluded.retain(|it| !answer.unlisted.claims.contains(&it.claim));
+    let excluded = claims.all_excluded(&excluded);
     match &answer.resolution.outcome {
         LensOutcome::All(all) => Answer::Candidates(Candidates {
             subject,
@@ -281,6 +283,7 @@ fn answer(
             conflict: claims.whole_conflict(conflict),
             decision: values::decision(claims),
             excluded,
+            more_excluded: answer.unlisted.may_exist,
         })),
         LensOutcome::Layers(layers) => Answer::Layers(Box::new(Layered {
             subject,
@@ -296,6 +299,7 @@ fn answer(
                 .collect(),
             cross_tier: claims.conflict(&layers.cross_tier),
             excluded,
+            more_excluded: answer.unlisted.may_exist,
         })),
         LensOutcome::Constraints(rows) => {
             let constraints = rows
@@ -347,5 +351,6 @@ fn decided(
         list,
         runners_up,
         excluded,
+        more_excluded: answer.unlisted.may_exist,
     }
 }

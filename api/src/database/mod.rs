@@ -40,7 +40,7 @@ pub use read::{
     AbridgedQuestion, AnswerDetail, AnswerPage, ClaimFilter, ClaimView, ClaimWindow, Consistency,
     DamagedQuestion, DefinedPredicate, ExportPage, ExportPosition, ListedRule, PrintedAnswer,
     QueryPlan, QuestionSelection, ReadError, RecordError, RelayedAnswer, ResolvedQuestion,
-    RulePlan, StoredEnvelope, ValidAt, VoteTarget, WholeList,
+    RulePlan, StoredEnvelope, UnlistedPast, ValidAt, VoteTarget, WholeList,
 };
 pub use review::{
     DecidedCell, DecisionPage, ProposedDefinition, ProposedRule, ReviewPlan, ReviewState,

@@ -420,8 +420,21 @@ pub struct ResolvedQuestion {
     /// The title of the source that the winner cites, if one of the winner's authors signed that
     /// source.
     pub winning_source: Option<String>,
+    /// The excluded claims that clients are not shown.
+    pub unlisted: UnlistedPast,
     /// The cached JSON of this answer.
     pub printed: PrintedAnswer,
+}
+
+/// The part of a question's past that an answer leaves out. By default that is nothing.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct UnlistedPast {
+    /// The indexes of the excluded claims that were read, but are too old to be listed.
+    pub claims: BTreeSet<usize>,
+    /// Whether there may be claims that are not listed, read or not.
+    pub may_exist: bool,
+    /// Whether unread claims may change the answer, so that the node must read the question again.
+    pub may_matter: bool,
 }
 
 impl ResolvedQuestion {

@@ -108,6 +108,7 @@ fn page(lens: Lens, mut claims: Vec<ClaimView>, context: &LensContext) -> Answer
             resolution,
             retraction_reasons: BTreeMap::new(),
             winning_source: None,
+            unlisted: Default::default(),
             other_periods: 0,
             printed: PrintedAnswer::default(),
         })

@@ -213,6 +213,7 @@ fn page() -> api::database::AnswerPage {
             resolution,
             retraction_reasons: BTreeMap::new(),
             winning_source: None,
+            unlisted: Default::default(),
             other_periods: 0,
             printed: PrintedAnswer::default(),
         })],

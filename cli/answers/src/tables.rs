@@ -86,6 +86,10 @@ impl ReadableAnswer for QueryAnswer {
                 .filter(|it| !is_folded(it))
                 .collect();
             show.excluded(excluded.into_iter())?;
+            if answer.has_more_excluded() {
+                let note = "Older claims that do not count are left out: --lens none lists them.";
+                show.console.line(note)?;
+            }
             if !periods.is_empty() {
                 let periods = listed(&periods);
                 show.console.line(format_args!(

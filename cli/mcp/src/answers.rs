@@ -58,8 +58,13 @@ impl AgentReply<'_> {
         let excluded = excluded.filter(|one| one.reason != "not_valid").count();
         if excluded > 0 {
             let excluded = grouped(excluded as u64);
+            let bound = if answer.has_more_excluded() {
+                "at least "
+            } else {
+                ""
+            };
             lines.push(format!(
-                "{excluded} more in the history, replaced or not counting"
+                "{bound}{excluded} more in the history, replaced or not counting"
             ));
         }
         lines

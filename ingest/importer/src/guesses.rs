@@ -2,8 +2,8 @@
 //! claims. A new edition or release that guesses differently therefore never renames a subject or
 //! splits a predicate into two types.
 
-use super::units::ask;
-use api_types::answer::{Answer, QueryAnswer};
+use super::units::{SAMPLING_LENS, ask, counting_claims};
+use api_types::answer::QueryAnswer;
 use intake::{
     ColumnType, Mapping, RepeatedSubjects, RowMapper, Table, Template, TextProposal, TextReason,
 };
@@ -240,7 +240,7 @@ impl<'a> TableGuesses<'a> {
             return Ok(StoredValues::default());
         };
         terms.extend([
-            ("lens", "none".to_owned()),
+            ("lens", SAMPLING_LENS.to_owned()),
             ("valid_at", "any".to_owned()),
             ("limit", TYPE_QUESTIONS_ASKED.to_string()),
         ]);
@@ -248,7 +248,7 @@ impl<'a> TableGuesses<'a> {
         let page = page.transpose()?;
         let answers = page.iter().flat_map(|page| &page.result.answers);
         let mut stored = StoredValues::default();
-        for claim in answers.flat_map(Answer::candidates) {
+        for claim in answers.flat_map(counting_claims) {
             let value = claim.object.value();
             let digits = value.as_str().filter(|text| text.parse::<u64>().is_ok());
             stored.exists = true;

@@ -77,31 +77,6 @@ impl<'s> SourceEditions<'s> {
         }
     }
 
-    /// Whether a claim that is the source's newest by its timestamp is certain to be held, and to
-    /// leave none of the source's older claims in force. It may wrongly say no.
-    pub fn is_certainly_latest(&mut self, claim: SourceClaim<'_>) -> bool {
-        let lineage = self.lineage;
-        let concerns = |edition: &TableEdition| {
-            edition.covers(claim.cell.subject)
-                && edition.lists.predicates.contains(claim.cell.predicate)
-        };
-        let state = self.state_of(&[claim]);
-        let Some(mark) = claim.mark else {
-            let mut editions = lineage.complete().iter().rev();
-            return !state.is_pruned
-                && !editions.any(|it| claim.is_adopted(it.adopts_until) && concerns(&it.edition));
-        };
-        let leaves_it = |id| {
-            lineage.find(id).is_some_and(|later| {
-                let is_in_order = later.edition.earliest.is_none_or(|it| it >= claim.signed);
-                !concerns(&later.edition) || is_in_order && lineage.descends(later, mark.edition)
-            })
-        };
-        mark.role != ClaimRole::Adds
-            && !state.held.is_empty()
-            && lineage.imports_after(mark.edition).all(leaves_it)
-    }
-
     /// Sorts the source's claims on a question by cell, and finds the state of each cell.
     pub(super) fn decide<'c, 'a>(
         &mut self,

@@ -3,6 +3,7 @@
 //! Invariant: a lineage depends only on the set of records from which it is built.
 
 use super::EditionId;
+use super::recent::EditionReach;
 use crate::record::{CellKey, ClaimCell, KeptCells, Predicate, PrunedCells, TableEdition};
 use crate::{RecordId, Stamp, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,6 +36,9 @@ pub struct EditionLineage {
     scopes: BTreeMap<String, Vec<ScopeGroup>>,
     /// The lengths of those prefixes.
     prefix_lengths: BTreeSet<usize>,
+    /// The imports without a complete edition, ascending.
+    unfinished: Vec<EditionId>,
+    pub(super) reach: EditionReach,
 }
 
 /// An edition whose parts have all arrived.
@@ -48,7 +52,7 @@ pub(super) struct CompleteEdition {
     /// The latest `adopts_until` of this edition and of those that it follows.
     pub adopts_until: Option<Timestamp>,
     /// The positions of this edition and of all that follow it, in a depth-first order.
-    family: Range<usize>,
+    pub family: Range<usize>,
 }
 
 /// An edition's entry for one cell.
@@ -107,6 +111,9 @@ impl EditionLineage {
         lineage.link();
         lineage.index_mentions();
         lineage.index_scopes();
+        lineage.reach = EditionReach::of(&lineage.editions);
+        let begun = lineage.imports.keys().copied();
+        lineage.unfinished = begun.filter(|it| lineage.find(*it).is_none()).collect();
         lineage
     }
 
@@ -125,9 +132,9 @@ impl EditionLineage {
         self.imports.get(&id).copied()
     }
 
-    /// The ids of the imports after `id`, finished or not, the latest first.
-    pub(super) fn imports_after(&self, id: EditionId) -> impl Iterator<Item = EditionId> {
-        let ids = self.imports.keys().rev().copied();
+    /// The ids of the unfinished imports after `id`, the latest first.
+    pub(super) fn unfinished_after(&self, id: EditionId) -> impl Iterator<Item = EditionId> {
+        let ids = self.unfinished.iter().rev().copied();
         ids.take_while(move |it| *it > id)
     }
 

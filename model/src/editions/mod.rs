@@ -17,6 +17,7 @@ mod holders;
 mod id;
 mod lineage;
 mod parts;
+mod recent;
 #[cfg(test)]
 mod replay_tests;
 mod statements;

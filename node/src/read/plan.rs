@@ -8,9 +8,18 @@ use model::{Question, QuestionSelector, Stamp};
 use proto::{HomeSet, ScanRequest, ScanSelector, ValidMoments, VoteForm};
 use storage::reference::ReferenceAnchor;
 
+/// The number of each author's newest statements that a query reads. The oldest of them is not
+/// listed: it only shows that there are more.
+pub(crate) const ANSWER_STATEMENTS: u32 = 11;
+/// The number of each author's newest statements that a table reads. It suffices for the times
+/// before and after an import, and after an import is undone.
+pub(crate) const TABLE_STATEMENTS: u32 = 3;
+
 /// Which claims on a question are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum WantedClaims {
+    /// Like `ThatCount`, with this value for [`ScanRequest::recent_statements`].
+    Recent(u32),
     /// For a large question, only the claims that can affect its answer.
     ThatCount,
     /// Only the claims that can affect the answer, with higher size limits than `ThatCount`. Used
@@ -40,10 +49,39 @@ pub(crate) fn request(
         abridge: true,
         is_large: false,
         only_differing: false,
+        recent_statements: recent_statements(plan),
         // Votes need every agent's claims, because a voter counts only once per question.
         agent: plan.filter.agent.filter(|_| votes(plan) == VoteForm::None),
         valid: valid_moments(plan, now, as_of),
     }
+}
+
+/// Chooses [`ScanRequest::recent_statements`] for a query.
+pub(crate) fn recent_statements(plan: &QueryPlan) -> u32 {
+    // Lists of periods and of conflicts depend on whether any claim has a period, even an old one.
+    let has_one_answer = plan.valid_at != ValidAt::Each && plan.selection.conflicts.is_none();
+    if plan.rule() == Some(Rule::None) && plan.selection.is_one_question() {
+        u32::MAX
+    } else if has_one_answer && may_skip_the_past(plan) {
+        ANSWER_STATEMENTS
+    } else {
+        0
+    }
+}
+
+/// Whether answers list only the recent ones of their excluded claims. Clients read histories with
+/// the lens `none`, and a filter may be meant for an old claim.
+pub(crate) fn lists_only_recent(plan: &QueryPlan) -> bool {
+    !matches!(plan.rule(), Some(Rule::None | Rule::Constraints))
+        && plan.filter == ClaimFilter::default()
+        && plan.selection.near.is_none()
+        && !plan.selection.quarantined
+}
+
+/// Whether replaced claims may be left unread. A vote on such a claim still ends its voter's
+/// earlier votes, and `consistency=all` compares all claims of the owners.
+pub(crate) fn may_skip_the_past(plan: &QueryPlan) -> bool {
+    lists_only_recent(plan) && votes(plan) == VoteForm::None && plan.consistency == Consistency::One
 }
 
 /// Chooses the form in which to read votes. `consistency=all` needs individual votes, because each

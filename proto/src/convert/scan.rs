@@ -71,6 +71,9 @@ pub struct ScanRequest {
     pub is_large: bool,
     /// The receiver may omit questions whose claims all state the same value.
     pub only_differing: bool,
+    /// From lens version 7 on, the receiver may omit an author's claims that cannot count, if they
+    /// are older than this many of its statements. With 0 it may do so only on a large question.
+    pub recent_statements: u32,
     /// If set, the receiver may omit claims by other agents.
     pub agent: Option<AgentId>,
     /// The times at which a claim must be valid to count.
@@ -167,6 +170,7 @@ impl Message for ScanRequest {
             abridge: self.abridge,
             large: self.is_large,
             only_differing: self.only_differing,
+            recent_statements: self.recent_statements,
             agent: self.agent.map_or_else(Vec::new, |agent| agent.0.to_vec()),
             valid_first: self.valid.ends().0,
             valid_last: self.valid.ends().1,
@@ -189,6 +193,7 @@ impl Message for ScanRequest {
             abridge: wire.abridge,
             is_large: wire.large,
             only_differing: wire.only_differing,
+            recent_statements: wire.recent_statements,
             agent: (!wire.agent.is_empty())
                 .then(|| fixed(&wire.agent, "agent").map(AgentId))
                 .transpose()?,
@@ -620,6 +625,7 @@ mod tests {
                     abridge,
                     is_large,
                     only_differing: hints != is_large,
+                    recent_statements: u32::from(abridge),
                     agent,
                     valid,
                 }
@@ -670,6 +676,7 @@ mod tests {
                 abridge: false,
                 is_large: false,
                 only_differing: false,
+                recent_statements: 0,
                 agent: None,
                 valid: ValidMoments::Unknown,
             })

@@ -2016,6 +2016,10 @@ pub struct ScanRequest {
     /// The receiver may omit questions whose claims all state the same value.
     #[prost(bool, tag = "22")]
     pub only_differing: bool,
+    /// From lens version 7 on, the receiver may omit an author's claims that cannot count, if they are
+    /// older than this many of its statements. With 0 it may do so only on a large question.
+    #[prost(uint32, tag = "24")]
+    pub recent_statements: u32,
     #[prost(oneof = "scan_request::Selector", tags = "2, 3, 4, 5, 6, 13, 14, 23")]
     pub selector: ::core::option::Option<scan_request::Selector>,
 }

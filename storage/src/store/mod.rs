@@ -54,6 +54,7 @@ pub use read::log_tail::{StoreChange, StoreTail, TailError};
 pub use read::lookup::IdLookup;
 pub use read::postings::{PostedRecords, PostingsEnd, VisitSummary, answers};
 pub use read::reader::{ExportSummary, StoreReader};
+pub use read::recent::{RecentClaims, StatementDepth};
 pub use sets::global::GlobalMark;
 pub use shared::settings::StoreSettings;
 pub use shared::state::StoreState;

@@ -272,6 +272,16 @@ impl Answer {
         }
     }
 
+    /// Whether [`Self::excluded`] has only the recent claims.
+    pub fn has_more_excluded(&self) -> bool {
+        match self {
+            Self::Decision(answer) => answer.more_excluded,
+            Self::Conflict(answer) => answer.more_excluded,
+            Self::Layers(answer) => answer.more_excluded,
+            Self::Candidates(_) | Self::Constraints(_) => false,
+        }
+    }
+
     /// The candidates under the lens `none`; empty under any other.
     pub fn candidates(&self) -> &[Claim] {
         let Self::Candidates(answer) = self else {
@@ -356,6 +366,10 @@ pub struct Decided {
     pub runners_up: Vec<Claim>,
     /// The claims that were not candidates.
     pub excluded: Vec<Excluded>,
+    /// True if `excluded` has only the recent claims. A query for this question with `lens=none`
+    /// lists all.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub more_excluded: bool,
 }
 
 /// How contested a question is.
@@ -381,6 +395,10 @@ pub struct Contested {
     pub decision: Option<ShownDecision>,
     /// The claims that were not candidates.
     pub excluded: Vec<Excluded>,
+    /// True if `excluded` has only the recent claims. A query for this question with `lens=none`
+    /// lists all.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub more_excluded: bool,
 }
 
 /// A question resolved separately for each tier of sources.
@@ -402,6 +420,10 @@ pub struct Layered {
     pub cross_tier: Conflict,
     /// The claims that were not candidates.
     pub excluded: Vec<Excluded>,
+    /// True if `excluded` has only the recent claims. A query for this question with `lens=none`
+    /// lists all.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub more_excluded: bool,
 }
 
 /// The answer according to the claims of one tier.

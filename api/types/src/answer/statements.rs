@@ -75,6 +75,7 @@ pub struct ListedCell {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub period: String,
     /// How many of the author's claims in this cell count, or would count without its later claims.
+    /// Of a long history, only the newest statements are counted.
     pub claims: u64,
     /// How many of the author's latest claims a curator has retracted, quarantined or superseded.
     pub overruled: u64,

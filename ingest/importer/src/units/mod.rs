@@ -17,7 +17,7 @@ use plan::{PredicateUnit, UnitPlan};
 use std::collections::BTreeMap;
 use stemedb_client::NodeClient;
 use stored::StoredUnits;
-pub(crate) use stored::ask;
+pub(crate) use stored::{SAMPLING_LENS, ask, counting_claims};
 use terminal::failure::CommandFailure;
 
 /// Maximum (predicate, unit) pairs cached. Further pairs are converted only to the unit of a

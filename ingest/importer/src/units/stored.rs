@@ -1,7 +1,7 @@
 //! Asks a node for the units of predicates.
 
 use super::plan::PredicateUnit;
-use api_types::answer::{Answer, Predicates, QueryAnswer};
+use api_types::answer::{Answer, Claim, Predicates, QueryAnswer};
 use model::comparison::UNIT_META_KEY;
 use serde_json::Value;
 use std::cmp::Reverse;
@@ -12,6 +12,8 @@ use stemedb_client::retry::RetryPolicy;
 use stemedb_client::typed::understood;
 use terminal::failure::CommandFailure;
 
+/// The lens of queries that sample stored claims. Unlike `none`, it does not list their history.
+pub(crate) const SAMPLING_LENS: &str = "recency";
 /// Number of stored questions sampled to find a predicate's units.
 const QUESTIONS_ASKED: usize = 20;
 const RETRIES: RetryPolicy = RetryPolicy {
@@ -61,7 +63,7 @@ impl StoredUnits {
     pub(super) fn in_use(&mut self, predicate: &str) -> Result<PredicateUnit, CommandFailure> {
         let terms = [
             ("predicate", predicate.to_owned()),
-            ("lens", "none".to_owned()),
+            ("lens", SAMPLING_LENS.to_owned()),
             // Include figures for past years, which are not valid now.
             ("valid_at", "any".to_owned()),
             ("limit", QUESTIONS_ASKED.to_string()),
@@ -72,7 +74,7 @@ impl StoredUnits {
             .transpose()?;
         let answers = page.iter().flat_map(|page| &page.result.answers);
         let mut counts = BTreeMap::<&str, usize>::new();
-        for claim in answers.flat_map(Answer::candidates) {
+        for claim in answers.flat_map(counting_claims) {
             if claim.object.number().is_some() {
                 let unit = claim.meta.get(UNIT_META_KEY).map_or("", |unit| unit.trim());
                 *counts.entry(unit).or_default() += 1;
@@ -95,6 +97,12 @@ impl StoredUnits {
         self.was_refused |= answer.is_none();
         Ok(answer)
     }
+}
+
+/// Yields all claims that count in an answer under [`SAMPLING_LENS`].
+pub(crate) fn counting_claims(answer: &Answer) -> impl Iterator<Item = &Claim> {
+    let decided = answer.decided().into_iter();
+    decided.flat_map(|it| it.winner.iter().chain(&it.beside).chain(&it.runners_up))
 }
 
 /// Sends a GET request with retries; `None` if the node refuses it. Persistent failure is an error,

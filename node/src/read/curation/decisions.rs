@@ -1,7 +1,8 @@
 //! Recognises curators' decisions, and reviews' judgements among them.
 
-use model::basis::is_uncurated_decision;
+use model::basis::{DecisionBasis, is_uncurated_decision};
 use model::lens::{AuthorStanding, DECISION_META_KEY, LensVersion};
+use model::record::Validity;
 use model::review::SAMPLE_META_KEY;
 use storage::stored::StoredRecord;
 
@@ -27,9 +28,18 @@ pub(crate) fn depends_on_sources(record: &StoredRecord, standing: &AuthorStandin
     standing.lenses.version >= LensVersion::V7 && is_decision(record, standing)
 }
 
-/// Whether this is a judgement that stops counting when other authors change their claims.
-pub(crate) fn may_lapse(record: &StoredRecord, standing: &AuthorStanding) -> bool {
-    depends_on_sources(record, standing) && is_sampled(record)
+/// Whether a decision among the `records` on a question is compared with claims that do not count
+/// at present: with earlier ones if it signs no basis, or with those of other periods.
+pub(crate) fn need_all_claims<'r>(
+    records: impl Iterator<Item = &'r StoredRecord> + Clone,
+    standing: &AuthorStanding,
+) -> bool {
+    let decisions = (records.clone()).filter(|it| depends_on_sources(it, standing));
+    let mut decisions = decisions.filter_map(StoredRecord::assertion).peekable();
+    let mut claims = records.filter_map(StoredRecord::assertion);
+    decisions.peek().is_some()
+        && (decisions.any(|it| DecisionBasis::signed_in(&it.body).is_none())
+            || claims.any(|it| Validity::is_bounded((&it.body.validity).into())))
 }
 
 fn has_meta(record: &StoredRecord, key: &str) -> bool {

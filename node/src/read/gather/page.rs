@@ -139,6 +139,10 @@ pub(super) async fn gather_questions(
     let scan = |after, limit| {
         let mut scan = request(plan, times, after, limit);
         scan.only_differing = only_differing;
+        scan.recent_statements = match wanted {
+            WantedClaims::Recent(statements) => statements,
+            WantedClaims::ThatCount | WantedClaims::ThatCountAlone | WantedClaims::All => 0,
+        };
         scan.abridge = wanted != WantedClaims::All;
         scan.is_large = wanted == WantedClaims::ThatCountAlone;
         if !scan.abridge && scan.votes == VoteForm::Counted {

@@ -140,7 +140,10 @@ impl PageRequest<'_> {
         // With validity ignored, each year's claim replaces the previous one. Resolve each period
         // too, since the replaced claim is still in force in its own.
         if page.next_period.is_some()
-            || question.valid_at == ValidAt::Any && answers.iter().any(|it| it.is_dated())
+            || question.valid_at == ValidAt::Any
+                && answers
+                    .iter()
+                    .any(|it| it.is_dated() || it.unlisted.may_exist)
         {
             let each = QueryPlan {
                 valid_at: ValidAt::Each,

@@ -11,7 +11,7 @@ use crate::membership::LocalNode;
 use crate::read::curation::aliases::{FollowedAliases, composed_name};
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::page::gather_page;
-use crate::read::plan::{WantedClaims, votes};
+use crate::read::plan::{WantedClaims, recent_statements, votes};
 use crate::read::resolve::answer::resolve_page;
 use crate::read::resolve::answer_cache::{AnswerCache, QuestionSize};
 use crate::read::resolve::lens_context::ClaimContext;
@@ -236,8 +236,8 @@ impl QueryCoordinator {
             return Box::pin(self.nearest(plan.clone())).await;
         }
         let ask = self.whom_to_ask_for_an_answer(plan);
-        let from_claims =
-            || Box::pin(self.gather_and_resolve(plan.clone(), WantedClaims::ThatCount));
+        let wanted = WantedClaims::Recent(recent_statements(plan));
+        let from_claims = || Box::pin(self.gather_and_resolve(plan.clone(), wanted));
         let Some(ask) = ask else {
             let page = from_claims().await?;
             if plan.selection.near.is_some() && page.answers.is_empty() {
@@ -313,11 +313,13 @@ fn lists_all_of_an_agent(plan: &QueryPlan) -> bool {
         && plan.selection.is_one_question()
 }
 
-/// Whether the default lens of a question turned out to count votes, which were not read.
+/// Whether the default lens of a question turned out to count votes, which were not read. Also true
+/// if an answer needs the replaced claims, which a read with votes includes.
 fn lacks_votes(plan: &QueryPlan, page: &AnswerPage) -> bool {
     let mut rules = page
         .answers
         .iter()
         .map(|answer| answer.resolution.lens.rule);
     votes(plan) == VoteForm::None && rules.any(|rule| rule == Rule::VoteAwareConsensus)
+        || page.answers.iter().any(|it| it.unlisted.may_matter)
 }

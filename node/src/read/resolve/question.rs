@@ -5,18 +5,21 @@
 use crate::read::curation::editions::by_source;
 use crate::read::curation::gold;
 use crate::read::error::ContextError;
-use crate::read::plan::votes;
+use crate::read::plan::{lists_only_recent, may_skip_the_past, votes};
 use crate::read::resolve::lens_context::{ClaimContext, archived};
+use crate::read::resolve::past::{joins_need_the_past, unlisted};
 use crate::read::scan::ScannedQuestion;
 use crate::read::scan::selection::{alike, passes};
-use api::database::{ClaimFilter, ClaimView, PrintedAnswer, QueryPlan, ResolvedQuestion};
+use api::database::{
+    ClaimFilter, ClaimView, PrintedAnswer, QueryPlan, ResolvedQuestion, UnlistedPast,
+};
 use api_types::answer::ShownConfirmation;
 use model::basis::QuestionSources;
 use model::editions::{CellStatement, ClaimExclusions, EditionId, TableCell, cell_statements};
 use model::identities::Identities;
 use model::lens::{
-    ExclusionReason, Lens, LensContext, LensOutcome, LensTerms, Resolution, Rule, StoredClaim,
-    VotePoll,
+    ExclusionReason, Lens, LensContext, LensOutcome, LensTerms, LensVersion, Resolution, Rule,
+    StoredClaim, VotePoll,
 };
 use model::near::SimilarityQuery;
 use model::record::Authors;
@@ -222,6 +225,16 @@ impl<'a> LoadedQuestion<'a> {
             && self.how().lens_in(&self.context).rule == Rule::VoteAwareConsensus
     }
 
+    /// Whether replaced claims may have been skipped that this question needs. A read with votes
+    /// includes them.
+    pub(crate) fn may_lack_its_past(&self) -> bool {
+        let standing = &self.context.standing;
+        let mut all = std::iter::once(self.found).chain(&self.found.companions);
+        standing.lenses.version >= LensVersion::V7
+            && may_skip_the_past(self.plan)
+            && all.any(|it| joins_need_the_past(it, standing))
+    }
+
     pub(crate) fn how(&self) -> TimelineTerms<'_> {
         TimelineTerms {
             lens: self.plan.lens,
@@ -237,7 +250,19 @@ impl<'a> LoadedQuestion<'a> {
     /// The answer at `valid_at`, with the claims that it excludes.
     pub(crate) fn answer(&self, sources: &ClaimContext<'_>) -> ResolvedQuestion {
         let resolution = self.how().resolve(&self.claims, &self.context);
-        self.shown(self.views(0..self.claims.len()), resolution, sources)
+        let mut answer = self.shown(self.views(0..self.claims.len()), resolution, sources);
+        let standing = &self.context.standing;
+        if standing.lenses.version >= LensVersion::V7 && lists_only_recent(self.plan) {
+            answer.unlisted = UnlistedPast {
+                may_matter: self.may_lack_its_past(),
+                ..unlisted(
+                    &self.records,
+                    &answer.resolution.excluded,
+                    &standing.identities,
+                )
+            };
+        }
+        answer
     }
 
     /// Resolves the question for one period of its timeline.
@@ -298,6 +323,7 @@ impl<'a> LoadedQuestion<'a> {
             retraction_reasons: retraction_reasons(&resolution, self.found),
             resolution,
             winning_source,
+            unlisted: UnlistedPast::default(),
             printed: PrintedAnswer::default(),
         }
     }

@@ -6,6 +6,7 @@
 pub(crate) mod companions;
 pub(crate) mod hints;
 pub(crate) mod linked_authors;
+pub(crate) mod recent;
 pub(crate) mod selection;
 pub(crate) mod similar;
 mod standing_claims;
@@ -23,8 +24,10 @@ use crate::read::curation::learned::LearnedCache;
 use crate::read::curation::predicates::has_one_value;
 use crate::read::curation::rules::RuleCache;
 use crate::read::error::{to_client_error, to_search_error};
+use crate::read::plan::ANSWER_STATEMENTS;
 use crate::read::scan::hints::{HINTS_READ_MAX, question_of, scan_hints};
 use crate::read::scan::linked_authors::LinkedAuthors;
+use crate::read::scan::recent::RecentCheck;
 use crate::read::scan::similar::nearest_questions;
 use crate::read::scan::standing_claims::StandingClaims;
 use crate::read::scan::sweep::ClaimSweep;
@@ -32,23 +35,34 @@ use crate::read::scan::vote_counts::VoteCounts;
 use crate::store::text_index::TextIndex;
 use crate::used_share::UsedShare;
 use api::database::ReadError;
-use model::lens::{AuthorStanding, StoredBallot, VoteCount, VotePoll};
+use model::lens::{AuthorStanding, LensVersion, StoredBallot, VoteCount, VotePoll};
 use model::{AgentId, Home, Question, QuestionSelector, RecordId, Stamp};
 use proto::{ScanRequest, VoteForm};
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use storage::log::LogPosition;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
-use storage::store::{self, IdLookup, PostedRecords, PostingsEnd, StoreReader, answers};
+use storage::store::{
+    self, IdLookup, PostedRecords, PostingsEnd, StatementDepth, StoreReader, answers,
+};
 use storage::stored::StoredRecord;
 
-/// A question with at most this many claims is read in full. Beyond that, authors' replaced claims
-/// are skipped where that cannot change the answer.
+/// Unless a scan asks for recent statements, a question with at most this many claims is read in
+/// full. Beyond that, authors' replaced claims are skipped where that cannot change the answer.
 const WHOLE_CLAIMS_MAX: usize = 1_000;
 /// A question whose claims take at most this many bytes is read in full.
 const WHOLE_BYTES_MAX: u64 = 4 << 20;
+/// An author's older claims are skipped only if there are more than this. Fewer are quicker to read
+/// than to prove needless.
+const SPARE_CLAIMS: usize = 8;
+/// The smallest depth that can show that older statements are replaced.
+const LEAST_DEPTH: StatementDepth = StatementDepth {
+    statements: 2,
+    spare_claims: 0,
+};
 /// A read that needs all claims on a question fails if there are more than this.
 pub(crate) const QUESTION_CLAIMS_MAX: usize = ScanLimits::SHARED.claims;
 /// Maximum number of superseding claims read per claim and agent.
@@ -105,6 +119,8 @@ impl ScanLimits {
 pub(crate) struct ReadCaches {
     /// A question with more claims than this is answered from each author's latest statement.
     pub(crate) whole_claims_max: usize,
+    /// The [`StatementDepth::spare_claims`] of scans.
+    pub(crate) spare_claims: usize,
     /// The text index. If `None`, vectors are read from the log.
     pub(crate) text: Option<Arc<TextIndex>>,
     pub(crate) polls: VoteCounts,
@@ -123,6 +139,7 @@ impl Default for ReadCaches {
     fn default() -> Self {
         Self {
             whole_claims_max: WHOLE_CLAIMS_MAX,
+            spare_claims: SPARE_CLAIMS,
             text: None,
             polls: VoteCounts::default(),
             outcomes: CuratedOutcomes::default(),
@@ -452,25 +469,48 @@ fn needed(
         };
         return Ok((found, 0));
     }
-    match whole(caches.whole_claims_max, WHOLE_BYTES_MAX.min(bytes_max)) {
+    let reads_recent = standing.lenses.version >= LensVersion::V7;
+    let limits = ScanLimits::of(request);
+    let depth = |statements: u32| StatementDepth {
+        statements: statements as usize,
+        spare_claims: caches.spare_claims,
+    };
+    let mut check = RecentCheck::new((reader, caches), standing, as_of, valid);
+    let found = if reads_recent && request.recent_statements > 0 {
+        let depth = depth(request.recent_statements);
+        let limits = (limits.claims, limits.claims_bytes.min(bytes_max));
+        check.read(question, depth, limits).map(|mut found| {
+            check.drop_expired(&mut found.records, depth.statements);
+            found
+        })
+    } else {
+        whole(caches.whole_claims_max, WHOLE_BYTES_MAX.min(bytes_max))
+    };
+    match found {
         Err(store::ReadError::TooLarge(_) | store::ReadError::TooMany(_)) => {}
         found => return Ok((found?, 0)),
     }
     // The claims that count must not depend on the rest of this scan, so the question gets a scan
     // of its own.
-    let limits = ScanLimits::of(request);
     if bytes_max < limits.bytes {
         return Err(store::ReadError::TooLarge(bytes_max));
     }
     let limits = (limits.claims, limits.claims_bytes);
-    if has_one_value(
+    if reads_recent {
+        for depth in [depth(ANSWER_STATEMENTS), LEAST_DEPTH] {
+            match check.read(question, depth, limits) {
+                Err(store::ReadError::TooLarge(_) | store::ReadError::TooMany(_)) => {}
+                found => return Ok((found?, 0)),
+            }
+        }
+    } else if has_one_value(
         reader,
         &caches.aliases,
         standing,
         &question.predicate,
         as_of,
     )? {
-        let mut claims = StandingClaims::new(reader, &caches.editions, standing, as_of, valid);
+        let mut claims = StandingClaims::new(reader, Cow::Borrowed(standing), as_of, valid);
         let mut words = reader.last_words(question, as_of, limits, |said| claims.cover(said))?;
         if !words.is_cut {
             let claims = std::mem::take(&mut words.claims);

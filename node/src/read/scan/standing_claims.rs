@@ -2,16 +2,15 @@
 //! earlier statements are replaced and need not be read.
 //!
 //! The check is conservative: it may miss a claim that is in force, but never accepts one that is
-//! not.
+//! not. Editions are left to the caller.
 
 use crate::read::curation::curated::said_by;
-use crate::read::curation::decisions::{is_uncurated, may_lapse};
-use crate::read::curation::editions::{EditionCache, EditionLookup, EditionView};
-use model::editions::SourceClaim;
-use model::lens::{AuthorStanding, LensVersion, StoredClaim};
-use model::record::{ArchivedAssertion, Lifecycle};
+use crate::read::curation::decisions::{depends_on_sources, is_uncurated};
+use model::lens::{AuthorStanding, StoredClaim};
+use model::record::Lifecycle;
 use model::{AgentId, RecordId, Stamp};
 use proto::ValidMoments;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{Coverage, IdLookup, ReadError, StoreReader};
@@ -20,21 +19,18 @@ use storage::stored::StoredRecord;
 /// Checks claims for anything that could exclude them from an answer.
 pub(crate) struct StandingClaims<'a> {
     reader: &'a StoreReader,
-    standing: &'a AuthorStanding,
+    pub(super) standing: Cow<'a, AuthorStanding>,
     as_of: Stamp,
     valid: ValidMoments,
     /// Memoises whether each source or epoch is still in force.
     known: BTreeMap<RecordId, bool>,
-    edition_cache: &'a EditionCache,
-    editions: EditionLookup,
 }
 
 impl<'a> StandingClaims<'a> {
     /// Creates a checker for an answer as of `as_of`, about the `valid` times.
     pub(crate) fn new(
         reader: &'a StoreReader,
-        edition_cache: &'a EditionCache,
-        standing: &'a AuthorStanding,
+        standing: Cow<'a, AuthorStanding>,
         as_of: Stamp,
         valid: ValidMoments,
     ) -> Self {
@@ -44,49 +40,31 @@ impl<'a> StandingClaims<'a> {
             as_of,
             valid,
             known: BTreeMap::new(),
-            edition_cache,
-            editions: EditionLookup::default(),
         }
     }
 
-    /// Returns the requested valid times at which some claim of `statement` is certainly in force.
-    pub(crate) fn cover(&mut self, statement: &[StoredRecord]) -> Result<Coverage, ReadError> {
+    /// Returns the requested valid times at which one of the `claims` is certainly in force.
+    pub(crate) fn cover<'r>(
+        &mut self,
+        claims: impl IntoIterator<Item = &'r StoredRecord>,
+    ) -> Result<Coverage, ReadError> {
         let mut covered = Coverage::NONE;
-        for record in statement {
+        for record in claims {
             let Some(signed) = record.assertion() else {
                 continue;
             };
             let claim = StoredClaim::of(record.id(), record.stamp(), signed);
             let holds = self.holds(&claim);
+            // A decision may lapse, and is compared with its curator's earlier claims too.
             if holds.adds_to(covered)
-                && !may_lapse(record, self.standing)
-                && !is_uncurated(record, self.standing)
+                && !depends_on_sources(record, &self.standing)
+                && !is_uncurated(record, &self.standing)
                 && self.counts(&claim)?
-                && self.outlasts_editions(claim, &signed.body)
             {
                 covered = covered.and(holds);
             }
         }
         Ok(covered)
-    }
-
-    /// Whether the editions of its source certainly hold a claim, and none of the source's older
-    /// ones. If they cannot be read, the whole question is, and its answer reports the failure.
-    fn outlasts_editions(&mut self, claim: StoredClaim<'_>, archive: &ArchivedAssertion) -> bool {
-        let [author] = claim.authors else { return true };
-        if self.standing.lenses.version < LensVersion::V7 {
-            return true;
-        }
-        let view = EditionView {
-            reader: self.reader,
-            cache: self.edition_cache,
-            standing: self.standing,
-            as_of: self.as_of,
-        };
-        let author = self.standing.identities.identity(author.into());
-        let own = SourceClaim::new(0, claim, archive);
-        let found = (self.editions).with(view, author, |it| it.is_certainly_latest(own));
-        found.unwrap_or(false)
     }
 
     fn holds(&self, claim: &StoredClaim<'_>) -> Coverage {
@@ -165,7 +143,7 @@ impl<'a> StandingClaims<'a> {
         let judges = self.standing.curators.iter().chain(authors.iter());
         let about = (ReferenceAnchor::from(&id), relation);
         let said = said_by(
-            (self.reader, self.standing),
+            (self.reader, &*self.standing),
             about,
             judges,
             (Stamp::ZERO, self.as_of),

@@ -1,10 +1,11 @@
 //! Scans consecutive subjects with one pass over the index, and few reads of the log.
 
+use super::recent::RecentCheck;
 use super::{
     ReadCaches, ScanError, ScanLimits, ScanResult, ScannedQuestion, claims, length, with_judgements,
 };
 use crate::read::plan::behind;
-use model::lens::{AuthorStanding, StoredClaim};
+use model::lens::{AuthorStanding, LensVersion, StoredClaim};
 use model::record::Subject;
 use model::search::SubjectPart;
 use model::{Home, QuestionSelector};
@@ -12,7 +13,7 @@ use proto::{NamedQuestions, ScanRequest, ScanSelector, VoteForm};
 use std::sync::atomic::{AtomicBool, Ordering};
 use storage::reference::ReferenceKind;
 use storage::store::{
-    self, ClaimListing, ListingTerms, PostedRecords, PreloadedQuestion, StoreReader,
+    self, ClaimListing, ListingTerms, PostedRecords, PreloadedQuestion, StatementDepth, StoreReader,
 };
 use storage::stored::StoredRecord;
 
@@ -44,16 +45,18 @@ impl<'a> ClaimSweep<'a> {
             loose: Vec::new(),
         };
         let mut passed = 0;
+        let mut check = self.recent_check();
         while passed < SCAN_CLAIMS_MAX {
             let wanted = if request.only_differing {
                 LISTED_CLAIMS
             } else {
                 limit - scanned.found.len()
             };
+            let terms = self.terms(LISTED_CLAIMS, wanted);
             let Some(listing) = self.list(
                 ListingTerms {
                     after: scanned.looked_to.as_ref(),
-                    ..self.terms(LISTED_CLAIMS, wanted)
+                    ..terms
                 },
                 &|_| true,
             )?
@@ -61,7 +64,11 @@ impl<'a> ClaimSweep<'a> {
                 return Ok(None);
             };
             let is_judged = self.may_be_judged()?;
-            for (question, records) in self.reader.read_listed(listing.questions) {
+            let preloaded =
+                (self.reader).read_listed(listing.questions, terms, |question, recent| {
+                    check.completes(question, recent)
+                });
+            for (question, records) in preloaded {
                 if abandoned.load(Ordering::Relaxed) {
                     return Err(ScanError::Abandoned);
                 }
@@ -105,9 +112,27 @@ impl<'a> ClaimSweep<'a> {
             authors: None,
             as_of: self.request.as_of,
             claims_max: self.caches.whole_claims_max,
+            depth: self
+                .depth(self.request.recent_statements)
+                .filter(|_| self.request.abridge),
             entries,
             questions_max,
         }
+    }
+
+    /// The depth that has each author's newest `statements`; `None` if all must be listed.
+    pub(crate) fn depth(self, statements: u32) -> Option<StatementDepth> {
+        let may_skip = statements > 0 && self.standing.lenses.version >= LensVersion::V7;
+        may_skip.then_some(StatementDepth {
+            statements: statements as usize,
+            spare_claims: self.caches.spare_claims,
+        })
+    }
+
+    /// Creates the check of recent claims for this request.
+    pub(crate) fn recent_check(self) -> RecentCheck<'a> {
+        let ScanRequest { as_of, valid, .. } = *self.request;
+        RecentCheck::new((self.reader, self.caches), self.standing, as_of, valid)
     }
 
     /// Lists the next questions on wanted subjects in the request's partitions. Returns `None`

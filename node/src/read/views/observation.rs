@@ -148,6 +148,7 @@ async fn settled_page(
         let mut error = not_final();
         if is_settled(gatherer.replica.global_stable_at()) {
             let mut scan = request(plan, (as_of, as_of), after.clone(), limit);
+            scan.recent_statements = 0; // the lens sees these claims without a second read
             let mut aliases = FollowedAliases::default();
             if plan.selection.follow_aliases {
                 scan.valid = ValidMoments::Unknown; // no period may be left out

@@ -2,6 +2,8 @@
 //! an answer grows with the number of authors, not of claims.
 //!
 //! The caller decides whether a statement is in force; this module does not weigh claims.
+//! Answers under lens versions before 7 list exactly the claims that are read here. Later versions
+//! use [`StoreReader::recent_claims`].
 
 use super::lookup::ATTEMPTS;
 use super::postings::{FiledPosting, PostedRecords, answers};
@@ -269,7 +271,8 @@ impl WordSearch<'_> {
 }
 
 /// A callback that receives a claim's index key, statement key and posting.
-type StatementVisitor<'v> = dyn FnMut(&[u8], StatementKey, Posting) -> ControlFlow<()> + 'v;
+pub(super) type StatementVisitor<'v> =
+    dyn FnMut(&[u8], StatementKey, Posting) -> ControlFlow<()> + 'v;
 
 /// One page of an index scan that finds each author's newest statement on a question.
 struct StatementPage {
@@ -342,7 +345,7 @@ impl StoreReader {
         Ok(found)
     }
 
-    fn each_claim(
+    pub(super) fn each_claim(
         &self,
         prefix: &[u8],
         from: &[u8],

@@ -4,10 +4,11 @@
 //! Unusual cases (a large question, damage, or a concurrently moved record) are left to
 //! [`StoreReader::claims`]. These reads are not tracked by watches.
 
-use super::postings::answers;
+use super::postings::{PostedRecords, answers};
 use super::reader::StoreReader;
+use super::recent::{EntryAge, RecentClaims, StatementCutter, StatementDepth, read_from};
 use crate::index::entry::{
-    Posting, StatementKey, claim_question, claims_about, claims_after, claims_below,
+    Posting, StatementKey, claim_question, claims_about, claims_after, claims_below, claims_on,
     split_claim_key,
 };
 use crate::log::Frame;
@@ -37,6 +38,8 @@ pub struct ListingTerms<'a> {
     pub as_of: Stamp,
     /// A question with more claims than this counts as large, and is not preloaded.
     pub claims_max: usize,
+    /// Lists only each author's newest statements; `None` lists all.
+    pub depth: Option<StatementDepth>,
     /// Once this many index entries are scanned, matching or not, the listing ends after the
     /// current subject.
     pub entries: usize,
@@ -63,13 +66,15 @@ pub struct ListedQuestion {
     /// The postings of the claims; `None` if the question is too large to preload.
     postings: Option<Vec<Posting>>,
     bytes: u64,
+    /// The oldest listed statement of each author whose older ones were skipped.
+    cuts: Vec<StatementKey>,
 }
 
 impl ListedQuestion {
-    /// Whether the question may have a listed claim that was accepted after `time`.
+    /// Whether the question may have a claim that was accepted after `time`.
     pub fn may_have_claims_after(&self, time: Stamp) -> bool {
         let postings = self.postings.as_ref();
-        postings.is_none_or(|all| all.iter().any(|it| it.stamp > time))
+        !self.cuts.is_empty() || postings.is_none_or(|all| all.iter().any(|it| it.stamp > time))
     }
 }
 
@@ -101,6 +106,8 @@ impl StoreReader {
             question_key: Vec::new(),
             is_listing: false,
             passed: 0,
+            cutter: None,
+            recent_postings: 0,
         };
         let mut from = terms.after.map(claims_after).unwrap_or_default();
         loop {
@@ -118,28 +125,54 @@ impl StoreReader {
                 Ok(step?)
             })?;
             match step {
-                ListingStep::Skip(question) => from = claims_after(&question),
+                ListingStep::Seek(key) => from = key,
                 ListingStep::Next | ListingStep::End => return Ok(lister.listing),
             }
         }
     }
 
-    /// Reads the claims on listed questions, a batch at a time.
+    /// Reads the claims on the questions that were listed under `terms`, a batch at a time. Where
+    /// older statements were skipped, `completes` says whether the recent ones suffice, and may add
+    /// claims to them. If they do not suffice, all claims on that question are read.
     pub fn read_listed(
         &self,
         questions: Vec<ListedQuestion>,
+        terms: ListingTerms<'_>,
+        mut completes: impl FnMut(&Question, &mut RecentClaims) -> bool,
     ) -> impl Iterator<Item = PreloadedQuestion> {
-        let mut questions = questions.into_iter();
-        let batches = std::iter::from_fn(move || {
-            let mut bytes = 0;
-            let last = questions.as_slice().iter().position(|listed| {
-                bytes += listed.bytes;
-                bytes >= BATCH_BYTES
-            });
-            let count = last.map_or(questions.len(), |last| last + 1);
-            (count > 0).then(|| self.read_batch(questions.by_ref().take(count).collect()))
-        });
-        batches.flatten()
+        batches(questions).flat_map(move |mut batch| {
+            let cuts = Vec::from_iter(batch.iter_mut().map(|it| std::mem::take(&mut it.cuts)));
+            let mut preloaded = Vec::with_capacity(batch.len());
+            let mut relisted = Vec::new();
+            for ((question, records), cuts) in self.read_batch(batch).into_iter().zip(cuts) {
+                if cuts.is_empty() || records.is_none() {
+                    preloaded.push(Some((question, records)));
+                } else if let Some(mut recent) = records.and_then(|it| as_recent(it, &cuts))
+                    && completes(&question, &mut recent)
+                {
+                    preloaded.push(Some((question, Some(recent.claims.records))));
+                } else {
+                    preloaded.push(None);
+                    relisted.push(self.list_whole(question, terms));
+                }
+            }
+            let mut whole = batches(relisted).flat_map(move |it| self.read_batch(it));
+            (preloaded.into_iter()).filter_map(move |it| it.or_else(|| whole.next()))
+        })
+    }
+
+    /// Lists all claims on a question. If that fails, the question is not preloaded.
+    fn list_whole(&self, question: Question, terms: ListingTerms<'_>) -> ListedQuestion {
+        let limits = (terms.claims_max, BATCH_BYTES);
+        let found = self.postings_within(&claims_on(&question), terms.as_of, limits);
+        let postings = (found.ok()).map(|all| Vec::from_iter(all.into_iter().map(|(_, it)| it)));
+        let lengths = postings.iter().flatten().map(|it| u64::from(it.length));
+        ListedQuestion {
+            question,
+            bytes: lengths.sum(),
+            postings,
+            cuts: Vec::new(),
+        }
     }
 
     fn read_batch(&self, batch: Vec<ListedQuestion>) -> Vec<PreloadedQuestion> {
@@ -170,11 +203,35 @@ impl StoreReader {
     }
 }
 
+/// Splits listed questions into batches of about [`BATCH_BYTES`].
+fn batches(questions: Vec<ListedQuestion>) -> impl Iterator<Item = Vec<ListedQuestion>> {
+    let mut questions = questions.into_iter();
+    std::iter::from_fn(move || {
+        let mut bytes = 0;
+        let last = questions.as_slice().iter().position(|listed| {
+            bytes += listed.bytes;
+            bytes >= BATCH_BYTES
+        });
+        let count = last.map_or(questions.len(), |last| last + 1);
+        (count > 0).then(|| questions.by_ref().take(count).collect())
+    })
+}
+
+fn as_recent(records: Vec<StoredRecord>, cuts: &[StatementKey]) -> Option<RecentClaims> {
+    Some(RecentClaims {
+        read_from: read_from(&records, cuts)?,
+        claims: PostedRecords {
+            records,
+            damaged: Vec::new(),
+        },
+    })
+}
+
 /// The next action of a listing's index scan.
 enum ListingStep {
     Next,
-    /// Seek past this large question.
-    Skip(Question),
+    /// Seek to this key, past a large question or an author's older statements.
+    Seek(Vec<u8>),
     End,
 }
 
@@ -189,6 +246,11 @@ struct ClaimLister<'a> {
     is_listing: bool,
     /// Number of entries scanned for the current question.
     passed: usize,
+    /// Also runs on subjects that are not listed, so that listings of different partitions end at
+    /// the same subject.
+    cutter: Option<StatementCutter>,
+    /// Number of the current question's postings up to the last recent one.
+    recent_postings: usize,
 }
 
 impl ClaimLister<'_> {
@@ -207,40 +269,68 @@ impl ClaimLister<'_> {
             }
             self.turn_to(question_key, is_new_subject)?;
         }
+        let posting = Posting::decode_claim(tail, value)?;
+        let statement = StatementKey::of_tail(tail)?;
+        let is_seen = posting.stamp <= self.terms.as_of;
+        let cutter = self.cutter.as_mut().filter(|_| is_seen);
+        let age = cutter.map(|it| it.take(statement));
+        if age == Some(EntryAge::Old) {
+            self.forget_spare_entries(statement)?;
+            let next = [question_key, &statement.next_author()].concat();
+            return Some(ListingStep::Seek(next));
+        }
         self.listing.entries += 1;
         self.passed += 1;
         let mut is_large = self.passed > self.terms.claims_max;
-        if let Some(listed) = self
-            .listing
-            .questions
-            .last_mut()
-            .filter(|_| self.is_listing)
-        {
-            let posting = Posting::decode_claim(tail, value)?;
-            let is_wanted = match self.terms.authors {
-                Some(authors) => {
-                    let author = StatementKey::of_tail(tail)?.author_bytes();
-                    let is_known = || listed.postings.iter().flatten().any(|it| *it == posting);
-                    authors.iter().any(|it| StatementKey::author(it) == author) && !is_known()
-                }
-                None => StatementKey::is_first(tail),
-            };
-            if is_wanted && posting.stamp <= self.terms.as_of {
+        if is_seen && let Some(listed) = self.listed_for(statement) {
+            let postings = listed.postings.as_mut()?;
+            // A claim is indexed under each of its authors, and first under the first of them.
+            if StatementKey::is_first(tail) || !postings.contains(&posting) {
                 listed.bytes += u64::from(posting.length);
-                listed.postings.as_mut()?.push(posting);
+                postings.push(posting);
             }
             is_large |= listed.bytes > BATCH_BYTES;
-            listed.postings.take_if(|_| is_large);
+            if age == Some(EntryAge::Recent) {
+                self.recent_postings = postings.len();
+            }
         }
-        Some(match is_large {
-            true => ListingStep::Skip(claim_question(key)?.0),
-            false => ListingStep::Next,
-        })
+        if !is_large {
+            return Some(ListingStep::Next);
+        }
+        if self.is_listing {
+            self.listing.questions.last_mut()?.postings = None;
+        }
+        Some(ListingStep::Seek(claims_after(&claim_question(key)?.0)))
+    }
+
+    /// The current question, if it is listed and the author of `statement` is wanted.
+    fn listed_for(&mut self, statement: StatementKey) -> Option<&mut ListedQuestion> {
+        let is_author = |it: &AgentId| StatementKey::author(it) == statement.author_bytes();
+        let is_wanted =
+            self.is_listing && (self.terms.authors).is_none_or(|all| all.iter().any(is_author));
+        self.listing.questions.last_mut().filter(|_| is_wanted)
+    }
+
+    /// Takes back the entries behind the recent statements of the author of `statement`.
+    fn forget_spare_entries(&mut self, statement: StatementKey) -> Option<()> {
+        let spare = self.terms.depth?.spare_claims;
+        self.listing.entries -= spare;
+        self.passed -= spare;
+        let cut = self.cutter.as_mut()?.cuts.pop()?;
+        let recent = self.recent_postings;
+        if let Some(listed) = self.listed_for(statement) {
+            for posting in listed.postings.as_mut()?.drain(recent..) {
+                listed.bytes -= u64::from(posting.length);
+            }
+            listed.cuts.push(cut);
+        }
+        Some(())
     }
 
     fn turn_to(&mut self, question_key: &[u8], is_new_subject: bool) -> Option<()> {
         question_key.clone_into(&mut self.question_key);
         self.passed = 0;
+        self.cutter = (self.terms.depth).map(|it| StatementCutter::new(it, &[]));
         if !is_new_subject && !self.is_listing {
             return Some(());
         }
@@ -254,6 +344,7 @@ impl ClaimLister<'_> {
                 question,
                 postings: Some(Vec::new()),
                 bytes: 0,
+                cuts: Vec::new(),
             });
         }
         Some(())

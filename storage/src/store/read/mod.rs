@@ -11,3 +11,4 @@ pub(super) mod lookup;
 pub(super) mod postings;
 mod questions;
 pub(super) mod reader;
+pub(super) mod recent;

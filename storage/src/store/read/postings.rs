@@ -374,7 +374,7 @@ impl StoreReader {
     }
 
     /// Returns all postings under `prefix` up to `as_of`, or an error if they exceed `limits`.
-    fn postings_within(
+    pub(super) fn postings_within(
         &self,
         prefix: &[u8],
         as_of: Stamp,

@@ -1,6 +1,6 @@
 //! Compares a listing with reads of one question at a time.
 
-use super::super::ListingTerms;
+use super::super::{ListingTerms, StatementDepth};
 use super::records::RECORDS;
 use super::world::TestStore;
 use model::{QuestionSelector, Stamp};
@@ -25,13 +25,17 @@ fn a_listing_in_pages_of_any_size_has_the_claims_of_each_question() {
                 after: after.as_ref(),
                 as_of: Stamp::MAX,
                 claims_max,
+                depth: (entries > 1).then_some(StatementDepth {
+                    statements: 1,
+                    spare_claims: 0,
+                }),
                 entries,
                 questions_max,
             };
             let page = reader
                 .list_claims(terms, &|subject| *subject != unwanted)
                 .unwrap();
-            for (question, records) in reader.read_listed(page.questions) {
+            for (question, records) in reader.read_listed(page.questions, terms, |_, _| false) {
                 let alone = reader.claims(
                     &question.subject,
                     &question.predicate,

@@ -154,7 +154,8 @@ impl ThingBatch {
         task: &TableTask,
     ) -> Result<JoinedStretch, ReadError> {
         let terms = task.scanned_terms();
-        let scan = request(&terms, (task.as_of, task.as_of), None, usize::MAX);
+        let mut scan = request(&terms, (task.as_of, task.as_of), None, usize::MAX);
+        scan.recent_statements = task.scanned_statements();
         let mut joined = JoinedStretch::empty();
         let mut unread_before = usize::MAX;
         while let unread @ 1.. = self.things.iter().map(|it| it.unread.len()).sum() {

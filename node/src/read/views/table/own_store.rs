@@ -13,6 +13,7 @@ use crate::read::gather::owners::older;
 use crate::read::gather::tenure::HomeTenure;
 use crate::read::plan::{behind, request};
 use crate::read::scan::companions::CompanionFinder;
+use crate::read::scan::recent::RecentCheck;
 use crate::read::scan::sweep::ClaimSweep;
 use crate::read::scan::{ReadCaches, SCAN_BYTES_MAX, ScannedQuestion};
 use api::database::{QueryPlan, ReadError, TableProduct};
@@ -21,7 +22,9 @@ use futures_util::future::try_join_all;
 use model::record::Subject;
 use model::{Question, Stamp};
 use proto::limits::ANSWER_BYTES_MAX;
-use proto::{HomeSet, NamedQuestions, RowsReply, RowsRequest, ScanRequest, ScanSelector};
+use proto::{
+    HomeSet, NamedQuestions, RowsReply, RowsRequest, ScanRequest, ScanSelector, ValidMoments,
+};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use storage::store::{ListedQuestion, ListingTerms, StoreReader};
@@ -150,6 +153,7 @@ impl StretchShare {
         terms.selection.prefix.clone_from(&self.prefix);
         let mut request = ScanRequest {
             homes: self.homes,
+            recent_statements: task.scanned_statements(),
             ..request(
                 &terms,
                 (task.as_of, task.as_of),
@@ -187,6 +191,7 @@ impl StretchShare {
         let authors = keys.map(|keys| Vec::from_iter(curators.chain(keys)));
         let terms = ListingTerms {
             authors: authors.as_deref(),
+            depth: sweep.depth(task.listed_statements()),
             ..sweep.terms(self.claims, QUESTIONS_MAX)
         };
         let listing = sweep
@@ -214,10 +219,18 @@ impl StretchShare {
                 Some(_) | None => subjects.push((listed.question.subject.clone(), vec![listed])),
             }
         }
+        let earlier = match &task.earlier {
+            Some((from, ruled)) => Some((*from, caches.identities.standing(reader, ruled, *from)?)),
+            None => None,
+        };
+        let mut checks = vec![sweep.recent_check().for_edition_of(compared_table(task))];
+        checks.extend(earlier.iter().map(|(from, standing)| {
+            RecentCheck::new((reader, caches), standing, *from, ValidMoments::Unknown)
+        }));
         if !task.plan.conditions.is_empty() {
-            subjects = candidates(subjects, task, &mut companions, &mut maker)?;
+            subjects = candidates(subjects, task, &mut companions, &mut checks, &mut maker)?;
         }
-        for read in read_subjects(subjects, sweep, aliases)? {
+        for read in read_subjects(subjects, sweep, &mut checks, aliases)? {
             let (subject, mut found) = read?;
             companions.add_to(&mut found)?;
             maker.add(&subject, &found)?;
@@ -227,6 +240,14 @@ impl StretchShare {
             }
         }
         Ok(maker.stretch)
+    }
+}
+
+/// The hash of the name of the table for whose next edition a task describes the cells, if any.
+fn compared_table(task: &TableTask) -> Option<[u8; 32]> {
+    match task.plan.product {
+        TableProduct::Statements { table, .. } => table,
+        TableProduct::Rows | TableProduct::ChangeCounts { .. } => None,
     }
 }
 
@@ -267,6 +288,7 @@ fn candidates(
     subjects: ListedSubjects,
     task: &TableTask,
     companions: &mut TableCompanions<'_>,
+    checks: &mut [RecentCheck<'_>],
     maker: &mut RowMaker<'_>,
 ) -> Result<ListedSubjects, StretchError> {
     let aliases = &task.aliases;
@@ -284,8 +306,8 @@ fn candidates(
         )
     });
     let mut kept = Vec::new();
-    for (read, listed) in read_subjects(tested.collect(), companions.sweep, aliases)?.zip(subjects)
-    {
+    let tested = read_subjects(tested.collect(), companions.sweep, checks, aliases)?;
+    for (read, listed) in tested.zip(subjects) {
         let (subject, mut found) = read?;
         companions.add_to(&mut found)?;
         if !maker.rules_out(&subject, &found)? {
@@ -306,10 +328,12 @@ fn candidates(
     Ok(kept)
 }
 
-/// Reads the records on each subject's questions, merged under their preferred predicates.
+/// Reads the records on each subject's questions, merged under their preferred predicates. Recent
+/// statements must pass all `checks`, of which there is one for each time that the task resolves.
 fn read_subjects(
     subjects: ListedSubjects,
     sweep: ClaimSweep<'_>,
+    checks: &mut [RecentCheck<'_>],
     aliases: &FollowedAliases,
 ) -> Result<impl Iterator<Item = ReadSubject>, StretchError> {
     let is_judged = sweep.may_be_judged()?;
@@ -319,7 +343,10 @@ fn read_subjects(
         counts.push((subject, questions.len()));
         all.extend(questions);
     }
-    let mut preloaded = sweep.reader.read_listed(all);
+    let terms = sweep.terms(usize::MAX, QUESTIONS_MAX);
+    let mut preloaded = (sweep.reader).read_listed(all, terms, move |question, recent| {
+        checks.iter_mut().all(|it| it.completes(question, recent))
+    });
     Ok(counts.into_iter().map(move |(subject, count)| {
         let mut found = Vec::with_capacity(count);
         let mut bytes = 0;

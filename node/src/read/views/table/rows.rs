@@ -22,7 +22,7 @@ use storage::store::{self, StoreReader};
 /// Why a range of rows could not be resolved.
 #[derive(Debug)]
 pub(super) enum StretchError {
-    /// A question's lens needs votes, which were not read. Retry with votes.
+    /// A question needs votes or replaced claims, which were not read. A retry with votes has both.
     LacksVotes,
     Read(ReadError),
 }
@@ -332,7 +332,9 @@ impl TableTask {
         gaps.extend(is_unfollowed.then_some(TableGap::TooManyNames));
         let plan = &self.plan.terms;
         match LoadedQuestion::load(plan, plan.terms(context.as_of), found, context) {
-            Ok(Some(question)) if question.lacks_votes() => Err(StretchError::LacksVotes),
+            Ok(Some(question)) if question.lacks_votes() || question.may_lack_its_past() => {
+                Err(StretchError::LacksVotes)
+            }
             Ok(loaded) => Ok(loaded),
             Err(ContextError::Damaged(_)) => {
                 gaps.push(TableGap::Damaged);

@@ -2,12 +2,13 @@
 
 use crate::read::curation::aliases::FollowedAliases;
 use crate::read::gather::ClaimGatherer;
+use crate::read::plan::{TABLE_STATEMENTS, may_skip_the_past};
 use crate::read::scan::ReadCaches;
 use crate::read::scan::companions::CompanionFinder;
 use api::database::{QueryPlan, ReadError, TableGap, TablePlan, TableProduct, ValidAt};
 use api_types::answer::{ChangeCounts, ListedStatement, ResolvedRow};
 use model::Stamp;
-use model::lens::AuthorStanding;
+use model::lens::{AuthorStanding, LensVersion};
 use model::record::Predicate;
 use model::table::{CellView, TableColumn};
 use serde::{Deserialize, Serialize};
@@ -128,11 +129,35 @@ impl TableTask {
         self.reads_all || self.names.contains_key(self.aliases.preferred(predicate))
     }
 
-    /// Returns the query plan for scans. A table of the present reads all periods, to learn when
-    /// its rows expire.
+    /// The number of each author's newest statements that a listing of the node's own store takes;
+    /// 0 for all.
+    pub(super) fn listed_statements(&self) -> u32 {
+        let earliest = self.earlier.as_ref().map_or(&self.standing, |(_, it)| it);
+        let may_skip = match self.plan.product {
+            TableProduct::Statements { table, .. } => table.is_some(),
+            TableProduct::Rows | TableProduct::ChangeCounts { .. } => {
+                may_skip_the_past(&self.plan.terms)
+            }
+        };
+        match may_skip && earliest.lenses.version >= LensVersion::V7 {
+            true => TABLE_STATEMENTS,
+            false => 0,
+        }
+    }
+
+    /// Like [`Self::listed_statements`], for a scan. A scan checks only what rows need.
+    pub(super) fn scanned_statements(&self) -> u32 {
+        match self.plan.product {
+            TableProduct::Rows => self.listed_statements(),
+            TableProduct::Statements { .. } | TableProduct::ChangeCounts { .. } => 0,
+        }
+    }
+
+    /// Returns the query plan for scans. A table of the present must learn when its rows expire.
+    /// Recent statements show that; without them, all periods are read.
     pub(super) fn scanned_terms(&self) -> QueryPlan {
         let mut terms = self.plan.terms.clone();
-        if terms.valid_at == ValidAt::AsOf {
+        if terms.valid_at == ValidAt::AsOf && self.scanned_statements() == 0 {
             terms.valid_at = ValidAt::Each;
         }
         terms

@@ -390,8 +390,8 @@ impl<'a> TableWalk<'a> {
         }
         let mut found = Vec::new();
         loop {
-            let mut gathered =
-                Box::pin(gather_page(self.gatherer, &terms, WantedClaims::ThatCount)).await?;
+            let wanted = WantedClaims::Recent(self.task.scanned_statements());
+            let mut gathered = Box::pin(gather_page(self.gatherer, &terms, wanted)).await?;
             // Also load the companions required by the rules of the earlier time.
             if let Some((from, standing)) = &self.task.earlier {
                 (gathered.page.as_of, gathered.standing) = (*from, Arc::clone(standing));
