@@ -400,7 +400,7 @@ fn blocks_of_a_sealed_segment_that_are_copies_of_others_are_not_served() {
 #[test]
 fn misplaced_blocks_hide_no_whole_record_from_a_compaction() {
     for (shift, is_compacted) in (1..14).flat_map(|shift| [(shift, false), (shift, true)]) {
-        let [world, _] = BlockWorld::on_each_disk();
+        let [world, ..] = BlockWorld::on_each_disk();
         world.fill();
         if is_compacted {
             rewrite(&world.open().0, 2);
