@@ -271,3 +271,14 @@ fn a_decision_under_an_alias_is_compared_with_the_whole_history_of_its_sources()
         );
     }
 }
+
+#[test]
+fn pruning_a_long_history_brings_no_backdated_claim_to_light() {
+    let node = NodeFolder::start();
+    import_days(&node, 1..=14);
+    node.run("assert p://a price 99 --key Shop --timestamp 2020-01-01");
+    node.write("p.csv", "sku,price\nb,0\n");
+    node.run(&format!("{IMPORT} --prune --date 2026-01-01"));
+    let table = node.prints("show table --prefix p:// --csv");
+    assert_eq!(Vec::from_iter(table.lines().skip(1)), ["p://b,0"]);
+}

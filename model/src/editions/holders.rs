@@ -158,6 +158,7 @@ impl<'s> SourceEditions<'s> {
             if let Some(pruner) = self.pruner(cell, range) {
                 state.hold_loose_after(cell, Some(pruner), &[]);
                 state.rest_on(Some(pruner));
+                state.adopts_until = state.adopts_until.max(cell.outdated_until(pruner));
                 state.is_pruned = true;
                 break;
             }
@@ -334,6 +335,20 @@ impl<'c, 's, 'a> CellClaims<'c, 's, 'a> {
         }
         self.drop_repeated(&mut inheritance.claims);
         inheritance
+    }
+
+    /// The time up to which loose claims are older than the statement that `pruner` ends. They go
+    /// with it, since an import's comparison does not read a long history that far back.
+    fn outdated_until(self, pruner: &CompleteEdition) -> Option<Timestamp> {
+        let mut signers = self.signers();
+        let (_, own) = signers.find(|(mark, _)| self.lineage.descends(pruner, mark.edition))?;
+        let stated = self
+            .claims
+            .get(own)?
+            .iter()
+            .map(SourceClaim::clamped)
+            .max()?;
+        Timestamp::from_ms(stated.ms().checked_sub(1)?)
     }
 
     /// The latest pruning edition that lacks the cell, whether or not it is in force.
