@@ -399,8 +399,12 @@ fn blocks_of_a_sealed_segment_that_are_copies_of_others_are_not_served() {
 
 #[test]
 fn misplaced_blocks_hide_no_whole_record_from_a_compaction() {
-    for (shift, is_compacted) in (1..14).flat_map(|shift| [(shift, false), (shift, true)]) {
-        let [world, ..] = BlockWorld::on_each_disk();
+    let cases = (1..14).flat_map(|shift| [(shift, false), (shift, true)]);
+    let cases = cases.flat_map(|case| {
+        let [plain, _, with_rows] = BlockWorld::on_each_disk();
+        [(plain, case), (with_rows, case)]
+    });
+    for (world, (shift, is_compacted)) in cases {
         world.fill();
         if is_compacted {
             rewrite(&world.open().0, 2);
@@ -427,8 +431,8 @@ fn nodes_that_lose_different_blocks_heal_each_other() {
         let mut worlds: Vec<BlockWorld> = (0..nodes)
             .flat_map(|_| BlockWorld::on_each_disk())
             .collect();
-        // Sort the in-memory disks first, then the real folders.
-        worlds.sort_by_key(|world| world.memory.is_none());
+        // The nodes of a cluster must be alike, so that a record is in the same block on each.
+        worlds.sort_by_key(|world| (world.memory.is_none(), world.version));
         for worlds in worlds.chunks(nodes) {
             for (node, world) in worlds.iter().enumerate() {
                 world.fill();

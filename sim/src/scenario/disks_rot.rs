@@ -92,17 +92,17 @@ fn rot(
         .for_each(|(id, ..)| *times.entry(*id).or_default() += 1);
     // A record that was written again, for example with other signatures, is read from its last
     // place.
-    let once = |place: &(RecordId, PathBuf, usize)| times.get(&place.0) == Some(&1);
+    let once = |place: &&(RecordId, PathBuf, usize)| times.get(&place.0) == Some(&1);
     // Damage to a row takes all its claims, and another node may have lost one of them already.
     let alone = places
         .chunk_by(|(.., one), (.., next)| *next == one + CELL_STRIDE as usize)
         .filter(|row| row.len() == 1);
     let mut places: Vec<_> = alone
         .flatten()
-        .cloned()
         .filter(once)
         .rev()
         .skip(LAST_WHOLE)
+        .cloned()
         .collect();
     let mut ids = Vec::new();
     while ids.len() < records {
