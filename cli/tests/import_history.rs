@@ -412,3 +412,21 @@ fn journals_serve_until_version_4_is_active_and_an_undone_import_stays_undone() 
     until("late owners have their copies", || cluster.rested());
     assert_eq!(bob.mayors(""), json!(["Abe", "Bea"]));
 }
+
+#[test]
+fn a_file_is_imported_again_after_a_curator_of_its_prefix_has_undone_it() {
+    let (_data, node) = start();
+    let [ann, cat] = [(); 2].map(|()| UserMachine::of(&node));
+    ann.import("towns.csv", ["Abe", "Bea"], OFFICE);
+    ann.import("towns.csv", ["Cy", "Bea"], OFFICE);
+    cat.run("identity add --name cat");
+    cat.run("agent curator add cat --prefix t://");
+    cat.run("import --undo towns-2");
+    assert_eq!(ann.mayors(""), json!(["Abe", "Bea"]));
+
+    ann.import("towns.csv", ["Cy", "Bea"], OFFICE);
+    assert_eq!(ann.mayors(""), json!(["Cy", "Bea"]));
+    let listed = &ann.json("import --history")["imports"];
+    let [third, first] = [0, 2].map(|at| &listed[at]["sources"][0]);
+    assert_eq!(third["follows"], first["edition"], "{listed}");
+}

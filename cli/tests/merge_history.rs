@@ -3,6 +3,7 @@
 
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{NodeServer, copy_folder, program, without_load_notices};
+use serde_json::Value;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -165,6 +166,27 @@ fn another_machine_continues_a_merge_and_spares_the_aliases_of_people() {
     cleo.run(AGAIN);
     assert_eq!(cleo.staff(), expected(&[4, 2, 1], 5));
     assert!(cleo.run("alias list --json")[0].contains(by_hand));
+}
+
+#[test]
+fn a_merge_restores_a_file_that_a_curator_of_its_prefix_has_undone() {
+    let data = tempfile::tempdir().unwrap();
+    let node = NodeServer::start(data.path(), &[]);
+    let ann = Workplace::of(&node);
+    ann.merge_first_edition();
+    let bob = Workplace::of(&node);
+    bob.run("identity add --name bob");
+    bob.run("agent curator add bob --prefix merged://");
+    let history: Value = bob.run("import --history --json")[0].parse().unwrap();
+    let imports = history["imports"].as_array().unwrap();
+    let is_of_b = |it: &&Value| it["file"].as_str().unwrap().ends_with("b.csv");
+    let id = &imports.iter().find(is_of_b).unwrap()["sources"][0]["id"];
+    bob.run(&format!("import --undo {}", id.as_str().unwrap()));
+    assert!(!bob.run("show table --prefix merged://")[0].contains("staff"));
+
+    ann.run(AGAIN);
+    assert_eq!(ann.staff(), expected(&[0, 1, 2, 3], 6));
+    assert!(bob.run("show table --prefix merged://")[0].contains("staff"));
 }
 
 #[test]

@@ -12,9 +12,9 @@ use model::editions::{
     SourceEditions,
 };
 use model::lens::{AuthorStanding, LensVersion, StoredClaim};
-use model::record::ArchivedAssertion;
+use model::record::{ArchivedAssertion, Subject};
 use model::{AgentId, RecordId, Stamp};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::StoreReader;
@@ -132,6 +132,22 @@ impl EditionLookup {
         let by = found.records.iter().map(StoredRecord::id).min();
         self.withdrawn.insert((record, author), by);
         Ok(by)
+    }
+
+    /// The retraction in force of a record that concerns a whole table with these `prefixes`. A
+    /// curator of all of them may sign it too. `view` must not be narrowed to a subject.
+    pub(crate) fn table_undone_by(
+        view: EditionView<'_>,
+        author: AgentId,
+        record: RecordId,
+        prefixes: &BTreeSet<Subject>,
+    ) -> Result<Option<RecordId>, ContextError> {
+        let prefixes = Vec::from_iter(prefixes.iter().map(Subject::as_str));
+        let view = EditionView {
+            standing: &view.standing.on(&prefixes),
+            ..view
+        };
+        Self::default().undone_by(view, author, record)
     }
 
     /// Whether an edition by `author` gives `source` to claims that do not cite it themselves.

@@ -17,31 +17,30 @@ pub(crate) struct SourceTable {
     pub(crate) widest: String,
 }
 
-/// The tables of `author`, the one with the latest edition first.
+/// The tables of `author`, the one with the latest edition first. `view` must not be narrowed to a
+/// subject.
 pub(crate) fn tables_of(
-    lookup: &mut EditionLookup,
     view: EditionView<'_>,
     author: AgentId,
 ) -> Result<Vec<SourceTable>, ContextError> {
-    lookup.with(view, author, |editions| {
-        let mut places = BTreeMap::<&str, usize>::new();
-        let mut tables = Vec::<SourceTable>::new();
-        for edition in editions.lineage.editions().rev() {
-            let place = places.get(edition.table.as_str());
-            let known = place.and_then(|place| tables.get_mut(*place));
-            let is_news = known.as_ref().is_none_or(|it| it.is_widened_by(edition));
-            if !is_news || (editions.withdrawal)(edition.import, edition.source_hash).is_some() {
-                continue;
-            }
-            if let Some(table) = known {
-                first_prefix(edition).clone_into(&mut table.widest);
-            } else {
-                places.insert(edition.table.as_str(), tables.len());
-                tables.push(SourceTable::of(edition));
-            }
+    let editions = EditionLookup::default().of(view, author)?;
+    let mut places = BTreeMap::<&str, usize>::new();
+    let mut tables = Vec::<SourceTable>::new();
+    for edition in editions.lineage.editions().rev() {
+        let place = places.get(edition.table.as_str());
+        let known = place.and_then(|place| tables.get_mut(*place));
+        let is_news = known.as_ref().is_none_or(|it| it.is_widened_by(edition));
+        if !is_news || is_withdrawn(view, author, edition)? {
+            continue;
         }
-        tables
-    })
+        if let Some(table) = known {
+            first_prefix(edition).clone_into(&mut table.widest);
+        } else {
+            places.insert(edition.table.as_str(), tables.len());
+            tables.push(SourceTable::of(edition));
+        }
+    }
+    Ok(tables)
 }
 
 /// The latest edition in force of the table whose name has this hash.
@@ -70,6 +69,20 @@ impl SourceTable {
         let prefix = first_prefix(edition);
         prefix.len() < self.widest.len() && self.widest.starts_with(prefix)
     }
+}
+
+/// Whether the import of an edition, or the source that it names, is retracted for all its rows.
+fn is_withdrawn(
+    view: EditionView<'_>,
+    author: AgentId,
+    edition: &TableEdition,
+) -> Result<bool, ContextError> {
+    for record in [edition.import].into_iter().chain(edition.source_hash) {
+        if EditionLookup::table_undone_by(view, author, record, &edition.prefixes)?.is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// The first prefix of an edition; empty if the edition covers all subjects.

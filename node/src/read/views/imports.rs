@@ -16,6 +16,7 @@ use model::identities::KeyState;
 use model::lens::LensVersion;
 use model::record::Subject;
 use model::{AgentId, RecordId, Stamp};
+use std::collections::BTreeSet;
 use std::ops::Bound;
 
 /// A page ends with the import that brings it to this many shares.
@@ -82,7 +83,7 @@ pub(crate) async fn next_import(
         })?;
         if let Some(agent) = plan.agent {
             let identity = standing.identities.identity(agent);
-            let mut tables = tables_of(&mut EditionLookup::default(), view, identity)?;
+            let mut tables = tables_of(view, identity)?;
             tables.retain(|it| within.contains_table(&it.head.prefixes));
             next.has_more_tables = tables.len() > NextImport::TABLES_MAX;
             tables.truncate(NextImport::TABLES_MAX);
@@ -223,24 +224,18 @@ impl VisibleImports<'_> {
 
     fn shown(&self, id: RecordId, share: &KnownShare) -> Result<ImportShare, ContextError> {
         let endings = self.register.endings(id, share.agent);
-        let prefixes = endings.first().into_iter().flat_map(|it| &it.prefixes);
-        let prefixes = Vec::from_iter(prefixes.map(Subject::as_str));
-        // A curator of all the table's prefixes may undo it.
-        let standing = self.view.standing.on(&prefixes);
-        let view = EditionView {
-            standing: &standing,
-            ..self.view
-        };
-        let identities = &standing.identities;
+        let everywhere = BTreeSet::new();
+        let prefixes = endings.first().map_or(&everywhere, |it| &it.prefixes);
+        let identities = &self.view.standing.identities;
         let source = identities.identity(share.agent);
-        let undone_by = EditionLookup::default().undone_by(view, source, id)?;
+        let undone_by = EditionLookup::table_undone_by(self.view, source, id, prefixes)?;
         let keys =
             (identities.keys(source)).filter(|it| identities.state(*it) != KeyState::Revoked);
         let mut shown = ImportShare {
             id: id.to_string(),
             agent: share.agent.to_string(),
             keys: keys.map(|key| key.to_string()).collect(),
-            prefixes: prefixes.iter().map(|it| (*it).to_owned()).collect(),
+            prefixes: prefixes.iter().map(Subject::to_string).collect(),
             is_finished: endings
                 .first()
                 .is_some_and(|it| it.parts == endings.len() as u64),

@@ -2,7 +2,7 @@
 
 use crate::read::curation::aliases::set::AliasSet;
 use crate::read::curation::curated::{said_by, upheld, whole};
-use crate::read::curation::editions::{ALL_TABLE_EDITIONS, EditionLookup, EditionView};
+use crate::read::curation::editions::{ALL_TABLE_EDITIONS, EditionView};
 use crate::read::curation::tables::tables_of;
 use crate::read::error::ContextError;
 use crate::read::gather::ClaimGatherer;
@@ -34,7 +34,7 @@ pub(crate) async fn stored_merge(
         let view = EditionView {
             reader,
             cache: &caches.editions,
-            standing: &standing.on(&[question.prefix.as_str()]),
+            standing: &standing,
             as_of: Stamp::MAX,
         };
         let heads = latest_editions(view, &merge_table(&question.prefix))?;
@@ -71,10 +71,9 @@ fn latest_editions(
     if let Some(position) = visited.damaged.first() {
         return Err(ContextError::Damaged(position.to_string()));
     }
-    let mut lookup = EditionLookup::default();
     let mut latest = BTreeMap::new();
     for source in sources {
-        let tables = tables_of(&mut lookup, view, source)?;
+        let tables = tables_of(view, source)?;
         let mut heads = tables.into_iter().map(|it| it.head);
         let head = heads.find(|it| it.table == *table && reaches(it, table.as_str()));
         latest.extend(head.map(|it| (source, it)));
