@@ -204,3 +204,15 @@ fn cells_whose_periods_overlap_have_no_digest() {
     let whole = found.iter().filter(|it| it.digest.is_some());
     assert_eq!(Vec::from_iter(whole.map(|it| it.cell.period)), ["d", "e"]);
 }
+
+#[test]
+fn a_claim_whose_mark_exceeds_the_limit_of_metadata_waits_for_format_4() {
+    let since = |pairs: usize| {
+        let mut marked = claim(1, "Ann", 10);
+        let pairs = (0..pairs).map(|number| (format!("k{number}"), "v".to_owned()));
+        marked.meta = Meta::new(pairs.collect()).unwrap();
+        marked.meta.set_mark(EditionMark::parse("7.0a0b0c0d"));
+        crate::RecordBody::Assertion(Box::new(marked)).since()
+    };
+    assert_eq!([31, 32].map(since), [1, 4]);
+}

@@ -139,6 +139,18 @@ fn nobody_revokes_a_strangers_key_or_a_curators() {
 }
 
 #[test]
+fn a_strangers_revocations_cost_no_pass_over_the_links_each() {
+    // With a pass for each of them, this test would run for hours.
+    let mut story = links("b join b a; a join b a; c revoke b a");
+    let stranger = story.pop().unwrap();
+    story.extend((0..200_000_u32).map(|number| KnownLink {
+        id: RecordId(*blake3::hash(&number.to_le_bytes()).as_bytes()),
+        ..stranger.clone()
+    }));
+    assert_eq!(shown(&Identities::of(&story, &standing())), "a a c d");
+}
+
+#[test]
 fn a_linked_key_may_retract_the_identitys_records_but_is_no_curator() {
     let story = links("b join b z; z join b z");
     let standing = Identities::of(&story, &standing()).applied_to(&standing());
