@@ -4,7 +4,15 @@
 //! that of the curator `cat`.
 
 use crate::support::folder::NodeFolder;
+use crate::support::key;
+use api_types::json::envelope_json;
+use ed25519_dalek::SigningKey;
+use model::editions::EditionId;
+use model::record::{Authors, Brief, Content, Import, OpaqueKind as _, Source, SourceClass};
+use model::{AgentId, RecordBody, Timestamp};
 use serde_json::{Value, json};
+use signing::key_folder::KeyFolder;
+use std::collections::BTreeMap;
 
 const FIRST: &str = "sku,price\na,10\nb,20\nc,30\n";
 const SECOND: &str = "sku,price\na,15\nb,20\n";
@@ -323,4 +331,68 @@ fn a_colleague_merges_the_next_editions_once_her_keys_are_linked() {
     node.run(merge);
     let table = std::fs::read_to_string(node.folder.path().join("merged.csv")).unwrap();
     assert!(table.contains("York") && !table.contains("Dune"), "{table}");
+}
+
+#[test]
+fn a_revoked_key_cannot_take_the_last_sequence_number_of_its_source() {
+    let (node, _) = with_shop();
+    let new = join(&node, "new");
+    let thief = KeyFolder::new(&node.folder.path().join("old"), true);
+    let thief = thief.stored().remove(0);
+    let last = Import {
+        authors: Authors::new(vec![thief.key.agent_id()]).unwrap(),
+        timestamp: Timestamp::from_ms(1_750_000_000_000).unwrap(),
+        sequence: EditionId::SEQUENCE_MAX,
+        name: Brief::new("last").unwrap(),
+        file: Brief::new("last.csv").unwrap(),
+        input: None,
+    };
+    let store = |import: Import| store_all(&node, &thief.key.secret, [import.into_opaque().into()]);
+    store(last.clone());
+    assert!(refused(&node, &import(6, "old")).contains("the last sequence number"));
+    node.run("import --undo last --key-dir old");
+
+    node.run(&format!("identity succeed {new} --leaked --key cat"));
+    let name = Brief::new("later").unwrap();
+    store(Import { name, ..last });
+    node.run(&import(6, "new"));
+    assert_eq!(prices(&node, ""), "p://a,15 p://b,20");
+}
+
+#[test]
+fn a_source_is_found_by_a_name_that_has_more_than_a_page_of_earlier_records() {
+    let node = NodeFolder::start();
+    let stranger = key(7);
+    let source = |number: u32| Source {
+        authors: Authors::new(vec![AgentId(stranger.verifying_key().to_bytes())]).unwrap(),
+        timestamp: Timestamp::from_ms(number.into()).unwrap(),
+        title: Brief::new("Shop").unwrap(),
+        url: Brief::new("").unwrap(),
+        content: Content::new("").unwrap(),
+        source_class: SourceClass::Community,
+    };
+    store_all(&node, &stranger, (0..1_100).map(|it| source(it).into()));
+    node.write("p.csv", FIRST);
+    node.run(&format!("{} --namesake", import(1, "old")));
+    let shop = key_of(&node, "Shop", "old");
+    let listed = node.json("identity whois Shop");
+    let identities = listed["identities"].as_array().unwrap();
+    let sources = |it: &Value| (it["id"] == shop, it["sources"].as_array().unwrap().len());
+    let sources = BTreeMap::from_iter(identities.iter().map(sources));
+    assert_eq!(sources, BTreeMap::from([(false, 1_100), (true, 1)]));
+    assert_eq!(listed["complete"], true);
+    assert!(refused(&node, &import(6, "new")).contains(&shop));
+}
+
+/// Signs records, and imports them as they are.
+fn store_all(node: &NodeFolder, signer: &SigningKey, bodies: impl IntoIterator<Item = RecordBody>) {
+    let mut lines = Vec::new();
+    for body in bodies {
+        let record = model::acceptance::sign(body, std::slice::from_ref(signer)).unwrap();
+        lines.extend(envelope_json(record.envelope()));
+        lines.push(b'\n');
+    }
+    let path = node.folder.path().join("records.ndjson");
+    std::fs::write(path, lines).unwrap();
+    node.run("import records.ndjson");
 }

@@ -23,7 +23,7 @@ impl GuardedDatabase<'_> {
         if may_read && self.confined_key().is_none() {
             return Ok(self.database.identities(plan).await?);
         }
-        if plan == IdentityPlan::default() {
+        if plan.name.is_none() && plan.key.is_none() {
             return Ok(IdentityPage {
                 is_cut: true,
                 ..IdentityPage::default()

@@ -2,7 +2,7 @@
 
 use model::identities::{KeyState, KnownLink};
 use model::record::SourceClass;
-use model::{AgentId, RecordId, Timestamp};
+use model::{AgentId, RecordId, Stamp, Timestamp};
 
 /// The identities to list: those with `name`, and that of `key`. With neither, all that have a
 /// source or a link.
@@ -12,14 +12,16 @@ pub struct IdentityPlan {
     pub name: Option<String>,
     /// Any key of an identity.
     pub key: Option<AgentId>,
+    /// The `cursor` of the previous page.
+    pub after: Option<Stamp>,
 }
 
 impl IdentityPlan {
     /// Plans a look-up of the identity of `key`.
     pub fn of_key(key: AgentId) -> Self {
         Self {
-            name: None,
             key: Some(key),
+            ..Self::default()
         }
     }
 }
@@ -29,8 +31,10 @@ impl IdentityPlan {
 pub struct IdentityPage {
     /// The identities, sorted by id.
     pub identities: Vec<ListedIdentity>,
-    /// True if a limit has kept sources from being read.
+    /// True if this page lacks sources.
     pub is_cut: bool,
+    /// The stamp of the last source that was read, if another page may follow.
+    pub cursor: Option<Stamp>,
     /// The identities that the plan's key has asked to join, and that have not admitted it yet.
     pub requests: Vec<AgentId>,
     /// The links about the plan's key, the newest first.

@@ -18,11 +18,14 @@ pub(crate) struct IdentitiesQuery {
     /// Lists the identity of this public key, and the links about the key.
     #[param(pattern = "^[0-9a-f]{64}$")]
     key: Option<String>,
+    /// The `cursor` of the previous page.
+    #[param(pattern = "^[0-9]+\\.[0-9]+$")]
+    cursor: Option<String>,
 }
 
 /// Parses the query string of `GET /v1/identities`.
 pub(crate) fn identities(query: Option<&str>) -> Result<IdentityPlan, RequestFault> {
-    let parameters = QueryParameters::parse(query, &["name", "key"])?;
+    let parameters = QueryParameters::parse(query, &["name", "key", "cursor"])?;
     let title =
         |text: &str| (!text.is_empty() && Brief::new(text).is_ok()).then(|| text.to_owned());
     let code = RefusalCode::UnknownValue;
@@ -30,5 +33,11 @@ pub(crate) fn identities(query: Option<&str>) -> Result<IdentityPlan, RequestFau
     Ok(IdentityPlan {
         name: parameters.get("name", code, "the title of a source", title)?,
         key: parameters.get("key", RefusalCode::BadHex, hex, AgentId::from_hex)?,
+        after: parameters.get(
+            "cursor",
+            code,
+            "the `cursor` of the previous page",
+            |text| text.parse().ok(),
+        )?,
     })
 }

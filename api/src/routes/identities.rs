@@ -34,6 +34,7 @@ pub(crate) async fn identities(
     Ok(Json(IdentityList {
         identities: identities.map(|it| shown(it, shows_sources)).collect(),
         complete: !page.is_cut,
+        cursor: page.cursor.map(|it| it.to_string()),
         names_hidden: database.confined_key().is_some(),
         requests: page.requests.iter().map(ToString::to_string).collect(),
         links: page.links.iter().map(shown_link).collect(),

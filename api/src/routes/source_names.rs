@@ -135,10 +135,11 @@ async fn look_up(database: &dyn DatabaseReads, id: RecordId) -> Option<NamedSour
     let plan = IdentityPlan {
         name: Some(source.title.to_string()),
         key: authors.first().copied(),
+        after: None,
     };
-    let named = database.identities(plan).await.ok()?.identities;
+    let page = database.identities(plan).await.ok()?;
     let (own, namesakes): (Vec<_>, Vec<_>) =
-        (named.iter()).partition(|it| authors.iter().any(|key| it.has_key(key)));
+        (page.identities.iter()).partition(|it| authors.iter().any(|key| it.has_key(key)));
     authors.extend(own.iter().map(|it| it.id));
     authors.sort_unstable();
     authors.dedup();
@@ -146,7 +147,8 @@ async fn look_up(database: &dyn DatabaseReads, id: RecordId) -> Option<NamedSour
         title: source.title.to_string(),
         url: source.url.to_string(),
         source_class: source.source_class.as_str().into(),
-        has_namesakes: !namesakes.is_empty(),
+        // A namesake may be among the sources that were not read.
+        has_namesakes: !namesakes.is_empty() || page.is_cut,
         authors,
     })
 }

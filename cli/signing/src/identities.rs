@@ -21,22 +21,38 @@ pub enum IdentityLookup {
     Unknown(&'static str),
 }
 
-/// Looks up the identities that have `name`, and that of `key`. With neither, lists all.
+/// Looks up the identities that have `name`, and that of `key`. With neither, returns the first
+/// page of all identities.
 pub fn look_up(
     client: &NodeClient,
     name: Option<&str>,
     key: Option<AgentId>,
 ) -> Result<IdentityLookup, CommandFailure> {
-    let name = name.map(|name| ("name", name.to_owned()));
+    let named = name.map(|name| ("name", name.to_owned()));
     let key = key.map(|key| ("key", key.to_string()));
-    let reply = client.get_in_turn(IDENTITIES, &Vec::from_iter(name.into_iter().chain(key)))?;
+    let terms = Vec::from_iter(named.into_iter().chain(key));
+    let reply = client.get_in_turn(IDENTITIES, &terms)?;
     Ok(match reply.status {
         403 => IdentityLookup::Unknown("the access key may not read"),
         404 => IdentityLookup::Unknown("the node runs an earlier release"),
         // No source can have a name that is not a valid title.
         400 if reply.refuses("name") => IdentityLookup::Found(IdentityList::default()),
-        _ => IdentityLookup::Found(reply.parsed()?),
+        _ if name.is_none() => IdentityLookup::Found(reply.parsed()?),
+        _ => IdentityLookup::Found(with_later_pages(client, &terms, reply.parsed()?)?),
     })
+}
+
+/// Completes `found`, the first page of the look-up that has these `terms`.
+pub fn with_later_pages(
+    client: &NodeClient,
+    terms: &[(&str, String)],
+    mut found: IdentityList,
+) -> Result<IdentityList, CommandFailure> {
+    while let Some(cursor) = found.cursor.take() {
+        let terms = [terms, &[("cursor", cursor)]].concat();
+        found.append(client.get_in_turn(IDENTITIES, &terms)?.parsed()?);
+    }
+    Ok(found)
 }
 
 /// The identity for which `key` signs. It is the key itself if the node knows no link, or cannot

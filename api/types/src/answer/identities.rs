@@ -9,8 +9,11 @@ use utoipa::ToSchema;
 pub struct IdentityList {
     /// The identities, sorted by id.
     pub identities: Vec<ShownIdentity>,
-    /// False if there are too many sources to list them all.
+    /// False if another page follows, or the access key may not list all identities.
     pub complete: bool,
+    /// Fetches the next page. An identity can be on several pages, each time with other sources.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cursor: Option<String>,
     /// True if the access key has prefixes, so that only the names of its sources are shown.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub names_hidden: bool,
@@ -20,6 +23,32 @@ pub struct IdentityList {
     /// The links about `key`, whether they count or not, the newest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub links: Vec<ShownKeyLink>,
+}
+
+impl IdentityList {
+    /// Adds the page that this list's cursor has fetched.
+    pub fn append(&mut self, page: Self) {
+        self.complete = page.complete;
+        self.cursor = page.cursor;
+        self.identities.extend(page.identities);
+        self.identities.sort_by(|one, other| one.id.cmp(&other.id));
+        self.identities.dedup_by(|later, first| {
+            let is_same = later.id == first.id;
+            if is_same {
+                first.names.append(&mut later.names);
+                first.sources.append(&mut later.sources);
+            }
+            is_same
+        });
+        for identity in &mut self.identities {
+            identity.names.sort_unstable();
+            identity.names.dedup();
+            let sources = &mut identity.sources;
+            sources
+                .sort_by(|one, other| (one.timestamp, &one.id).cmp(&(other.timestamp, &other.id)));
+            sources.dedup_by(|one, other| one.id == other.id);
+        }
+    }
 }
 
 /// A source or an agent, with all its keys.

@@ -5,7 +5,7 @@ use model::identities::KeyState;
 use model::record::{KeyLink, OpaqueKind as _};
 use model::{AgentId, RecordBody};
 use serde_json::json;
-use signing::identities::{IDENTITIES, identity_of, with_key};
+use signing::identities::{IDENTITIES, identity_of, with_key, with_later_pages};
 use signing::key_folder::{KeyFolder, NamedKey, StoredKey, find};
 use signing::refused;
 use std::path::Path;
@@ -39,7 +39,8 @@ impl<'a> IdentityDirectory<'a> {
         let own = find(&self.stored, name).ok();
         let mut terms = vec![("name", name.to_owned())];
         terms.extend(own.map(|own| ("key", own.key.agent_id().to_string())));
-        let found: IdentityList = self.client.get(IDENTITIES, &terms)?.parsed()?;
+        let first = self.client.get(IDENTITIES, &terms)?.parsed()?;
+        let found = with_later_pages(self.client, &terms, first)?;
         match found.identities.is_empty() {
             true => Err(unknown(name)),
             false => Ok(found),
@@ -132,8 +133,6 @@ impl<'a> IdentityDirectory<'a> {
         }
         if found.names_hidden {
             console.note("Only the names of sources that the access key may read are shown.");
-        } else if !found.complete {
-            console.note("More sources have this name than the node lists.");
         }
         Ok(())
     }

@@ -17,8 +17,6 @@ use terminal::failure::CommandFailure;
 
 const FOLDER: &str = "imports";
 const EXTENSION: &str = "import";
-/// Upper bound of the numeric suffix that distinguishes imports of the same name.
-const NUMBER_MAX: u32 = 100_000;
 
 /// A record that an import signed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -114,7 +112,9 @@ fn begin(folder: &Path, stem: &str) -> io::Result<(File, String)> {
         .recursive(true)
         .mode(0o700)
         .create(folder)?;
-    for number in 1..NUMBER_MAX {
+    let mut number = 0_u64;
+    loop {
+        number += 1;
         let name = format!("{stem}-{number}");
         let path = folder.join(format!("{name}.{EXTENSION}"));
         let mut options = OpenOptions::new();
@@ -123,7 +123,6 @@ fn begin(folder: &Path, stem: &str) -> io::Result<(File, String)> {
             opened => return Ok((opened?, name)),
         }
     }
-    Err(io::Error::other("too many imports have the same name"))
 }
 
 /// A finished or interrupted import, as read from its journal.

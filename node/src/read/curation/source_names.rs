@@ -10,9 +10,8 @@ use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{PostingsEnd, ReadError, StoreReader};
 use storage::stored::StoredRecord;
 
-/// Maximum number of source records read for one title. The oldest are read, so that a newcomer
-/// cannot crowd out those who had the name before.
-pub(crate) const TITLED_MAX: usize = 200;
+/// Number of source records of one title that are read at a time, the oldest first.
+pub(crate) const TITLED_MAX: usize = 1_000;
 
 /// The store, standing and point in time used to look up names. The standing must have identities.
 #[derive(Clone, Copy)]
@@ -47,10 +46,15 @@ impl NameView<'_> {
         Ok(withdrawn.records.is_empty())
     }
 
-    /// Whether an identity that is none of `authors` has this name too.
+    /// Whether an identity that is none of `authors` has this name too. A name with
+    /// [`TITLED_MAX`] source records counts as shared, so that no answer has to read more.
     pub(crate) fn has_namesakes(self, title: &str, authors: &[AgentId]) -> Result<bool, ReadError> {
         let oldest = PostingsEnd::OldestAfter(Stamp::ZERO);
-        for source in self.sources(ReferenceAnchor::title(title), oldest, TITLED_MAX)? {
+        let sources = self.sources(ReferenceAnchor::title(title), oldest, TITLED_MAX)?;
+        if sources.len() >= TITLED_MAX {
+            return Ok(true);
+        }
+        for source in sources {
             let identities = &self.standing.identities;
             let is_own = identities.share::<AgentId, AgentId>(&source.agents(), authors);
             if !is_own && self.counts(&source)? {

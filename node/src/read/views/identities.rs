@@ -13,7 +13,7 @@ use storage::reference::ReferenceAnchor;
 use storage::store::{self, PostingsEnd};
 use storage::stored::StoredRecord;
 
-/// Maximum number of source records read for a list of all identities.
+/// Number of source records read for a page of the list of all identities.
 const ALL_SOURCES_MAX: usize = 50_000;
 /// Maximum number of source records read for each key of the requested identity. The newest are
 /// read.
@@ -59,8 +59,11 @@ fn page(
     let mut sources = Vec::new();
     if titled.is_some() || plan.key.is_none() {
         let limit = titled.map_or(ALL_SOURCES_MAX, |_| TITLED_MAX);
-        sources = view.sources(anchor, PostingsEnd::OldestAfter(Stamp::ZERO), limit)?;
+        let from = PostingsEnd::OldestAfter(plan.after.unwrap_or(Stamp::ZERO));
+        sources = view.sources(anchor, from, limit)?;
         page.is_cut = sources.len() >= limit;
+        let last = sources.iter().map(StoredRecord::stamp).max();
+        page.cursor = last.filter(|_| page.is_cut);
     }
     if let Some(key) = plan.key {
         for key in identities.keys(key) {
@@ -70,7 +73,7 @@ fn page(
         found.insert(identities.identity(key), Vec::new());
         page.requests = identities.requests(key).take(LINKS_MAX).collect();
         page.links = links_about(key, links);
-    } else if titled.is_none() {
+    } else if titled.is_none() && plan.after.is_none() {
         let linked = identities.known_keys();
         found.extend(linked.map(|key| (identities.identity(key), Vec::new())));
     }
