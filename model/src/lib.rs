@@ -27,6 +27,7 @@ pub mod record;
 pub mod refusal;
 mod replica;
 pub mod review;
+pub mod row_template;
 pub mod search;
 pub mod set;
 pub mod shared_map;
@@ -36,6 +37,7 @@ pub mod time;
 pub mod timeline;
 pub mod tree;
 pub mod units;
+pub mod varint;
 
 pub use curators::CuratorSet;
 pub use home::{Home, HomeRange};

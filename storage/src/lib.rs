@@ -14,4 +14,3 @@ pub mod log;
 pub mod reference;
 pub mod store;
 pub mod stored;
-mod varint;

@@ -2,7 +2,7 @@
 //!
 //! Nothing here touches an entry; every engine stores the same entries.
 
-use super::retraction_filter::RetractionFilter;
+use super::absence_filter::AbsenceFilter;
 use super::{Index, IndexError, fjall, memory, sled};
 use std::fmt;
 use std::path::Path;
@@ -118,10 +118,10 @@ impl IndexEngine {
         settings: &IndexSettings,
     ) -> Result<Box<dyn Index>, IndexError> {
         Ok(match self {
-            Self::Sled => Box::new(RetractionFilter::over(sled::SledIndex::open(
+            Self::Sled => Box::new(AbsenceFilter::over(sled::SledIndex::open(
                 folder, settings,
             )?)),
-            Self::Fjall => Box::new(RetractionFilter::over(fjall::FjallIndex::open(
+            Self::Fjall => Box::new(AbsenceFilter::over(fjall::FjallIndex::open(
                 folder, settings,
             )?)),
             Self::Memory => Box::new(memory::MemoryIndex::default()),

@@ -7,6 +7,7 @@
 //! Only [`entry`] knows the layout of keys and values. The engines do their own I/O on real
 //! folders, so simulations use [`IndexEngine::Memory`].
 
+mod absence_filter;
 mod engine;
 pub mod entry;
 mod fjall;
@@ -14,7 +15,6 @@ pub mod folder;
 mod guard;
 mod memory;
 pub(crate) mod mirror;
-mod retraction_filter;
 mod sled;
 
 #[cfg(test)]

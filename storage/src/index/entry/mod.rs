@@ -18,7 +18,7 @@ use model::{AgentId, Question, Stamp, Timestamp};
 
 /// The format version of index entries. An index of another version is rebuilt. Each kind of opaque
 /// record that becomes indexed raises the version.
-pub const FORMAT: u16 = 13 + KnownKind::LISTED;
+pub const FORMAT: u16 = 14 + KnownKind::LISTED;
 
 /// The byte that terminates a subject or a predicate inside a key.
 const END: u8 = 0;

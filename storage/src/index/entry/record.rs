@@ -7,8 +7,8 @@
 
 use super::{IndexTable, joined, take};
 use crate::log::{ArchiveKind, LogPosition};
-use crate::varint;
 use model::set::SetLeaf;
+use model::varint;
 use model::{Home, RecordId, Stamp};
 use smallvec::SmallVec;
 
@@ -74,14 +74,14 @@ impl RecordEntry {
         self.entry.place().key(&self.id.0)
     }
 
-    /// Encodes the entry's value.
+    /// Encodes the entry's value. The bytes that the claims of a row share come first.
     pub fn value(&self) -> Vec<u8> {
         let entry = self.entry;
         let mut value = Vec::with_capacity(32);
         value.push(kind_bits(entry.kind) | if entry.erased { ERASED } else { 0 });
-        for number in [entry.position.segment, entry.position.at, entry.length] {
-            varint::push(&mut value, number.into());
-        }
+        varint::push(&mut value, entry.position.segment.into());
+        varint::push(&mut value, entry.length.into());
+        value.extend(entry.position.at.to_be_bytes());
         value.extend(self.leaf.iter().flat_map(|leaf| leaf.0));
         value
     }
@@ -89,7 +89,9 @@ impl RecordEntry {
     /// Parses the key of an `s` entry; `None` if it is malformed.
     pub fn decode_key(key: &[u8]) -> Option<(SetPlace, RecordId)> {
         let mut key = key.strip_prefix(&[IndexTable::Element.byte()])?;
-        Some((SetPlace::take(&mut key)?, RecordId(key.try_into().ok()?)))
+        let home = take(&mut key)?;
+        let place = SetPlace::decode(home, take(&mut key)?)?;
+        Some((place, RecordId(key.try_into().ok()?)))
     }
 
     /// Parses an `s` entry; `None` if it is malformed.
@@ -97,13 +99,13 @@ impl RecordEntry {
         let (SetPlace { home, stamp }, id) = Self::decode_key(key)?;
         let [flags] = take(&mut value)?;
         let mut number = || u32::try_from(varint::take(&mut value)?).ok();
+        let segment = number()?;
+        let length = number()?;
+        let at = u32::from_be_bytes(take(&mut value)?);
         let mut kinds = ArchiveKind::ALL.into_iter();
         let entry = IdEntry {
-            position: LogPosition {
-                segment: number()?,
-                at: number()?,
-            },
-            length: number()?,
+            position: LogPosition { segment, at },
+            length,
             home,
             stamp,
             kind: kinds.find(|kind| kind_bits(*kind) == flags & !ERASED)?,
@@ -129,21 +131,15 @@ fn kind_bits(kind: ArchiveKind) -> u8 {
 impl SetPlace {
     /// The key of the `s` entry of an id at this place. The start of an id gives a key prefix.
     pub fn key(self, id: &[u8]) -> Vec<u8> {
-        joined(IndexTable::Element, &[&self.to_bytes(), id])
+        let home = self.home.number().to_be_bytes();
+        let stamp = self.stamp.to_bits().to_be_bytes();
+        joined(IndexTable::Element, &[&home, &stamp, id])
     }
 
-    fn to_bytes(self) -> [u8; 10] {
-        let mut bytes = [0; 10];
-        let (home, stamp) = bytes.split_at_mut(2);
-        home.copy_from_slice(&self.home.number().to_be_bytes());
-        stamp.copy_from_slice(&self.stamp.to_bits().to_be_bytes());
-        bytes
-    }
-
-    fn take(bytes: &mut &[u8]) -> Option<Self> {
+    fn decode(home: [u8; 2], stamp: [u8; 8]) -> Option<Self> {
         Some(Self {
-            home: Home::from_number(u16::from_be_bytes(take(bytes)?))?,
-            stamp: Stamp::from_bits(u64::from_be_bytes(take(bytes)?)),
+            home: Home::from_number(u16::from_be_bytes(home))?,
+            stamp: Stamp::from_bits(u64::from_be_bytes(stamp)),
         })
     }
 }
@@ -178,16 +174,22 @@ impl IdBucket {
         }
     }
 
-    /// Encodes the entry's value.
+    /// Encodes the entry's value. A stamp comes before its partition, since all stamps begin alike.
     pub fn value(&self) -> Vec<u8> {
-        self.0.iter().flat_map(|place| place.to_bytes()).collect()
+        let mut value = Vec::with_capacity(size_of_val(self.places()));
+        for place in self.places() {
+            value.extend(place.stamp.to_bits().to_be_bytes());
+            value.extend(place.home.number().to_be_bytes());
+        }
+        value
     }
 
     /// The inverse of [`IdBucket::value`]; `None` if the value is malformed.
     pub fn decode(mut value: &[u8]) -> Option<Self> {
         let mut places = SmallVec::new();
         while !value.is_empty() {
-            places.push(SetPlace::take(&mut value)?);
+            let stamp = take(&mut value)?;
+            places.push(SetPlace::decode(take(&mut value)?, stamp)?);
         }
         places.is_sorted().then_some(Self(places))
     }

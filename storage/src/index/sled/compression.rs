@@ -4,7 +4,7 @@
 //! compressed block begins with its plain length in LEB128.
 
 use super::block::malformed;
-use crate::varint::{push_length, take_length};
+use model::varint::{push_length, take_length};
 use std::borrow::Cow;
 use std::io;
 

@@ -81,22 +81,25 @@ impl IndexJournal {
         self.next - self.needed_from
     }
 
-    /// Appends a batch, in records of about `record_bytes`.
+    /// Appends a batch, in records of about `record_bytes`. Returns the number of records.
     pub(super) fn append(
         &mut self,
         tree: &Tree,
         batch: &IndexBatch,
         record_bytes: usize,
-    ) -> io::Result<()> {
+    ) -> io::Result<usize> {
         let mut block = BlockWriter::with_capacity(2 * record_bytes);
+        let mut parts = 0;
         for change in batch.changes_from(&[]) {
             if block.bytes().len() >= record_bytes {
                 self.write(tree, PART, &block)?;
                 block.clear();
+                parts += 1;
             }
             block.push(change);
         }
-        self.write(tree, COMMIT, &block)
+        self.write(tree, COMMIT, &block)?;
+        Ok(parts + 1)
     }
 
     /// Adds a journal record to `writes` which says that all changes to the keys from `first` to

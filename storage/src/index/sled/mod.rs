@@ -11,6 +11,7 @@
 //! batch: entries lost in a crash are replayed from the log.
 
 mod block;
+mod cleaner;
 mod compression;
 mod flusher;
 mod journal;
@@ -21,9 +22,10 @@ mod tests;
 
 use super::guard::guarded;
 use super::{EntryVisitor, Index, IndexBatch, IndexEngine, IndexError, IndexSettings, scan_start};
+use cleaner::SegmentCleaner;
 use flusher::DelayedFlusher;
 use journal::IndexJournal;
-use page::IndexPage;
+use page::{IndexPage, PageWrites};
 use std::fs::File;
 use std::io;
 use std::ops::ControlFlow;
@@ -35,7 +37,7 @@ use std::time::Duration;
 const FILE: &str = "db";
 /// Name of the sled tree. Older releases use other trees for their layouts, so each
 /// layout sees the other's index as empty and rebuilds it.
-const TREE: &str = "blocks";
+const TREE: &str = "shared-prefixes";
 /// Number of pages that fit in one sled segment. A sled tree node has up to 17 values, and is moved
 /// to a separate file if it exceeds a quarter of a segment.
 const PAGES_PER_SEGMENT: usize = 256;
@@ -58,7 +60,7 @@ const VISITS_PER_LOCK: usize = 256;
 /// then be reopened.
 #[derive(Debug)]
 pub(super) struct SledIndex {
-    /// Declared first: this, `tree` and `_database` must be dropped before `_quiet`.
+    /// Declared first: this, `tree`, `_database` and `writer` must be dropped before `_quiet`.
     flusher: Option<DelayedFlusher>,
     tree: ::sled::Tree,
     _database: ::sled::Db,
@@ -73,6 +75,7 @@ pub(super) struct SledIndex {
 #[derive(Debug)]
 struct SledWriter {
     journal: IndexJournal,
+    cleaner: SegmentCleaner,
     /// The next key whose buffered changes are to be moved from the memtable into pages.
     sweep_from: Vec<u8>,
     /// Number of index pages rewritten in the current pass over the memtable.
@@ -105,6 +108,7 @@ impl SledIndex {
             let database = config.open().map_err(plain)?;
             let tree = database.open_tree(TREE).map_err(plain)?;
             let (journal, memtable) = IndexJournal::replay(&tree)?;
+            let cleaner = SegmentCleaner::open(&database)?;
             let delay = settings.sled_flush_ms.map(Duration::from_millis);
             let flusher = delay.map(|delay| start_flusher(tree.clone(), folder, delay));
             Ok::<_, io::Error>(Self {
@@ -115,6 +119,7 @@ impl SledIndex {
                 memtable_entries_max: settings.sled_memtable_entries * MEMTABLE_GROWTH_MAX,
                 writer: Mutex::new(SledWriter {
                     journal,
+                    cleaner,
                     sweep_from: Vec::new(),
                     swept_pages: 0,
                     memtable_capacity: settings.sled_memtable_entries.max(memtable.len()),
@@ -127,8 +132,9 @@ impl SledIndex {
 
     fn write(&self, batch: IndexBatch) -> io::Result<()> {
         let mut writer = self.writer.lock().unwrap_or_else(PoisonError::into_inner);
-        (writer.journal).append(&self.tree, &batch, 2 * self.page_bytes_max)?;
+        let records = (writer.journal).append(&self.tree, &batch, 2 * self.page_bytes_max)?;
         self.memtable_mut().absorb(batch);
+        writer.cleaner.note_written(records)?;
         if writer.journal.needed_records() * ENTRIES_PER_RECORD > writer.memtable_capacity as u64 {
             self.sweep(&mut writer)?;
         }
@@ -143,7 +149,7 @@ impl SledIndex {
 
     /// Moves the next changes from the memtable into their pages, or ends the round.
     fn sweep(&self, writer: &mut SledWriter) -> io::Result<()> {
-        let mut writes = ::sled::Batch::default();
+        let mut writes = PageWrites::default();
         let Some(last) = self.rewrite_pages(writer, &mut writes)? else {
             let wanted = std::mem::take(&mut writer.swept_pages) * ENTRIES_PER_PAGE;
             let capacity = writer.memtable_capacity.max(wanted);
@@ -152,11 +158,11 @@ impl SledIndex {
             writer.sweep_from.clear();
             return Ok(());
         };
-        (writer.journal).note_swept(&writer.sweep_from, &last, &mut writes);
-        self.tree.apply_batch(writes).map_err(plain)?;
+        (writer.journal).note_swept(&writer.sweep_from, &last, &mut writes.batch);
+        self.tree.apply_batch(writes.batch).map_err(plain)?;
         self.memtable_mut().forget(&writer.sweep_from, &last);
         writer.sweep_from = after(&last);
-        Ok(())
+        writer.cleaner.note_written(writes.pages)
     }
 
     /// Merges the sweep's next changes into their pages, and adds the pages to `writes`. Returns
@@ -164,7 +170,7 @@ impl SledIndex {
     fn rewrite_pages(
         &self,
         writer: &mut SledWriter,
-        writes: &mut ::sled::Batch,
+        writes: &mut PageWrites,
     ) -> io::Result<Option<Vec<u8>>> {
         let memtable = self.memtable();
         let mut changes = memtable

@@ -18,6 +18,16 @@ use std::ops::ControlFlow;
 const BOUNDED: &[u8] = b"P";
 /// The key of the last page, and the last key in sled.
 const LAST: &[u8] = b"Q";
+/// A compressed page may be this many times as long as a plain one, once it is decompressed.
+const PLAIN_FACTOR_MAX: usize = 2;
+
+/// Changed pages, which are written atomically.
+#[derive(Debug, Default)]
+pub(super) struct PageWrites {
+    pub(super) batch: Batch,
+    /// Number of pages that the batch stores.
+    pub(super) pages: usize,
+}
 
 /// The index entries of one range of keys, read from sled as one block.
 #[derive(Debug)]
@@ -101,38 +111,48 @@ impl IndexPage {
         &self,
         changes: impl Iterator<Item = KeyChange<'a>>,
         bytes_max: usize,
-        writes: &mut Batch,
+        writes: &mut PageWrites,
     ) -> io::Result<()> {
-        let mut merged = BlockWriter::with_capacity(2 * bytes_max);
+        let mut merged = BlockWriter::with_capacity(2 * self.block().len());
         let _whole = self.scan(&[], changes, &mut |key, value| {
             merged.push((key, Some(value)));
             ControlFlow::Continue(())
         })?;
-        match merged.bytes() {
-            same if same == self.block() => {}
-            [] => writes.remove(&self.sled_key),
-            short if short.len() <= bytes_max => writes.insert(&self.sled_key, &*compress(short)),
-            long => self.split(long, long.len().div_ceil(bytes_max), writes)?,
+        let block = merged.bytes();
+        if block == self.block() {
+            return Ok(());
+        }
+        let stored = compress(block);
+        let bytes = stored.len().max(block.len().div_ceil(PLAIN_FACTOR_MAX));
+        match bytes.div_ceil(bytes_max) {
+            0 => writes.batch.remove(&self.sled_key),
+            1 => writes.insert(self.sled_key.clone(), &stored),
+            parts => self.split(block, parts, writes)?,
         }
         Ok(())
     }
 
-    fn split(&self, block: &[u8], parts: usize, writes: &mut Batch) -> io::Result<()> {
+    fn split(&self, block: &[u8], parts: usize, writes: &mut PageWrites) -> io::Result<()> {
         let part_bytes = block.len().div_ceil(parts);
         let mut part = BlockWriter::with_capacity(2 * part_bytes);
         let mut entries = BlockReader::seek(block, &[])?;
         while let Some(entry) = entries.current() {
             if part.bytes().len() >= part_bytes {
-                writes.insert(
-                    [BOUNDED, part.last_key()].concat(),
-                    &*compress(part.bytes()),
-                );
+                let sled_key = [BOUNDED, part.last_key()].concat();
+                writes.insert(sled_key.into(), &compress(part.bytes()));
                 part.clear();
             }
             part.push(entry);
             entries.advance()?;
         }
-        writes.insert(&self.sled_key, &*compress(part.bytes()));
+        writes.insert(self.sled_key.clone(), &compress(part.bytes()));
         Ok(())
+    }
+}
+
+impl PageWrites {
+    fn insert(&mut self, sled_key: IVec, stored: &[u8]) {
+        self.batch.insert(sled_key, stored);
+        self.pages += 1;
     }
 }

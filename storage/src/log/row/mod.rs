@@ -5,7 +5,6 @@
 //! So no answer and no limit depends on how a node's claims happened to be grouped.
 
 mod pack;
-mod template;
 mod unpack;
 
 pub(super) use pack::{PackedFrame, pack, plain};

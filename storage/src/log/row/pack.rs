@@ -1,11 +1,11 @@
 //! Groups frames into rows, and encodes these. The order of the frames never changes.
 
-use super::template::{self, RowTemplate};
 use super::{CELLS_MAX, ROW_BYTES_MAX, TOMBSTONE_BYTES};
 use crate::log::bytes::wide;
 use crate::log::frame::{ArchiveKind, FRAME_HEADER, Frame, RecordFrame, encode_row};
-use crate::varint;
 use model::AgentId;
+use model::row_template::{self, RowTemplate};
+use model::varint;
 
 /// One frame as it goes to disk: a row of claims, or any frame by itself.
 #[derive(Debug)]
@@ -104,7 +104,7 @@ fn leading_claims<'a>(frames: &[Frame<'a>], bytes_max: usize) -> Vec<RecordFrame
 fn payload(claims: &[RecordFrame<'_>], gap: &dyn Fn(usize) -> u32) -> Option<Vec<u8>> {
     let first = claims.first()?;
     let archives = Vec::from_iter(claims.iter().map(|claim| claim.archive));
-    let runs = template::encode(&archives);
+    let runs = row_template::encode(&archives);
     let template = RowTemplate::parse(&runs)?;
     let mut payload = Vec::with_capacity(claims.len() * first.archive.len());
     payload.extend([first.kind.number(), u8::try_from(claims.len()).ok()?]);

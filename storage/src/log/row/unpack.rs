@@ -1,12 +1,12 @@
 //! Decodes a frame on disk into the frames that readers see, and erases the cells of a row.
 
-use super::template::RowTemplate;
 use super::{CELLS_MAX, ERASED, ROW_BYTES_MAX, TOMBSTONE_BYTES};
 use crate::log::bytes::{array, u64_at};
 use crate::log::frame::{
     ArchiveKind, CheckedFrame, FRAME_HEADER, Frame, FrameError, ROW, RecordFrame, write_crc,
 };
-use crate::varint;
+use model::row_template::RowTemplate;
+use model::varint;
 use model::{AgentId, Home, RecordId, Stamp, Timestamp};
 use std::collections::BTreeMap;
 use std::ops::Range;

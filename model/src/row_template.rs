@@ -1,4 +1,5 @@
 //! A template: the bytes that the archives of a row have in common, with holes for the others.
+//! The log stores rows in this form, and nodes send them so.
 //!
 //! An rkyv archive has its strings and lists first, and its fixed fields last. So the archives of
 //! one row begin alike, with authors and subject, and their ends agree in most places, such as the
@@ -17,12 +18,12 @@ const KIND_BITS: u32 = 2;
 
 /// An encoded list of runs, which is known to be well-formed.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct RowTemplate<'a> {
+pub struct RowTemplate<'a> {
     runs: &'a [u8],
     /// The total length of the holes. A cell has at least this many bytes.
-    pub(super) hole_bytes: usize,
+    pub hole_bytes: usize,
     /// The length of the shortest archive that fits the template.
-    pub(super) archive_bytes_min: usize,
+    pub archive_bytes_min: usize,
 }
 
 /// A stretch of an archive.
@@ -37,7 +38,7 @@ enum TemplateRun<'a> {
 }
 
 /// Encodes the template of `archives`.
-pub(super) fn encode(archives: &[&[u8]]) -> Vec<u8> {
+pub fn encode(archives: &[&[u8]]) -> Vec<u8> {
     let Some((first, others)) = archives.split_first() else {
         return Vec::new();
     };
@@ -113,7 +114,7 @@ fn push_around_zeros<'a>(
 
 impl<'a> RowTemplate<'a> {
     /// Checks an encoded template; `None` if it is malformed.
-    pub(super) fn parse(runs: &'a [u8]) -> Option<Self> {
+    pub fn parse(runs: &'a [u8]) -> Option<Self> {
         let mut hole_bytes = 0_usize;
         let mut other_bytes = 0_usize;
         let mut surpluses = 0;
@@ -134,12 +135,12 @@ impl<'a> RowTemplate<'a> {
     }
 
     /// The number of bytes that a cell needs for `archive`, which is one of the template's own.
-    pub(super) fn cell_bytes(&self, archive: &[u8]) -> usize {
+    pub fn cell_bytes(&self, archive: &[u8]) -> usize {
         self.hole_bytes + archive.len() - self.archive_bytes_min
     }
 
     /// Appends the bytes of `archive` that the template lacks to `cell`.
-    pub(super) fn strip(&self, mut archive: &[u8], cell: &mut Vec<u8>) {
+    pub fn strip(&self, mut archive: &[u8], cell: &mut Vec<u8>) {
         let surplus = archive.len() - self.archive_bytes_min;
         let mut next = |length: usize| archive.split_off(..length).unwrap_or_default();
         for run in self.runs() {
@@ -153,7 +154,7 @@ impl<'a> RowTemplate<'a> {
     }
 
     /// Restores the archive of `cell` into `archive`: the inverse of [`RowTemplate::strip`].
-    pub(super) fn fill(&self, mut cell: &[u8], archive: &mut Vec<u8>) {
+    pub fn fill(&self, mut cell: &[u8], archive: &mut Vec<u8>) {
         let surplus = cell.len().saturating_sub(self.hole_bytes);
         let mut next = |length: usize| cell.split_off(..length).unwrap_or_default();
         archive.clear();

@@ -1,7 +1,8 @@
 //! Unsigned integers in LEB128: seven bits a byte, the lowest first.
 
 /// Appends `number` to `bytes`.
-pub(crate) fn push(bytes: &mut Vec<u8>, mut number: u64) {
+#[inline]
+pub fn push(bytes: &mut Vec<u8>, mut number: u64) {
     loop {
         let [low, ..] = number.to_le_bytes();
         number >>= 7;
@@ -14,7 +15,7 @@ pub(crate) fn push(bytes: &mut Vec<u8>, mut number: u64) {
 
 /// Takes a number from the start of `bytes`; `None` if it is cut off or too long.
 #[inline]
-pub(crate) fn take(bytes: &mut &[u8]) -> Option<u64> {
+pub fn take(bytes: &mut &[u8]) -> Option<u64> {
     let mut number = 0;
     for shift in (0..u64::BITS).step_by(7) {
         let byte = bytes.split_off_first()?;
@@ -27,12 +28,13 @@ pub(crate) fn take(bytes: &mut &[u8]) -> Option<u64> {
 }
 
 /// Appends a length to `bytes`.
-pub(crate) fn push_length(bytes: &mut Vec<u8>, length: usize) {
+#[inline]
+pub fn push_length(bytes: &mut Vec<u8>, length: usize) {
     push(bytes, length as u64);
 }
 
 /// Takes a length from the start of `bytes`, like [`take`].
 #[inline]
-pub(crate) fn take_length(bytes: &mut &[u8]) -> Option<usize> {
+pub fn take_length(bytes: &mut &[u8]) -> Option<usize> {
     take(bytes)?.try_into().ok()
 }
