@@ -28,7 +28,7 @@ pub use convert::{
     SalvagedRecords, ScanEnd, ScanPage, ScanPiece, ScanRequest, ScanSelector, StoreReply,
     StoreRequest, StoreVerdict, SupplyReply, SupplyRequest, SyncQuestion, SyncReply, SyncRequest,
     TableReply, TableRequest, UnnamedRecord, ValidMoments, VoteForm, WireAnswer, WireFinding,
-    WirePlace, WireRecord,
+    WirePlace, WireRecord, share_rows,
 };
 pub use homes::HomeSet;
 pub use malformed::{FieldFault, MalformedMessage};

@@ -20,6 +20,7 @@ mod refusal;
 mod report;
 mod rows;
 mod scan;
+mod shared_rows;
 mod store;
 mod supply;
 mod table;
@@ -53,6 +54,7 @@ pub use rows::{RowsReply, RowsRequest};
 pub use scan::{
     NamedQuestions, ScanEnd, ScanPage, ScanPiece, ScanRequest, ScanSelector, ValidMoments, VoteForm,
 };
+pub use shared_rows::share_rows;
 pub use store::{StoreReply, StoreRequest, StoreVerdict};
 pub use supply::{SupplyReply, SupplyRequest};
 pub use table::{TableReply, TableRequest};

@@ -2,6 +2,7 @@
 
 use super::headed;
 use crate::convert::record::WireRecord;
+use crate::convert::shared_rows::restore_rows;
 use crate::field::{clipped, required, within};
 use crate::limits::{STORE_RECORDS_MAX, TEXT_BYTES_MAX};
 use crate::malformed::{FieldFault, MalformedMessage};
@@ -73,11 +74,13 @@ impl Message for StoreRequest {
             header: header.into_wire(),
             role: role.into(),
             records,
+            rows: Vec::new(),
         }
     }
 
-    fn open(wire: Self::Wire) -> Result<Self, MalformedMessage> {
+    fn open(mut wire: Self::Wire) -> Result<Self, MalformedMessage> {
         within(wire.records.len(), STORE_RECORDS_MAX, "records")?;
+        restore_rows(&mut wire)?;
         if wire.records.is_empty() {
             return Err(FieldFault::Length(0).of("records"));
         }
@@ -196,6 +199,7 @@ mod tests {
             header: None,
             role: 1,
             records: vec![wire::Record::default(); 2],
+            rows: Vec::new(),
         };
         let max = STORE_RECORDS_MAX;
         let many = vec![wire::Record::default(); max + 1];

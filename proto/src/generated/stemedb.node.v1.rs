@@ -1537,6 +1537,22 @@ pub struct StoreRequest {
     pub role: i32,
     #[prost(message, repeated, tag = "3")]
     pub records: ::prost::alloc::vec::Vec<Record>,
+    /// The rows among the records, in their order. Sent only once format version 4 is active.
+    #[prost(message, repeated, tag = "4")]
+    pub rows: ::prost::alloc::vec::Vec<SharedRow>,
+}
+/// Consecutive records whose archives have only the bytes that a template lacks.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SharedRow {
+    /// Number of records between the previous row, or the start, and this one.
+    #[prost(uint32, tag = "1")]
+    pub skipped: u32,
+    /// Number of records in the row.
+    #[prost(uint32, tag = "2")]
+    pub cells: u32,
+    /// The bytes that all their archives have, as in a row of the log.
+    #[prost(bytes = "vec", tag = "3")]
+    pub template: ::prost::alloc::vec::Vec<u8>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct StoreReply {
@@ -2679,6 +2695,32 @@ pub mod data_client {
                 .insert(GrpcMethod::new("stemedb.node.v1.Data", "Store"));
             self.inner.unary(req, path, codec).await
         }
+        /// Serves each message like a `Store` call, one after the other. A refusal ends the stream. Called
+        /// only once format version 4 is active.
+        pub async fn store_each(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<Message = super::StoreRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::StoreReply>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/stemedb.node.v1.Data/StoreEach",
+            );
+            let mut req = request.into_streaming_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("stemedb.node.v1.Data", "StoreEach"));
+            self.inner.streaming(req, path, codec).await
+        }
         /// Stores records on the receiver, which is an owner, and on all other owners in its zone.
         pub async fn store_in_zone(
             &mut self,
@@ -2789,6 +2831,31 @@ pub mod data_client {
             req.extensions_mut()
                 .insert(GrpcMethod::new("stemedb.node.v1.Data", "Answer"));
             self.inner.unary(req, path, codec).await
+        }
+        /// Serves each message like an `Answer` call, in the manner of `StoreEach`.
+        pub async fn answer_each(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<Message = super::AnswerRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::AnswerReply>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/stemedb.node.v1.Data/AnswerEach",
+            );
+            let mut req = request.into_streaming_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("stemedb.node.v1.Data", "AnswerEach"));
+            self.inner.streaming(req, path, codec).await
         }
         /// Searches or counts claims by text and by filters.
         pub async fn find(
@@ -2955,6 +3022,18 @@ pub mod data_server {
             &self,
             request: tonic::Request<super::StoreRequest>,
         ) -> std::result::Result<tonic::Response<super::StoreReply>, tonic::Status>;
+        /// Server streaming response type for the StoreEach method.
+        type StoreEachStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::StoreReply, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Serves each message like a `Store` call, one after the other. A refusal ends the stream. Called
+        /// only once format version 4 is active.
+        async fn store_each(
+            &self,
+            request: tonic::Request<tonic::Streaming<super::StoreRequest>>,
+        ) -> std::result::Result<tonic::Response<Self::StoreEachStream>, tonic::Status>;
         /// Stores records on the receiver, which is an owner, and on all other owners in its zone.
         async fn store_in_zone(
             &self,
@@ -2981,6 +3060,17 @@ pub mod data_server {
             &self,
             request: tonic::Request<super::AnswerRequest>,
         ) -> std::result::Result<tonic::Response<super::AnswerReply>, tonic::Status>;
+        /// Server streaming response type for the AnswerEach method.
+        type AnswerEachStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::AnswerReply, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Serves each message like an `Answer` call, in the manner of `StoreEach`.
+        async fn answer_each(
+            &self,
+            request: tonic::Request<tonic::Streaming<super::AnswerRequest>>,
+        ) -> std::result::Result<tonic::Response<Self::AnswerEachStream>, tonic::Status>;
         /// Searches or counts claims by text and by filters.
         async fn find(
             &self,
@@ -3155,6 +3245,52 @@ pub mod data_server {
                                 max_encoding_message_size,
                             );
                         let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/stemedb.node.v1.Data/StoreEach" => {
+                    #[allow(non_camel_case_types)]
+                    struct StoreEachSvc<T: Data>(pub Arc<T>);
+                    impl<T: Data> tonic::server::StreamingService<super::StoreRequest>
+                    for StoreEachSvc<T> {
+                        type Response = super::StoreReply;
+                        type ResponseStream = T::StoreEachStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<
+                                tonic::Streaming<super::StoreRequest>,
+                            >,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Data>::store_each(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = StoreEachSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.streaming(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
@@ -3370,6 +3506,52 @@ pub mod data_server {
                                 max_encoding_message_size,
                             );
                         let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/stemedb.node.v1.Data/AnswerEach" => {
+                    #[allow(non_camel_case_types)]
+                    struct AnswerEachSvc<T: Data>(pub Arc<T>);
+                    impl<T: Data> tonic::server::StreamingService<super::AnswerRequest>
+                    for AnswerEachSvc<T> {
+                        type Response = super::AnswerReply;
+                        type ResponseStream = T::AnswerEachStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<
+                                tonic::Streaming<super::AnswerRequest>,
+                            >,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Data>::answer_each(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = AnswerEachSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.streaming(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)

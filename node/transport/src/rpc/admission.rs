@@ -3,6 +3,7 @@
 //!
 //! Every header is checked here, and nothing else is decided here.
 
+use crate::rpc::call_streams::{CallReplies, serve_each};
 use crate::rpc::credentials::{CallDemand, Credentials};
 use crate::rpc::refusal::status;
 use crate::rpc::service::{CallingNode, RpcService};
@@ -62,8 +63,8 @@ struct AdmittedCalls {
     followers: Arc<Semaphore>,
     salvages: Arc<Semaphore>,
     strangers: Semaphore,
-    /// Set when the node stops. This ends comparison streams, which their callers would keep open
-    /// indefinitely.
+    /// Set when the node stops. This ends the streams of comparisons and of calls, which their
+    /// callers would keep open indefinitely.
     stop: watch::Receiver<bool>,
 }
 
@@ -405,6 +406,8 @@ impl Control for CallAdmission {
 
 #[tonic::async_trait]
 impl Data for CallAdmission {
+    type StoreEachStream = CallReplies<wire::StoreReply>;
+    type AnswerEachStream = CallReplies<wire::AnswerReply>;
     type ScanStream = OutgoingMessages<proto::ScanPage>;
     type CompareStream = OutgoingMessages<CompareReply>;
     type BodiesStream = OutgoingMessages<proto::BodiesPage>;
@@ -413,6 +416,18 @@ impl Data for CallAdmission {
     async fn store(&self, request: Request<wire::StoreRequest>) -> CallResponse<wire::StoreReply> {
         let call = self.admit_to_data(request, &self.0.data).await?;
         self.answer(call, RpcService::store).await
+    }
+
+    async fn store_each(
+        &self,
+        request: Request<Streaming<wire::StoreRequest>>,
+    ) -> CallResponse<Self::StoreEachStream> {
+        let this = self.clone();
+        let serve = move |request| {
+            let this = this.clone();
+            async move { Data::store(&this, request).await }
+        };
+        serve_each(request, self.0.stop.clone(), serve).await
     }
 
     async fn store_in_zone(
@@ -451,6 +466,18 @@ impl Data for CallAdmission {
     ) -> CallResponse<wire::AnswerReply> {
         let call = self.admit_to_data(request, &self.0.data).await?;
         self.answer(call, RpcService::answer).await
+    }
+
+    async fn answer_each(
+        &self,
+        request: Request<Streaming<wire::AnswerRequest>>,
+    ) -> CallResponse<Self::AnswerEachStream> {
+        let this = self.clone();
+        let serve = move |request| {
+            let this = this.clone();
+            async move { Data::answer(&this, request).await }
+        };
+        serve_each(request, self.0.stop.clone(), serve).await
     }
 
     async fn find(&self, request: Request<wire::FindRequest>) -> CallResponse<wire::FindReply> {

@@ -91,6 +91,12 @@ impl RpcClient {
         answer.inspect_err(|error| spans.fail(error.kind()))
     }
 
+    /// Whether `request` may use a [stream of calls](super::call_streams). A traced request needs
+    /// metadata of its own, and an open stream to another zone would be pinged all the time.
+    pub(crate) fn may_stream<Q>(&self, request: &Request<Q>, is_in_other_zone: bool) -> bool {
+        self.credentials.has_format_4() && request.metadata().is_empty() && !is_in_other_zone
+    }
+
     /// Converts the status of a failed call to an error.
     pub(crate) fn failed(&self, status: &Status) -> CallError {
         let error = refusal::error(status, &self.credentials);

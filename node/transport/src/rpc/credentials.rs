@@ -156,6 +156,11 @@ impl Credentials {
         self.active.fetch_max(version.0, Ordering::AcqRel);
     }
 
+    /// Whether every member reads rows, and serves streams of calls.
+    pub(super) fn has_format_4(&self) -> bool {
+        self.active.load(Ordering::Acquire) >= cluster::control::LIFELONG_SINCE.0
+    }
+
     /// Whether this node accepts one of the protocol versions that the sender offers in `header`.
     fn accepts_protocol(&self, header: &MessageHeader) -> bool {
         let active = FormatVersion(self.active.load(Ordering::Acquire));

@@ -29,6 +29,7 @@ mod service;
 mod sink;
 
 mod admission;
+mod call_streams;
 mod channels;
 mod client;
 mod handshake;

@@ -615,7 +615,7 @@ impl RpcPeer {
             false => KeepAlive::Always,
         };
         let channels = PeerChannels::of(|| connect(&client, world, keep_alive));
-        let stores = stores::PeerStores::start(&client, &channels.bulk, world);
+        let stores = stores::PeerStores::start(&client, &channels.bulk, world, is_in_other_zone);
         let places = |max: u32| Arc::new(Semaphore::new(max as usize));
         let streams = places(STREAMS_MAX);
         let followed = places(FOLLOWED_MAX);

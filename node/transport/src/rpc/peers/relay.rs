@@ -3,15 +3,17 @@
 
 use super::{RpcPeer, RpcPeers, data};
 use crate::batching::{BatchPace, OpenBatch, RequestBatcher};
+use crate::rpc::call_streams::CallStreams;
 use crate::rpc::credentials::CallDemand;
 use crate::rpc::error::CallError;
 use crate::traces::TraceParents;
 use cluster::{Millis, NodeId};
 use futures_util::future::join_all;
 use proto::limits::ANSWER_QUESTIONS_MAX;
-use proto::{AnswerReply, AnswerRequest, RelayOutcome, RelayedQuestion, WireAnswer};
+use proto::{AnswerReply, AnswerRequest, RelayOutcome, RelayedQuestion, WireAnswer, wire};
 use std::sync::Arc;
 use std::time::Duration;
+use tonic::Request;
 
 /// Maximum time that queries relayed to a peer wait for the previous call to that peer to finish.
 /// It is well below the delay before a read is hedged.
@@ -24,6 +26,7 @@ type TracedQuestion = (RelayedQuestion, TraceParents);
 pub(super) struct RelayedQuestions {
     batcher: RequestBatcher<TracedQuestion, WireAnswer, ANSWER_QUESTIONS_MAX>,
     pace: BatchPace,
+    streams: CallStreams<wire::AnswerRequest, wire::AnswerReply>,
 }
 
 impl Default for RelayedQuestions {
@@ -31,6 +34,7 @@ impl Default for RelayedQuestions {
         Self {
             batcher: RequestBatcher::default(),
             pace: BatchPace::new(TURN_WAIT_MAX),
+            streams: CallStreams::default(),
         }
     }
 }
@@ -97,9 +101,13 @@ impl RpcPeers {
         if questions.is_empty() {
             return Ok(Vec::new());
         }
-        let send = |wire| {
-            let mut stub = data(&peer.channels.bulk);
-            async move { stub.answer(wire).await }
+        let send = |request: Request<wire::AnswerRequest>| async move {
+            let channel = &peer.channels.bulk;
+            if !peer.client.may_stream(&request, peer.is_in_other_zone) {
+                return Box::pin(data(channel).answer(request)).await;
+            }
+            let open = |requests| async { data(channel).answer_each(requests).await };
+            (peer.questions.streams.call(request.into_inner(), open)).await
         };
         let request = AnswerRequest(questions);
         let ask = (peer.client).ask("answer", CallDemand::Member, deadline, request, send);

@@ -1,6 +1,7 @@
 //! Sends records to peers for storage. Records for the same peer and purpose are batched.
 
 use super::{RpcPeers, data};
+use crate::rpc::call_streams::CallStreams;
 use crate::rpc::client::RpcClient;
 use crate::rpc::credentials::CallDemand;
 use crate::rpc::error::CallError;
@@ -8,10 +9,11 @@ use crate::rpc::store_batcher::StoreBatcher;
 use cluster::{NodeId, TableEpoch};
 use model::StoreRole;
 use node_world::World;
-use proto::{StoreReply, WireRecord};
+use proto::{StoreReply, StoreRequest, WireRecord, share_rows, wire};
 use std::sync::Arc;
 use std::time::Duration;
 use tonic::transport::Channel;
+use tonic::{Request, Response, Status};
 
 /// The queues of store requests for one peer.
 #[derive(Debug)]
@@ -66,36 +68,23 @@ impl RpcPeers {
 }
 
 impl PeerStores {
-    pub(super) fn start(client: &RpcClient, channel: &Channel, world: &World) -> Self {
+    pub(super) fn start(
+        client: &RpcClient,
+        channel: &Channel,
+        world: &World,
+        is_in_other_zone: bool,
+    ) -> Self {
         let batcher = |role, is_for_zone| {
-            let client = client.clone();
-            let channel = channel.clone();
+            let sender = Arc::new(StoreSender {
+                client: client.clone(),
+                channel: channel.clone(),
+                streams: CallStreams::default(),
+                is_in_other_zone,
+                is_for_zone,
+            });
             let link = Arc::clone(&client.link);
             StoreBatcher::start(&world.tasks, link, role, move |epoch, request, deadline| {
-                let client = RpcClient {
-                    routed_by: Some(epoch),
-                    ..client.clone()
-                };
-                let channel = channel.clone();
-                let send = move |wire| {
-                    let mut stub = data(&channel);
-                    async move {
-                        match is_for_zone {
-                            true => stub.store_in_zone(wire).await,
-                            false => stub.store(wire).await,
-                        }
-                    }
-                };
-                async move {
-                    (client.ask::<_, StoreReply, _>(
-                        "store",
-                        CallDemand::Member,
-                        deadline,
-                        request,
-                        send,
-                    ))
-                    .await
-                }
+                Arc::clone(&sender).ask(epoch, request, deadline)
             })
         };
         Self {
@@ -103,5 +92,48 @@ impl PeerStores {
             hints: batcher(StoreRole::Hint, false),
             for_its_zone: batcher(StoreRole::Owned, true),
         }
+    }
+}
+
+/// Sends the messages of one queue.
+struct StoreSender {
+    client: RpcClient,
+    channel: Channel,
+    streams: CallStreams<wire::StoreRequest, wire::StoreReply>,
+    is_in_other_zone: bool,
+    /// Whether the peer forwards the records to the other owners in its zone.
+    is_for_zone: bool,
+}
+
+impl StoreSender {
+    async fn ask(
+        self: Arc<Self>,
+        epoch: TableEpoch,
+        request: StoreRequest,
+        deadline: Duration,
+    ) -> Result<StoreReply, CallError> {
+        let client = RpcClient {
+            routed_by: Some(epoch),
+            ..self.client.clone()
+        };
+        let send = |wire| self.send(wire);
+        (client.ask("store", CallDemand::Member, deadline, request, send)).await
+    }
+
+    async fn send(
+        &self,
+        mut request: Request<wire::StoreRequest>,
+    ) -> Result<Response<wire::StoreReply>, Status> {
+        if self.client.credentials.has_format_4() {
+            share_rows(request.get_mut());
+        }
+        if self.is_for_zone {
+            return Box::pin(data(&self.channel).store_in_zone(request)).await;
+        }
+        if !self.client.may_stream(&request, self.is_in_other_zone) {
+            return Box::pin(data(&self.channel).store(request)).await;
+        }
+        let open = |requests| async { data(&self.channel).store_each(requests).await };
+        self.streams.call(request.into_inner(), open).await
     }
 }
