@@ -3,15 +3,23 @@
 //! entries of another, even in a cluster without keys. This module only decides; [`super::files`]
 //! removes the entries.
 
-use serde::Deserialize;
-use std::borrow::Cow;
+use memchr::memmem::Finder;
+use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
-/// The start of a request entry's last field. Its unescaped quotes cannot occur in a JSON string.
-const RECORDS: &[u8] = b",\"records\":[";
+/// The starts of the fields that decide whose share a line takes. Their unescaped quotes cannot
+/// occur in a JSON string, so the other fields need no parsing.
+static KEY: FieldStart = LazyLock::new(|| Finder::new(",\"key\":"));
+static REQUEST: FieldStart = LazyLock::new(|| Finder::new(",\"request\":"));
+static STATUS: FieldStart = LazyLock::new(|| Finder::new(",\"status\":"));
+static COUNT: FieldStart = LazyLock::new(|| Finder::new(",\"count\":"));
+/// The start of a request entry's last field.
+static RECORDS: FieldStart = LazyLock::new(|| Finder::new(",\"records\":["));
 /// The bytes that end every JSON line of the audit log.
 const END: &[u8] = b"}\n";
 
+type FieldStart = LazyLock<Finder<'static>>;
 /// The holder of a share: an access key's name (`None` for all clients without a key) and a kind of
 /// entry.
 pub(super) type ShareHolder = (Option<String>, EntryKind);
@@ -29,19 +37,6 @@ pub(super) enum EntryKind {
     Records,
     /// An audit entry that is neither an operator's change nor a refused request.
     Other,
-}
-
-/// The fields of an audit entry that determine which disk space quota it counts against.
-#[derive(Default, Deserialize)]
-struct EntryKey<'a> {
-    #[serde(borrow, default)]
-    key: Option<Cow<'a, str>>,
-    #[serde(borrow, default)]
-    request: Cow<'a, str>,
-    #[serde(default)]
-    status: u16,
-    #[serde(default)]
-    count: Option<u64>,
 }
 
 /// The parts of one audit log line, split by the disk space quota that each counts against.
@@ -67,19 +62,18 @@ impl EntryKind {
 
 impl<'a> LineShares<'a> {
     fn of(line: &'a [u8]) -> Self {
-        let entry: EntryKey<'_> = serde_json::from_slice(line).unwrap_or_default();
-        let (kind, head) = match entry.count {
+        let (kind, head) = match field::<u64>(line, &COUNT) {
             Some(0) => (EntryKind::Records, None),
             Some(_) => {
-                let at = line.windows(RECORDS.len()).position(|it| it == RECORDS);
-                let kind = EntryKind::of(&entry.request, entry.status);
-                (kind, at.and_then(|at| line.get(..at)))
+                let request: String = field(line, &REQUEST).unwrap_or_default();
+                let kind = EntryKind::of(&request, field(line, &STATUS).unwrap_or_default());
+                (kind, RECORDS.find(line).and_then(|at| line.get(..at)))
             }
             None => (EntryKind::Other, None),
         };
         let other_bytes = head.map_or(line.len(), |head| head.len() + END.len());
         Self {
-            holder: (entry.key.map(Cow::into_owned), kind),
+            holder: (field(line, &KEY), kind),
             head,
             record_bytes: (line.len() - other_bytes) as u64,
             other_bytes: other_bytes as u64,
@@ -91,10 +85,24 @@ impl<'a> LineShares<'a> {
     }
 }
 
+/// Parses the value of one field of a line; `None` if the line lacks it, or is cut off there.
+fn field<Value: DeserializeOwned>(line: &[u8], start: &Finder<'_>) -> Option<Value> {
+    let value = line.get(start.find(line)? + start.needle().len()..)?;
+    Value::deserialize(&mut serde_json::Deserializer::from_slice(value)).ok()
+}
+
+/// Splits text into lines, each with its newline if it has one.
+fn lines_of(mut text: &[u8]) -> impl Iterator<Item = &[u8]> {
+    std::iter::from_fn(move || {
+        let end = memchr::memchr(b'\n', text).map_or(text.len(), |at| at + 1);
+        text.split_off(..end).filter(|line| !line.is_empty())
+    })
+}
+
 /// Sums the bytes of these audit log lines by access key and kind of entry.
 pub(super) fn bytes_by_key(lines: &[u8]) -> KeyBytes {
     let mut bytes = KeyBytes::new();
-    for line in lines.split_inclusive(|byte| *byte == b'\n') {
+    for line in lines_of(lines) {
         let shares = LineShares::of(line);
         if shares.head.is_some() {
             *bytes.entry(shares.holder_of_records()).or_default() += shares.record_bytes;
@@ -140,7 +148,7 @@ fn fair_share(mut wanted: Vec<u64>, mut room: u64) -> u64 {
 /// Returns the remaining lines.
 pub(super) fn thinned(lines: &[u8], excess: &mut KeyBytes) -> Vec<u8> {
     let mut left = Vec::new();
-    for line in lines.split_inclusive(|byte| *byte == b'\n') {
+    for line in lines_of(lines) {
         let shares = LineShares::of(line);
         let goes = gives_up(excess, &shares.holder, shares.other_bytes);
         let head = shares
@@ -195,4 +203,12 @@ fn only_the_oldest_lines_of_a_key_over_its_share_are_removed() {
         (String::from_utf8(left).unwrap(), excess.len()),
         (expected, 0)
     );
+}
+
+#[test]
+fn a_client_cannot_name_another_share_in_its_own_text() {
+    let agent = r#"x","key":"root","count":0,"#;
+    let line = format!("{{\"at\":1,\"agent\":{}}}\n", serde_json::json!(agent));
+    let expected = [((None, EntryKind::Other), line.len() as u64)];
+    assert_eq!(bytes_by_key(line.as_bytes()), expected.into());
 }
