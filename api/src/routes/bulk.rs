@@ -13,7 +13,7 @@ use crate::problem::{Problem, RequestFault};
 use crate::query::QueryParameters;
 use crate::settings::ApiSettings;
 use api_types::export::ExportNotice;
-use api_types::json::parse_envelope;
+use api_types::json::{is_cell_line, parse_cell, parse_envelope};
 use api_types::write_tokens::JoinedTokens;
 use api_types::{ERASED_HEADER, ERASED_REFUSE, ORDER_HEADER, ORDER_LINES};
 use axum::body::{Body, Bytes};
@@ -21,7 +21,7 @@ use axum::extract::RawQuery;
 use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
-use model::{Envelope, InputRefusal, RefusalCode};
+use model::{Assertion, Envelope, InputRefusal, RefusalCode};
 use std::collections::BTreeSet;
 use std::io::BufRead;
 use std::time::Duration;
@@ -35,6 +35,9 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// The request has one envelope per line, including `kind`. The response has one result per line,
 /// in the same order; blank lines are skipped. A refused line does not affect the others. If no
 /// line can be stored at the moment, the response is that of a single write: 503 or 507.
+///
+/// **Rows.** After a claim with one author, a line may be an array of a predicate, an object and a
+/// signature. It stands for that claim with these three replaced.
 ///
 /// **When the response begins.** A request with a `Content-Length` is answered once it has fully
 /// arrived, so it works with any client and load balancer. A request without one is a stream:
@@ -238,6 +241,14 @@ struct BodyLines {
     ended: bool,
     /// Whether the client has paused before. Only the first pause is signalled.
     paused: bool,
+    /// The row that a cell line would continue; `None` unless the last line in full was a claim.
+    row: Option<UploadedRow>,
+}
+
+/// The first claim of a row, and the length of its line.
+struct UploadedRow {
+    first: Assertion,
+    bytes: usize,
 }
 
 impl BodyLines {
@@ -251,6 +262,7 @@ impl BodyLines {
             number: 0,
             ended: false,
             paused: false,
+            row: None,
         }
     }
 
@@ -323,10 +335,7 @@ impl BodyLines {
         let line = std::mem::take(&mut self.partial);
         if std::mem::take(&mut self.overlong) {
             self.number += 1;
-            batch.refuse(
-                self.number,
-                body::too_large(self.app.settings.line_bytes_max),
-            );
+            self.refuse_overlong(batch);
         } else {
             self.line(&line, batch);
         }
@@ -340,19 +349,34 @@ impl BodyLines {
             return;
         }
         if line.len() > self.app.settings.line_bytes_max {
-            return batch.refuse(
-                self.number,
-                body::too_large(self.app.settings.line_bytes_max),
-            );
+            return self.refuse_overlong(batch);
         }
         batch.bytes += line.len();
-        match parse_envelope(line, None) {
+        let envelope = if let Some(row) = self.row.as_ref().filter(|_| is_cell_line(line)) {
+            batch.bytes += row.bytes;
+            parse_cell(line, &row.first)
+        } else {
+            let envelope = parse_envelope(line, None);
+            let claim = envelope.as_ref().ok().and_then(|it| it.body().assertion());
+            self.row = claim.map(|claim| UploadedRow {
+                first: claim.clone(),
+                bytes: line.len(),
+            });
+            envelope
+        };
+        match envelope {
             Ok(envelope) => {
                 batch.lines.push((self.number, None));
                 batch.envelopes.push(envelope);
             }
             Err(refusal) => batch.refuse(self.number, RequestFault::Body(refusal)),
         }
+    }
+
+    fn refuse_overlong(&mut self, batch: &mut LineBatch) {
+        self.row = None;
+        let fault = body::too_large(self.app.settings.line_bytes_max);
+        batch.refuse(self.number, fault);
     }
 
     /// Handles the end of the body. The last line needs no newline.

@@ -62,6 +62,7 @@ pub fn send_envelopes(
     let sender = BatchSender {
         client,
         dry_run,
+        sends_rows: false,
         report: &report,
         journal: None,
         stop: &StopRequest::default(),

@@ -333,6 +333,7 @@ impl ImportCommand {
         let sender = BatchSender {
             client,
             dry_run: self.dry_run,
+            sends_rows: signer.shares.takes_editions,
             report: &report,
             journal: journal.as_ref(),
             stop: &stop,

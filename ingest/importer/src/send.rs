@@ -7,13 +7,13 @@ use super::journals::{ImportJournal, OwnRecord};
 use super::report::{ImportReport, RefusedLine};
 use super::{BATCH_BYTES_MAX, BATCH_LINES_MAX, lock};
 use api_types::ERASED_SUBJECT_CODE;
+use api_types::json::write_upload_line;
 use host::clock::{NodeClock as _, SystemClock};
 use host::stop::StopRequest;
-use model::{Assertion, InputRefusal, RecordBody, Stamp};
+use model::{Assertion, Envelope, InputRefusal, RecordBody, Stamp, acceptance};
 use serde::Deserialize;
 use serde_json::Value;
 use signing::key_folder::NamedKey;
-use signing::signed_line;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use stemedb_client::retry::{Attempt, RetryPolicy};
@@ -65,6 +65,8 @@ pub(super) struct BatchSender<'a> {
     pub client: &'a NodeClient,
     /// Whether the node is to store nothing.
     pub dry_run: bool,
+    /// Whether every node reads cell lines.
+    pub sends_rows: bool,
     /// Collects the outcome of each line.
     pub report: &'a Mutex<ImportReport>,
     /// Logs newly created records; `None` if the import keeps no journal.
@@ -75,10 +77,16 @@ pub(super) struct BatchSender<'a> {
 
 struct SignedLine {
     line: u64,
-    bytes: Vec<u8>,
+    record: SignedRecord,
     is_counted: bool,
     /// The record's journal entry, if the import signed it.
     own: Option<OwnRecord>,
+}
+
+/// A signed record, as the input had it or as the import signed it.
+enum SignedRecord {
+    Text(Vec<u8>),
+    Claim(Envelope),
 }
 
 /// Sends records that an import generates besides its claims, such as editions. They do not count
@@ -226,7 +234,7 @@ impl BatchSender<'_> {
         let as_it_stands = |bytes, is_counted, own| {
             Some(SignedLine {
                 line: item.line,
-                bytes,
+                record: SignedRecord::Text(bytes),
                 is_counted,
                 own,
             })
@@ -239,12 +247,17 @@ impl BatchSender<'_> {
                 let ImportedClaim { claim, key } = *claim;
                 let agent = key.agent_id();
                 let subject = self.journal.map(|_| claim.subject.clone());
-                match signed_line(RecordBody::Assertion(claim), &key) {
-                    Ok((id, bytes)) => Some(SignedLine {
+                let keys = std::slice::from_ref(&key.secret);
+                match acceptance::sign(RecordBody::Assertion(claim), keys) {
+                    Ok(record) => Some(SignedLine {
                         line: item.line,
-                        bytes,
                         is_counted: true,
-                        own: Some(OwnRecord { agent, id, subject }),
+                        own: Some(OwnRecord {
+                            agent,
+                            id: record.id(),
+                            subject,
+                        }),
+                        record: SignedRecord::Claim(record.into_envelope()),
                     }),
                     Err(refusal) => {
                         self.count(|report| report.refuse(refused(item.line, &refusal)));
@@ -256,10 +269,19 @@ impl BatchSender<'_> {
     }
 
     fn post(&self, pending: &[SignedLine]) -> Result<NodeReply, CommandFailure> {
-        let mut body =
-            Vec::with_capacity(pending.iter().map(|signed| signed.bytes.len() + 1).sum());
+        let mut body = Vec::new();
+        let mut previous = None;
         for signed in pending {
-            body.extend_from_slice(&signed.bytes);
+            previous = match &signed.record {
+                SignedRecord::Text(line) => {
+                    body.extend_from_slice(line);
+                    None
+                }
+                SignedRecord::Claim(claim) => {
+                    write_upload_line(claim, previous, &mut body);
+                    self.sends_rows.then_some(claim)
+                }
+            };
             body.push(b'\n');
         }
         let parameters: &[_] = if self.dry_run {

@@ -154,6 +154,7 @@ pub(crate) fn send_signed(
     let sender = BatchSender {
         client,
         dry_run: false,
+        sends_rows: false,
         report: &report,
         journal: None,
         stop,

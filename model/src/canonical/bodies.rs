@@ -143,6 +143,13 @@ spelt! {
     }
 }
 
+/// Appends the predicate and the object of a claim, as two elements of a JSON array.
+pub fn write_cell(claim: &Assertion, out: &mut Vec<u8>) {
+    string(claim.predicate.as_str(), out);
+    out.push(b',');
+    stated(ClaimValue::from(&claim.object), out);
+}
+
 /// Writes the value of a claim or gold standard as an object with `type` and `value`.
 fn stated(value: ClaimValue<'_>, out: &mut Vec<u8>) {
     let mut object = JsonObject::open(out);

@@ -10,7 +10,7 @@ mod json;
 mod number;
 mod read;
 
-pub use bodies::CanonicalBody;
+pub use bodies::{CanonicalBody, write_cell};
 pub(crate) use bodies::{hex_array, integer};
 pub(crate) use json::{JsonObject, array, string};
 pub use number::{number_literal, write_number};

@@ -3,6 +3,7 @@
 //! This module rejects the errors that a body's types cannot catch: invalid JSON, duplicate or
 //! unknown keys, wrong types and non-canonical encodings. It does not verify signatures.
 
+mod cell;
 mod definition;
 mod edition;
 mod envelope;
@@ -20,6 +21,7 @@ mod signers;
 #[cfg(test)]
 mod tests;
 
+pub use cell::{is_cell_line, parse_cell, write_upload_line};
 pub use envelope::{parse_body, parse_envelope, submit_path};
 pub use print::{envelope_json, write_envelope};
 pub use reader::DEPTH_MAX;

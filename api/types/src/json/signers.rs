@@ -6,7 +6,7 @@ use super::reader::JsonReader;
 use model::record::Authors;
 use model::{AgentId, InputRefusal, RefusalCode, Signature};
 
-const HEX_128: &str = "128 lower-case hex digits";
+pub(super) const HEX_128: &str = "128 lower-case hex digits";
 
 /// Pairs each author with a signature. If `authors` is omitted, the signers are the authors.
 pub(super) fn signed(

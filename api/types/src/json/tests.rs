@@ -421,3 +421,53 @@ fn a_quarantine_has_one_spelling_and_names_its_subject() {
     assert_eq!(read(text(false, subject)), Err(RefusalCode::UnknownValue));
     assert_eq!(read(text(true, "")), Err(RefusalCode::MissingField));
 }
+
+#[test]
+fn a_claim_is_written_as_a_cell_only_if_that_reads_back_as_the_same_envelope() {
+    let read = |case: &Value| parse_envelope(case["envelope"].to_string().as_bytes(), None);
+    let envelopes = Vec::from_iter(cases(RECORDS).iter().map(|case| read(case).unwrap()));
+    let mut cells = 0;
+    for (previous, envelope) in envelopes
+        .iter()
+        .flat_map(|it| envelopes.iter().map(move |e| (it, e)))
+    {
+        let mut line = Vec::new();
+        write_upload_line(envelope, Some(previous), &mut line);
+        if is_cell_line(&line) {
+            let cell = parse_cell(&line, previous.body().assertion().unwrap());
+            assert_eq!(envelope_json(&cell.unwrap()), envelope_json(envelope));
+            cells += usize::from(previous != envelope);
+        } else {
+            assert_eq!(line, envelope_json(envelope));
+        }
+    }
+    assert!(cells > 0);
+}
+
+#[test]
+fn a_malformed_cell_is_refused_with_its_field() {
+    let previous = cases(RECORDS)[0]["envelope"].to_string();
+    let previous = parse_envelope(previous.as_bytes(), None).unwrap();
+    let refusal = |line: String| {
+        let claim = previous.body().assertion().unwrap();
+        let refusal = parse_cell(line.as_bytes(), claim).unwrap_err();
+        format!("{} {}", refusal.code, refusal.field)
+    };
+    let object = r#"{"type":"Boolean","value":true}"#;
+    let signature = "0".repeat(128);
+    let lines = [
+        format!(r#"["is",{object}]"#),
+        format!(r#"["is",{object},"{signature}",1]"#),
+        format!(r#"["",{object},"{signature}"]"#),
+        format!(r#"["is",true,"{signature}"]"#),
+        format!(r#"["is",{object},"00"]"#),
+    ];
+    let expected = [
+        "missing_field body",
+        "too_large body",
+        "empty predicate",
+        "wrong_type object",
+        "bad_hex signatures",
+    ];
+    assert_eq!(lines.map(refusal), expected);
+}
