@@ -103,6 +103,32 @@ fn the_memtable_grows_with_the_pages_up_to_its_limit() {
 }
 
 #[test]
+fn the_file_stays_within_twice_its_contents() {
+    let dir = tempfile::tempdir().unwrap();
+    let settings = IndexSettings {
+        sled_segment_bytes: 64 << 10,
+        sled_memtable_entries: 1_000,
+        ..SMALL
+    };
+    let index = SledIndex::open(dir.path(), &settings).unwrap();
+    for numbers in Vec::from_iter(0..100_000_u32).chunks(500) {
+        let mut batch = IndexBatch::default();
+        for number in numbers {
+            let hash = blake3::hash(&number.to_le_bytes());
+            let partition = [hash.as_bytes()[0] % 8];
+            let key = [&partition[..], &number.to_be_bytes()].concat();
+            batch.set(&key, Some(hash.as_bytes()));
+        }
+        index.apply(batch).unwrap();
+    }
+    index.flush().unwrap();
+    let values = index.tree.iter().values();
+    let contents: usize = values.map(|it| it.unwrap().len()).sum();
+    let file = dir.path().join(FILE).metadata().unwrap().len();
+    assert!(file < 2 * contents as u64, "{file} bytes for {contents}");
+}
+
+#[test]
 fn a_reader_misses_no_entry_while_pages_split() {
     let dir = tempfile::tempdir().unwrap();
     let index = SledIndex::open(dir.path(), &SMALL).unwrap();
