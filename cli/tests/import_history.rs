@@ -6,7 +6,7 @@ use crate::support::{NodeServer, client, copy_folder, get, program};
 use serde_json::{Value, json};
 use std::fs;
 use std::path::PathBuf;
-use std::process::{Command, Output};
+use std::process::{Command, Output, Stdio};
 use tempfile::TempDir;
 
 /// A person's machine, with its own files and key folder.
@@ -411,6 +411,31 @@ fn journals_serve_until_version_4_is_active_and_an_undone_import_stays_undone() 
     ));
     until("late owners have their copies", || cluster.rested());
     assert_eq!(bob.mayors(""), json!(["Abe", "Bea"]));
+}
+
+#[test]
+fn two_editions_at_once_leave_the_table_of_one_of_them() {
+    let (_data, node) = start();
+    let ann = UserMachine::of(&node);
+    ann.import("towns.csv", ["Abe", "Bea"], OFFICE);
+    let editions = [["Cy", "Bea"], ["Abe", "Di"]];
+    let imports = editions.map(|[ash, bay]| {
+        let file = ann.path(&format!("{ash}.csv"));
+        fs::write(file, format!("Town,Mayor\nAsh,{ash}\nBay,{bay}\n")).unwrap();
+        let mut import = ann.command(&format!("import {ash}.csv {OFFICE} --edition-of towns"));
+        let import = import.stdout(Stdio::null()).stderr(Stdio::piped());
+        import.spawn().unwrap()
+    });
+    let mut imported = Vec::new();
+    for (import, edition) in imports.into_iter().zip(editions) {
+        let output = import.wait_with_output().unwrap();
+        let said = String::from_utf8(output.stderr).unwrap();
+        match output.status.success() {
+            true => imported.push(json!(edition)),
+            false => assert!(said.contains("run the same command again"), "{said}"),
+        }
+    }
+    assert!(imported.contains(&ann.mayors("")), "{}", ann.mayors(""));
 }
 
 #[test]

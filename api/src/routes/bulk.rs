@@ -251,6 +251,17 @@ struct UploadedRow {
     bytes: usize,
 }
 
+impl UploadedRow {
+    /// The row that begins with `envelope`; `None` unless that is a claim with one author.
+    fn of(envelope: &Envelope, line: &[u8]) -> Option<Self> {
+        let claim = envelope.body().assertion()?;
+        (envelope.signatures().len() == 1).then(|| Self {
+            first: claim.clone(),
+            bytes: line.len(),
+        })
+    }
+}
+
 impl BodyLines {
     fn new(app: App, body: BodyPieces) -> Self {
         Self {
@@ -352,17 +363,21 @@ impl BodyLines {
             return self.refuse_overlong(batch);
         }
         batch.bytes += line.len();
-        let envelope = if let Some(row) = self.row.as_ref().filter(|_| is_cell_line(line)) {
-            batch.bytes += row.bytes;
-            parse_cell(line, &row.first)
-        } else {
-            let envelope = parse_envelope(line, None);
-            let claim = envelope.as_ref().ok().and_then(|it| it.body().assertion());
-            self.row = claim.map(|claim| UploadedRow {
-                first: claim.clone(),
-                bytes: line.len(),
-            });
-            envelope
+        let envelope = match (is_cell_line(line), &self.row) {
+            (true, Some(row)) => {
+                batch.bytes += row.bytes;
+                parse_cell(line, &row.first)
+            }
+            (true, None) => Err(InputRefusal::new(
+                RefusalCode::WrongType,
+                "body",
+                "an object; an array may only follow a well-formed claim with one author",
+            )),
+            (false, _) => {
+                let envelope = parse_envelope(line, None);
+                self.row = (envelope.as_ref().ok()).and_then(|it| UploadedRow::of(it, line));
+                envelope
+            }
         };
         match envelope {
             Ok(envelope) => {

@@ -59,7 +59,7 @@ impl RefusedLine {
         let found = found.as_ref();
         let found = found.map_or_else(String::new, |found| format!(", not {}", harmless(found)));
         match code.as_str() {
-            "erased" => format!("line {line}: {expected} ({code})"),
+            "erased" | "forbidden" => format!("line {line}: {expected} ({code})"),
             _ => format!("line {line}: {field}: expected {expected}{found} ({code})"),
         }
     }

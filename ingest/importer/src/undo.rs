@@ -243,10 +243,15 @@ fn choose_signers(
         match own.or(fallback.as_ref().filter(|_| is_curated)) {
             Some(key) => Ok((share.id.clone(), Arc::clone(key))),
             None => Err(CommandFailure::Refused(harmless(&format!(
-                "{} can be undone only with a key of its source {:.8}, or of a curator of its \
-                 subjects: name the folder that has the source's key with --key-dir, or a \
-                 curator's key with --key",
-                import.name, share.agent
+                "{} can be undone only with a key of its source {:.8}, or of a curator of all \
+                 subjects{}: name the folder that has the source's key with --key-dir, or such \
+                 a curator's key with --key",
+                import.name,
+                share.agent,
+                match share.prefixes.as_slice() {
+                    [] => String::new(),
+                    prefixes => format!(" under {}", prefixes.join(", ")),
+                }
             )))),
         }
     };
