@@ -148,6 +148,8 @@ pub struct QueryPlan {
     pub lens: Option<Lens>,
     /// Whether to read votes although no lens is named, because a default lens may count them.
     pub reads_votes: bool,
+    /// Whether to read the replaced claims too, because an answer has turned out to depend on them.
+    pub reads_past: bool,
     /// Overrides the predicate's way of comparing values.
     pub comparison: RequestedComparison,
     /// Ignores records accepted after this time. `None` reads everything accepted so far, and
@@ -246,6 +248,7 @@ impl QueryPlan {
             filter: ClaimFilter::default(),
             lens: Some(lens),
             reads_votes: false,
+            reads_past: false,
             comparison: RequestedComparison::default(),
             as_of: None,
             valid_at: ValidAt::default(),

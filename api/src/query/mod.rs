@@ -211,6 +211,7 @@ fn plan(
         filter: ClaimFilter::default(),
         lens,
         reads_votes: false,
+        reads_past: false,
         comparison: comparison(parameters)?,
         as_of: parameters.time("as_of", describe::AS_OF, time::as_of)?,
         valid_at: parameters

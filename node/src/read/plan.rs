@@ -14,6 +14,10 @@ pub(crate) const ANSWER_STATEMENTS: u32 = 11;
 /// The number of each author's newest statements that a table reads. It suffices for the times
 /// before and after an import, and after an import is undone.
 pub(crate) const TABLE_STATEMENTS: u32 = 3;
+/// In place of a number of statements: all statements are read, as far as they fit the limits.
+pub(crate) const ALL_STATEMENTS: u32 = u32::MAX;
+/// In place of a number of statements: all are read of a small question, and the newest of a large.
+pub(crate) const STATEMENTS_BY_SIZE: u32 = 0;
 
 /// Which claims on a question are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,6 +31,24 @@ pub(crate) enum WantedClaims {
     ThatCountAlone,
     /// All claims, and individual votes if the lens uses them. Fails if there are too many.
     All,
+}
+
+/// Records that a first read leaves out, and that an answer can turn out to need.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum UnreadPart {
+    Votes,
+    /// The replaced claims.
+    Past,
+}
+
+impl UnreadPart {
+    /// Makes `plan` read this part, after which no answer lacks it.
+    pub(crate) fn add_to(self, plan: &mut QueryPlan) {
+        match self {
+            Self::Votes => plan.reads_votes = true,
+            Self::Past => plan.reads_past = true,
+        }
+    }
 }
 
 /// Builds the scan request for a query's next `limit` questions after `after`.
@@ -60,12 +82,12 @@ pub(crate) fn request(
 pub(crate) fn recent_statements(plan: &QueryPlan) -> u32 {
     // Lists of periods and of conflicts depend on whether any claim has a period, even an old one.
     let has_one_answer = plan.valid_at != ValidAt::Each && plan.selection.conflicts.is_none();
-    if plan.rule() == Some(Rule::None) && plan.selection.is_one_question() {
-        u32::MAX
+    if plan.reads_past || plan.rule() == Some(Rule::None) && plan.selection.is_one_question() {
+        ALL_STATEMENTS
     } else if has_one_answer && may_skip_the_past(plan) {
         ANSWER_STATEMENTS
     } else {
-        0
+        STATEMENTS_BY_SIZE
     }
 }
 
@@ -81,7 +103,10 @@ pub(crate) fn lists_only_recent(plan: &QueryPlan) -> bool {
 /// Whether replaced claims may be left unread. A vote on such a claim still ends its voter's
 /// earlier votes, and `consistency=all` compares all claims of the owners.
 pub(crate) fn may_skip_the_past(plan: &QueryPlan) -> bool {
-    lists_only_recent(plan) && votes(plan) == VoteForm::None && plan.consistency == Consistency::One
+    lists_only_recent(plan)
+        && !plan.reads_past
+        && votes(plan) == VoteForm::None
+        && plan.consistency == Consistency::One
 }
 
 /// Chooses the form in which to read votes. `consistency=all` needs individual votes, because each

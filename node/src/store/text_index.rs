@@ -5,11 +5,12 @@
 //! purged from the index, and no older index is left in its folder.
 
 use api::database::ReadError;
+use host::lock;
 use model::record::Subject;
 use search::{ClaimFinder, ValueLookup};
 use std::collections::{BTreeSet, VecDeque};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use storage::log::LogPosition;
 use storage::store::{StoreChange, StoreReader};
@@ -173,15 +174,14 @@ impl TextIndex {
 
     /// Notes that the index could not narrow a table read, so that its later batches do not try.
     pub(crate) fn note_declined(&self, read: blake3::Hash) {
-        let mut declined = self.declined.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut declined = lock(&self.declined);
         declined.push_front(read);
         declined.truncate(DECLINED_READS_MAX);
     }
 
     /// Whether a table read was recently [declined](Self::note_declined).
     pub(crate) fn has_declined(&self, read: &blake3::Hash) -> bool {
-        let declined = self.declined.lock().unwrap_or_else(PoisonError::into_inner);
-        declined.contains(read)
+        lock(&self.declined).contains(read)
     }
 
     /// Notes that this node has no text index files and will create none, so nothing waits for

@@ -7,7 +7,7 @@ use crate::read::gather::aliased_list::{AliasedList, gather_again, gather_list};
 use crate::read::gather::by_name::{NamedThing, ThingRequest, gather_by};
 use crate::read::gather::companions::with_companions;
 use crate::read::gather::owners::{GatheredAnswers, older};
-use crate::read::plan::{WantedClaims, request};
+use crate::read::plan::{ALL_STATEMENTS, STATEMENTS_BY_SIZE, WantedClaims, request};
 use crate::read::scan::ScannedQuestion;
 use crate::read::scan::selection::is_answered;
 use api::database::{AnswerPage, ConflictFilter, Consistency, QueryPlan, ReadError, ValidAt};
@@ -140,8 +140,11 @@ pub(super) async fn gather_questions(
         let mut scan = request(plan, times, after, limit);
         scan.only_differing = only_differing;
         scan.recent_statements = match wanted {
+            _ if plan.reads_past => ALL_STATEMENTS,
             WantedClaims::Recent(statements) => statements,
-            WantedClaims::ThatCount | WantedClaims::ThatCountAlone | WantedClaims::All => 0,
+            WantedClaims::ThatCount | WantedClaims::ThatCountAlone | WantedClaims::All => {
+                STATEMENTS_BY_SIZE
+            }
         };
         scan.abridge = wanted != WantedClaims::All;
         scan.is_large = wanted == WantedClaims::ThatCountAlone;

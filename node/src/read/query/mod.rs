@@ -11,7 +11,7 @@ use crate::membership::LocalNode;
 use crate::read::curation::aliases::{FollowedAliases, composed_name};
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::page::gather_page;
-use crate::read::plan::{WantedClaims, recent_statements, votes};
+use crate::read::plan::{UnreadPart, WantedClaims, recent_statements, votes};
 use crate::read::resolve::answer::resolve_page;
 use crate::read::resolve::answer_cache::{AnswerCache, QuestionSize};
 use crate::read::resolve::lens_context::ClaimContext;
@@ -26,6 +26,7 @@ use model::search::SubjectPart;
 use model::{Home, Question, RecordId, Stamp};
 use own_store::{OwnAnswer, ReadBatcher};
 use proto::VoteForm;
+use std::borrow::Cow;
 use std::num::NonZeroUsize;
 use std::pin::pin;
 use std::sync::Arc;
@@ -122,7 +123,7 @@ impl QueryCoordinator {
     async fn by_any_way(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
         match plan.selection.follow_aliases {
             true => Box::pin(self.with_aliases(plan)).await,
-            false => self.with_votes(plan).await,
+            false => self.whole_page(plan).await,
         }
     }
 
@@ -131,9 +132,9 @@ impl QueryCoordinator {
         // Read this before the aliases, so that it cannot cover an alias that arrives in between.
         let stable_at = self.replica.global_stable_at();
         let Some(plain) = self.without_aliases(plan).await? else {
-            return self.with_votes(plan).await;
+            return self.whole_page(plan).await;
         };
-        let page = self.with_votes(&plain).await?;
+        let page = self.whole_page(&plain).await?;
         // The question has no alias, but its reference values may, even in an answer that the
         // conflict filter dropped.
         if page.has_references() || plan.selection.conflicts.is_some() {
@@ -141,7 +142,7 @@ impl QueryCoordinator {
                 .gatherer
                 .aliases_within(&plan.selection.within, Stamp::MAX);
             if !aliases.await?.is_empty() {
-                return self.with_votes(plan).await;
+                return self.whole_page(plan).await;
             }
         }
         Ok(AnswerPage {
@@ -195,17 +196,16 @@ impl QueryCoordinator {
         found.await
     }
 
-    /// Reads one page, and reads it again with votes if a question's default lens needs them.
-    async fn with_votes(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
-        match self.one_page(plan).await? {
-            page if lacks_votes(plan, &page) => {}
-            page => return Ok(page),
+    /// Reads one page, and reads it again if an answer needs votes or replaced claims.
+    async fn whole_page(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
+        let mut plan = Cow::Borrowed(plan);
+        loop {
+            let page = self.one_page(&plan).await?;
+            match unread_part(&plan, &page) {
+                Some(part) => part.add_to(plan.to_mut()),
+                None => return Ok(page),
+            }
         }
-        let plan = Box::new(QueryPlan {
-            reads_votes: true,
-            ..plan.clone()
-        });
-        Box::pin(self.one_page(&plan)).await
     }
 
     async fn one_page(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
@@ -313,13 +313,13 @@ fn lists_all_of_an_agent(plan: &QueryPlan) -> bool {
         && plan.selection.is_one_question()
 }
 
-/// Whether the default lens of a question turned out to count votes, which were not read. Also true
-/// if an answer needs the replaced claims, which a read with votes includes.
-fn lacks_votes(plan: &QueryPlan, page: &AnswerPage) -> bool {
-    let mut rules = page
-        .answers
-        .iter()
-        .map(|answer| answer.resolution.lens.rule);
-    votes(plan) == VoteForm::None && rules.any(|rule| rule == Rule::VoteAwareConsensus)
-        || page.answers.iter().any(|it| it.unlisted.may_matter)
+/// Returns the part with which a page must be read again, if any: the default lens of a question
+/// has turned out to count votes, or an answer depends on claims that may have been skipped.
+fn unread_part(plan: &QueryPlan, page: &AnswerPage) -> Option<UnreadPart> {
+    let mut rules = page.answers.iter().map(|it| it.resolution.lens.rule);
+    if votes(plan) == VoteForm::None && rules.any(|rule| rule == Rule::VoteAwareConsensus) {
+        return Some(UnreadPart::Votes);
+    }
+    let lacks_past = !plan.reads_past && page.answers.iter().any(|it| it.unlisted.may_matter);
+    lacks_past.then_some(UnreadPart::Past)
 }

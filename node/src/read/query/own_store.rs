@@ -10,9 +10,8 @@ use crate::read::plan::request;
 use crate::read::query::QueryCoordinator;
 use crate::read::resolve::answer_cache;
 use crate::read::resolve::answer_cache::joined::JoinedNames;
-use crate::read::resolve::answer_cache::{CacheableAnswer, QuestionSize};
+use crate::read::resolve::answer_cache::{CacheableAnswer, QuestionSize, UncachedQuestion};
 use api::database::{AnswerPage, QueryPlan, ReadError};
-use model::lens::AuthorStanding;
 use model::{Home, Stamp};
 use node_transport::batching::{OpenBatch, RequestBatcher};
 use proto::HomeSet;
@@ -35,16 +34,6 @@ pub(super) enum OwnAnswer {
     TooLarge,
     /// The local shortcut does not apply; use the general read path.
     None,
-}
-
-/// A question that missed the answer cache and must be resolved.
-#[derive(Debug)]
-pub(super) struct UncachedQuestion {
-    key: String,
-    plan: QueryPlan,
-    joined: Option<JoinedNames>,
-    now: Stamp,
-    standing: Arc<AuthorStanding>,
 }
 
 impl QueryCoordinator {
@@ -179,11 +168,9 @@ impl QueryCoordinator {
         reader: &StoreReader,
         size: QuestionSize,
     ) -> ReadResult {
-        let UncachedQuestion { key, plan, now, .. } = question;
+        let UncachedQuestion { plan, now, .. } = question;
         let request = request(plan, (*now, self.node.ahead_of(*now)), None, 1);
-        let standing = Arc::clone(&question.standing);
         let store = (reader, &*self.gatherer.caches);
-        let asked = (key.as_str(), plan, question.joined.as_ref());
-        (self.answers).make(asked, (&request, *now), standing, store, size)
+        self.answers.make(question, &request, store, size)
     }
 }

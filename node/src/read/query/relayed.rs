@@ -4,7 +4,7 @@
 use crate::read::curation::aliases::has_other_names;
 use crate::read::gather::page::empty_page;
 use crate::read::query::own_store::OwnAnswer;
-use crate::read::query::{QueryCoordinator, lacks_votes};
+use crate::read::query::{QueryCoordinator, unread_part};
 use crate::read::resolve::answer_cache::QuestionSize;
 use ::cluster::NodeId;
 use api::database::{
@@ -129,7 +129,7 @@ impl QueryCoordinator {
         let answer = |asked: RelayedQuestion| async move {
             let plan = QueryPlan::by_default(asked.question, asked.lens);
             let answer = match self.from_own_store(&plan, now, size).await {
-                Ok(OwnAnswer::Page(page)) if !lacks_votes(&plan, &page) => {
+                Ok(OwnAnswer::Page(page)) if unread_part(&plan, &page).is_none() => {
                     to_wire(&page, asked.brief)
                 }
                 Ok(OwnAnswer::TooLarge) => return RelayOutcome::Deferred,

@@ -10,7 +10,7 @@ use api::database::UnlistedPast;
 use model::identities::Identities;
 use model::lens::{AuthorStanding, ExcludedClaim, ExclusionReason};
 use model::record::{ArchivedAssertion, Validity};
-use model::{AgentId, Timestamp};
+use model::{AgentId, Question, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use storage::store::StatementDepth;
 use storage::stored::StoredRecord;
@@ -71,8 +71,10 @@ pub(super) fn joins_need_the_past(found: &ScannedQuestion, standing: &AuthorStan
     let records = found.claims.iter().map(|held| &held.record);
     let claims = (records.clone()).filter_map(|it| Some((it.id(), &it.assertion()?.body)));
     let mut names = claims.clone().map(|(_, claim)| name(claim));
-    let first = names.next();
-    if found.claims.len() <= TABLE_STATEMENTS as usize || names.all(|it| Some(it) == first) {
+    // Even if one other subject has all the claims, its owner has judged them by its own curators.
+    let Question { subject, predicate } = &found.question;
+    let asked = [subject.as_str(), predicate.as_str()];
+    if found.claims.len() < TABLE_STATEMENTS as usize || names.all(|it| it == asked) {
         return false;
     }
     let times = statement_times(records.clone());
@@ -90,9 +92,26 @@ pub(super) fn joins_need_the_past(found: &ScannedQuestion, standing: &AuthorStan
     // A curator's unread claim may supersede anybody's.
     let is_long_curator = |key: &AgentId| long.contains(key) && standing.curators.contains(key);
     let mut plain = records.clone().filter(|it| !is_decision(it, standing));
+    // An author's unread claim may supersede its own claim under another name.
+    let has_several_names = |key: &AgentId| {
+        let keys = standing.identities.keys(*key);
+        let is_used = |name: &&BTreeMap<_, _>| keys.clone().any(|key| name.contains_key(&key));
+        times.values().filter(is_used).count() > 1
+    };
     supersedes_elsewhere
+        || long.iter().any(has_several_names)
         || plain.any(|it| it.agents().iter().any(is_long_curator))
         || need_all_claims(records, standing)
+}
+
+/// Whether unread claims may change the source that a rule chooses for several predicates. That
+/// choice is made for each stated period, and there a claim of another period replaces nothing.
+pub(super) fn joint_choice_needs_the_past(found: &ScannedQuestion) -> bool {
+    let mut claims = found.all_records().filter_map(StoredRecord::assertion);
+    let is_long = |times: &BTreeSet<_>| times.len() >= TABLE_STATEMENTS as usize;
+    !found.companions.is_empty()
+        && claims.any(|it| Validity::is_bounded((&it.body.validity).into()))
+        && (statement_times(found.all_records()).values()).any(|keys| keys.values().any(is_long))
 }
 
 /// Finds the timestamp of each identity's newest statement that is not listed. A scan reads each

@@ -5,9 +5,9 @@
 use crate::read::curation::editions::by_source;
 use crate::read::curation::gold;
 use crate::read::error::ContextError;
-use crate::read::plan::{lists_only_recent, may_skip_the_past, votes};
+use crate::read::plan::{ALL_STATEMENTS, lists_only_recent, recent_statements, votes};
 use crate::read::resolve::lens_context::{ClaimContext, archived};
-use crate::read::resolve::past::{joins_need_the_past, unlisted};
+use crate::read::resolve::past::{joins_need_the_past, joint_choice_needs_the_past, unlisted};
 use crate::read::scan::ScannedQuestion;
 use crate::read::scan::selection::{alike, passes};
 use api::database::{
@@ -225,14 +225,15 @@ impl<'a> LoadedQuestion<'a> {
             && self.how().lens_in(&self.context).rule == Rule::VoteAwareConsensus
     }
 
-    /// Whether replaced claims may have been skipped that this question needs. A read with votes
-    /// includes them.
+    /// Whether replaced claims may have been skipped that this question needs. Any read that does
+    /// not ask for all statements skips some on a large question.
     pub(crate) fn may_lack_its_past(&self) -> bool {
         let standing = &self.context.standing;
         let mut all = std::iter::once(self.found).chain(&self.found.companions);
         standing.lenses.version >= LensVersion::V7
-            && may_skip_the_past(self.plan)
-            && all.any(|it| joins_need_the_past(it, standing))
+            && recent_statements(self.plan) != ALL_STATEMENTS
+            && (joint_choice_needs_the_past(self.found)
+                || all.any(|it| joins_need_the_past(it, standing)))
     }
 
     pub(crate) fn how(&self) -> TimelineTerms<'_> {

@@ -209,13 +209,16 @@ impl AliasWorld {
         if let Some(cached) = answers.get((&key, Some(&joined)), &self.standing, now) {
             return (Some(cached), true);
         }
-        let made = answers.make(
-            (&key, &plan, Some(&joined)),
-            (&request(&plan, (now, Stamp::MAX), None, 1), now),
-            Arc::clone(&self.standing),
-            (&self.reader, caches),
-            QuestionSize::Any,
-        );
+        let request = request(&plan, (now, Stamp::MAX), None, 1);
+        let uncached = answer_cache::UncachedQuestion {
+            key,
+            plan,
+            joined: Some(joined),
+            now,
+            standing: Arc::clone(&self.standing),
+        };
+        let store = (&self.reader, caches);
+        let made = answers.make(&uncached, &request, store, QuestionSize::Any);
         let CacheableAnswer::Whole(answer) = made.unwrap() else {
             return (None, false);
         };

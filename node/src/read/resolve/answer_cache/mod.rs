@@ -57,6 +57,18 @@ pub(crate) enum QuestionSize {
     Any,
 }
 
+/// A question that missed the cache and must be resolved.
+#[derive(Debug)]
+pub(crate) struct UncachedQuestion {
+    /// The [`key`] under which the answer is cached.
+    pub(crate) key: String,
+    pub(crate) plan: QueryPlan,
+    /// The names of the question, if the plan follows aliases.
+    pub(crate) joined: Option<JoinedNames>,
+    pub(crate) now: Stamp,
+    pub(crate) standing: Arc<AuthorStanding>,
+}
+
 /// The result of resolving a question from the local store.
 #[derive(Debug)]
 pub(crate) enum CacheableAnswer {
@@ -179,16 +191,17 @@ impl AnswerCache {
         None
     }
 
-    /// Resolves a plan by running the scan `request`, and caches the answer under `key` if
-    /// eligible. A plan that follows aliases needs `joined`.
+    /// Resolves a question by running the scan `request`, and caches the answer if eligible.
     pub(crate) fn make(
         &self,
-        (key, plan, joined): (&str, &QueryPlan, Option<&JoinedNames>),
-        (request, now): (&ScanRequest, Stamp),
-        standing: Arc<AuthorStanding>,
+        uncached: &UncachedQuestion,
+        request: &ScanRequest,
         (reader, caches): (&StoreReader, &ReadCaches),
         size: QuestionSize,
     ) -> Result<CacheableAnswer, ReadError> {
+        let UncachedQuestion { key, plan, now, .. } = uncached;
+        let joined = uncached.joined.as_ref();
+        let standing = Arc::clone(&uncached.standing);
         let is_small = size == QuestionSize::Small;
         if is_small && request.votes != VoteForm::None {
             return Ok(CacheableAnswer::TooLarge);
@@ -251,7 +264,7 @@ impl AnswerCache {
             Err(ContextError::Read(error)) => return Err(error),
         }
         let seen = found.claims.iter().map(|held| held.record.stamp()).max();
-        let time = seen.map_or(now, |seen| seen.max(now));
+        let time = seen.map_or(*now, |seen| seen.max(*now));
         // A cached answer's time is derived from its own claims, so no companion may be newer.
         if found.all_records().any(|it| it.stamp() > time) {
             return Ok(CacheableAnswer::Nothing);
@@ -280,7 +293,7 @@ impl AnswerCache {
                 until: next_change(&answer.claims, time),
                 aliases: joined.map(|joined| AliasBasis::of(joined, &found)),
             };
-            self.lock().keep(key.to_owned(), view);
+            self.lock().keep(key.clone(), view);
         }
         Ok(CacheableAnswer::Whole(answer))
     }
@@ -325,6 +338,7 @@ pub(crate) fn key(plan: &QueryPlan) -> Option<String> {
         filter,
         lens,
         reads_votes,
+        reads_past,
         comparison,
         valid_at,
         ..
@@ -344,8 +358,9 @@ pub(crate) fn key(plan: &QueryPlan) -> Option<String> {
     }
     let subject = selection.subject.as_ref()?;
     let predicate = selection.predicate.as_ref()?;
-    let terms = (reads_votes, comparison, filter, valid_at);
+    let terms = (reads_votes, reads_past, comparison, filter, valid_at);
     let usual = (
+        &false,
         &false,
         &Default::default(),
         &ClaimFilter::default(),

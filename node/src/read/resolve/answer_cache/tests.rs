@@ -323,13 +323,14 @@ fn made(
     (reader, caches): (&StoreReader, &ReadCaches),
     standing: &Arc<AuthorStanding>,
 ) -> Option<Arc<ResolvedQuestion>> {
-    let made = views.make(
-        (&key_of(plan), plan, None),
-        (request, reader.last_stamp()),
-        Arc::clone(standing),
-        (reader, caches),
-        QuestionSize::Any,
-    );
+    let uncached = UncachedQuestion {
+        key: key_of(plan),
+        plan: plan.clone(),
+        joined: None,
+        now: reader.last_stamp(),
+        standing: Arc::clone(standing),
+    };
+    let made = views.make(&uncached, request, (reader, caches), QuestionSize::Any);
     match made.unwrap() {
         CacheableAnswer::Whole(answer) => Some(answer),
         CacheableAnswer::Abridged(_) | CacheableAnswer::Nothing => None,
@@ -685,15 +686,14 @@ fn make_small(views: &AnswerCache, reader: &StoreReader, key: &str) -> Cacheable
     let now = reader.last_stamp();
     let request = request(&plan, (now, Stamp::MAX), None, 1);
     let store = (reader, &ReadCaches::default());
-    let size = QuestionSize::Small;
-    (views.make(
-        (key, &plan, None),
-        (&request, now),
-        Arc::default(),
-        store,
-        size,
-    ))
-    .unwrap()
+    let uncached = UncachedQuestion {
+        key: key.to_owned(),
+        plan,
+        joined: None,
+        now,
+        standing: Arc::default(),
+    };
+    (views.make(&uncached, &request, store, QuestionSize::Small)).unwrap()
 }
 
 #[test]

@@ -111,14 +111,14 @@ pub(super) async fn stretch_of(
             let turn = cores.turn().await;
             let resolved = gatherer.read_store(move |reader, caches| {
                 let _turn = turn; // held until the work is done, even if the caller cancels
-                let mut resolved = share.resolve(&task, reader, caches);
-                if matches!(resolved, Err(StretchError::LacksVotes)) {
-                    resolved = share.resolve(&task.with_votes(), reader, caches);
+                let mut task = task;
+                loop {
+                    match share.resolve(&task, reader, caches) {
+                        Ok(stretch) => return Ok(stretch),
+                        Err(StretchError::Lacks(part)) => task = Arc::new(task.reading(part)),
+                        Err(StretchError::Read(error)) => return Err(error),
+                    }
                 }
-                resolved.map_err(|error| match error {
-                    StretchError::Read(error) => error,
-                    StretchError::LacksVotes => ReadError::Fault,
-                })
             });
             resolved.await
         }

@@ -7,6 +7,7 @@ use super::statements::{SubjectStatements, statement_bytes};
 use super::stretch::{TableStretch, TableTask};
 use super::subject_rows::{AnsweredColumn, SubjectRows};
 use crate::read::error::{ContextError, to_client_error};
+use crate::read::plan::UnreadPart;
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
 use crate::read::scan::{ReadCaches, ScannedQuestion};
@@ -22,8 +23,8 @@ use storage::store::{self, StoreReader};
 /// Why a range of rows could not be resolved.
 #[derive(Debug)]
 pub(super) enum StretchError {
-    /// A question needs votes or replaced claims, which were not read. A retry with votes has both.
-    LacksVotes,
+    /// A question needs records that were not read. Retry with them.
+    Lacks(UnreadPart),
     Read(ReadError),
 }
 
@@ -332,8 +333,11 @@ impl TableTask {
         gaps.extend(is_unfollowed.then_some(TableGap::TooManyNames));
         let plan = &self.plan.terms;
         match LoadedQuestion::load(plan, plan.terms(context.as_of), found, context) {
-            Ok(Some(question)) if question.lacks_votes() || question.may_lack_its_past() => {
-                Err(StretchError::LacksVotes)
+            Ok(Some(question)) if question.lacks_votes() => {
+                Err(StretchError::Lacks(UnreadPart::Votes))
+            }
+            Ok(Some(question)) if question.may_lack_its_past() => {
+                Err(StretchError::Lacks(UnreadPart::Past))
             }
             Ok(loaded) => Ok(loaded),
             Err(ContextError::Damaged(_)) => {

@@ -2,7 +2,9 @@
 
 use crate::read::curation::aliases::FollowedAliases;
 use crate::read::gather::ClaimGatherer;
-use crate::read::plan::{TABLE_STATEMENTS, may_skip_the_past};
+use crate::read::plan::{
+    ALL_STATEMENTS, STATEMENTS_BY_SIZE, TABLE_STATEMENTS, UnreadPart, may_skip_the_past,
+};
 use crate::read::scan::ReadCaches;
 use crate::read::scan::companions::CompanionFinder;
 use api::database::{QueryPlan, ReadError, TableGap, TablePlan, TableProduct, ValidAt};
@@ -139,7 +141,8 @@ impl TableTask {
                 may_skip_the_past(&self.plan.terms)
             }
         };
-        match may_skip && earliest.lenses.version >= LensVersion::V7 {
+        match may_skip && !self.plan.terms.reads_past && earliest.lenses.version >= LensVersion::V7
+        {
             true => TABLE_STATEMENTS,
             false => 0,
         }
@@ -148,8 +151,11 @@ impl TableTask {
     /// Like [`Self::listed_statements`], for a scan. A scan checks only what rows need.
     pub(super) fn scanned_statements(&self) -> u32 {
         match self.plan.product {
+            _ if self.plan.terms.reads_past => ALL_STATEMENTS,
             TableProduct::Rows => self.listed_statements(),
-            TableProduct::Statements { .. } | TableProduct::ChangeCounts { .. } => 0,
+            TableProduct::Statements { .. } | TableProduct::ChangeCounts { .. } => {
+                STATEMENTS_BY_SIZE
+            }
         }
     }
 
@@ -157,7 +163,7 @@ impl TableTask {
     /// Recent statements show that; without them, all periods are read.
     pub(super) fn scanned_terms(&self) -> QueryPlan {
         let mut terms = self.plan.terms.clone();
-        if terms.valid_at == ValidAt::AsOf && self.scanned_statements() == 0 {
+        if terms.valid_at == ValidAt::AsOf && self.scanned_statements() != TABLE_STATEMENTS {
             terms.valid_at = ValidAt::Each;
         }
         terms
@@ -191,11 +197,10 @@ impl TableTask {
         }
     }
 
-    /// Returns a copy that also reads votes, for when a question's default lens turns out to need
-    /// them.
-    pub(super) fn with_votes(&self) -> Self {
+    /// Returns a copy that also reads `part`.
+    pub(super) fn reading(&self, part: UnreadPart) -> Self {
         let mut task = self.clone();
-        task.plan.terms.reads_votes = true;
+        part.add_to(&mut task.plan.terms);
         task
     }
 }

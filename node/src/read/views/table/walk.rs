@@ -279,7 +279,7 @@ impl<'a> TableWalk<'a> {
                     joined.stretch.end = joined.stretch.end.or(cut_at);
                     return Some(joined.stretch);
                 }
-                Err(StretchError::LacksVotes) => self.task = Arc::new(self.task.with_votes()),
+                Err(StretchError::Lacks(part)) => self.task = Arc::new(self.task.reading(part)),
                 Err(StretchError::Read(_)) => return None,
             }
         }
@@ -366,7 +366,7 @@ impl<'a> TableWalk<'a> {
             });
             match resolved.await? {
                 Ok(stretch) => return Ok(stretch),
-                Err(StretchError::LacksVotes) => self.task = Arc::new(self.task.with_votes()),
+                Err(StretchError::Lacks(part)) => self.task = Arc::new(self.task.reading(part)),
                 Err(StretchError::Read(error)) => return Err(error),
             }
         }
