@@ -220,6 +220,16 @@ impl SharedStore {
         record: &log::RecordFrame<'_>,
         generation: u64,
     ) -> Result<Option<StoreChange>, TailError> {
+        let with_stamp = |stamp| {
+            let stored = StoredRecord::new(record, stamp).ok_or(ReadError::Archive(position))?;
+            match self.is_named_right(position, &stored) {
+                true => Ok(Some(StoreChange::Record(stored))),
+                false => Err(TailError::Lost),
+            }
+        };
+        if self.fresh.is_current(position, self.ids()) {
+            return with_stamp(record.stamp);
+        }
         let entry = self.index_with(IndexNeeds::Ids, |index, current| {
             if current == generation {
                 id_entry_in(index, &record.id)
@@ -231,13 +241,7 @@ impl SharedStore {
             Some(entry)
                 if entry.position == position && !self.dropped(entry.home).takes(&entry) =>
             {
-                let stored =
-                    StoredRecord::new(record, entry.stamp).ok_or(ReadError::Archive(position))?;
-                if self.is_named_right(position, &stored) {
-                    Ok(Some(StoreChange::Record(stored)))
-                } else {
-                    Err(TailError::Lost)
-                }
+                with_stamp(entry.stamp)
             }
             // A later frame replaced this one. Look it up now, even if the tail has not reached it.
             Some(_) => self.known_now(&record.id),

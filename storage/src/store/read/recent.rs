@@ -62,7 +62,8 @@ impl StoreReader {
         &self,
         question: &Question,
         as_of: Stamp,
-        (depth, whole_authors): (StatementDepth, &[AgentId]),
+        depth: StatementDepth,
+        whole_authors: &[AgentId],
         limits: (usize, u64),
     ) -> Result<RecentClaims, ReadError> {
         let prefix = claims_on(question);

@@ -9,6 +9,7 @@
 //! memory" takes neither, so it returns at once even if the disk hangs.
 
 use super::check_progress::CheckProgress;
+use super::fresh_records::FreshRecords;
 use super::index_state_file::{IndexCondition, IndexNote};
 use super::read_timestamp::ReadTimestamp;
 use super::settings::StoreSettings;
@@ -148,6 +149,8 @@ pub(crate) struct SharedStore {
     pub(crate) closed_is_lost: AtomicBool,
     /// The records already verified to hash to their ids.
     named: NamedRecords,
+    /// The newest records, as far as they are known to be current without a lookup.
+    pub(crate) fresh: FreshRecords,
     /// Damaged segments whose records are all restored, and which await compaction.
     mended: Mutex<BTreeSet<u32>>,
     /// The active read watches, which are notified of index changes.
@@ -217,6 +220,7 @@ impl SharedStore {
             closed,
             closed_is_lost: AtomicBool::new(false),
             named: NamedRecords::default(),
+            fresh: FreshRecords::default(),
             mended: Mutex::default(),
             watches: WatchList::default(),
         }

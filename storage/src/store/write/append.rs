@@ -238,6 +238,11 @@ impl StoreWriter {
             }
         };
         let end = self.log.end();
+        let changes_nothing_stored = |frame: &Frame<'_>| {
+            matches!(frame, Frame::Record(record) if unknown.contains(&record.id))
+                || matches!(frame, Frame::Ceiling { .. } | Frame::Close { .. })
+        };
+        (shared.fresh).note(before..end, !frames.iter().all(changes_nothing_stored));
         let applied_before = writer.summary.postings;
         // Skip the index write for a lone ceiling, which changes no entry. Ceilings continue on a
         // full disk, where even writing the new position would stop the engine and all queries.

@@ -84,7 +84,7 @@ impl<'a> RecentCheck<'a> {
         let mut whole = Vec::new();
         // The second read can fall short too: it may find a decision, or newer claims.
         for _ in 0..2 {
-            let mut recent = reader.recent_claims(question, as_of, (depth, &whole), limits)?;
+            let mut recent = reader.recent_claims(question, as_of, depth, &whole, limits)?;
             whole = self.keys_to_read_whole(question, &mut recent)?;
             if whole.is_empty() {
                 return Ok(recent.claims);
