@@ -18,5 +18,5 @@ pub use database::{Database, HttpObservation};
 pub use places::SlotClient;
 pub use proxies::ProxyNetworks;
 pub use query::{named_subjects, relayed_table, without_cursor, without_words};
-pub use routes::{openapi, routers};
+pub use routes::{ApiRouters, QueryShortcut, openapi, routers};
 pub use settings::{ApiSettings, StaticFile, WebPages};

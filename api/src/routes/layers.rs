@@ -9,6 +9,7 @@ use super::foreign_pages;
 use super::metering::RequestMeter;
 use super::policy::{RouteGroup, RouteLimits, RoutePolicy};
 use super::probe;
+use super::read;
 use super::reply::is_streamed;
 use super::revocation::while_admitted;
 use super::served::NotedRequest;
@@ -31,15 +32,45 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// The middleware of every route. Counts and times the request, dates the response, and turns any
-/// error or panic into problem details.
+/// The handler behind the middleware.
+pub(super) enum Handler {
+    /// The handler that the router has chosen.
+    Routed(Next),
+    /// The handler of `GET /v1/query`, for a request that has passed no router.
+    Query,
+}
+
+impl Handler {
+    async fn run(self, app: &SharedState, request: Request) -> Response {
+        match self {
+            Self::Routed(next) => next.run(request).await,
+            Self::Query => Box::pin(read::unrouted_query(app, request)).await,
+        }
+    }
+}
+
+/// The middleware of every route.
 pub(crate) async fn front(
     State((app, group)): State<(SharedState, RouteGroup)>,
-    mut request: Request,
+    request: Request,
     next: Next,
 ) -> Response {
+    guarded(app, group, request, Handler::Routed(next)).await
+}
+
+/// Runs a handler behind the guards of its route. Counts and times the request, dates the response,
+/// and turns any error or panic into problem details.
+pub(super) async fn guarded(
+    app: SharedState,
+    group: RouteGroup,
+    mut request: Request,
+    next: Handler,
+) -> Response {
     let matched = request.extensions().get::<MatchedPath>().cloned();
-    let route = matched.as_ref().map_or("unmatched", MatchedPath::as_str);
+    let route = match next {
+        Handler::Routed(_) => matched.as_ref().map_or("unmatched", MatchedPath::as_str),
+        Handler::Query => read::QUERY,
+    };
     let before = app.monotonic();
     let origin = cors::origin(&app.settings.cors_origins, request.headers());
     let mut response = match origin.as_ref().and_then(|_| cors::preflight(&request)) {
@@ -92,7 +123,12 @@ fn unmask(app: &SharedState, request: &mut Request) {
 }
 
 /// Runs the handler if the request's sender is admitted, and for as long as it is.
-async fn admit(app: &SharedState, noted: &NotedRequest, request: Request, next: Next) -> Response {
+async fn admit(
+    app: &SharedState,
+    noted: &NotedRequest,
+    request: Request,
+    next: Handler,
+) -> Response {
     let policy = noted.policy;
     let is_open = noted.access.as_ref().is_ok_and(Access::is_anybody);
     match foreign_pages::refuse(&app.settings, &request, is_open) {
@@ -121,7 +157,7 @@ async fn within_quota(
     app: &SharedState,
     noted: &NotedRequest,
     request: Request,
-    next: Next,
+    next: Handler,
 ) -> Response {
     match RequestMeter::begin(app, noted) {
         Ok(None) => take_place(app, noted, request, next).await,
@@ -145,11 +181,11 @@ async fn take_place(
     app: &SharedState,
     noted: &NotedRequest,
     mut request: Request,
-    next: Next,
+    next: Handler,
 ) -> Response {
     let limits = noted.policy.limits;
     match limits {
-        RouteLimits::None | RouteLimits::Subscription => return next.run(request).await,
+        RouteLimits::None | RouteLimits::Subscription => return next.run(app, request).await,
         RouteLimits::Download | RouteLimits::Upload => {}
         RouteLimits::All | RouteLimits::Write => match arrived(app, noted, request).await {
             Ok(whole) => request = whole,
@@ -167,8 +203,8 @@ async fn take_place(
     }
     let limit = Duration::from_millis(app.settings.request_ms_max);
     let response = match limits.is_transfer() {
-        true => next.run(request).await,
-        false => timeout(limit, next.run(request))
+        true => next.run(app, request).await,
+        false => timeout(limit, next.run(app, request))
             .await
             .unwrap_or_else(|_elapsed| RequestFault::Late.into_response()),
     };

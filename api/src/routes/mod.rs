@@ -58,9 +58,13 @@ use crate::database::Database;
 use crate::places::SharedPlaces;
 use crate::settings::ApiSettings;
 use axum::Router;
+use axum::extract::Request;
 use axum::middleware::from_fn_with_state;
+use axum::response::Response;
 use context::{HandlerState, SharedState};
+use futures_util::future::BoxFuture;
 use policy::RouteGroup;
+use std::fmt;
 use std::sync::Arc;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -75,28 +79,68 @@ type Places = [Arc<SharedPlaces>; 3];
 /// The number of requests that may wait for their bodies, as a multiple of the in-flight limit.
 const ARRIVING: usize = 4;
 
+/// The HTTP interfaces of a node.
+#[derive(Debug)]
+pub struct ApiRouters {
+    /// The routes for clients.
+    pub client: Router,
+    /// The routes for operators.
+    pub admin: Router,
+    /// Serves the most frequent route of `client` sooner.
+    pub query: QueryShortcut,
+}
+
+/// Serves `GET /v1/query` behind all its guards, but without the cost of a router.
+pub struct QueryShortcut(SharedState);
+
+impl QueryShortcut {
+    /// The path whose `GET` requests it serves.
+    pub const PATH: &str = read::QUERY;
+
+    /// Answers a request as the client router would.
+    pub fn serve(&self, request: Request) -> BoxFuture<'static, Response> {
+        let app = Arc::clone(&self.0);
+        Box::pin(layers::guarded(
+            app,
+            RouteGroup::Client,
+            request,
+            layers::Handler::Query,
+        ))
+    }
+}
+
+impl fmt::Debug for QueryShortcut {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("QueryShortcut").finish_non_exhaustive()
+    }
+}
+
 /// Builds the client router and the admin router. They share slot pools, so both report when client
 /// requests are stuck.
-pub fn routers(database: Arc<dyn Database>, settings: ApiSettings) -> (Router, Router) {
+pub fn routers(database: Arc<dyn Database>, settings: ApiSettings) -> ApiRouters {
     let max = settings.inflight_requests_max;
     let places = [
         SharedPlaces::new(max),
         SharedPlaces::long_held(max.div_ceil(2)),
         SharedPlaces::new(max.saturating_mul(ARRIVING)),
     ];
-    (
-        client_router(Arc::clone(&database), settings.clone(), places.clone()),
-        admin_router(database, settings, places),
-    )
+    let clients = share(
+        Arc::clone(&database),
+        settings.clone(),
+        places.clone(),
+        || client_openapi().to_json().unwrap_or_default(),
+    );
+    ApiRouters {
+        client: client_router(Arc::clone(&clients)),
+        admin: admin_router(database, settings, places),
+        query: QueryShortcut(clients),
+    }
 }
 
 /// Builds the client router: `/metrics`, `/docs`, the dashboard, and everything under `/v1` except
 /// `/v1/admin`.
-fn client_router(database: Arc<dyn Database>, settings: ApiSettings, places: Places) -> Router {
-    let dashboard = console::routes(settings.pages.dashboard);
-    let app = share(database, settings, places, || {
-        client_openapi().to_json().unwrap_or_default()
-    });
+fn client_router(app: SharedState) -> Router {
+    let dashboard = console::routes(app.settings.pages.dashboard);
     let docs: Router<SharedState> = SwaggerUi::new("/docs")
         .config(Config::from("/v1/openapi.json"))
         .into();

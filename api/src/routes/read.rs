@@ -2,6 +2,7 @@
 
 use super::audit::{AnswerFacts, AuditedQuestion, noted};
 use super::body;
+use super::context::SharedState;
 use super::describe::{LongQueryProblems, QueryProblems, RecordProblems};
 use super::earlier_importers;
 use super::served::Requester;
@@ -19,7 +20,7 @@ use api_types::request::parse_question;
 use api_types::schema::AnyEnvelope;
 use axum::body::Body;
 use axum::extract::rejection::PathRejection;
-use axum::extract::{Path, RawQuery};
+use axum::extract::{FromRequestParts as _, Path, RawQuery, Request};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use axum::response::{AppendHeaders, IntoResponse, Response};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
@@ -68,6 +69,16 @@ pub(crate) async fn query(
     RawQuery(query): RawQuery,
 ) -> Result<Response, RequestFault> {
     resolve(&app, who, QUERY, query.as_deref(), None).await
+}
+
+/// Answers `GET /v1/query` without a router.
+pub(super) async fn unrouted_query(shared: &SharedState, request: Request) -> Response {
+    let (mut parts, _) = request.into_parts();
+    let Ok(who) = Requester::from_request_parts(&mut parts, shared).await;
+    match App::from_request_parts(&mut parts, shared).await {
+        Ok(app) => (resolve(&app, who, QUERY, parts.uri.query(), None).await).into_response(),
+        Err(fault) => fault.into_response(),
+    }
 }
 
 /// Ask questions, with the parameters in the body.

@@ -139,7 +139,7 @@ fn page(lens: Lens, mut claims: Vec<ClaimView>, context: &LensContext) -> Answer
 async fn get(fake: &Arc<FakeDatabase>, path: &str) -> Json {
     let request = Request::get(path).body(Body::empty()).unwrap();
     let response = routers(fake.clone(), ApiSettings::default())
-        .0
+        .client
         .oneshot(request)
         .await
         .unwrap();
@@ -408,4 +408,24 @@ fn a_brief_answer_counts_the_excluded_claims_that_it_leaves_out() {
         (10, Some(19))
     );
     assert_eq!(excluded(model::lens::LensVersion::V6, past), (10, Some(20)));
+}
+
+#[tokio::test]
+async fn the_shortcut_of_a_query_responds_like_the_router() {
+    let routers = routers(Arc::new(FakeDatabase::default()), ApiSettings::default());
+    for (query, token) in [("subject=a", ""), ("lens=odd", ""), ("subject=a", "odd")] {
+        let request = || {
+            let mut request = Request::get(format!("/v1/query?{query}"));
+            if !token.is_empty() {
+                request = request.header("stemedb-write-token", token);
+            }
+            request.body(Body::empty()).unwrap()
+        };
+        let routed = routers.client.clone().oneshot(request()).await.unwrap();
+        let direct = routers.query.serve(request()).await;
+        assert_eq!(direct.status(), routed.status());
+        let [direct, routed] =
+            [direct, routed].map(|it| axum::body::to_bytes(it.into_body(), 1 << 20));
+        assert_eq!(direct.await.unwrap(), routed.await.unwrap(), "{query}");
+    }
 }

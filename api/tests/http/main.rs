@@ -98,7 +98,7 @@ impl TestHttp {
 
     fn with(settings: ApiSettings) -> Self {
         let fake = Arc::new(FakeDatabase::default());
-        let (client, admin) = routers(fake.clone(), settings);
+        let api::ApiRouters { client, admin, .. } = routers(fake.clone(), settings);
         Self {
             client,
             admin,

@@ -5,8 +5,7 @@
 
 use crate::serve::certificate_expiry::expiry_s;
 use crate::settings::Settings;
-use axum::Router;
-use node_transport::accept::{ConnectionFilter, TakenConnection};
+use node_transport::accept::{ConnectionFilter, ServedRoutes, TakenConnection};
 use node_world::ByteStream;
 use rustls::ServerConfig;
 use rustls::crypto::{CryptoProvider, ring};
@@ -148,11 +147,11 @@ impl HttpsCertificate {
         current.cert.iter().filter_map(|one| expiry_s(one)).min()
     }
 
-    /// Returns a connection filter that serves `router` over TLS.
-    pub(super) fn serve(&self, router: Router) -> HttpsHandshake {
+    /// Returns a connection filter that serves `routes` over TLS.
+    pub(super) fn serve(&self, routes: ServedRoutes) -> HttpsHandshake {
         HttpsHandshake {
             acceptor: TlsAcceptor::from(Arc::clone(&self.config)),
-            router,
+            routes,
             turns: Arc::new(Semaphore::new(HANDSHAKES_MAX)),
         }
     }
@@ -199,7 +198,7 @@ fn read(
 #[derive(Clone)]
 pub(super) struct HttpsHandshake {
     acceptor: TlsAcceptor,
-    router: Router,
+    routes: ServedRoutes,
     turns: Arc<Semaphore>,
 }
 
@@ -211,7 +210,7 @@ impl ConnectionFilter for HttpsHandshake {
         match shaken {
             Ok(Ok(stream)) => Some(TakenConnection {
                 stream: ByteStream::new(stream),
-                router: self.router,
+                routes: self.routes,
                 leave: Box::pin(pending()),
             }),
             Ok(Err(error)) => {

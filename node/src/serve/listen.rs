@@ -4,11 +4,11 @@ use super::StartError;
 use super::https::HttpsCertificate;
 use crate::settings::Settings;
 use crate::store::state::NodeState;
-use api::{Database, ProxyNetworks};
+use api::{ApiRouters, Database, ProxyNetworks, QueryShortcut};
 use api_types::access::KeyLimits;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use hyper_util::server::conn::auto;
-use node_transport::accept;
+use node_transport::accept::{self, ServedRoutes};
 use node_transport::traces::trace_requests;
 use node_world::{Network, StreamListener};
 use std::future::Future;
@@ -63,29 +63,35 @@ impl HttpListeners {
     ) -> impl Future<Output = ()> + Send + 'static {
         let limits = limits(settings);
         let connections_max = usize::try_from(settings.http_connections_max).unwrap_or(usize::MAX);
-        let (clients, operators) = api::routers(database, limits);
+        let ApiRouters {
+            client,
+            admin,
+            query,
+        } = api::routers(database, limits);
+        let answer = move |request| query.serve(request);
+        let clients = ServedRoutes::from(client).with_shortcut(QueryShortcut::PATH, answer);
         let http = http(Duration::from_millis(settings.http_idle_ms_max));
         let pause_max = Duration::from_millis(settings.http_answer_pause_ms_max);
         let limits = (connections_max, pause_max);
         let scheme = certificate.map_or("http", |_| "https");
-        let run = move |listener, router, stop| {
-            let router = trace_requests(router, scheme);
+        let run = move |listener, routes, stop| {
+            let routes = trace_requests(routes, scheme);
             let http = http.clone();
             let state = Arc::clone(&state);
             let is_leaving = move || state.is_leaving();
             let certificate = certificate.cloned();
             async move {
                 match certificate {
-                    None => accept::run(listener, http, router, limits, is_leaving, stop).await,
+                    None => accept::run(listener, http, routes, limits, is_leaving, stop).await,
                     Some(certificate) => {
-                        let sealed = certificate.serve(router);
+                        let sealed = certificate.serve(routes);
                         accept::run(listener, http, sealed, limits, is_leaving, stop).await;
                     }
                 }
             }
         };
         let clients = run(self.clients, clients, stop.clone());
-        let operators = run(self.operators, operators, stop);
+        let operators = run(self.operators, admin.into(), stop);
         async move {
             tokio::join!(biased; clients, operators);
         }

@@ -3,9 +3,9 @@
 
 use crate::connections::Connections;
 use crate::http_preface::FirstBytes;
+pub use crate::served_routes::ServedRoutes;
 use crate::unread_answers::end_unread;
 use crate::unread_requests::UnreadRest;
-use axum::Router;
 use axum::body::Body;
 use axum::extract::{ConnectInfo, Request};
 use axum::response::Response;
@@ -25,7 +25,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::JoinSet;
-use tower::Service as _;
 
 /// How long to pause after `accept` fails, for example for lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -47,17 +46,17 @@ pub struct TakenConnection {
     /// The connection's byte stream.
     pub stream: ByteStream,
     /// The routes to serve on the connection.
-    pub router: Router,
+    pub routes: ServedRoutes,
     /// Completes when the connection must be closed. Dropped once it is closed.
     pub leave: Pin<Box<dyn Future<Output = ()> + Send>>,
 }
 
 /// Admits every connection, for any length of time.
-impl ConnectionFilter for Router {
+impl ConnectionFilter for ServedRoutes {
     async fn receive(self, stream: ByteStream) -> Option<TakenConnection> {
         Some(TakenConnection {
             stream,
-            router: self,
+            routes: self,
             leave: Box::pin(pending()),
         })
     }
@@ -115,7 +114,7 @@ pub async fn run(
             };
             if let Some(TakenConnection {
                 stream,
-                router,
+                routes,
                 leave,
             }) = received
             {
@@ -128,7 +127,7 @@ pub async fn run(
                     if is_last && !says_close {
                         requests.dismiss(); // HTTP/2 announces the close with GOAWAY
                     }
-                    respond(router.clone(), request, untaken_max).map_ok(move |mut response| {
+                    respond(&routes, request, untaken_max).map_ok(move |mut response| {
                         if says_close {
                             let close = HeaderValue::from_static("close");
                             response.headers_mut().insert(CONNECTION, close);
@@ -166,13 +165,13 @@ pub async fn run(
 /// Routes a request, and handles request or response bodies that are left unread. This is not a
 /// router layer, because each layer clones the layers below it for every request.
 pub(crate) fn respond(
-    mut router: Router,
+    routes: &ServedRoutes,
     mut request: Request,
     untaken_max: Duration,
-) -> impl Future<Output = Result<Response, Infallible>> {
+) -> impl Future<Output = Result<Response, Infallible>> + use<> {
     let is_multiplexed = request.version() >= Version::HTTP_2;
     let rest = (!is_multiplexed).then(|| UnreadRest::of(&mut request));
-    let routed = router.call(request); // a router is always ready
+    let routed = routes.call(request);
     async move {
         let mut response = routed.await?;
         if let Some(rest) = rest.flatten() {

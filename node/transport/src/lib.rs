@@ -9,6 +9,7 @@ mod connections;
 mod http_preface;
 pub mod identity;
 pub mod rpc;
+mod served_routes;
 pub mod traces;
 mod unread_answers;
 mod unread_requests;

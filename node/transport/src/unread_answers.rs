@@ -181,7 +181,7 @@ mod tests {
         let (server, client) = tokio::io::duplex(1 << 20);
         tokio::spawn(async move {
             let service = service_fn(move |request: Request<_>| {
-                respond(router.clone(), request.map(Body::new), PAUSE)
+                respond(&router.clone().into(), request.map(Body::new), PAUSE)
             });
             let builder = auto::Builder::new(TokioExecutor::new());
             builder

@@ -141,7 +141,11 @@ mod tests {
             .route("/read", post(async |_: Bytes| StatusCode::FORBIDDEN))
             .fallback(async || StatusCode::FORBIDDEN);
         let service = service_fn(|request: Request<_>| {
-            respond(router.clone(), request.map(Body::new), Duration::MAX)
+            respond(
+                &router.clone().into(),
+                request.map(Body::new),
+                Duration::MAX,
+            )
         });
         let (server, client) = tokio::io::duplex(1024 * 1024);
         let connection = hyper::server::conn::http1::Builder::new()

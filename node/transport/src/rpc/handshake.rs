@@ -118,7 +118,7 @@ impl TlsHandshake {
         });
         Ok(TakenConnection {
             stream: ByteStream::new(CorkedStream::new(stream)),
-            router: self.services(key),
+            routes: self.services(key).into(),
             leave,
         })
     }

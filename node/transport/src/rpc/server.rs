@@ -81,7 +81,10 @@ impl RpcServer {
         let limits = (CONNECTIONS_MAX, Duration::MAX);
         Box::pin(async move {
             match sealed {
-                None => accept::run(self.listener, http(), members, limits, || false, stop).await,
+                None => {
+                    let routes = accept::ServedRoutes::from(members);
+                    accept::run(self.listener, http(), routes, limits, || false, stop).await;
+                }
                 Some(acceptor) => {
                     let strangers = router(&door, STRANGERS_MESSAGE_BYTES_MAX);
                     let sealed =

@@ -5,6 +5,7 @@ use super::headers;
 use super::parents::TraceParents;
 use super::spans::OpenSpans;
 use super::tracer::tracer;
+use crate::accept::ServedRoutes;
 use axum::Router;
 use axum::body::{Body, Bytes, HttpBody};
 use axum::extract::{MatchedPath, Request};
@@ -23,12 +24,11 @@ const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OP
 const PROBES: [&str; 3] = ["/v1/health", "/v1/ready", "/metrics"];
 
 /// Traces the requests of clients or operators, if the process exports traces.
-pub fn trace_requests(router: Router, scheme: &'static str) -> Router {
+pub fn trace_requests(routes: ServedRoutes, scheme: &'static str) -> ServedRoutes {
+    let serve = move |request, next| serve_request(scheme, request, next);
     match tracer() {
-        Some(_) => router.layer(from_fn(move |request, next| {
-            serve_request(scheme, request, next)
-        })),
-        None => router,
+        Some(_) => routes.layered(|router| router.layer(from_fn(serve))),
+        None => routes,
     }
 }
 
