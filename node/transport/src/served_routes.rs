@@ -60,7 +60,8 @@ impl ServedRoutes {
             {
                 Either::Left(serve(request).map(Ok))
             }
-            Some(_) | None => Either::Right(self.router.clone().call(request)), // it is always ready
+            // A router is always ready.
+            Some(_) | None => Either::Right(self.router.clone().call(request)),
         }
     }
 }
