@@ -5,6 +5,7 @@ use crate::read::curation::curated::withdrawals;
 pub(crate) use crate::read::curation::edition_cache::{
     ALL_EDITIONS, ALL_IMPORTS, ALL_TABLE_EDITIONS, AuthorEditions, EditionCache,
 };
+use crate::read::curation::global_memo::GlobalMemo;
 use crate::read::error::ContextError;
 use model::basis::DecisionBasis;
 use model::editions::{
@@ -16,7 +17,7 @@ use model::record::{ArchivedAssertion, Subject};
 use model::{AgentId, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use storage::reference::{ReferenceAnchor, ReferenceKind};
+use storage::reference::ReferenceAnchor;
 use storage::store::StoreReader;
 use storage::stored::StoredRecord;
 
@@ -25,6 +26,7 @@ use storage::stored::StoredRecord;
 pub(crate) struct EditionView<'a> {
     pub(crate) reader: &'a StoreReader,
     pub(crate) cache: &'a EditionCache,
+    pub(crate) global: &'a GlobalMemo,
     pub(crate) standing: &'a AuthorStanding,
     pub(crate) as_of: Stamp,
 }
@@ -192,7 +194,7 @@ impl EditionLookup {
         if let Some(known) = self.lists.get(&list) {
             return Ok(*known);
         }
-        let found = view.reader.is_referred_to(list, ReferenceKind::Opaque)?;
+        let found = view.global.has_any(view.reader, list)?;
         self.lists.insert(list, found);
         Ok(found)
     }

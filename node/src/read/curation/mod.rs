@@ -6,6 +6,7 @@ pub(crate) mod decisions;
 mod edition_cache;
 pub(crate) mod editions;
 pub(crate) mod events;
+pub(crate) mod global_memo;
 pub(crate) mod gold;
 pub(crate) mod identities;
 pub(crate) mod imports;

@@ -14,7 +14,8 @@ use storage::stored::StoredRecord;
 
 /// Maximum number of definitions read per curator and predicate; see [`curated`].
 const DEFINITIONS_MAX: usize = 10_000;
-const ALL_DEFINITIONS: ReferenceAnchor = ReferenceAnchor::list(PredicateDefinition::LIST.unwrap());
+pub(crate) const ALL_DEFINITIONS: ReferenceAnchor =
+    ReferenceAnchor::list(PredicateDefinition::LIST.unwrap());
 
 /// A predicate's cardinality, resolution policy and unit.
 pub(crate) type DefinedTerms = (Cardinality, PredicatePolicy, String);
@@ -33,11 +34,16 @@ pub(crate) fn defined(
             return Ok(rules);
         }
     }
-    Ok((
+    Ok(undefined(predicate))
+}
+
+/// The terms of a predicate that has no definition.
+pub(crate) fn undefined(predicate: &Predicate) -> DefinedTerms {
+    (
         by_itself(predicate),
         PredicatePolicy::default(),
         String::new(),
-    ))
+    )
 }
 
 /// Whether a predicate has cardinality `one` under all its names. All are checked because an owner

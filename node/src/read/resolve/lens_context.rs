@@ -11,7 +11,7 @@ use crate::read::curation::editions::{EditionLookup, EditionView, note_exclusion
 use crate::read::curation::gold::gold_on;
 use crate::read::curation::judgements::under_their_targets;
 use crate::read::curation::learned::{LearnedLookup, LearnedView};
-use crate::read::curation::predicates::{DefinedTerms, defined};
+use crate::read::curation::predicates::{ALL_DEFINITIONS, DefinedTerms, defined, undefined};
 use crate::read::curation::rules::{QuestionRules, RuleLookup, RuleView};
 use crate::read::curation::source_names::NameView;
 use crate::read::curation::tables::head_of;
@@ -310,7 +310,9 @@ impl<'a> ClaimContext<'a> {
         };
         // If the namesakes cannot be read, showing the id is the safe side.
         let look_up = || {
+            let is_repeated = || self.caches.global.is_title_repeated(self.reader, title);
             self.standing.lenses.version >= LensVersion::V7
+                && is_repeated().unwrap_or(true)
                 && view.has_namesakes(title, signers).unwrap_or(true)
         };
         let mut known = self.has_namesakes.borrow_mut();
@@ -367,6 +369,7 @@ impl<'a> ClaimContext<'a> {
         EditionView {
             reader: self.reader,
             cache: &self.caches.editions,
+            global: &self.caches.global,
             standing,
             as_of: self.as_of,
         }
@@ -409,6 +412,10 @@ impl<'a> ClaimContext<'a> {
     fn defined(&mut self, predicate: &Predicate) -> Result<DefinedTerms, ContextError> {
         if let Some(known) = self.definitions.get(predicate) {
             return Ok(known.clone());
+        }
+        // A watch is to follow only this predicate's definitions.
+        if !self.reader.is_watched() && !self.caches.global.has_any(self.reader, ALL_DEFINITIONS)? {
+            return Ok(undefined(predicate));
         }
         let aliases = self
             .aliases
@@ -522,7 +529,7 @@ impl<'a> ClaimContext<'a> {
     /// Reads a record of the global partition. `None` if it is absent or was accepted after
     /// `as_of`.
     fn global(&self, id: RecordId) -> Result<Option<StoredRecord>, ContextError> {
-        match self.reader.get(&id)? {
+        match self.caches.global.record(self.reader, id)? {
             IdLookup::Found(record) => Ok(Some(record)
                 .filter(|record| record.home() == Home::GLOBAL && record.stamp() <= self.as_of)),
             IdLookup::Damaged(position) => Err(ContextError::Damaged(position.to_string())),

@@ -17,6 +17,7 @@ use crate::read::curation::aliases::set::AliasCache;
 use crate::read::curation::curated::{CuratedOutcomes, RETRACTIONS_MAX, last_said_by, said_by};
 use crate::read::curation::decisions::depends_on_sources;
 use crate::read::curation::editions::EditionCache;
+use crate::read::curation::global_memo::GlobalMemo;
 use crate::read::curation::identities::IdentityCache;
 use crate::read::curation::imports::ImportCache;
 use crate::read::curation::judgements::is_under;
@@ -128,6 +129,7 @@ pub(crate) struct ReadCaches {
     pub(crate) learned: LearnedCache,
     pub(crate) aliases: AliasCache,
     pub(crate) editions: EditionCache,
+    pub(crate) global: GlobalMemo,
     pub(crate) imports: ImportCache,
     pub(crate) rules: RuleCache,
     pub(crate) identities: IdentityCache,
@@ -146,6 +148,7 @@ impl Default for ReadCaches {
             learned: LearnedCache::default(),
             aliases: AliasCache::default(),
             editions: EditionCache::default(),
+            global: GlobalMemo::default(),
             imports: ImportCache::default(),
             rules: RuleCache::default(),
             identities: IdentityCache::default(),

@@ -33,6 +33,7 @@ pub(crate) async fn list_imports(
         let view = EditionView {
             reader,
             cache: &caches.editions,
+            global: &caches.global,
             standing: &standing,
             as_of: Stamp::MAX,
         };
@@ -63,6 +64,7 @@ pub(crate) async fn next_import(
         let view = EditionView {
             reader,
             cache: &caches.editions,
+            global: &caches.global,
             standing: &standing,
             as_of: Stamp::MAX,
         };

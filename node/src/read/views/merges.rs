@@ -34,6 +34,7 @@ pub(crate) async fn stored_merge(
         let view = EditionView {
             reader,
             cache: &caches.editions,
+            global: &caches.global,
             standing: &standing,
             as_of: Stamp::MAX,
         };

@@ -386,6 +386,10 @@ proptest! {
             }
             ids.extend(record.iter().map(Record::id));
             appender.append(record.into_iter().collect(), WALL_MS + number as u64).unwrap();
+            for id in &ids {
+                let remembered = caches.global.record(&reader, *id).unwrap();
+                prop_assert_eq!(remembered, reader.get(id).unwrap());
+            }
             for (subject, lens) in SUBJECTS
                 .into_iter()
                 .flat_map(|subject| Lens::all().map(move |lens| (subject, lens)))
@@ -742,4 +746,26 @@ fn a_pass_over_other_questions_spares_the_cache_and_a_repeated_question_gets_in(
         make_small(&views, &reader, "repeated");
     }
     assert!(is_kept("repeated"));
+}
+
+#[test]
+fn a_remembered_lookup_ends_when_the_global_partition_changes_and_is_still_watched() {
+    let (mut appender, reader) = open();
+    let memo = ReadCaches::default().global;
+    let is_repeated = |reader: &StoreReader| memo.is_title_repeated(reader, "a study").unwrap();
+    let mut publish = |author: u8| {
+        let authors = Authors::new(vec![agent(author)]).unwrap();
+        let source = Source {
+            authors,
+            ..source()
+        };
+        let signed = acceptance::sign(source.into(), &[key(author)]).unwrap();
+        appender.append(vec![signed], WALL_MS).unwrap();
+    };
+    publish(0);
+    assert!(!is_repeated(&reader));
+    let (watched, watch) = reader.watched();
+    assert!(!is_repeated(&watched) && watch.is_current());
+    publish(1);
+    assert!(is_repeated(&reader) && !watch.is_current());
 }

@@ -249,6 +249,7 @@ impl<'a> RecentCheck<'a> {
         let view = EditionView {
             reader: self.reader,
             cache: &self.caches.editions,
+            global: &self.caches.global,
             standing,
             as_of: self.as_of,
         };
@@ -286,6 +287,7 @@ impl<'a> RecentCheck<'a> {
         let view = EditionView {
             reader: self.reader,
             cache: &self.caches.editions,
+            global: &self.caches.global,
             standing: &self.in_force.standing,
             as_of: self.as_of,
         };
