@@ -189,6 +189,20 @@ fn a_body_of_unknown_kind_is_kept_if_it_names_its_signers() {
 }
 
 #[test]
+fn a_batch_is_signed_and_refused_like_its_bodies_one_by_one() {
+    for seed in 1..20 {
+        let own = [key(seed)];
+        let mut bodies = Vec::from_iter((1..seed).map(|it| claim(&own, &it.to_string())));
+        bodies.insert(bodies.len() / 2, claim(&[key(99)], "of another key"));
+        bodies.insert(0, claim(&[key(seed), key(99)], "of two keys"));
+        let singly = bodies.iter().map(|it| acceptance::sign(it.clone(), &own));
+        let singly = Vec::from_iter(singly);
+        assert_eq!(singly.iter().filter(|it| it.is_err()).count(), 2);
+        assert_eq!(acceptance::sign_batch(bodies, &own[0]), singly);
+    }
+}
+
+#[test]
 fn signing_takes_the_authors_keys_in_any_order_and_no_others() {
     let keys = [key(1), key(2), key(3)];
     let body = claim(&keys, "x");

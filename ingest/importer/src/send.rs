@@ -37,6 +37,16 @@ pub(super) struct SendItem {
     pub payload: SendPayload,
 }
 
+impl SendItem {
+    /// Returns the line's number and its claim if `key` is to sign it, and else the item itself.
+    fn claim_of(self, key: &Arc<NamedKey>) -> Result<(u64, Box<Assertion>), Self> {
+        match self.payload {
+            SendPayload::Claim(it) if Arc::ptr_eq(&it.key, key) => Ok((self.line, it.claim)),
+            payload => Err(Self { payload, ..self }),
+        }
+    }
+}
+
 /// A record to send, either signed or still to be signed.
 #[derive(Debug)]
 pub(super) enum SendPayload {
@@ -168,10 +178,7 @@ impl BatchSender<'_> {
     /// [`CommandFailure`] if the node cannot be reached, keeps failing, or refuses the request as a
     /// whole.
     pub(super) fn deliver(&self, batch: Vec<SendItem>) -> Result<(), CommandFailure> {
-        let mut pending: Vec<SignedLine> = batch
-            .into_iter()
-            .filter_map(|item| self.sign(item))
-            .collect();
+        let mut pending = self.sign(batch);
         if pending.is_empty() {
             return Ok(());
         }
@@ -230,42 +237,56 @@ impl BatchSender<'_> {
         }
     }
 
-    fn sign(&self, item: SendItem) -> Option<SignedLine> {
-        let as_it_stands = |bytes, is_counted, own| {
-            Some(SignedLine {
-                line: item.line,
+    /// Signs the claims of a batch, all successive ones of a key at once.
+    fn sign(&self, batch: Vec<SendItem>) -> Vec<SignedLine> {
+        let mut signed = Vec::with_capacity(batch.len());
+        let mut items = batch.into_iter().peekable();
+        while let Some(SendItem { line, payload }) = items.next() {
+            let as_it_stands = |bytes, is_counted, own| SignedLine {
+                line,
                 record: SignedRecord::Text(bytes),
                 is_counted,
                 own,
-            })
-        };
-        match item.payload {
-            SendPayload::Envelope(bytes) => as_it_stands(bytes, true, None),
-            SendPayload::Own(own, bytes) => as_it_stands(bytes, true, Some(own)),
-            SendPayload::Source(bytes) => as_it_stands(bytes, false, None),
-            SendPayload::Claim(claim) => {
-                let ImportedClaim { claim, key } = *claim;
-                let agent = key.agent_id();
-                let subject = self.journal.map(|_| claim.subject.clone());
-                let keys = std::slice::from_ref(&key.secret);
-                match acceptance::sign(RecordBody::Assertion(claim), keys) {
-                    Ok(record) => Some(SignedLine {
-                        line: item.line,
-                        is_counted: true,
-                        own: Some(OwnRecord {
-                            agent,
-                            id: record.id(),
-                            subject,
-                        }),
-                        record: SignedRecord::Claim(record.into_envelope()),
-                    }),
-                    Err(refusal) => {
-                        self.count(|report| report.refuse(refused(item.line, &refusal)));
-                        None
-                    }
+            };
+            match payload {
+                SendPayload::Envelope(bytes) => signed.push(as_it_stands(bytes, true, None)),
+                SendPayload::Own(own, bytes) => signed.push(as_it_stands(bytes, true, Some(own))),
+                SendPayload::Source(bytes) => signed.push(as_it_stands(bytes, false, None)),
+                SendPayload::Claim(first) => {
+                    let ImportedClaim { claim, key } = *first;
+                    let following =
+                        std::iter::from_fn(|| items.next_if_map(|it| it.claim_of(&key)));
+                    let claims = [(line, claim)].into_iter().chain(following);
+                    signed.extend(self.sign_claims(claims.collect(), &key));
                 }
             }
         }
+        signed
+    }
+
+    /// Signs claims, which come with the numbers of their lines, and reports those that it cannot.
+    fn sign_claims(&self, claims: Vec<(u64, Box<Assertion>)>, key: &NamedKey) -> Vec<SignedLine> {
+        let (lines, claims): (Vec<_>, Vec<_>) = claims.into_iter().unzip();
+        let subjects = claims
+            .iter()
+            .map(|it| self.journal.map(|_| it.subject.clone()));
+        let subjects = Vec::from_iter(subjects);
+        let bodies = claims.into_iter().map(RecordBody::Assertion).collect();
+        let records = acceptance::sign_batch(bodies, &key.secret);
+        let agent = key.agent_id();
+        let signed = lines.into_iter().zip(subjects).zip(records);
+        let signed = signed.filter_map(|((line, subject), record)| {
+            let refuse = |why: &_| self.count(|report| report.refuse(refused(line, why)));
+            let record = record.inspect_err(refuse).ok()?;
+            let id = record.id();
+            Some(SignedLine {
+                line,
+                is_counted: true,
+                own: Some(OwnRecord { agent, id, subject }),
+                record: SignedRecord::Claim(record.into_envelope()),
+            })
+        });
+        signed.collect()
     }
 
     fn post(&self, pending: &[SignedLine]) -> Result<NodeReply, CommandFailure> {

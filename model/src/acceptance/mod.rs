@@ -22,7 +22,7 @@ mod signing;
 pub use batch::{SignatureItem, verify_batch, verify_batch_with};
 pub use key::{KeyCache, check_key};
 pub use signature::verify;
-pub use signing::sign;
+pub use signing::{sign, sign_batch};
 
 use crate::canonical;
 use crate::id::{AgentId, RecordId, Signature};
