@@ -7,6 +7,7 @@
 //! layout. Source: the data blocks of LevelDB's tables, which do this for keys.
 
 use model::varint::{push_length, take_length};
+use smallvec::SmallVec;
 use std::io;
 
 /// A key with its value, or with `None` if it is deleted.
@@ -39,6 +40,29 @@ struct DecodedChange {
     value: Vec<u8>,
     /// The length of the value plus one, or zero for a deletion.
     value_tag: usize,
+}
+
+/// The lengths of a change, which the next one has too unless it says otherwise.
+#[derive(Debug, Clone, Copy, Default)]
+struct ChangeLengths {
+    key: usize,
+    value_tag: usize,
+}
+
+/// A key or a value as it is stored.
+#[derive(Debug, Clone, Copy)]
+struct EncodedField<'a> {
+    /// The number of bytes that it shares with the same field of the change before.
+    shared: usize,
+    suffix: &'a [u8],
+}
+
+impl EncodedField<'_> {
+    /// Turns the field of the change before into this one.
+    fn apply_to(self, bytes: &mut Vec<u8>) {
+        bytes.truncate(self.shared);
+        bytes.extend_from_slice(self.suffix);
+    }
 }
 
 impl Default for DecodedChange {
@@ -97,17 +121,42 @@ impl BlockWriter {
 
 impl<'a> BlockReader<'a> {
     /// A reader at the first change whose key is at least `from`.
-    pub(super) fn seek(block: &'a [u8], from: &[u8]) -> io::Result<Self> {
-        let mut reader = Self {
-            rest: block,
-            current: DecodedChange::default(),
-            is_at_end: false,
-        };
-        reader.advance()?;
-        while reader.current().is_some_and(|(key, _)| key < from) {
-            reader.advance()?;
+    ///
+    /// The changes before it are not decoded. A key that shares more with the key before it than
+    /// that one shares with `from` is less than `from` too.
+    pub(super) fn seek(mut rest: &'a [u8], from: &[u8]) -> io::Result<Self> {
+        let mut lengths = ChangeLengths::default();
+        let mut current = DecodedChange::default();
+        let mut shared_with_from = 0;
+        // The stored fields that the latest value consists of.
+        let mut value_parts = SmallVec::<[EncodedField<'a>; 16]>::new();
+        let mut is_at_end = true;
+        while is_at_end && !rest.is_empty() {
+            let [key, value] = take_change(&mut rest, &mut lengths).ok_or_else(malformed)?;
+            while (value_parts.last()).is_some_and(|part| part.shared >= value.shared) {
+                value_parts.pop();
+            }
+            value_parts.push(value);
+            if key.shared <= shared_with_from {
+                let (prefix, wanted) = from.split_at(key.shared);
+                let (equal, differing) = split_shared(key.suffix, wanted);
+                shared_with_from = key.shared + equal;
+                if differing.first() >= wanted.get(equal) {
+                    current.key.extend_from_slice(prefix);
+                    key.apply_to(&mut current.key);
+                    is_at_end = false;
+                }
+            }
         }
-        Ok(reader)
+        for part in value_parts {
+            part.apply_to(&mut current.value);
+        }
+        current.value_tag = lengths.value_tag;
+        Ok(Self {
+            rest,
+            current,
+            is_at_end,
+        })
     }
 
     pub(super) fn current(&self) -> Option<KeyChange<'_>> {
@@ -119,30 +168,42 @@ impl<'a> BlockReader<'a> {
     pub(super) fn advance(&mut self) -> io::Result<()> {
         self.is_at_end = self.rest.is_empty();
         if !self.is_at_end {
-            self.decode().ok_or_else(malformed)?;
+            let Self { rest, current, .. } = self;
+            let mut lengths = ChangeLengths {
+                key: current.key.len(),
+                value_tag: current.value_tag,
+            };
+            let [key, value] = take_change(rest, &mut lengths).ok_or_else(malformed)?;
+            key.apply_to(&mut current.key);
+            value.apply_to(&mut current.value);
+            current.value_tag = lengths.value_tag;
         }
         Ok(())
     }
+}
 
-    fn decode(&mut self) -> Option<()> {
-        let Self { rest, current, .. } = self;
-        let shared_key = take_length(rest).filter(|it| *it <= current.key.len())?;
-        let shape = take_length(rest)?;
-        let shared_value = Some(shape >> 1).filter(|it| *it <= current.value.len())?;
-        let mut key_length = current.key.len();
-        if shape & HAS_LENGTHS != 0 {
-            key_length = take_length(rest)?;
-            current.value_tag = take_length(rest)?;
-        }
-        let value_length = current.value_tag.saturating_sub(1);
-        let key_suffix = rest.split_off(..key_length.checked_sub(shared_key)?)?;
-        let value_suffix = rest.split_off(..value_length.checked_sub(shared_value)?)?;
-        current.key.truncate(shared_key);
-        current.key.extend_from_slice(key_suffix);
-        current.value.truncate(shared_value);
-        current.value.extend_from_slice(value_suffix);
-        Some(())
+/// Takes the key and the value of the next change, and updates `lengths` to theirs. Returns `None`
+/// if the block is malformed.
+#[inline]
+fn take_change<'a>(
+    rest: &mut &'a [u8],
+    lengths: &mut ChangeLengths,
+) -> Option<[EncodedField<'a>; 2]> {
+    let shared_key = take_length(rest).filter(|it| *it <= lengths.key)?;
+    let shape = take_length(rest)?;
+    let shared_value = Some(shape >> 1).filter(|it| *it <= lengths.value_tag.saturating_sub(1))?;
+    if shape & HAS_LENGTHS != 0 {
+        lengths.key = take_length(rest)?;
+        lengths.value_tag = take_length(rest)?;
     }
+    let mut field = |length: usize, shared| {
+        let suffix = rest.split_off(..length.checked_sub(shared)?)?;
+        Some(EncodedField { shared, suffix })
+    };
+    Some([
+        field(lengths.key, shared_key)?,
+        field(lengths.value_tag.saturating_sub(1), shared_value)?,
+    ])
 }
 
 /// Returns the length of the prefix that `bytes` shares with `last`, and the rest of `bytes`.
@@ -178,4 +239,29 @@ fn a_block_has_its_documented_bytes_and_a_cut_one_is_refused() {
     assert_eq!(reader.current(), Some((&b"ac"[..], None)));
     assert_eq!(BlockReader::seek(bytes, b"b").unwrap().current(), None);
     BlockReader::seek(&bytes[..bytes.len() - 1], b"b").unwrap_err();
+}
+
+#[cfg(test)]
+proptest::proptest! {
+    #[test]
+    fn a_reader_gives_the_changes_from_any_key_on(
+        changes in proptest::collection::btree_map(
+            "[ab]{0,12}",
+            proptest::option::of("[ab]{0,24}"),
+            0..40,
+        ),
+        from in "[ab]{0,12}",
+    ) {
+        fn as_bytes<'a>((key, value): (&'a String, &'a Option<String>)) -> KeyChange<'a> {
+            (key.as_bytes(), value.as_ref().map(String::as_bytes))
+        }
+        let mut block = BlockWriter::with_capacity(0);
+        changes.iter().for_each(|change| block.push(as_bytes(change)));
+        let mut reader = BlockReader::seek(block.bytes(), from.as_bytes()).unwrap();
+        for expected in changes.range(from..) {
+            proptest::prop_assert_eq!(reader.current(), Some(as_bytes(expected)));
+            reader.advance().unwrap();
+        }
+        proptest::prop_assert_eq!(reader.current(), None);
+    }
 }
