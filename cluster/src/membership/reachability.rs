@@ -98,8 +98,7 @@ impl Reachability {
         self.0.get(&node).is_some_and(|calls| calls.is_overdue)
     }
 
-    /// Whether any member called this node shortly before `at`, or since. If so, the address that
-    /// this node advertises is right.
+    /// Whether any member called this node shortly before `at`, or since.
     pub fn was_reached_around(&self, at: Millis) -> bool {
         (self.0.values()).any(|calls| {
             calls
@@ -274,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn a_recent_call_of_a_member_proves_the_advertised_address() {
+    fn a_node_counts_as_reached_for_a_while_after_a_call() {
         let mut reach = Reachability::default();
         assert!(!reach.was_reached_around(Millis(0)));
         reach.came(PEER, Millis(9_000));

@@ -2,8 +2,8 @@
 
 use crate::membership::LocalNode;
 use crate::membership::handshake::ReceivedGreeting;
-use ::cluster::NodeId;
 use ::cluster::timing::{GREET_AFTER_REFUSAL, GREET_EVERY};
+use ::cluster::{Millis, NodeId};
 use futures_util::future::join_all;
 use node_transport::rpc::CallError;
 use proto::{CallBack, GreetedMembership};
@@ -53,11 +53,17 @@ pub(crate) async fn run(this: &Arc<LocalNode>, received: &mut mpsc::Receiver<Rec
     }
 }
 
+/// Whether a member called this node at its advertised address around `at`. While the cluster knows
+/// this node at a former address, members that gossip does not reach go on calling it there.
+fn is_called_as_advertised(this: &LocalNode, at: Millis) -> bool {
+    this.is_where_known() && this.reachability().was_reached_around(at)
+}
+
 /// The remote members that need no regular greeting: calls go both ways, their reports tell their
 /// clocks, and they have not restarted since their last greeting.
 fn known_by_reports(this: &LocalNode) -> BTreeSet<NodeId> {
     let now = this.now();
-    let is_reached = this.reachability().was_reached_around(now);
+    let is_reached = is_called_as_advertised(this, now);
     let topology = &this.zones().topology;
     let mut reports = this.reports.lately(now);
     reports.retain(|node, report| {
@@ -108,7 +114,7 @@ pub(crate) async fn handshake_all(this: Arc<LocalNode>, spared: BTreeSet<NodeId>
     });
     // A callback also fails if either node is slow. In that case other calls have arrived, or this
     // node was stalled and could accept none.
-    if yes || this.reachability().was_reached_around(began) {
+    if yes || is_called_as_advertised(&this, began) {
         this.set_unreachable(None);
     } else if !this.has_stalled_since(began) {
         this.set_unreachable(no);
