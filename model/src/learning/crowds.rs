@@ -1,23 +1,46 @@
-//! Finds the questions on which agreement says something about an author.
+//! Decides for each question how much agreement says about its authors.
 //!
-//! Among a few sources, two that share their mistakes look better than the one that is right. Only
-//! many authors are independent enough for their agreement to stand in for the truth.
+//! Among three sources, two that share their mistakes look better than the one that is right, and
+//! nobody is left to show it. Each further author is a check on the others.
 
+use super::LearningMethod;
 use super::sample::{QuestionSample, SampledQuestion};
 use std::collections::BTreeMap;
 
-/// Minimum effective number of authors for their agreement to show who is reliable. Authors with
-/// few claims count fractionally.
+/// The effective number of authors from which their agreement counts in full. Authors with few
+/// claims count fractionally.
 pub const CROWD_AUTHORS_MIN: usize = 6;
+/// The effective number of authors up to which their agreement does not count.
+const FEW_AUTHORS_MAX: u128 = 3;
+/// The credence of agreement in a crowd. It grows by one for each half of an author.
+pub(super) const FULL_CREDENCE: u8 = 6;
+/// An author with this many statements on a predicate checks the others as well as any larger one.
+const STATEMENTS_ENOUGH: u128 = 200;
 
-/// Marks each question that has enough connected authors to weigh them by agreement, on its
-/// predicate or over all predicates.
-pub(super) fn mark(sample: &mut QuestionSample) {
-    let overall = AuthorCircles::of(sample.questions());
+/// Gives each question the credence of its connected authors, on its predicate or over all
+/// predicates.
+pub(super) fn mark(sample: &mut QuestionSample, method: LearningMethod) {
+    let is_gradual = method == LearningMethod::Agreement4;
+    let statements_max = if is_gradual {
+        STATEMENTS_ENOUGH
+    } else {
+        u128::MAX
+    };
+    // Small sources of other predicates say nothing about a few large ones.
+    let overall = AuthorCircles::of(sample.questions(), u128::MAX);
     for predicate in sample.predicates.values_mut() {
-        let own = AuthorCircles::of(&predicate.questions);
+        let own = AuthorCircles::of(&predicate.questions, statements_max);
         for question in &mut predicate.questions {
-            question.is_of_crowd = own.has_crowd_on(question) || overall.has_crowd_on(question);
+            let halves = own
+                .half_authors(question)
+                .max(overall.half_authors(question));
+            question.credence = if halves >= 2 * CROWD_AUTHORS_MIN as u128 - 1 {
+                FULL_CREDENCE
+            } else if is_gradual {
+                u8::try_from(halves.saturating_sub(2 * FEW_AUTHORS_MAX)).unwrap_or(FULL_CREDENCE)
+            } else {
+                0
+            };
         }
     }
 }
@@ -40,7 +63,10 @@ struct CircleSize {
 }
 
 impl AuthorCircles {
-    fn of<'q>(questions: impl IntoIterator<Item = &'q SampledQuestion>) -> Self {
+    fn of<'q>(
+        questions: impl IntoIterator<Item = &'q SampledQuestion>,
+        statements_max: u128,
+    ) -> Self {
         let mut circles = Self::default();
         let mut statements = BTreeMap::<u32, u128>::new();
         for question in questions.into_iter().filter(|question| question.compared) {
@@ -53,6 +79,7 @@ impl AuthorCircles {
             }
         }
         for (author, count) in statements {
+            let count = count.min(statements_max);
             let root = circles.flatten(author);
             let size = circles.sizes.entry(root).or_default();
             size.sum += count;
@@ -61,14 +88,12 @@ impl AuthorCircles {
         circles
     }
 
-    /// Whether the question's authors belong to a crowd. The effective number of authors is the
-    /// inverse Simpson index, `sum² / squares`. It is rounded to the nearest integer, so that one
-    /// stray claim does not turn five sources into a crowd.
-    fn has_crowd_on(&self, question: &SampledQuestion) -> bool {
+    /// The effective number of authors in the question's circle: the inverse Simpson index,
+    /// `sum² / squares`. It is counted in whole halves, so that a stray claim changes nothing.
+    fn half_authors(&self, question: &SampledQuestion) -> u128 {
         let first = question.claims.first();
         let size = first.and_then(|claim| self.sizes.get(&self.root(claim.author)));
-        let halves_min = 2 * CROWD_AUTHORS_MIN as u128 - 1;
-        size.is_some_and(|it| 2 * it.sum * it.sum >= halves_min * it.squares)
+        size.map_or(0, |it| 2 * it.sum * it.sum / it.squares)
     }
 
     fn join(&mut self, one: u32, other: u32) {

@@ -161,7 +161,9 @@ impl ModelReader<'_> {
             weight: self.weight()?,
             checked: match method {
                 LearningMethod::Agreement2 => None,
-                LearningMethod::Agreement3 => self.list(Self::gold_record)?.pop(),
+                LearningMethod::Agreement3 | LearningMethod::Agreement4 => {
+                    self.list(Self::gold_record)?.pop()
+                }
             },
         };
         (record.agrees <= record.of).then_some(record)

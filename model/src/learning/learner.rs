@@ -39,7 +39,7 @@ pub struct LearningOutcome {
     pub claims: u64,
     /// Number of sampled questions that have a gold standard.
     pub gold: u64,
-    /// Number of sampled questions with too few authors for agreement to show who is reliable.
+    /// Number of sampled questions with too few authors for their agreement to count at all.
     pub among_few: u64,
     /// The sampling rate: one question in this many was kept.
     pub sampled_one_in: u64,
@@ -78,7 +78,7 @@ impl ReliabilityLearner {
         sample.renumber();
         let footings = blocs::footings(&mut sample);
         if self.method != LearningMethod::Agreement2 {
-            crowds::mark(&mut sample);
+            crowds::mark(&mut sample, self.method);
         }
         let vote = WeightedVote::learn(&sample, &footings);
         let proposals = sample.predicates.iter().filter_map(|(name, predicate)| {
@@ -89,7 +89,10 @@ impl ReliabilityLearner {
             questions: sample.questions().count() as u64,
             claims: sample.questions().map(|q| q.claims.len() as u64).sum(),
             gold: sample.questions().filter(|q| !q.gold.is_empty()).count() as u64,
-            among_few: sample.questions().filter(|q| q.is_among_few()).count() as u64,
+            among_few: sample
+                .questions()
+                .filter(|q| q.compared && !q.weighs())
+                .count() as u64,
             sampled_one_in: 1 << sample.halvings.min(63),
             tolerances: proposals.collect(),
         }
@@ -193,7 +196,7 @@ fn study(
         match method {
             _ if question.many => beliefs(question, supports),
             LearningMethod::Agreement2 => winners(supports),
-            LearningMethod::Agreement3 => sole_winner(supports),
+            LearningMethod::Agreement3 | LearningMethod::Agreement4 => sole_winner(supports),
         }
     };
     let mut own = AuthorTallies::new();
@@ -220,11 +223,11 @@ fn study(
     (learned, trials)
 }
 
-/// Whether at least half of a predicate's compared questions have enough authors to weigh them by
-/// agreement.
+/// Whether at least half of a predicate's compared questions belong to a crowd.
 fn is_of_crowd(predicate: &SampledPredicate) -> bool {
     let questions = || predicate.questions.iter();
-    questions().filter(|q| q.weighs()).count() >= questions().filter(|q| q.is_among_few()).count()
+    questions().filter(|q| q.compared).count()
+        >= 2 * questions().filter(|q| q.is_among_few()).count()
 }
 
 /// Whether labels other than the commonest win the vote often enough. If one label is nearly always

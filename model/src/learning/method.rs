@@ -12,20 +12,24 @@ pub enum LearningMethod {
     /// to be meaningful. Curators' decisions are used as if they were an unbiased sample of true
     /// values. An answer's probability does not depend on which authors support it.
     Agreement2,
-    /// The way to learn authors' reliability since lens version 6. Agreeing with others raises an
+    /// The way to learn authors' reliability under lens version 6. Agreeing with others raises an
     /// author's weight only where enough authors answer the same questions. Accuracy is checked
     /// only against gold standards.
     Agreement3,
+    /// The way to learn authors' reliability since lens version 7. Agreement counts for more with
+    /// each author beyond the third, and an author of moderate size counts like a large one.
+    Agreement4,
 }
 
 impl LearningMethod {
-    pub(super) const ALL: [Self; 2] = [Self::Agreement2, Self::Agreement3];
+    pub(super) const ALL: [Self; 3] = [Self::Agreement2, Self::Agreement3, Self::Agreement4];
 
     /// The newest method whose models all nodes of a cluster can read.
     pub fn under(version: LensVersion) -> Self {
         match version {
             LensVersion::V4 | LensVersion::V5 => Self::Agreement2,
-            LensVersion::V6 | LensVersion::V7 => Self::Agreement3,
+            LensVersion::V6 => Self::Agreement3,
+            LensVersion::V7 => Self::Agreement4,
         }
     }
 
@@ -34,6 +38,7 @@ impl LearningMethod {
         match self {
             Self::Agreement2 => "agreement-2",
             Self::Agreement3 => "agreement-3",
+            Self::Agreement4 => "agreement-4",
         }
     }
 
@@ -47,6 +52,7 @@ impl LearningMethod {
         match self {
             Self::Agreement2 => 1,
             Self::Agreement3 => 2,
+            Self::Agreement4 => 3,
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use super::ObservedQuestion;
 use super::arithmetic::narrow;
+use super::crowds::FULL_CREDENCE;
 use super::tables::LABELS_MAX;
 use super::tolerances::NumberShape;
 use crate::AgentId;
@@ -40,8 +41,8 @@ pub(super) struct SampledQuestion {
     pub(super) many: bool,
     /// Whether the question has several independent voices, so that their values can be compared.
     pub(super) compared: bool,
-    /// Whether there are enough authors for their agreement to show who is reliable.
-    pub(super) is_of_crowd: bool,
+    /// How much the agreement of the authors counts, from 0 to [`FULL_CREDENCE`] in a crowd.
+    pub(super) credence: u8,
     pub(super) numbers: Option<NumberShape>,
     /// How often the training sample can be halved, to save memory, before this question is
     /// dropped.
@@ -109,7 +110,7 @@ impl QuestionSample {
             gold: gold.into(),
             many: question.many,
             compared: voices > 1,
-            is_of_crowd: true,
+            credence: FULL_CREDENCE,
             numbers: NumberShape::of(question),
             halvings,
         };
@@ -179,12 +180,12 @@ impl SampledQuestion {
 
     /// Whether agreement on this question contributes to its authors' weights.
     pub(super) fn weighs(&self) -> bool {
-        self.compared && self.is_of_crowd
+        self.compared && self.credence > 0
     }
 
-    /// Whether the question has several voices, but too few authors to weigh them by agreement.
+    /// Whether the question has several voices, but belongs to no crowd.
     pub(super) fn is_among_few(&self) -> bool {
-        self.compared && !self.is_of_crowd
+        self.compared && self.credence < FULL_CREDENCE
     }
 
     fn bytes(&self) -> usize {

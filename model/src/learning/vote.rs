@@ -1,6 +1,7 @@
 //! A vote weighted by each author's track record, iterated so that the weights settle.
 
 use super::arithmetic::{entry, scaled, times};
+use super::crowds::FULL_CREDENCE;
 use super::pools::{AuthorFooting, CountedTestimony, pool, sums};
 use super::sample::{QuestionSample, SampledClaim, SampledQuestion};
 use super::stands;
@@ -114,7 +115,7 @@ impl<'a> WeightedVote<'a> {
             for (author, right) in credits(question, &truth) {
                 all.count(right);
                 if let Some(tally) = tallies.get_mut(author as usize) {
-                    tally.count(right);
+                    tally.count(tempered(right, WHOLE - self.mean_error, question.credence));
                 }
             }
         }
@@ -122,6 +123,12 @@ impl<'a> WeightedVote<'a> {
         let error = |tally: &StatementTally| tally.error(self.mean_error, PRIOR_STATEMENTS);
         self.errors = tallies.iter().map(error).collect();
     }
+}
+
+/// Moves a statement's score towards the `usual` one, the more the less agreement counts.
+fn tempered(right: Millionths, usual: Millionths, credence: u8) -> Millionths {
+    let (credence, full) = (u64::from(credence), u64::from(FULL_CREDENCE));
+    (right * credence + usual * (full - credence)) / full
 }
 
 /// Finds the authors with too few peers and too few gold-checked statements to estimate their

@@ -89,7 +89,7 @@ pub(super) fn vote_odds(
             let doubt = scaled(total, 1, 2 * testimonies);
             odds(best.saturating_add(doubt), total - best + doubt)
         }
-        LearningMethod::Agreement3 => {
+        LearningMethod::Agreement3 | LearningMethod::Agreement4 => {
             let confidence = scaled(confidences.sum(), 1, testimonies);
             odds(best, (total - best).saturating_add(confidence))
         }

@@ -124,7 +124,7 @@ pub enum CliCommand {
     Decide(DecideCommand),
     /// Learns how reliable each source is, from gold standards and agreement
     ///
-    /// The node weighs each source by gold standards and, with six or more sources, by their
+    /// The node weighs each source by gold standards and, with four or more sources, by their
     /// agreement. It stores the result as signed records, which the lens `evidence` uses from then
     /// on. Answers as of an earlier time do not change.
     Learn(LearnCommand),

@@ -8,15 +8,38 @@ fn is_tie(model: &ReliabilityModel, one: u32, other: u32) -> bool {
     supports[0] == supports[1]
 }
 
+/// The weight of the first author as a multiple of the second's, in per cent.
+fn lead(method: LearningMethod, questions: &[MadeQuestion]) -> u64 {
+    let model = learn_by(method, usize::MAX, questions).model;
+    let weight = |author| model.record(&id(author), "value").unwrap().weight;
+    100 * weight(0) / weight(1)
+}
+
 #[test]
-fn agreement_tells_six_sources_apart_and_not_five() {
+fn agreement_counts_for_more_with_each_source_beyond_the_third() {
     let skills = [95, 40, 70, 70, 70, 70];
-    let five = learn_within(usize::MAX, &sources(1, 300, &skills[..5]));
-    assert!(is_tie(&five.model, 0, 1));
-    assert_eq!(five.among_few, 300);
-    let six = learn_within(usize::MAX, &sources(1, 300, &skills));
-    assert!(!is_tie(&six.model, 0, 1));
-    assert_eq!(six.among_few, 0);
+    let leads = |method| [3, 4, 5, 6].map(|all| lead(method, &sources(1, 300, &skills[..all])));
+    let gradual = leads(LearningMethod::Agreement4);
+    assert!(
+        gradual[0] == 100 && gradual.is_sorted_by(|a, b| a < b),
+        "{gradual:?}"
+    );
+    assert_eq!(
+        leads(LearningMethod::Agreement3),
+        [100, 100, 100, gradual[3]]
+    );
+    let among_few = |all| learn_within(usize::MAX, &sources(1, 300, &skills[..all])).among_few;
+    assert_eq!([3, 4].map(among_few), [300, 0]);
+}
+
+#[test]
+fn five_small_sources_tell_two_large_ones_apart() {
+    let mut questions = sources(5, 3000, &[90, 60, 75, 75, 75, 75, 75]);
+    for (number, question) in (0..).zip(&mut questions) {
+        (question.said).retain(|(author, _)| *author < 2 || number % 10 == *author);
+    }
+    assert_eq!(lead(LearningMethod::Agreement3, &questions), 100);
+    assert!(lead(LearningMethod::Agreement4, &questions) > 200);
 }
 
 #[test]
@@ -89,7 +112,7 @@ fn corrections_change_nothing_that_is_learned() {
     for skills in [&[90, 70, 45][..], &[90, 70, 45, 60, 60, 60]] {
         let questions = sources(4, 400, skills);
         let uncorrected = learn(&questions);
-        let mut learner = ReliabilityLearner::new(LearningMethod::Agreement3, usize::MAX);
+        let mut learner = ReliabilityLearner::new(LearningMethod::Agreement4, usize::MAX);
         for mut question in questions {
             question.gold = !question.is_right(Some(&uncorrected));
             learner.add(&ObservedQuestion {

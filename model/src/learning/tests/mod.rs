@@ -91,7 +91,7 @@ fn id(author: u32) -> AgentId {
 }
 
 fn learn_within(bytes: usize, questions: &[MadeQuestion]) -> LearningOutcome {
-    learn_by(LearningMethod::Agreement3, bytes, questions)
+    learn_by(LearningMethod::Agreement4, bytes, questions)
 }
 
 fn learn_by(method: LearningMethod, bytes: usize, questions: &[MadeQuestion]) -> LearningOutcome {
@@ -333,7 +333,7 @@ fn fifty_fresh_keys_weigh_little_before_and_after_learning() {
         ))
     };
     let gains = [0, 1, 4, 5, 20, 100].map(after);
-    expect!["[49, 79, 68, 73, 17, 1]"].assert_eq(&format!("{gains:?}"));
+    expect!["[47, 53, 68, 73, 17, 1]"].assert_eq(&format!("{gains:?}"));
     assert!(gains.iter().all(|gain| *gain < 200));
 }
 
@@ -455,17 +455,21 @@ fn a_model_has_fixed_bytes_and_no_others_are_read() {
         question.predicate = "other";
         questions.push(question);
     }
-    let [released, model] =
+    let [first, second, model] =
         LearningMethod::ALL.map(|it| learn_by(it, usize::MAX, &questions).model);
     assert!(model.predicates["value"].tables.is_some());
     assert!(model.predicates["other"].curve.is_some());
     let bytes = model.encode();
     // A changed hash means that a method or its format changed. Add a new method instead.
     expect!["6fa10ac88b1ff7f5eec242c68c4c4d3a68a346085892e0030874dcd041ed860e"]
-        .assert_eq(&blake3::hash(&released.encode()).to_hex());
+        .assert_eq(&blake3::hash(&first.encode()).to_hex());
     expect!["2f2868833a2b29f0d3fb5ca84757d68632ea55062699764b8cfd4276819f8929"]
+        .assert_eq(&blake3::hash(&second.encode()).to_hex());
+    expect!["f3b57cd9803305d3818fe92abad70eddd160c63a19821ac5921acc618d3fb7ff"]
         .assert_eq(&blake3::hash(&bytes).to_hex());
-    assert_eq!(ReliabilityModel::decode(&released.encode()), Some(released));
+    for released in [first, second] {
+        assert_eq!(ReliabilityModel::decode(&released.encode()), Some(released));
+    }
     assert_eq!(ReliabilityModel::decode(&bytes), Some(model));
     assert_eq!(ReliabilityModel::decode(&[&bytes[..], &[0]].concat()), None);
     for place in 0..bytes.len() {

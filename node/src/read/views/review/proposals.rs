@@ -65,7 +65,7 @@ impl SampledDisputes {
         let disputes = Self {
             prefix: (selection.prefix.as_ref()).and_then(|it| rule_prefix(it, &sample)),
             aliases: (gatherer.aliases_within(&selection.within, Stamp::MAX)).await?,
-            learner: ReliabilityLearner::new(LearningMethod::Agreement3, LEARNER_BYTES_MAX),
+            learner: ReliabilityLearner::new(LearningMethod::Agreement4, LEARNER_BYTES_MAX),
             predicates: BTreeMap::new(),
             names: BTreeMap::new(),
         };
