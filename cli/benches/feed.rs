@@ -164,7 +164,7 @@ struct ReceivedCounts {
 }
 
 fn fail_over(report: &mut BenchReport, claims: &[SignedClaim], subscribers: usize) {
-    // sled is suitable only up to a million records.
+    // fjall needs less memory than sled.
     let mut cluster = ProcessCluster::start_with(3, &[("STEMEDB_INDEX_ENGINE", "fjall")]);
     let mut ids: Vec<_> = claims.iter().map(id_of).collect();
     ids.sort_unstable();

@@ -400,12 +400,12 @@ fn outgrown(engine: IndexEngine, records: u64) -> Option<(Code, String)> {
 }
 
 #[test]
-fn only_sled_is_outgrown_and_only_beyond_a_million_records() {
+fn only_sled_is_outgrown_and_only_beyond_ten_million_records() {
     let code = |engine, records| outgrown(engine, records).map(|(code, _)| code);
-    assert_eq!(code(IndexEngine::Sled, 1_000_000), None);
+    assert_eq!(code(IndexEngine::Sled, 10_000_000), None);
     assert_eq!(
-        code(IndexEngine::Sled, 1_000_001),
+        code(IndexEngine::Sled, 10_000_001),
         Some(Code::IndexOutgrown)
     );
-    assert_eq!(code(IndexEngine::Fjall, 10_000_000), None);
+    assert_eq!(code(IndexEngine::Fjall, 100_000_000), None);
 }

@@ -45,7 +45,7 @@ impl IndexEngine {
 
     /// The recommended maximum number of records per node; `None` if the engine has no such limit.
     pub fn records_max(self) -> Option<u64> {
-        (self == Self::Sled).then_some(1_000_000)
+        (self == Self::Sled).then_some(10_000_000)
     }
 
     /// Whether the engine persists its entries in a folder.

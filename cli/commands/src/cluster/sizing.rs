@@ -33,28 +33,29 @@ struct WorkCosts {
     memory_record: f64,
     /// Extra bytes of memory for buffers, caches and the text index at the peak of an import.
     memory_indexing: f64,
-    /// Overhead per record in the log and in the index, beyond its canonical bytes.
-    log_record: f64,
+    /// By how many bytes a record is shorter in the log than as JSON.
+    log_saving: f64,
+    /// Bytes per record in the index, the text index and the audit log.
     index_record: f64,
-    /// Bytes of disk preallocated for log segments and journals.
-    disk_base: f64,
+    /// Bytes of disk for a cell of an imported table, in the log and all indexes.
+    table_cell: f64,
     /// Network overhead per copy of a record, beyond its canonical bytes.
     wire_copy: f64,
     /// Network bytes of a query and its response, per claim in the answer.
     wire_query: f64,
 }
 
-/// Costs measured with the fjall index, two copies and 64 clients.
+/// Costs measured with the default build and settings.
 const MEASURED: WorkCosts = WorkCosts {
-    write_us: 110.0,
-    copy_us: 105.0,
-    query_us: 115.0,
+    write_us: 415.0,
+    copy_us: 65.0,
+    query_us: 320.0,
     memory_base: 60.0 * MIB,
-    memory_record: 110.0,
-    memory_indexing: 220.0 * MIB,
-    log_record: 130.0,
-    index_record: 190.0,
-    disk_base: 200.0 * MIB,
+    memory_record: 45.0,
+    memory_indexing: 300.0 * MIB,
+    log_saving: 230.0,
+    index_record: 450.0,
+    table_cell: 340.0,
     wire_copy: 150.0,
     wire_query: 900.0,
 };
@@ -94,6 +95,9 @@ pub struct SizingCommand {
     /// The length of a record in bytes, as JSON
     #[arg(long, value_name = "BYTES", default_value_t = 600)]
     record_bytes: u32,
+    /// The records are cells of imported tables, with short values
+    #[arg(long)]
+    tables: bool,
     /// The disk size of each node in GB, to estimate when it fills up
     #[arg(long, value_name = "GB")]
     disk: Option<u32>,
@@ -189,7 +193,17 @@ impl SizingCommand {
         #[expect(clippy::cast_precision_loss, reason = "an estimate")]
         let records = self.assertions as f64 * copies / nodes;
         let write_us = costs.write_us + copies * costs.copy_us;
-        let on_disk = bytes + costs.log_record + costs.index_record;
+        let in_log = (bytes - costs.log_saving).max(0.0);
+        let (on_disk, parts) = match self.tables {
+            true => (costs.table_cell, costs.table_cell.to_string()),
+            false => (
+                in_log + costs.index_record,
+                format!(
+                    "({in_log} in the log + {} in the indexes)",
+                    costs.index_record
+                ),
+            ),
+        };
         let mut needs = vec![
             SizingFigure {
                 what: "cores",
@@ -220,15 +234,9 @@ impl SizingCommand {
             },
             SizingFigure {
                 what: "disk",
-                value: (costs.disk_base + records * on_disk) / 1e9,
+                value: records * on_disk / 1e9,
                 unit: "GB",
-                formula: format!(
-                    "{} MiB + {} records x ({bytes} + {} in the log + {} in the index) bytes",
-                    costs.disk_base / MIB,
-                    rounded(records),
-                    costs.log_record,
-                    costs.index_record
-                ),
+                formula: format!("{} records x {parts} bytes", rounded(records)),
             },
             SizingFigure {
                 what: "network",
@@ -371,6 +379,7 @@ mod tests {
             nodes,
             zones: None,
             record_bytes: 600,
+            tables: false,
             disk,
         }
     }
@@ -386,38 +395,39 @@ mod tests {
     }
 
     #[test]
-    fn doubling_the_nodes_halves_cores_network_and_growth_of_each() {
+    fn doubling_the_nodes_halves_cores_disk_network_and_growth_of_each() {
         let three = sizing(10_000_000, 3);
         let six = sizing(10_000_000, 6);
-        for what in ["cores", "network", "growth"] {
+        for what in ["cores", "disk", "network", "growth"] {
             assert!(
                 (value(&three, what) / value(&six, what) - 2.0).abs() < 1e-9,
                 "{what}"
             );
         }
-        for what in ["memory", "disk"] {
-            assert!(
-                value(&three, what) > value(&six, what)
-                    && value(&three, what) < 2.0 * value(&six, what),
-                "{what}"
-            );
-        }
+        let memory = value(&six, "memory");
+        assert!((memory..2.0 * memory).contains(&value(&three, "memory")));
         assert!(value(&six, "full after") > 2.0 * value(&three, "full after"));
     }
 
     #[test]
-    fn the_memory_covers_the_peaks_of_the_growth_benchmark() {
-        for (claims, peak_mib) in [
-            (100_000, 183.0),
-            (200_000, 162.0),
-            (1_000_000, 345.0),
-            (2_000_000, 313.0),
+    fn memory_and_disk_cover_those_of_the_benchmark_of_cells() {
+        for (millions, peak_mib, gb) in [
+            (1, 340.0, 0.339),
+            (2, 440.0, 0.662),
+            (5, 515.0, 1.61),
+            (10, 747.0, 3.11),
         ] {
-            let advised = value(&sizing(claims, 3), "memory");
-            assert!(
-                (peak_mib..2.0 * peak_mib).contains(&advised),
-                "{claims}: {advised}"
-            );
+            let node = SizingCommand {
+                tables: true,
+                ..sizing(millions * 1_000_000, 2)
+            };
+            for (what, measured) in [("memory", peak_mib), ("disk", gb)] {
+                let advised = value(&node, what);
+                assert!(
+                    (measured..1.25 * measured).contains(&advised),
+                    "{millions}: {advised}"
+                );
+            }
         }
     }
 
@@ -471,21 +481,19 @@ mod tests {
             copy_us,
             query_us,
             memory_record,
-            log_record,
+            log_saving,
+            table_cell,
             index_record,
             wire_copy,
             wire_query,
             ..
         } = MEASURED;
-        let bases = [
-            MEASURED.memory_base,
-            MEASURED.memory_indexing,
-            MEASURED.disk_base,
-        ]
-        .map(|bytes| format!("{} MiB", bytes / MIB));
+        let bases = [MEASURED.memory_base, MEASURED.memory_indexing]
+            .map(|bytes| format!("{} MiB", bytes / MIB));
         let bytes = [
             memory_record,
-            log_record,
+            log_saving,
+            table_cell,
             index_record,
             wire_copy,
             wire_query,
