@@ -198,7 +198,7 @@ fn a_review_shows_doubtful_pairs_side_by_side_and_keeps_the_verdicts() {
         ),
         (
             "crm",
-            "id,name,staff\n1,Avalon Foods,95\n2,Corvina Bakery,55\n3,Brixa,5\n",
+            "id,name,staff\n1,Avalon Mills South,119\n2,Corvina Steel Trade,69\n3,Brixa,5\n",
         ),
     ] {
         node.write("t.csv", table);
@@ -209,17 +209,17 @@ fn a_review_shows_doubtful_pairs_side_by_side_and_keeps_the_verdicts() {
     let shown = node.given("review --pairs", "n\nu\ny\nn\n");
     let lines = Vec::from_iter(shown.lines());
     for line in [
-        " name   Corvina Bakery  Corvina Steel Works",
-        " staff  55              70",
+        " name   Corvina Steel Trade  Corvina Steel Works",
+        " staff  69                   70",
         "doubtful pairs: 1 joined, 1 refused, 0 open",
         "Skipped 1 sure pair, which `stemedb alias propose --accept-above 0.8` joins.",
     ] {
         assert!(lines.contains(&line), "{shown}");
     }
     let joined = pairs(&node, "alias list", "aliases");
-    assert_eq!(joined, ["crm://2 = erp://2"]);
+    assert_eq!(joined, ["crm://1 = erp://1"]);
     let refused = pairs(&node, "alias list --refused", "refusals");
-    assert_eq!(refused, ["crm://1 = erp://1"]);
+    assert_eq!(refused, ["crm://2 = erp://2"]);
     assert_eq!(pairs(&node, "review --pairs", "pairs"), [""; 0]);
 }
 

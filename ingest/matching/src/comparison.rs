@@ -1,43 +1,37 @@
-//! Compares two rows: as whole texts, by their subjects, and column by column.
+//! Compares two rows: by their subjects, and column by column.
 
-use crate::names::{self, NameWord};
-use crate::numbers::{NumberColumn, UnitConversions, digit_similarity};
-use crate::subjects::subjects_of;
+use crate::kinds::{ColumnKind, ColumnProfiles};
+use crate::layout::ColumnLayout;
+use crate::names::{self, WordCoverage, WordCredits};
+use crate::numbers::{NumberColumn, UnitConversions};
+use crate::subjects::{RowSubject, subjects_of};
 use crate::table::{FinishedTable, TableCell};
-use crate::texts::{self, TripleSet, TripleWeights};
+use crate::words::{self, TextWord};
 
 /// Minimum number of periods for values to count as a time series.
 const SERIES_PERIODS_MIN: usize = 3;
+/// Minimum length of a code that may have a typing mistake.
+const MISTYPED_BYTES_MIN: usize = 5;
+/// The similarity of two codes that differ by one typing mistake.
+const MISTYPED_SIMILARITY: f32 = 0.55;
 
 /// Data precomputed from a table to measure how similar any two of its rows are.
 pub(crate) struct RowComparer {
     pub(crate) table: FinishedTable,
-    triple_weights: TripleWeights,
-    rows: Vec<RowTexts>,
+    pub(crate) profiles: ColumnProfiles,
+    pub(crate) subjects: Vec<RowSubject>,
+    /// The words of each column's name.
+    pub(crate) column_names: Vec<Box<[TextWord]>>,
+    /// The sorted numbers of the words in each row's texts.
+    row_words: Vec<Box<[u32]>>,
     /// The sorted numbers of each column.
     numbers: Vec<NumberColumn>,
     units: UnitConversions,
-    /// How distinctive each joined column is, from 0 to 1: see [`FinishedTable::column_rarities`].
-    pub(crate) rarities: Vec<f32>,
 }
 
-struct RowTexts {
-    /// The trigrams of the row's texts and whole numbers.
-    whole: TripleSet,
-    has_text: bool,
-    /// The trigrams of the subject's name. Empty, like `name_words`, if the subject is an id.
-    name: TripleSet,
-    name_words: Vec<NameWord>,
-    is_name_repeated: bool,
-}
-
-/// One aspect in which two rows are compared.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// One aspect in which two rows are compared. Columns are given by their group in the layout.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Feature {
-    /// The cosine similarity of all text in the two rows.
-    WholeCosine,
-    /// The share of the shorter row's text that the other row contains.
-    WholeContainment,
     /// The similarity of the subjects, if both are names.
     Subject,
     /// The similarity of the values in this column.
@@ -48,208 +42,185 @@ pub(crate) enum Feature {
     NumbersInColumn(u32),
 }
 
-/// How alike two rows are in one respect.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct FeatureSimilarity {
-    pub(crate) feature: Feature,
-    /// The similarity, from 0 to 1.
-    pub(crate) similarity: f32,
-}
-
-impl Feature {
-    /// Iterates over all features, in the order of their `place` index.
-    pub(crate) fn all(columns: usize) -> impl Iterator<Item = Self> {
-        let of_column = |it| {
-            [
-                Self::Column(it),
-                Self::Series(it),
-                Self::NumbersInColumn(it),
-            ]
-        };
-        let of_rows = [Self::WholeCosine, Self::WholeContainment, Self::Subject];
-        (of_rows.into_iter()).chain((0..).take(columns).flat_map(of_column))
-    }
-
-    pub(crate) fn place(self) -> usize {
-        match self {
-            Self::WholeCosine => 0,
-            Self::WholeContainment => 1,
-            Self::Subject => 2,
-            Self::Column(column) => 3 * column as usize + 3,
-            Self::Series(column) => 3 * column as usize + 4,
-            Self::NumbersInColumn(column) => 3 * column as usize + 5,
-        }
-    }
-}
-
 impl RowComparer {
-    pub(crate) fn new(table: FinishedTable) -> Self {
-        let subjects = subjects_of(&table);
-        let names = names::words_of(subjects.iter().map(|it| it.name));
-        let triples = Vec::from_iter(table.rows.iter().zip(&subjects).map(|(row, subject)| {
-            let cells = row
-                .cells
-                .iter()
-                .filter(|it| Some(it.column) != subject.id_column);
-            // Skip the many numbers of a time series, which would outweigh the row's name.
-            let has_text = row.cells.iter().any(|cell| cell.number.is_none());
-            let cells = cells.filter(|it| {
-                let is_of_series = has_text && Some(it.period) != table.all_time;
-                it.number
-                    .is_none_or(|it| it.fract() == 0.0 && !is_of_series)
-            });
-            let name = texts::triples([texts::folded(subject.name).as_str()]);
-            [texts::triples(cells.map(|it| &*it.text)), name]
-        }));
-        let triple_weights = TripleWeights::of(triples.len(), triples.iter().flatten());
-        let rows = (triples.into_iter().zip(names)).zip(table.rows.iter().zip(&subjects));
-        let rows = rows.map(|(([whole, name], name_words), (row, subject))| RowTexts {
-            whole: triple_weights.set(whole),
-            has_text: row.cells.iter().any(|cell| cell.number.is_none()),
-            name: triple_weights.set(name),
-            name_words,
-            is_name_repeated: subject.is_repeated,
+    pub(crate) fn new(mut table: FinishedTable) -> Self {
+        let subjects = subjects_of(&mut table);
+        let names = table.columns.iter();
+        let mut column_names = Vec::from_iter(names.map(|it| table.vocabulary.split(&it.name)));
+        words::weigh(&mut Vec::from_iter(
+            column_names.iter_mut().map(|it| &mut **it),
+        ));
+        let row_words = table.rows.iter().map(|row| {
+            let texts = row.cells.iter().filter(|it| it.number.is_none());
+            let mut words = Vec::from_iter(texts.flat_map(|it| &it.words).map(|it| it.number));
+            words.sort_unstable();
+            words.dedup();
+            words.into()
         });
+        let mut numbers = vec![Vec::new(); table.columns.len()];
+        for cell in table.rows.iter().flat_map(|row| &row.cells) {
+            numbers[cell.column as usize].extend(cell.number);
+        }
         Self {
-            rows: rows.collect(),
-            numbers: sorted_numbers(&table),
+            profiles: ColumnProfiles::of(&table, &column_names),
+            row_words: row_words.collect(),
+            numbers: numbers.into_iter().map(NumberColumn::of).collect(),
             units: UnitConversions::between(&table.units),
-            rarities: Vec::new(),
-            triple_weights,
+            subjects,
+            column_names,
             table,
         }
     }
 
-    /// Merges each column `c` into column `same_as[c]`.
-    pub(crate) fn join_columns(&mut self, same_as: &[u32]) {
-        (self.table.rows.iter_mut()).for_each(|row| row.join_columns(same_as));
-        self.numbers = sorted_numbers(&self.table);
-        self.rarities = self.table.column_rarities();
-    }
-
-    /// Iterates over the trigrams of a row's name and values.
-    pub(crate) fn triples(&self, row: u32) -> impl Iterator<Item = u32> {
-        let RowTexts { whole, name, .. } = &self.rows[row as usize];
-        whole.triples.iter().chain(&name.triples).copied()
-    }
-
-    pub(crate) fn name_words(&self, row: u32) -> &[NameWord] {
-        &self.rows[row as usize].name_words
-    }
-
-    /// The cosine similarity of two rows' names plus that of their values, ignoring column names.
-    pub(crate) fn text_similarity(&self, rows: [u32; 2]) -> f32 {
-        let [one, other] = rows.map(|row| &self.rows[row as usize]);
-        let cosine = |one, other| self.triple_weights.overlap(one, other).cosine;
-        cosine(&one.whole, &other.whole) + cosine(&one.name, &other.name)
-    }
-
-    /// Computes the similarity of two rows for each feature that both have.
-    pub(crate) fn compare(&self, rows: [u32; 2]) -> Box<[FeatureSimilarity]> {
-        let mut similarities = Vec::new();
-        let mut add = |feature, similarity: Option<f32>| {
-            let of_feature = |similarity| FeatureSimilarity {
-                feature,
-                similarity,
-            };
-            similarities.extend(similarity.map(of_feature));
-        };
-        let [one, other] = rows.map(|row| &self.rows[row as usize]);
-        if one.has_text && other.has_text {
-            let whole = self.triple_weights.overlap(&one.whole, &other.whole);
-            add(Feature::WholeCosine, Some(whole.cosine));
-            add(Feature::WholeContainment, Some(whole.containment));
+    /// Passes the similarity of two rows, from 0 to 1, to `take` for each feature that both have.
+    pub(crate) fn compare(
+        &self,
+        layout: &ColumnLayout,
+        rows: [u32; 2],
+        mut take: impl FnMut(Feature, f32),
+    ) {
+        if let Some(coverage) = self.subject_coverage(rows) {
+            take(Feature::Subject, coverage.similarity());
         }
-        add(
-            Feature::Subject,
-            self.subject_similarity(rows).map(|it| it.0),
-        );
+        let row_words = rows.map(|row| &*self.row_words[row as usize]);
         let [one, other] = rows.map(|row| &self.table.rows[row as usize]);
+        let mut seen = Vec::new();
         for cells in one.cells.chunk_by(|one, next| one.column == next.column) {
-            let column = cells[0].column;
-            let pairs = (cells.iter()).filter_map(|it| Some((it, other.cell(it.place())?)));
-            let similarity = mean(
-                pairs
-                    .clone()
-                    .map(|(one, other)| self.similarity(one, other)),
-            );
-            add(Feature::Column(column), similarity);
-            if cells.len() >= SERIES_PERIODS_MIN && pairs.clone().count() >= SERIES_PERIODS_MIN {
-                add(Feature::Series(column), similarity);
+            let group = layout.group_of(cells[0].column);
+            // Only a row with several sources can have two columns of a group.
+            if one.sources.len() > 1 {
+                if seen.contains(&group) {
+                    continue;
+                }
+                seen.push(group);
             }
-            let numbers = pairs.filter_map(|(one, other)| shared_numbers(one, other));
-            add(Feature::NumbersInColumn(column), mean(numbers));
+            let kind = layout.kind(group);
+            let [mut values, mut digits] = [RunningSum::default(); 2];
+            for cell in cells.chunk_by(|a, b| a.period == b.period).map(|it| &it[0]) {
+                let Some(counterpart) = layout.counterpart(cell, other) else {
+                    continue;
+                };
+                let cells = [cell, counterpart];
+                if let Some(similarity) = self.plain_similarity(cells, kind) {
+                    values.add(similarity);
+                    continue;
+                }
+                let credits = self.word_credits(cells).with_rows(row_words);
+                values.add(credits.coverage(&self.table.vocabulary).similarity());
+                digits.extend(
+                    credits
+                        .digit_coverage()
+                        .filter(|_| matches!(kind, ColumnKind::Name | ColumnKind::Title)),
+                );
+            }
+            let series = values.mean().filter(|_| values.count >= SERIES_PERIODS_MIN);
+            let features = [
+                (Feature::Column(group), values.mean()),
+                (Feature::Series(group), series),
+                (Feature::NumbersInColumn(group), digits.mean()),
+            ];
+            for (feature, similarity) in features {
+                similarity.into_iter().for_each(|it| take(feature, it));
+            }
         }
-        similarities.as_slice().into()
     }
 
-    /// The similarity of two rows' subjects, with a reason. `None` unless both are names, or if
-    /// both only repeat a cell.
-    pub(crate) fn subject_similarity(&self, rows: [u32; 2]) -> Option<(f32, &'static str)> {
-        if rows
-            .iter()
-            .all(|row| self.rows[*row as usize].is_name_repeated)
-        {
-            return None;
-        }
-        let [one, other] = rows.map(|row| self.name_words(row));
-        let (similarity, reason) =
-            (!one.is_empty() && !other.is_empty()).then(|| names::similarity(one, other))?;
-        Some((similarity as f32, reason))
+    /// Compares two rows' subjects. `None` unless both are names, or if both only repeat a cell.
+    pub(crate) fn subject_coverage(&self, rows: [u32; 2]) -> Option<WordCoverage> {
+        let subjects = rows.map(|row| &self.subjects[row as usize]);
+        let are_names = subjects.iter().all(|it| !it.name.is_empty());
+        (are_names && !subjects.iter().all(|it| it.is_repeated))
+            .then(|| names::compare(&self.table.vocabulary, subjects.map(|it| &*it.name)))
     }
 
     /// The similarity of two cells, from 0 to 1.
-    pub(crate) fn similarity(&self, one: &TableCell, other: &TableCell) -> f32 {
-        if let (Some(a), Some(b)) = (one.number, other.number) {
-            let b = self.units.convert(b, [other.unit, one.unit]);
-            return self.number_similarity(one, other, [a, b]);
-        }
-        if texts::have_the_same_letters(&one.text, &other.text) {
-            return 1.0;
-        }
-        let weights = &self.triple_weights;
-        let [one, other] = [one, other].map(|it| weights.set(texts::triples([&*it.text])));
-        weights.overlap(&one, &other).cosine
+    pub(crate) fn similarity(&self, cells: [&TableCell; 2], kind: ColumnKind) -> f32 {
+        let by_words = || self.word_credits(cells).coverage(&self.table.vocabulary);
+        (self.plain_similarity(cells, kind)).unwrap_or_else(|| by_words().similarity())
     }
 
     /// The similarity of two numbers without unit conversion; `None` unless both cells are numbers.
-    pub(crate) fn written_similarity(&self, one: &TableCell, other: &TableCell) -> Option<f32> {
-        Some(self.number_similarity(one, other, [one.number?, other.number?]))
+    pub(crate) fn written_similarity(&self, [one, other]: [&TableCell; 2]) -> Option<f32> {
+        Some(self.numbers[one.column as usize].similarity(one.number?, other.number?))
     }
 
-    fn number_similarity(&self, one: &TableCell, other: &TableCell, [a, b]: [f64; 2]) -> f32 {
-        let near = self.numbers[one.column as usize].similarity(a, b);
-        match a.fract() == 0.0 && b.fract() == 0.0 && other.number == Some(b) {
-            true => near.max(digit_similarity(&one.text, &other.text)),
-            false => near,
+    /// The similarity of two cells that need not be compared word by word.
+    fn plain_similarity(&self, [one, other]: [&TableCell; 2], kind: ColumnKind) -> Option<f32> {
+        match (one.number, other.number) {
+            (Some(a), Some(b)) if kind != ColumnKind::Code => {
+                let b = self.units.convert(b, [other.unit, one.unit]);
+                Some(self.numbers[one.column as usize].similarity(a, b))
+            }
+            _ if one.value == other.value => Some(1.0),
+            _ if kind == ColumnKind::Code => Some(self.code_similarity([one, other])),
+            _ => None,
         }
     }
-}
 
-/// Collects and sorts the numbers of each column.
-fn sorted_numbers(table: &FinishedTable) -> Vec<NumberColumn> {
-    let mut numbers = vec![Vec::new(); table.columns.len()];
-    for cell in table.rows.iter().flat_map(|row| &row.cells) {
-        numbers[cell.column as usize].extend(cell.number);
+    fn code_similarity(&self, cells: [&TableCell; 2]) -> f32 {
+        let letters = |it: &TableCell| Vec::from_iter(self.table.vocabulary.letters(&it.words));
+        let [one, other] = cells.map(letters);
+        let equal = |a: &(&u8, &u8)| a.0 == a.1;
+        let start = one.iter().zip(&other).take_while(equal).count();
+        let [one, other] = [&one, &other].map(|it| &it[start..]);
+        let end = one.iter().rev().zip(other.iter().rev());
+        let end = end.take_while(equal).count();
+        let is_mistyped = match [one, other].map(|it| &it[..it.len() - end]) {
+            [[_], [_]] => true,
+            [[a, b], [c, d]] => (a, b) == (d, c),
+            _ => false,
+        };
+        MISTYPED_SIMILARITY * f32::from(is_mistyped && start + one.len() >= MISTYPED_BYTES_MIN)
     }
-    numbers.into_iter().map(NumberColumn::of).collect()
+
+    fn word_credits<'c>(&self, cells: [&'c TableCell; 2]) -> WordCredits<'c> {
+        WordCredits::of(&self.table.vocabulary, cells.map(|it| &*it.words))
+    }
 }
 
-/// Compares words with digits, such as model numbers or versions. Returns the share of one text's
-/// such words that the other contains, in whichever direction is higher.
-fn shared_numbers(one: &TableCell, other: &TableCell) -> Option<f32> {
-    let share = |[own, other]: [&TableCell; 2]| {
-        let words = own
-            .text
-            .split(' ')
-            .filter(|it| it.contains(char::is_numeric));
-        mean(words.map(|word| f32::from(other.text.contains(word))))
-    };
-    let is_text = one.number.is_none() && other.number.is_none();
-    is_text.then(|| Some(share([one, other])?.max(share([other, one])?)))?
+/// The sum of some similarities, for their mean.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct RunningSum {
+    pub(crate) count: usize,
+    sum: f32,
+    /// The number of similarities of equal values.
+    pub(crate) equal: usize,
 }
 
-pub(crate) fn mean(numbers: impl Iterator<Item = f32>) -> Option<f32> {
-    let (sum, count) = numbers.fold((0.0, 0.0), |(sum, count), it| (sum + it, count + 1.0));
-    (count > 0.0).then(|| sum / count)
+impl RunningSum {
+    pub(crate) fn add(&mut self, similarity: f32) {
+        self.count += 1;
+        self.sum += similarity;
+        self.equal += usize::from(similarity >= 1.0);
+    }
+
+    pub(crate) fn absorb(&mut self, other: &Self) {
+        self.count += other.count;
+        self.sum += other.sum;
+        self.equal += other.equal;
+    }
+
+    pub(crate) fn mean(&self) -> Option<f32> {
+        (self.count > 0).then(|| self.sum / self.count as f32)
+    }
+
+    pub(crate) fn equal_share(&self) -> f32 {
+        self.equal as f32 / self.count.max(1) as f32
+    }
+}
+
+impl Extend<f32> for RunningSum {
+    fn extend<I: IntoIterator<Item = f32>>(&mut self, similarities: I) {
+        similarities.into_iter().for_each(|it| self.add(it));
+    }
+}
+
+impl Feature {
+    /// The group of columns that the feature compares; `None` for the subject.
+    pub(crate) fn column(self) -> Option<u32> {
+        match self {
+            Self::Subject => None,
+            Self::Column(it) | Self::Series(it) | Self::NumbersInColumn(it) => Some(it),
+        }
+    }
 }

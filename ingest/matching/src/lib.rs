@@ -4,12 +4,12 @@
 //! | module | job |
 //! |---|---|
 //! | `table`, `known` | take in cells, and aliases and refusals |
-//! | `texts`, `names`, `numbers` | how alike two values are |
-//! | `subjects` | whether a subject is a name, an id, or made of cells |
-//! | `candidates` | the few rows that each row is compared with |
+//! | `words`, `names`, `numbers` | how alike two values are |
+//! | `subjects`, `kinds` | whether a subject is a name; the kind of a column |
+//! | `candidates`, `triples`, `keys`, `source_pairs` | the rows that each row is compared with |
+//! | `column_evidence`, `columns`, `layout` | which columns are equivalent |
 //! | `comparison` | a similarity for each column of two rows |
-//! | `columns` | which columns are equivalent, judged by the rows that surely match |
-//! | `weights` | what each similarity weighs, learned without labels |
+//! | `weights`, `fit`, `scores` | what each similarity weighs, and how many rows match |
 //! | `assignment` | the probability of each pair, given competing pairs |
 //! | `clusters`, `groups` | joins the pairs, without chaining different things |
 //! | `reasons` | explains each proposal |
@@ -29,28 +29,43 @@
 mod assignment;
 mod candidates;
 mod clusters;
+mod column_evidence;
 mod columns;
 mod comparison;
+mod fit;
 mod groups;
+mod keys;
+mod kinds;
 mod known;
+mod layout;
 mod names;
 mod namesakes;
 mod numbers;
+mod parallel;
 mod reasons;
+mod scores;
+mod source_pairs;
 mod subjects;
 mod table;
 #[cfg(test)]
 mod tests;
-mod texts;
+mod triples;
 mod weights;
+mod words;
 
+pub use candidates::CandidateCache;
 pub use columns::{JOINED_SCORE, SourceColumn};
 pub use known::{JoinedNames, KnownNames};
-pub use table::{RowTable, StatedCell, StatedValue};
+pub use table::{CELLS_MAX, RowTable, SUBJECTS_MAX, StatedCell, StatedValue};
 
-use assignment::RivalPlaces;
+use column_evidence::SampledColumns;
+use columns::ColumnScores;
 use comparison::RowComparer;
-use weights::FeatureWeights;
+use scores::RowScores;
+use source_pairs::{SourcePair, by_sources};
+
+/// Minimum probability at which a pair of rows shows which columns are equivalent.
+const TWIN_CHANCE_MIN: f32 = 0.8;
 
 /// The options and prior knowledge for matching.
 #[derive(Clone, Debug, Default)]
@@ -59,6 +74,12 @@ pub struct MatchTerms {
     pub score_min: f64,
     /// Whether two rows of one source may be the same.
     pub within_sources: bool,
+    /// Whether a source may have several rows for one row of another source, as orders have for a
+    /// customer. Such pairs are listed as look-ups.
+    pub looks_up: bool,
+    /// The odds that a row has a match before it is compared, if they are known. Otherwise they
+    /// follow from the estimated overlap of the sources.
+    pub prior_odds: Option<f32>,
     /// Known aliases and rejections of subjects. Rejected pairs are never joined, even indirectly.
     pub rows: KnownNames,
     /// Known aliases and rejections of columns. Cells must be added under their column's `root`
@@ -96,8 +117,12 @@ pub struct SuspectSubject {
 pub struct TableMatches {
     /// The likely aliases of subjects, the best first.
     pub rows: Vec<ProposedAlias>,
+    /// The likely look-ups, the best first. `to` is one of several rows that refer to `from`.
+    pub look_ups: Vec<ProposedAlias>,
     /// The proposed aliases between columns that seem to mean the same thing.
     pub columns: Vec<ProposedAlias>,
+    /// The columns that turned out to be keys that sources share, sorted.
+    pub keys: Vec<String>,
     /// Subjects that seem to name different things in different sources, sorted by subject.
     pub suspects: Vec<SuspectSubject>,
     /// How many subjects have several sources.
@@ -106,33 +131,52 @@ pub struct TableMatches {
 
 impl RowTable {
     /// Matches the table's columns and rows. The cost is linear in the number of cells.
-    pub fn find_matches(self, terms: &MatchTerms) -> TableMatches {
-        let mut comparer = RowComparer::new(self.finish());
-        let pairs = candidates::find(&comparer, terms);
-        let rivals = RivalPlaces::new(&comparer.table, &pairs, terms);
-        let columns = columns::align(&comparer, rivals.sure_pairs(&pairs), terms);
-        comparer.join_columns(&columns.same_as);
-
-        let similarities = Vec::from_iter(pairs.iter().map(|pair| comparer.compare(pair.rows)));
-        let weights = FeatureWeights::learn(&comparer.rarities, &similarities, &rivals);
-        let scored = rivals.scored(&pairs, &weights.chances(&similarities, &rivals));
-        drop(similarities);
+    pub fn find_matches(self, terms: &MatchTerms, cache: &mut CandidateCache) -> TableMatches {
+        let comparer = &RowComparer::new(self.finish());
+        let table = &comparer.table;
+        let candidates = by_sources(comparer, cache.find(comparer, terms.within_sources), terms);
+        let subject = |row: u32| table.rows[row as usize].subject.as_str();
+        let mut twins = likely_pairs(&candidates);
+        twins.retain(|rows| !terms.rows.same.joins(rows.map(subject)));
+        twins.extend(table.joined_rows(&terms.rows.same));
+        let (columns, layout) =
+            ColumnScores::of(comparer, SampledColumns::of(comparer, &twins)).align(terms);
+        let scores = &RowScores::of(comparer, layout, &candidates, terms);
         TableMatches {
-            rows: clusters::join(&comparer, &weights, scored, terms),
-            columns: columns.proposals,
-            suspects: namesakes::find(&comparer),
-            shared_subjects: comparer.table.rows_of_several_sources().count(),
+            rows: clusters::join(scores, terms),
+            look_ups: clusters::look_up(scores, terms),
+            columns,
+            keys: scores.shared_keys(),
+            suspects: namesakes::find(scores),
+            shared_subjects: table.rows_of_several_sources().count(),
         }
     }
 
-    /// Groups equivalent columns. The table must come from [`RowTable::with_columns_apart`].
-    pub fn group_columns(self) -> Vec<Vec<SourceColumn>> {
-        let terms = &MatchTerms::default();
-        let comparer = RowComparer::new(self.finish());
-        let pairs = candidates::find(&comparer, terms);
-        let rivals = RivalPlaces::new(&comparer.table, &pairs, terms);
-        columns::group(&comparer, rivals.sure_pairs(&pairs))
+    /// Groups equivalent columns: first by the rows that seem to match, and again by those that do
+    /// match. The table must come from [`RowTable::with_columns_apart`].
+    pub fn group_columns(self, cache: &mut CandidateCache) -> Vec<Vec<SourceColumn>> {
+        let terms = &MatchTerms {
+            looks_up: true,
+            ..MatchTerms::default()
+        };
+        let comparer = &RowComparer::new(self.finish());
+        let candidates = by_sources(comparer, cache.find(comparer, false), terms);
+        let likely = SampledColumns::of(comparer, &likely_pairs(&candidates));
+        let first = ColumnScores::of(comparer, likely);
+        let scores = RowScores::of(comparer, first.layout(&first.groups()), &candidates, terms);
+        let twins = scores.pairs().filter(|it| it.chance >= TWIN_CHANCE_MIN);
+        let mut matched = SampledColumns::of(comparer, &Vec::from_iter(twins.map(|it| it.rows)));
+        matched.confirm();
+        ColumnScores::of(comparer, matched).source_columns()
     }
+}
+
+fn likely_pairs(candidates: &[SourcePair]) -> Vec<[u32; 2]> {
+    candidates
+        .iter()
+        .flat_map(|it| &it.likely)
+        .copied()
+        .collect()
 }
 
 /// Rounds a probability to two decimals, for display and for comparison with `score_min`.

@@ -1,9 +1,11 @@
 //! Finds the subjects under which sources describe different things.
 
 use crate::SuspectSubject;
-use crate::comparison::{RowComparer, mean};
+use crate::comparison::RunningSum;
 use crate::reasons::listed;
-use crate::table::{TableCell, TableRow};
+use crate::scores::RowScores;
+use crate::table::TableRow;
+use std::collections::BTreeMap;
 
 /// Minimum mean similarity across sources for a column's disagreements to count as evidence.
 const USUAL_SIMILARITY: f32 = 0.7;
@@ -13,14 +15,14 @@ const DIFFERENT: f32 = 0.4;
 /// compared.
 const COLUMNS_MIN: usize = 2;
 
-pub(crate) fn find(comparer: &RowComparer) -> Vec<SuspectSubject> {
-    let table = &comparer.table;
-    let similarities = Vec::from_iter(table.rows.iter().map(|row| across_sources(comparer, row)));
-    let mut by_column = vec![Vec::new(); table.columns.len()];
+pub(crate) fn find(scores: &RowScores<'_>) -> Vec<SuspectSubject> {
+    let table = &scores.comparer.table;
+    let similarities = Vec::from_iter(table.rows.iter().map(|row| across_sources(scores, row)));
+    let mut by_column = vec![RunningSum::default(); table.columns.len()];
     for (column, similarity) in similarities.iter().flatten() {
-        by_column[*column as usize].push(*similarity);
+        by_column[*column as usize].add(*similarity);
     }
-    let tells_apart = |all: Vec<f32>| mean(all.into_iter()) >= Some(USUAL_SIMILARITY);
+    let tells_apart = |all: RunningSum| all.mean() >= Some(USUAL_SIMILARITY);
     let tells_apart = Vec::from_iter(by_column.into_iter().map(tells_apart));
     let suspect = |(row, mut columns): (&TableRow, Vec<(u32, f32)>)| {
         columns.retain(|(column, _)| tells_apart[*column as usize]);
@@ -36,14 +38,19 @@ pub(crate) fn find(comparer: &RowComparer) -> Vec<SuspectSubject> {
 }
 
 /// Returns the similarity between sources for each column in which the row has values from two.
-fn across_sources(comparer: &RowComparer, row: &TableRow) -> Vec<(u32, f32)> {
-    let of_column = |seconds: &[TableCell]| {
-        let similarity = |it: &TableCell| Some(comparer.similarity(row.cell(it.place())?, it));
-        Some((
-            seconds[0].column,
-            mean(seconds.iter().filter_map(similarity))?,
-        ))
-    };
-    let columns = row.second_cells.chunk_by(|a, b| a.column == b.column);
-    columns.filter_map(of_column).collect()
+fn across_sources(scores: &RowScores<'_>, row: &TableRow) -> Vec<(u32, f32)> {
+    let mut firsts = BTreeMap::new();
+    let mut groups = BTreeMap::<_, RunningSum>::new();
+    for cell in row.cells.iter().filter(|_| row.sources.len() > 1) {
+        let group = scores.layout.group_of(cell.column);
+        let first = *firsts.entry((group, cell.period)).or_insert(cell);
+        if first.source != cell.source {
+            let similarity = (scores.comparer).similarity([first, cell], scores.layout.kind(group));
+            groups.entry(group).or_default().add(similarity);
+        }
+    }
+    let means = groups
+        .into_iter()
+        .map(|(group, all)| Some((group, all.mean()?)));
+    means.flatten().collect()
 }

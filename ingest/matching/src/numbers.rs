@@ -1,14 +1,12 @@
 //! How alike two numbers of a column are.
 
+use crate::names::UNEQUAL_MAX;
 use model::units::{UnitConversion, WrittenUnit};
 
 /// Maximum units for which pairwise conversions are precomputed.
 const UNITS_MAX: usize = 256;
 /// Numbers that agree in this many leading digits get the full score for relative closeness.
 const NEAR_DIGITS: f64 = 3.0;
-/// Minimum digits for a whole number to be treated as a code that may have a typo.
-const CODE_DIGITS_MIN: usize = 5;
-const MISTYPED_SIMILARITY: f32 = 0.7;
 
 /// The numbers of one column, ascending.
 #[derive(Default)]
@@ -55,15 +53,6 @@ impl NumberColumn {
             0.0 => for_size,
             all => 1.0 - half(between) / all,
         };
-        for_size.midpoint(for_rank) as f32
-    }
-}
-
-/// Compares two whole numbers by their digits: above 0 if one could be a typo of the other.
-pub(crate) fn digit_similarity(one: &str, other: &str) -> f32 {
-    let may_be = one.len() >= CODE_DIGITS_MIN && one.len() == other.len();
-    match may_be && strsim::osa_distance(one, other) <= 1 {
-        true => MISTYPED_SIMILARITY,
-        false => 0.0,
+        UNEQUAL_MAX * for_size.midpoint(for_rank) as f32
     }
 }

@@ -1,7 +1,8 @@
 //! Says why two rows are proposed as one.
 
-use crate::clusters::ScoredPair;
-use crate::comparison::{Feature, RowComparer};
+use crate::comparison::Feature;
+use crate::fit::ScoredPair;
+use crate::scores::RowScores;
 use crate::table::TableCell;
 
 /// Minimum similarity at which the explanation of a match lists a column under "same".
@@ -13,7 +14,8 @@ const COLUMNS_NAMED_MAX: usize = 6;
 
 /// Explains a proposed alias. `shown` are the rows that the proposal names: the pair's own, or rows
 /// already joined to them.
-pub(crate) fn pair_reason(comparer: &RowComparer, pair: &ScoredPair, shown: [u32; 2]) -> String {
+pub(crate) fn pair_reason(scores: &RowScores<'_>, pair: &ScoredPair, shown: [u32; 2]) -> String {
+    let comparer = scores.comparer;
     let row = |row: u32| &comparer.table.rows[row as usize];
     let mut rows = pair.rows;
     if rows[0] == shown[1] || rows[1] == shown[0] {
@@ -23,15 +25,17 @@ pub(crate) fn pair_reason(comparer: &RowComparer, pair: &ScoredPair, shown: [u32
     let links = Vec::from_iter(links.map(|it| row(*it).subject.as_str()));
     let mut parts = Vec::new();
     parts.extend((!links.is_empty()).then(|| format!("by way of {}", links.join(" and "))));
-    let names = comparer.subject_similarity(rows);
-    parts.extend((names.map(|(_, reason)| reason.to_owned())).or_else(|| quotes(comparer, rows)));
+    let names = comparer
+        .subject_coverage(rows)
+        .map(|it| it.reason().to_owned());
+    parts.extend(names.or_else(|| quotes(scores, rows)));
     let mut columns = [("same", vec![]), ("alike", vec![]), ("different", vec![])];
-    for it in comparer.compare(rows) {
-        if let Feature::Column(column) = it.feature {
-            let level = usize::from(it.similarity < SAME) + usize::from(it.similarity < ALIKE);
+    comparer.compare(&scores.layout, rows, |feature, similarity| {
+        if let Feature::Column(column) = feature {
+            let level = usize::from(similarity < SAME) + usize::from(similarity < ALIKE);
             columns[level].1.push(comparer.table.column_name(column));
         }
-    }
+    });
     let columns = Vec::from_iter(columns.iter().filter(|(_, names)| !names.is_empty()));
     if columns.is_empty() {
         parts.push("no column to compare".to_owned());
@@ -43,16 +47,20 @@ pub(crate) fn pair_reason(comparer: &RowComparer, pair: &ScoredPair, shown: [u32
 
 /// Quotes a recognisable label for two rows: their texts in a name or title column, or else in the
 /// most distinctive column.
-fn quotes(comparer: &RowComparer, rows: [u32; 2]) -> Option<String> {
+fn quotes(scores: &RowScores<'_>, rows: [u32; 2]) -> Option<String> {
+    let comparer = scores.comparer;
     let [one, other] = rows.map(|row| &comparer.table.rows[row as usize]);
-    let pairs = (one.cells.iter()).filter_map(|it| Some([it, other.cell(it.place())?]));
+    let pairs =
+        (one.cells.iter()).filter_map(|it| Some([it, scores.layout.counterpart(it, other)?]));
     let texts = pairs.filter(|cells| cells.iter().all(|it| !it.quoted.is_empty()));
-    let fitness = |[cell, _]: &[&TableCell; 2]| {
+    let fitness = |[cell, counterpart]: &[&TableCell; 2]| {
         let column = comparer.table.column_name(cell.column).to_lowercase();
         let is_name = column.contains("name") || column.contains("title");
-        f32::from(is_name) + comparer.rarities[cell.column as usize]
+        let is_shared = cell.quoted.eq_ignore_ascii_case(&counterpart.quoted);
+        f32::from(is_name) + f32::from(is_shared) / 4.0 - comparer.profiles.of_cell(cell).repeats
     };
-    let best = texts.max_by(|a, b| fitness(a).total_cmp(&fitness(b)))?;
+    // Among equally fit columns, the first is taken.
+    let best = texts.min_by(|a, b| fitness(b).total_cmp(&fitness(a)))?;
     Some(match best.map(|it| &it.quoted) {
         [one, other] if one == other => format!("“{one}”"),
         [one, other] => format!("“{one}” and “{other}”"),

@@ -1,13 +1,20 @@
 //! The rows that are matched: one for each subject, with a value for each column and period.
 
+use crate::kinds::ValueShape;
 use crate::known::JoinedNames;
-use crate::texts::folded;
+use crate::words::{self, TextWord, Vocabulary};
 use std::collections::BTreeMap;
 
+/// Maximum number of subjects in a table, since all are held in memory.
+pub const SUBJECTS_MAX: usize = 1_000_000;
+/// Maximum number of values in a table.
+pub const CELLS_MAX: usize = 20_000_000;
 /// Maximum values kept per row.
 const VALUES_MAX: usize = 1_024;
 /// Maximum characters of a text quoted in the explanation of a match.
 const QUOTED_CHARS_MAX: usize = 60;
+/// The most digits that any number keeps as an `f64`.
+const EXACT_DIGITS_MAX: usize = 15;
 
 /// The inclusive start and exclusive end of a period; `None` if unbounded.
 type PeriodEnds = [Option<i64>; 2];
@@ -49,6 +56,7 @@ pub struct RowTable {
     has_columns_apart: bool,
     periods: BTreeMap<PeriodEnds, u32>,
     units: BTreeMap<String, u32>,
+    vocabulary: Vocabulary,
     cells: usize,
 }
 
@@ -58,6 +66,7 @@ pub(crate) struct FinishedTable {
     pub(crate) columns: Vec<TableColumn>,
     pub(crate) sources: Vec<String>,
     pub(crate) units: Vec<String>,
+    pub(crate) vocabulary: Vocabulary,
     /// The index of the unbounded period, which undated values use; `None` if there are no such
     /// values.
     pub(crate) all_time: Option<u32>,
@@ -67,11 +76,8 @@ pub(crate) struct FinishedTable {
 pub(crate) struct TableRow {
     pub(crate) subject: String,
     pub(crate) sources: SourceSet,
-    /// The row's cells, sorted and unique by column and period.
+    /// The row's cells, sorted by column and period. Each has the values of at most two sources.
     pub(crate) cells: Vec<TableCell>,
-    /// A second source's values for columns and periods that are already in `cells`, sorted
-    /// likewise.
-    pub(crate) second_cells: Vec<TableCell>,
 }
 
 #[derive(Debug)]
@@ -84,10 +90,14 @@ pub(crate) struct TableColumn {
 pub(crate) struct TableCell {
     pub(crate) column: u32,
     pub(crate) period: u32,
-    source: u32,
+    pub(crate) source: u32,
     pub(crate) unit: u32,
-    /// The value as normalised text, even if it is a number.
-    pub(crate) text: Box<str>,
+    /// The words of the value, even if it is a number.
+    pub(crate) words: Box<[TextWord]>,
+    /// A hash that equal values share: texts that differ only in case, accents, spaces and signs,
+    /// and whole numbers that differ only in leading zeros.
+    pub(crate) value: u64,
+    pub(crate) shape: ValueShape,
     pub(crate) number: Option<f64>,
     /// The beginning of a text as it is written; empty for a number.
     pub(crate) quoted: Box<str>,
@@ -98,6 +108,20 @@ pub(crate) struct TableCell {
 pub(crate) struct SourceSet(Vec<u32>);
 
 impl StatedValue<'_> {
+    /// The value's number. A text has one if it consists of digits, or if a remark in brackets
+    /// follows a number, as in `1.008(4)`.
+    fn number(self) -> Option<f64> {
+        let text = match self {
+            Self::Number(number) => return Some(number),
+            Self::Text(text) => text,
+        };
+        let (numeral, remark) = text.split_once('(').unzip();
+        let numeral = numeral.unwrap_or(text).trim();
+        let is_plain = |it: u8| it.is_ascii_digit() || it == b'.' && remark.is_some();
+        let is_number = numeral.len() <= EXACT_DIGITS_MAX && numeral.bytes().all(is_plain);
+        numeral.parse().ok().filter(|_| is_number)
+    }
+
     fn quoted(self) -> String {
         let Self::Text(text) = self else {
             return String::new();
@@ -124,35 +148,39 @@ impl RowTable {
         let column = self.column_of(source, cell.column);
         let period = numbered(&mut self.periods, &cell.period);
         self.columns[column as usize].sources.insert(source);
-        let row = self.rows.entry(cell.subject.to_owned()).or_default();
-        row.sources.insert(source);
-        let (text, number) = match cell.value {
-            StatedValue::Number(number) => (folded(&number.to_string()), Some(number)),
-            StatedValue::Text(text) => (folded(text), None),
+        let row = match self.rows.get_mut(cell.subject) {
+            Some(row) => row,
+            None => self.rows.entry(cell.subject.to_owned()).or_default(),
         };
+        row.sources.insert(source);
+        let words = match cell.value {
+            StatedValue::Number(number) => self.vocabulary.split(&number.to_string()),
+            StatedValue::Text(text) => self.vocabulary.split(text),
+        };
+        if words.is_empty() || row.cells.len() >= VALUES_MAX {
+            return;
+        }
+        let number = cell.value.number();
         let stored = TableCell {
             column,
             period,
             source,
             unit: numbered(&mut self.units, cell.unit),
-            text: text.into(),
+            value: match number {
+                Some(number) => words::hash(number.to_le_bytes()),
+                None => words::hash(self.vocabulary.letters(&words)),
+            },
+            shape: ValueShape::of(cell.value, number),
             quoted: cell.value.quoted().into(),
+            words,
             number,
         };
-        if stored.text.is_empty() || row.cells.len() >= VALUES_MAX {
-            return;
-        }
         self.cells += usize::from(row.insert(stored));
     }
 
-    /// Number of distinct subjects in the table.
-    pub fn subjects(&self) -> usize {
-        self.rows.len()
-    }
-
-    /// Number of cells that were kept.
-    pub fn cells(&self) -> usize {
-        self.cells
+    /// Whether the table has more subjects or cells than can be matched.
+    pub fn is_overfull(&self) -> bool {
+        self.rows.len() > SUBJECTS_MAX || self.cells > CELLS_MAX
     }
 
     pub(crate) fn finish(self) -> FinishedTable {
@@ -164,8 +192,16 @@ impl RowTable {
             row.cells.shrink_to_fit();
             TableRow { subject, ..row }
         });
+        let mut rows = Vec::from_iter(rows);
+        let mut columns = BTreeMap::<_, Vec<_>>::new();
+        for cell in rows.iter_mut().flat_map(|row| &mut row.cells) {
+            let texts = columns.entry((cell.column, cell.source)).or_default();
+            texts.push(&mut *cell.words);
+        }
+        columns.values_mut().for_each(|texts| words::weigh(texts));
         FinishedTable {
-            rows: rows.collect(),
+            rows,
+            vocabulary: self.vocabulary,
             columns: self.columns,
             sources: by_number(self.sources),
             units: by_number(self.units),
@@ -197,22 +233,18 @@ impl FinishedTable {
         &self.columns[column as usize].name
     }
 
-    /// Rates how distinctive each column is: from 1 if no value occurs more than twice, down to 0
-    /// if all are equal. This is the information in two rows agreeing, relative to that of
-    /// identifying one row.
-    pub(crate) fn column_rarities(&self) -> Vec<f32> {
-        let mut columns = vec![Vec::new(); self.columns.len()];
-        for cell in self.rows.iter().flat_map(|row| &row.cells) {
-            columns[cell.column as usize].push((cell.period, &*cell.text));
+    /// The source under which a row is matched: the first of its sources.
+    pub(crate) fn source_of(&self, row: u32) -> u32 {
+        self.rows[row as usize].sources.first()
+    }
+
+    /// The number of rows that each source has, by [`Self::source_of`].
+    pub(crate) fn source_sizes(&self) -> Vec<u32> {
+        let mut sizes = vec![0; self.sources.len()];
+        for row in &self.rows {
+            sizes[row.sources.first() as usize] += 1;
         }
-        let rarity = |mut values: Vec<(u32, &str)>| {
-            values.sort_unstable();
-            let equal = values.chunk_by(|a, b| a == b);
-            let rivals = equal.map(|it| it.len() as f32 * it.len().saturating_sub(2) as f32);
-            let count = values.len().max(2) as f32;
-            1.0 - (rivals.sum::<f32>() / count).ln_1p() / count.ln()
-        };
-        columns.into_iter().map(rarity).collect()
+        sizes
     }
 
     /// Pairs each row that aliases join to others with its group's representative row.
@@ -236,41 +268,25 @@ impl FinishedTable {
 }
 
 impl TableRow {
+    /// The first cell of a column and period.
     pub(crate) fn cell(&self, place: (u32, u32)) -> Option<&TableCell> {
-        let found = self.cells.binary_search_by_key(&place, TableCell::place);
-        Some(&self.cells[found.ok()?])
+        let at = self.cells.partition_point(|it| it.place() < place);
+        self.cells.get(at).filter(|it| it.place() == place)
     }
 
-    /// Moves each cell from its column `c` to column `same_as[c]`.
-    pub(crate) fn join_columns(&mut self, same_as: &[u32]) {
-        let cells = [&mut self.cells, &mut self.second_cells].map(std::mem::take);
-        self.cells.reserve_exact(cells[0].len());
-        for cell in cells.into_iter().flatten() {
-            let column = same_as[cell.column as usize];
-            self.insert(TableCell { column, ..cell });
+    /// Inserts a cell, and returns whether it was kept. The values of a column and period are
+    /// sorted, so that the order of the sources does not matter.
+    fn insert(&mut self, cell: TableCell) -> bool {
+        let start = self.cells.partition_point(|it| it.place() < cell.place());
+        let others = self.cells[start..].iter();
+        let others = others.take_while(|it| it.place() == cell.place());
+        let is_kept =
+            others.clone().count() < 2 && others.clone().all(|it| it.source != cell.source);
+        if is_kept {
+            let at = start + others.filter(|it| it.value < cell.value).count();
+            self.cells.insert(at, cell);
         }
-    }
-
-    /// Inserts a cell, and returns whether it was kept. A column and period holds at most two
-    /// sources' values.
-    fn insert(&mut self, mut cell: TableCell) -> bool {
-        let first = match (self.cells).binary_search_by_key(&cell.place(), TableCell::place) {
-            Ok(place) => &mut self.cells[place],
-            Err(place) => {
-                self.cells.insert(place, cell);
-                return true;
-            }
-        };
-        if first.source == cell.source {
-            return false;
-        }
-        // Order the two values by text, so that the order of the sources does not matter.
-        if cell.text < first.text {
-            std::mem::swap(first, &mut cell);
-        }
-        let cells = &mut self.second_cells;
-        let free = cells.binary_search_by_key(&cell.place(), TableCell::place);
-        free.err().map(|place| cells.insert(place, cell)).is_some()
+        is_kept
     }
 }
 

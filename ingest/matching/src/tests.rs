@@ -30,6 +30,12 @@ fn table(columns: &str, sources: &[&[&str]]) -> RowTable {
     table
 }
 
+impl RowTable {
+    fn matches(self, terms: &MatchTerms) -> TableMatches {
+        self.find_matches(terms, &mut CandidateCache::default())
+    }
+}
+
 fn above(score_min: f64) -> MatchTerms {
     MatchTerms {
         score_min,
@@ -44,7 +50,7 @@ fn pairs(proposals: &[ProposedAlias]) -> BTreeSet<String> {
 }
 
 fn rows(table: RowTable, terms: &MatchTerms) -> Vec<String> {
-    Vec::from_iter(pairs(&table.find_matches(terms).rows))
+    Vec::from_iter(pairs(&table.matches(terms).rows))
 }
 
 /// SplitMix64's finaliser.
@@ -136,7 +142,7 @@ fn rows_and_columns_match_by_their_values_alone() {
         &things("a", 0..300, false),
     );
     add(&mut table, "b", "w|x|y|z", &things("b", 100..400, true));
-    let matches = table.find_matches(&above(0.5));
+    let matches = table.matches(&above(0.5));
     let twins = (100..300).map(|it| format!("a://{it} = b://{it}"));
     assert_eq!(pairs(&matches.rows), twins.collect());
     let columns = ["height = y", "name = w", "open = z", "town = x"];
@@ -160,7 +166,7 @@ fn rows_that_agree_only_in_common_values_are_rarely_taken_for_twins() {
     );
     // Most rows share town, second word and yes/no with an unrelated row; a few also have a similar
     // height.
-    let found = table.find_matches(&above(0.5)).rows;
+    let found = table.matches(&above(0.5)).rows;
     assert!(found.len() <= 6, "{}: {found:?}", found.len());
 }
 
@@ -168,7 +174,7 @@ fn rows_that_agree_only_in_common_values_are_rarely_taken_for_twins() {
 fn a_reason_names_the_rows_and_their_columns() {
     let one = "r://1|Café Ormolú|Lyon|40";
     let other = "r://22|Cafe Ormolu|Lyon|7";
-    let matches = table("name|town|seats", &[&[one], &[other]]).find_matches(&above(0.5));
+    let matches = table("name|town|seats", &[&[one], &[other]]).matches(&above(0.5));
     let reason = "“Café Ormolú” and “Cafe Ormolu”; same: name, town; different: seats";
     assert_eq!(matches.rows[0].reason, reason);
 }
@@ -236,7 +242,7 @@ fn duplicates_of_one_source_are_found_on_request() {
         ..above(0.5)
     };
     let twins = (0..30).map(|it| format!("a://{it} = b://{it}"));
-    assert_eq!(pairs(&one().find_matches(&within).rows), twins.collect());
+    assert_eq!(pairs(&one().matches(&within).rows), twins.collect());
 }
 
 #[test]
@@ -255,7 +261,7 @@ fn one_subject_for_two_things_is_pointed_out() {
         subject: "k://39".to_owned(),
         reason: "its sources differ in name, height".to_owned(),
     };
-    assert_eq!(table.find_matches(&above(0.5)).suspects, [suspect]);
+    assert_eq!(table.matches(&above(0.5)).suspects, [suspect]);
 }
 
 #[test]
@@ -267,7 +273,7 @@ fn years_are_found_and_a_row_is_quoted_by_its_rarest_text() {
     let mut table = RowTable::default();
     add(&mut table, "a", "country|peak|climbed", &peaks("a"));
     add(&mut table, "b", "country|peak|first_ascent", &peaks("b"));
-    let matches = table.find_matches(&above(0.8));
+    let matches = table.matches(&above(0.8));
     assert_eq!(
         Vec::from_iter(pairs(&matches.columns)),
         ["climbed = first_ascent"]
@@ -280,17 +286,8 @@ fn years_are_found_and_a_row_is_quoted_by_its_rarest_text() {
 }
 
 #[test]
-fn a_roman_numeral_ends_a_name_as_its_number_does() {
-    assert_eq!(
-        texts::folded("Gasherbrum IV"),
-        texts::folded("Gasherbrum 4")
-    );
-    assert_eq!(texts::folded("I Claudius"), "i claudius");
-}
-
-#[test]
 fn an_empty_table_has_no_matches() {
-    let matches = RowTable::default().find_matches(&above(0.0));
+    let matches = RowTable::default().matches(&above(0.0));
     assert!(matches.rows.is_empty() && matches.columns.is_empty());
 }
 
@@ -308,12 +305,12 @@ fn accepting_some_proposals_leaves_the_others_as_they_were() {
         }
         table
     };
-    let all = three().find_matches(&above(0.1)).rows;
+    let all = three().matches(&above(0.1)).rows;
     let (accepted, open): (Vec<_>, Vec<_>) = all.into_iter().partition(|it| !it.to.ends_with('7'));
     let mut terms = above(0.1);
     terms.rows.same = accepted.iter().map(|it| [&*it.from, &*it.to]).collect();
     assert!(!open.is_empty());
-    assert_eq!(three().find_matches(&terms).rows, open);
+    assert_eq!(three().matches(&terms).rows, open);
 }
 
 #[test]
@@ -334,7 +331,75 @@ fn columns_are_grouped_across_units_and_own_ids_stay_apart() {
     }
     let names =
         |group: &Vec<SourceColumn>| Vec::from_iter(group.iter().map(|it| &*it.name)).join("=");
-    let mut groups = Vec::from_iter(table.group_columns().iter().map(names));
+    let mut groups = Vec::from_iter(
+        table
+            .group_columns(&mut CandidateCache::default())
+            .iter()
+            .map(names),
+    );
     groups.sort();
     assert_eq!(groups, ["height=tall", "id", "id", "name=title"]);
+}
+
+/// Towns of one state, whose names repeat those of another state's towns.
+fn towns(state: &str, numbers: Range<usize>, latitude: f64) -> Vec<String> {
+    let row = |town: usize| {
+        let north = latitude + f64::from(scrambled(town, state.len() as u32) % 1000) / 1000.0;
+        let county = word(town % 8, 3 + state.len() as u32);
+        format!(
+            "{state}://{town}|{}|{county}|{state}|{north}",
+            word(town, 0)
+        )
+    };
+    numbers.map(row).collect()
+}
+
+#[test]
+fn namesakes_in_other_places_are_not_joined_and_a_small_overlap_is_found() {
+    let joined = |overlap: usize| {
+        let mut table = RowTable::default();
+        let columns = "name|county|state|latitude";
+        let own = towns("vermont", 0..200, 43.0);
+        add(&mut table, "one", columns, &own);
+        let copied = own[..overlap].iter().map(|row| format!("copy-{row}"));
+        let other = Vec::from_iter(towns("maine", 160..360, 45.0).into_iter().chain(copied));
+        add(&mut table, "other", columns, &other);
+        rows(table, &above(0.8))
+    };
+    assert_eq!(joined(0), [""; 0]);
+    let few = joined(10);
+    assert!(
+        few.len() == 10 && few.iter().all(|it| it.starts_with("copy-")),
+        "{few:?}"
+    );
+}
+
+#[test]
+fn a_shared_key_is_found_and_its_difference_forbids_a_join() {
+    let listed = |prefix: &str, last: &str| {
+        let row = |it| {
+            format!(
+                "{prefix}://{it}|{}|{} Inc",
+                word(it, 1).to_uppercase(),
+                word(it, 0)
+            )
+        };
+        Vec::from_iter((0..40).map(row).chain([format!("{prefix}://last|{last}")]))
+    };
+    let mut table = RowTable::default();
+    add(
+        &mut table,
+        "a",
+        "symbol|name",
+        &listed("a", "AIG|American International"),
+    );
+    add(
+        &mut table,
+        "b",
+        "symbol|name",
+        &listed("b", "BAIG|American International"),
+    );
+    let matches = table.matches(&above(0.5));
+    assert_eq!(matches.keys, ["symbol"]);
+    assert_eq!(matches.rows.len(), 40, "{:?}", matches.rows.last());
 }

@@ -1,0 +1,235 @@
+//! Profiles the columns: which kind of value each holds, and how often its values repeat.
+
+use crate::table::{FinishedTable, StatedValue, TableCell};
+use crate::words::TextWord;
+use std::collections::BTreeMap;
+
+/// Minimum share of a column's values that must have a shape for the column to have it.
+const SHAPE_SHARE_MIN: f32 = 0.8;
+/// Minimum digits for whole numbers of equal length to count as codes.
+const CODE_DIGITS_MIN: u32 = 5;
+/// Maximum bytes of a code with digits, which is the length of a UUID, and of one without.
+const CODE_BYTES_MAX: [usize; 2] = [36, 8];
+/// Minimum mean number of words for texts to count as titles, and as prose.
+const TITLE_WORDS_MIN: f32 = 5.0;
+const PROSE_WORDS_MIN: f32 = 14.0;
+/// Minimum share of repeated values for texts to count as categories.
+const CATEGORY_REPEATS_MIN: f32 = 0.75;
+/// Maximum share of repeated values in a key.
+const KEY_REPEATS_MAX: f32 = 0.1;
+/// Whole numbers number their rows if they take at least this share of the numbers in their range.
+const COUNTER_DENSITY_MIN: f64 = 0.3;
+/// Column names that say nothing about whose ids they hold.
+const BARE_ID_NAMES: [&str; 10] = [
+    "id", "key", "no", "nr", "number", "row", "index", "pk", "uuid", "guid",
+];
+/// The last words of the names of columns whose numbers are codes.
+const CODE_WORDS: [&str; 9] = [
+    "id", "key", "no", "nr", "code", "zip", "postcode", "sku", "numeric",
+];
+const COORDINATE_WORDS: [&str; 6] = ["lat", "latitude", "lon", "lng", "long", "longitude"];
+
+/// What one value looks like.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ValueShape {
+    WholeNumber,
+    Fraction,
+    /// A date as it is stored, like 2026-12-22.
+    Day,
+    /// One short word with a digit or in capitals.
+    Code,
+    Text,
+}
+
+/// The kind of values in a column. It decides how they are compared, and how much a difference
+/// weighs before anything is learned.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ColumnKind {
+    /// Codes, which are equal, mistyped or different.
+    Code,
+    /// Latitudes or longitudes.
+    Coordinate,
+    /// Figures and dates, which sources may measure differently.
+    Measure,
+    /// Texts that many rows share.
+    Category,
+    /// Texts of a few words, which sources mostly write alike.
+    Name,
+    /// Texts like the titles of products, to which each source adds words of its own.
+    Title,
+    /// Long texts, which each source words differently.
+    Prose,
+}
+
+/// The profile of one source's values in one column.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ColumnProfile {
+    count: f32,
+    /// The number of values of each [`ValueShape`].
+    shapes: [f32; 5],
+    words: f32,
+    /// The number of whole numbers that are codes, by their length or their column's name.
+    numeric_codes: f32,
+    is_coordinate: bool,
+    /// The share of the values that another row has too.
+    pub(crate) repeats: f32,
+    /// Whether the values may be the source's own numbering, which other sources have by chance.
+    pub(crate) may_be_own_ids: bool,
+    /// Whether the column is only called `id`, or the like.
+    pub(crate) has_bare_id_name: bool,
+}
+
+/// The profiles of all columns, by column and source.
+pub(crate) struct ColumnProfiles(BTreeMap<[u32; 2], ColumnProfile>);
+
+impl ValueShape {
+    pub(crate) fn of(value: StatedValue<'_>, number: Option<f64>) -> Self {
+        let text = match (value, number) {
+            (_, Some(number)) if number.fract() == 0.0 => return Self::WholeNumber,
+            (StatedValue::Text(text), None) => text,
+            _ => return Self::Fraction,
+        };
+        let has_digit = text.contains(char::is_numeric);
+        let is_word = !text.contains(char::is_whitespace)
+            && text.len() <= CODE_BYTES_MAX[usize::from(!has_digit)];
+        let is_capitals = text.contains(char::is_uppercase) && !text.contains(char::is_lowercase);
+        match text.as_bytes() {
+            [b'1' | b'2', _, _, _, b'-', _, _, b'-', _, _, ..] => Self::Day,
+            _ if is_word && (has_digit || is_capitals) => Self::Code,
+            _ => Self::Text,
+        }
+    }
+}
+
+impl ColumnProfiles {
+    /// Profiles a table. `names` has the words of each column's name.
+    pub(crate) fn of(table: &FinishedTable, names: &[Box<[TextWord]>]) -> Self {
+        let mut columns = BTreeMap::<_, Vec<_>>::new();
+        for cell in table.rows.iter().flat_map(|row| &row.cells) {
+            let cells = columns.entry([cell.column, cell.source]).or_default();
+            cells.push(cell);
+        }
+        let profile = |(place, cells): ([u32; 2], Vec<_>)| {
+            let name = &names[place[0] as usize];
+            let mut name = Vec::from_iter(name.iter().map(|it| table.vocabulary.text(it)));
+            // A merge names a source's own ids after the source, like `atlas_id`.
+            let source = table.sources[place[1] as usize].split('-');
+            if let [start @ .., _] = &*name
+                && start.iter().copied().eq(source)
+            {
+                name.drain(..name.len() - 1);
+            }
+            (place, ColumnProfile::of(&cells, &name))
+        };
+        Self(columns.into_iter().map(profile).collect())
+    }
+
+    pub(crate) fn of_cell(&self, cell: &TableCell) -> &ColumnProfile {
+        &self.0[&[cell.column, cell.source]]
+    }
+
+    /// The profiles of a column, each with its source.
+    pub(crate) fn of_column(&self, column: u32) -> impl Iterator<Item = (u32, &ColumnProfile)> {
+        let profiles = self.0.range([column, 0]..=[column, u32::MAX]);
+        profiles.map(|([_, source], profile)| (*source, profile))
+    }
+
+    /// The kind of the values in columns that hold the same attribute.
+    pub(crate) fn kind(&self, columns: &[u32]) -> ColumnKind {
+        use ValueShape::{Code, Day, Fraction, WholeNumber};
+        let profiles = columns.iter().flat_map(|it| self.of_column(*it));
+        let profiles = Vec::from_iter(profiles.map(|(_, profile)| profile));
+        let share = |of: &dyn Fn(&ColumnProfile) -> f32| {
+            let shares = profiles.iter().map(|it| of(it) / it.count);
+            shares.sum::<f32>() / profiles.len().max(1) as f32
+        };
+        let shaped = |shape: ValueShape| share(&|it| it.shapes[shape as usize]);
+        let numbers = shaped(WholeNumber) + shaped(Fraction);
+        let whole_codes = match profiles.iter().any(|it| it.numeric_codes > 0.0) {
+            true if numbers >= SHAPE_SHARE_MIN => shaped(WholeNumber),
+            _ => 0.0,
+        };
+        if numbers >= SHAPE_SHARE_MIN && profiles.iter().any(|it| it.is_coordinate) {
+            ColumnKind::Coordinate
+        } else if shaped(Code) + whole_codes >= SHAPE_SHARE_MIN {
+            ColumnKind::Code
+        } else if numbers + shaped(Day) >= SHAPE_SHARE_MIN {
+            ColumnKind::Measure
+        } else if profiles.iter().all(|it| it.repeats >= CATEGORY_REPEATS_MIN) {
+            ColumnKind::Category
+        } else if profiles
+            .iter()
+            .any(|it| it.words >= PROSE_WORDS_MIN * it.count)
+        {
+            ColumnKind::Prose
+        } else if profiles
+            .iter()
+            .all(|it| it.words >= TITLE_WORDS_MIN * it.count)
+        {
+            ColumnKind::Title
+        } else {
+            ColumnKind::Name
+        }
+    }
+}
+
+impl ColumnProfile {
+    fn of(cells: &[&TableCell], name: &[&str]) -> Self {
+        let mut profile = Self {
+            count: cells.len() as f32,
+            is_coordinate: name.iter().any(|it| COORDINATE_WORDS.contains(it)),
+            has_bare_id_name: matches!(name, [only] if BARE_ID_NAMES.contains(only)),
+            ..Self::default()
+        };
+        let mut lengths = BTreeMap::<u32, f32>::new();
+        let [mut least, mut most] = [f64::MAX, f64::MIN];
+        for cell in cells {
+            profile.shapes[cell.shape as usize] += 1.0;
+            profile.words += cell.words.len() as f32;
+            if let (ValueShape::WholeNumber, Some(number)) = (cell.shape, cell.number) {
+                // Amounts are often round, and codes are not.
+                let is_round = number % 100.0 == 0.0;
+                *lengths.entry(number.log10() as u32 + 1).or_default() += f32::from(!is_round);
+                [least, most] = [least.min(number), most.max(number)];
+            }
+        }
+        let mut values = Vec::from_iter(cells.iter().map(|it| (it.period, it.value)));
+        values.sort_unstable();
+        let equal = values.chunk_by(|one, next| one == next).map(<[_]>::len);
+        let distinct = equal.clone().count() as f64;
+        profile.repeats = equal.filter(|it| *it > 1).sum::<usize>() as f32 / profile.count;
+
+        let whole = profile.shapes[ValueShape::WholeNumber as usize];
+        let is_whole = whole >= SHAPE_SHARE_MIN * profile.count;
+        let has_code_name = name.last().is_some_and(|it| CODE_WORDS.contains(it));
+        let is_usual = |count: &f32| profile.count >= 20.0 && *count >= 0.93 * profile.count;
+        let has_one_length = (lengths.range(CODE_DIGITS_MIN..)).any(|(_, count)| is_usual(count));
+        if is_whole && (has_code_name || has_one_length || profile.has_bare_id_name) {
+            profile.numeric_codes = whole;
+        }
+        let is_dense = is_whole && distinct >= COUNTER_DENSITY_MIN * (most - least + 1.0);
+        profile.may_be_own_ids = profile.has_bare_id_name
+            || is_dense && (has_code_name || profile.is_unique() && distinct > 2.0);
+        profile
+    }
+
+    /// Whether nearly every row has a value of its own.
+    pub(crate) fn is_unique(&self) -> bool {
+        self.repeats <= KEY_REPEATS_MAX
+    }
+
+    /// Whether most values are numbers.
+    pub(crate) fn has_numbers(&self) -> bool {
+        let [whole, fractions, ..] = self.shapes;
+        2.0 * (whole + fractions) > self.count
+    }
+
+    /// Whether a value of this column is unlikely to equal another source's value by chance.
+    pub(crate) fn may_identify(&self, cell: &TableCell) -> bool {
+        match cell.shape {
+            ValueShape::WholeNumber => self.numeric_codes > 0.0 || self.may_be_own_ids,
+            ValueShape::Code | ValueShape::Text => cell.quoted.len() > 1,
+            ValueShape::Fraction | ValueShape::Day => false,
+        }
+    }
+}
