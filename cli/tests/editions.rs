@@ -503,7 +503,7 @@ fn an_import_reports_the_answers_that_its_kept_periods_win_back() {
 }
 
 #[test]
-fn joined_rows_of_one_edition_stand_together_as_they_do_in_a_whole_file() {
+fn joined_rows_of_one_edition_compete_as_they_do_in_a_whole_file() {
     let cells = ["", "--whole"].map(|flag| {
         let office = NodeFolder::start();
         office.add_curator();
@@ -516,10 +516,10 @@ fn joined_rows_of_one_edition_stand_together_as_they_do_in_a_whole_file() {
         let later = "Town,Mayor\nAsh,Ames\nBay,Boyd\nOld,Cole\n";
         import(&office, later, &format!("--date 2002-01-01 {flag}"));
         let client = NodeClient::new(&office.node.url).unwrap();
-        get(&client, "/v1/table", "prefix=t://")["result"]["rows"][0]["cells"]["mayor"]["value"]
-            .take()
+        let mut table = get(&client, "/v1/table", "prefix=t://&marks=true");
+        table["result"]["rows"][0]["cells"]["mayor"]["tie"].take()
     });
-    assert_eq!(json!(cells), json!([["Ames", "Cole"], ["Ames", "Cole"]]));
+    assert_eq!(json!(cells), json!([true, true]));
 }
 
 #[test]

@@ -40,7 +40,7 @@ def as_jsonb(rows: list[Any]) -> str:
 
 
 class TableCopy:
-    """The table `answers`. After a reset, readers see the old rows until all new ones are there."""
+    """The table `answers`. In a reset or a merge, readers see the old rows until it is over."""
 
     def __init__(self, database: psycopg.Connection[Any], query: str) -> None:
         database.execute(SCHEMA)
@@ -49,7 +49,7 @@ class TableCopy:
         self.database, self.query = database, query
         self.cursor: str | None = stored[0] if stored else None
         self.is_query_new = stored is not None and stored[1] not in (None, query)
-        self.is_reloading = False
+        self.is_reloading = self.is_merging = False
         self.warnings: set[str] = set()
 
     def apply(self, batch: dict[str, Any]) -> None:
@@ -63,7 +63,8 @@ class TableCopy:
         execute(INSERT, [as_jsonb([row for rows in latest.values() for row in rows])])
         self.cursor = batch["cursor"]
         self.warn(batch)
-        if self.is_reloading and not batch["current"]:
+        self.is_merging |= "unfinished_merge" in batch.get("gaps", ())
+        if (self.is_reloading or self.is_merging) and not batch["current"]:
             return
         # With an unchanged query, a reset may follow an erasure, and must reach the copy.
         if self.is_reloading and self.is_query_new and (batch.get("absent") or self.is_empty()):
@@ -71,7 +72,7 @@ class TableCopy:
         execute("delete from answers_cursor")
         execute("insert into answers_cursor values (%s, %s)", [self.cursor, self.query])
         self.database.commit()
-        self.is_reloading = self.is_query_new = False
+        self.is_reloading = self.is_merging = self.is_query_new = False
 
     def is_empty(self) -> bool:
         return self.database.execute("select 1 from answers limit 1").fetchone() is None

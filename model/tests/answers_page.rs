@@ -41,6 +41,7 @@ fn the_example_comes_out_as_the_page_says() {
             written: None,
             position: None,
             added: None,
+            subject: "",
             linked_signers: None,
             is_of_a_set: false,
             confidence: millionths(row[2]),

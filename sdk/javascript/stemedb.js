@@ -1351,6 +1351,7 @@ const KINDS = {
     "claim_ids?": list(ID, 1000),
     "edition_ids?": list(ID, 1000),
   },
+  merge_start: { prefix: SUBJECT },
   merge_aliases: { prefix: SUBJECT, aliases: list(ID, 1024) },
   merge_run: {
     prefix: SUBJECT,
@@ -1361,6 +1362,8 @@ const KINDS = {
     joined: list(COUNT, Infinity),
     keyed: COUNT,
     doubtful: COUNT,
+    "pairs?": list(list(SUBJECT, 2), Infinity),
+    "columns?": list(PREDICATE, Infinity),
   },
   learned_part: { data: checkModelData },
   learned_run: {

@@ -190,8 +190,11 @@ fn why_it_won(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
         | DecidingReason::SameSource => "a rule says so".into(),
         DecidingReason::TieMoreAuthors => "all else is equal and more authors hold it".into(),
         DecidingReason::TieNewer => "all else is equal and it is newer".into(),
-        DecidingReason::TieSmallerId => {
-            "all else is equal, its time too, and its id is the smaller".into()
+        DecidingReason::TieNoOutlier
+        | DecidingReason::TieFirstSource
+        | DecidingReason::TieSmallerId => {
+            let why = last_resort(decision, claims).unwrap_or_default();
+            format!("all else is equal, its time too, and {why}")
         }
     };
     format!(
@@ -201,6 +204,24 @@ fn why_it_won(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
     )
 }
 
+/// Says what told claims apart that were level in everything, if they were.
+fn last_resort(decision: &WinningClaim, claims: NumberedClaims<'_>) -> Option<String> {
+    let applied = claims.support().and_then(|it| it.rule.as_ref());
+    let rule = applied.map_or_else(
+        || "the rule for ties".to_owned(),
+        |it| format!("rule {:.8}", it.known.id.to_string()),
+    );
+    decision.reason.is_last_resort().then(|| {
+        if decision.reason == DecidingReason::TieNoOutlier {
+            format!("{rule} passes over outliers")
+        } else if decision.reason == DecidingReason::TieFirstSource {
+            format!("{rule} lists its source first")
+        } else {
+            "its id is the smaller".to_owned()
+        }
+    })
+}
+
 /// Explains a tie under a lens that counts authors; always `None` under lens version 4.
 fn tied_count(decision: &WinningClaim, claims: NumberedClaims<'_>) -> Option<String> {
     let counts = matches!(claims.rule, Rule::Consensus | Rule::VoteAwareConsensus);
@@ -208,9 +229,9 @@ fn tied_count(decision: &WinningClaim, claims: NumberedClaims<'_>) -> Option<Str
     let tiebreaks = [
         (DecidingReason::TieNewer, "it is newer"),
         (DecidingReason::TieMoreAuthors, "more authors hold it"),
-        (DecidingReason::TieSmallerId, "its id is the smaller"),
     ];
-    let (_, why) = tiebreaks.iter().find(|(it, _)| *it == decision.reason)?;
+    let plain = tiebreaks.iter().find(|(it, _)| *it == decision.reason);
+    let why = last_resort(decision, claims).or(plain.map(|(_, why)| (*why).to_owned()))?;
     let value = quoted(&decision.winner, claims);
     let rival = quoted(opponent(decision, claims)?, claims);
     let support = claims.weight(&decision.winner)?.0;
@@ -254,13 +275,9 @@ fn opposed_list(decision: &WinningClaim, claims: NumberedClaims<'_>) -> Option<S
             "A tie: the",
             "it is newer than what opposes it",
         ),
-        (
-            DecidingReason::TieSmallerId,
-            "A tie: the",
-            "its id is the smaller",
-        ),
     ];
     let by_rule = rule_choice(decision, claims).map(|choice| ("The", format!("rule {choice}")));
+    let by_rule = by_rule.or(last_resort(decision, claims).map(|why| ("A tie: the", why)));
     let plain = reasons.iter().find(|(it, ..)| *it == decision.reason);
     let (start, why) = by_rule.or(plain.map(|(_, start, why)| (*start, (*why).to_owned())))?;
     let values = list
@@ -305,10 +322,7 @@ fn evidence(
             spread.lower_quartile, spread.upper_quartile
         ),
         (None, None, Some(rival)) if support.is_tie() => {
-            let why = match decision.reason == DecidingReason::TieNewer {
-                true => "it is newer",
-                false => "its id is the smaller",
-            };
+            let why = last_resort(decision, claims).unwrap_or_else(|| "it is newer".to_owned());
             let rival = quoted(rival, claims);
             let tied = match further_tied(support, claims.version) {
                 0 => format!("A tie: {value} and {rival}"),

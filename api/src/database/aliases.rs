@@ -15,6 +15,8 @@ pub struct AliasPlan {
     pub within: SubjectScope,
     /// Whether to list the pairs that curators have declared distinct, instead of the aliases.
     pub are_refused: bool,
+    /// Lists only the aliases that name this subject.
+    pub subject: Option<Subject>,
 }
 
 /// An alias that is in force.
@@ -40,9 +42,14 @@ impl AliasPlan {
     pub fn shows(&self, names: &AliasedNames) -> bool {
         match names {
             AliasedNames::Subjects(from, to) => {
-                self.within.contains(from) && self.within.contains(to)
+                self.within.contains(from)
+                    && self.within.contains(to)
+                    && self
+                        .subject
+                        .as_ref()
+                        .is_none_or(|it| it == from || it == to)
             }
-            AliasedNames::Predicates(..) => true,
+            AliasedNames::Predicates(..) => self.subject.is_none(),
         }
     }
 }

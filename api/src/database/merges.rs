@@ -2,7 +2,7 @@
 
 use model::editions::ContentDigest;
 use model::record::{MergeRun, Subject};
-use model::{AgentId, RecordId};
+use model::{AgentId, RecordId, Stamp, Timestamp};
 
 /// A request for the history of the merge under a prefix.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,8 +24,23 @@ pub struct StoredMerge {
     pub editions: ContentDigest,
     /// The newest run that left these editions.
     pub last_run: Option<MergeRun>,
+    /// The start of the latest run that changed anything.
+    pub last_start: Option<LastMergeStart>,
     /// One page of the ids of the aliases in force that the merge made, sorted.
     pub aliases: Vec<RecordId>,
+}
+
+/// The record with which the latest run of a merge began.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LastMergeStart {
+    /// The id of the record.
+    pub id: RecordId,
+    /// Its signed time.
+    pub timestamp: Timestamp,
+    /// When a node accepted it.
+    pub received_at: Stamp,
+    /// Whether the run is still going on, or was interrupted.
+    pub is_unfinished: bool,
 }
 
 impl Default for StoredMerge {
@@ -34,6 +49,7 @@ impl Default for StoredMerge {
             sources: Vec::new(),
             editions: ContentDigest::of_set(&mut []),
             last_run: None,
+            last_start: None,
             aliases: Vec::new(),
         }
     }

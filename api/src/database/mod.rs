@@ -35,7 +35,7 @@ pub use disputes::*;
 pub use feed::{Feed, FeedError, FeedItem, FeedNotice, FeedPlan, FeedRecord, FeedStart};
 pub use identities::{IdentityPage, IdentityPlan, ListedIdentity, TitledSource};
 pub use imports::{ImportPlace, ImportsPlan, NextImportPlan};
-pub use merges::{MergeQuestion, StoredMerge};
+pub use merges::{LastMergeStart, MergeQuestion, StoredMerge};
 pub use read::{
     AbridgedQuestion, AnswerDetail, AnswerPage, ClaimFilter, ClaimView, ClaimWindow, Consistency,
     DamagedQuestion, DefinedPredicate, ExportPage, ExportPosition, ListedRule, PrintedAnswer,

@@ -114,6 +114,8 @@ pub enum TableGap {
     TooManyNames,
     /// A subject has too many rows for one change.
     TooLarge,
+    /// A merge is changing rows of the table, or was interrupted while it did.
+    UnfinishedMerge,
 }
 
 impl TablePlan {
@@ -175,6 +177,10 @@ impl TableGap {
             Self::TooLarge => (
                 "too_large",
                 "Subjects left out, since each has over 16 MiB of rows",
+            ),
+            Self::UnfinishedMerge => (
+                CountedGap::UNFINISHED_MERGE,
+                "Merges that are running or were interrupted, so rows may be old or not joined",
             ),
         };
         CountedGap {

@@ -5,6 +5,7 @@ use crate::database::AliasPlan;
 use crate::problem::RequestFault;
 use crate::settings::ApiSettings;
 use api_types::access::SubjectScope;
+use model::record::Subject;
 use model::{RecordId, RefusalCode};
 use utoipa::IntoParams;
 
@@ -21,6 +22,9 @@ pub(crate) struct AliasesQuery {
     cursor: Option<String>,
     /// `true` lists the refused aliases instead: names that curators have stated to be distinct.
     refused: Option<bool>,
+    /// Only the aliases that name this subject.
+    #[param(min_length = 1, max_length = 1024)]
+    subject: Option<String>,
 }
 
 /// Parses the query string of `GET /v1/aliases`. The plan is not yet restricted to a key's
@@ -29,7 +33,7 @@ pub(crate) fn aliases(
     query: Option<&str>,
     settings: &ApiSettings,
 ) -> Result<AliasPlan, RequestFault> {
-    let parameters = QueryParameters::parse(query, &["limit", "cursor", "refused"])?;
+    let parameters = QueryParameters::parse(query, &["limit", "cursor", "refused", "subject"])?;
     let after = parameters.get(
         "cursor",
         RefusalCode::UnknownValue,
@@ -41,5 +45,6 @@ pub(crate) fn aliases(
         limit: limit(&parameters, settings)?.get(),
         within: SubjectScope::Every,
         are_refused: parameters.is_wanted("refused")?,
+        subject: parameters.field("subject", |text| Subject::new(text))?,
     })
 }

@@ -104,6 +104,7 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
             let effect = limited.unwrap_or(effect);
             if effect.counts
                 && !may_clash
+                && !rule.is_for_ties()
                 && rule.terms != RuleTerms::default()
                 && let Some(why) = why_idle(database, &rule, &all).await
             {

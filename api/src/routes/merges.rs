@@ -4,7 +4,7 @@ use super::App;
 use super::describe::QueryProblems;
 use crate::problem::RequestFault;
 use crate::query::{self, MergeQuery};
-use api_types::answer::{MergeRunShape, MergeState, MergedSource};
+use api_types::answer::{MergeRunShape, MergeStartShape, MergeState, MergedSource};
 use axum::Json;
 use axum::extract::RawQuery;
 use model::AgentId;
@@ -39,6 +39,12 @@ pub(crate) async fn merges(
         cursor: last.map(ToString::to_string),
         aliases: merge.aliases.iter().map(ToString::to_string).collect(),
         last_run: merge.last_run.map(shape),
+        last_start: merge.last_start.map(|start| MergeStartShape {
+            id: start.id.to_string(),
+            timestamp: start.timestamp.ms(),
+            received_at: start.received_at.to_string(),
+            unfinished: start.is_unfinished,
+        }),
     }))
 }
 
@@ -50,5 +56,11 @@ fn shape(run: MergeRun) -> MergeRunShape {
         joined: run.joined,
         keyed: run.keyed,
         doubtful: run.doubtful,
+        pairs: (run
+            .pairs
+            .iter()
+            .map(|pair| pair.iter().map(ToString::to_string).collect()))
+        .collect(),
+        columns: run.columns.iter().map(ToString::to_string).collect(),
     }
 }

@@ -82,6 +82,7 @@ fn page(lens: Lens, mut claims: Vec<ClaimView>, context: &LensContext) -> Answer
                 written: None,
                 position: None,
                 added: None,
+                subject: "",
                 linked_signers: None,
                 is_of_a_set: false,
                 confidence: view.assertion.confidence.millionths().unsigned_abs(),

@@ -18,14 +18,16 @@
 use super::order::{OrderedClaim, newest_first};
 use super::resolution::{ExcludedClaim, ExclusionReason};
 use super::statements::replacements;
+use super::tie_rule::TiePlace;
 use super::{
-    AuthorStanding, ClaimAppraisal, ClaimRetraction, LensContext, LensTerms, LensVersion,
-    StoredClaim,
+    AuthorStanding, Cardinality, ClaimAppraisal, ClaimRetraction, LensContext, LensTerms,
+    LensVersion, StoredClaim,
 };
 use crate::comparison::{unit_in_force, unit_key};
 use crate::id::{AgentId, RecordId};
 use crate::record::Lifecycle;
 use crate::time::Stamp;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The claims on one question, split into candidates and exclusions.
 #[derive(Debug)]
@@ -101,6 +103,7 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
             }
             candidates.sort_unstable_by(newest_first);
         }
+        unite_extended_lists(&mut candidates);
         excluded.sort_unstable_by_key(|(id, _)| *id);
         SiftedClaims {
             candidates,
@@ -111,6 +114,7 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
     /// For each of the `claims`, which are sorted newest first, finds the claim that replaces it.
     fn replacements(&self, claims: &[OrderedClaim<'c, 'a>]) -> Vec<Option<RecordId>> {
         let mut replaced = replacements(claims, self.context.cardinality);
+        self.keep_confirmed_rows(claims, &mut replaced);
         let is_late = |it: &OrderedClaim<'_, '_>| {
             (self.context.standing).has_left(it.claim.signers(), it.claim.received_at)
         };
@@ -126,6 +130,27 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
             }
         }
         replaced
+    }
+
+    /// Keeps the claims that were replaced from under another name, if an edition has confirmed
+    /// them since. Otherwise a change to one of two joined rows would hide the other.
+    fn keep_confirmed_rows(
+        &self,
+        claims: &[OrderedClaim<'c, 'a>],
+        replaced: &mut [Option<RecordId>],
+    ) {
+        let confirmations = &self.context.confirmations;
+        if confirmations.is_empty() || claims.array_windows().all(|[a, b]| a.row == b.row) {
+            return;
+        }
+        let by_id = BTreeMap::from_iter(claims.iter().map(|it| (it.claim.id, it)));
+        for (claim, replacement) in claims.iter().zip(replaced) {
+            let confirmed_at = confirmations.get(&claim.claim.id).map(|it| it.date);
+            replacement.take_if(|id| {
+                let newer = by_id.get(id);
+                newer.is_some_and(|it| it.row != claim.row && confirmed_at >= Some(it.clamped))
+            });
+        }
     }
 
     fn is_decision(&self, claim: &StoredClaim<'_>) -> bool {
@@ -150,6 +175,8 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
         let as_of = self.terms.as_of;
         let defined = self.context.unit.as_str();
         let has_units = self.version >= LensVersion::V5;
+        let has_rows =
+            self.version >= LensVersion::V7 && self.context.cardinality == Cardinality::One;
         let appraised = self.claims.iter().zip(self.appraisals).enumerate();
         appraised
             .filter(move |(_, (claim, _))| claim.received_at <= as_of)
@@ -165,6 +192,8 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
                 group: 0,
                 variant: 0,
                 voices: 0,
+                row: if has_rows { claim.subject } else { "" },
+                tie_place: TiePlace::default(),
             })
     }
 
@@ -220,6 +249,18 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
         let is_inactive = matches!(claim.lifecycle, Lifecycle::Deprecated | Lifecycle::Rejected);
         (is_inactive && !self.terms.include_inactive)
             .then_some(ExclusionReason::Inactive(claim.lifecycle))
+    }
+}
+
+/// Puts all claims of an author who has added to a list into one row: the addition may name the
+/// subject differently than the list does.
+fn unite_extended_lists(candidates: &mut [OrderedClaim<'_, '_>]) {
+    let added = candidates.iter().filter(|it| it.claim.added.is_some());
+    let authors = BTreeSet::from_iter(added.map(|it| it.claim.authors));
+    for candidate in candidates {
+        if authors.contains(candidate.claim.authors) {
+            candidate.row = "";
+        }
     }
 }
 

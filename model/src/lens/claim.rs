@@ -152,6 +152,8 @@ pub struct StoredClaim<'a> {
     pub id: RecordId,
     /// When a node accepted the claim.
     pub received_at: Stamp,
+    /// The subject as the authors signed it. With aliases, the claims on a question have several.
+    pub subject: &'a str,
     /// The identities of the claim's authors, in ascending order.
     pub authors: &'a [ArchivedAgentId],
     /// The keys that signed the claim, if they differ from `authors` because they are linked.
@@ -201,6 +203,7 @@ impl<'a> StoredClaim<'a> {
         let mut claim = Self {
             id,
             received_at,
+            subject: assertion.subject.as_str(),
             authors: assertion.authors.as_slice(),
             linked_signers: None,
             timestamp: Timestamp::from(&assertion.timestamp),

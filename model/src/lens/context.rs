@@ -37,6 +37,9 @@ pub struct LensContext {
     pub rule: Option<Arc<KnownRule>>,
     /// The rule that makes this predicate share its source with other predicates, if any.
     pub joint: Option<JointRule>,
+    /// The curators' rule for ties in all predicates of this subject. There is none before version
+    /// 7.
+    pub tie_rule: Option<Arc<KnownRule>>,
     /// The claims marked as decisions. The mark only counts if a curator signed the claim.
     pub decisions: BTreeSet<RecordId>,
     /// The decisions that [lack a curator's right](crate::basis::is_uncurated_decision), and are

@@ -200,6 +200,7 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
                 form_rank(candidate, context),
                 at(&variant_weights, candidate.variant),
                 variant_places.get(&candidate.variant).map(Reverse),
+                Reverse(candidate.tie_place),
                 candidate.variant,
             );
             (value, candidate.tier(), Reverse((variant, *weight)), rank)

@@ -14,11 +14,11 @@ enum ValueScale<'a> {
 }
 
 /// A claim's magnitude, as a fallback measures it.
-struct MeasuredClaim {
-    group: usize,
+pub(super) struct MeasuredClaim {
+    pub group: usize,
     /// The precision, for a date. The finest date in a group determines the group's score.
     precision: Option<DatePrecision>,
-    size: f64,
+    pub size: f64,
 }
 
 /// Scores each group of values; the fallback prefers higher scores. Groups that it cannot measure
@@ -66,7 +66,7 @@ pub(super) fn merits(
 /// Measures the claims on the most common scale, so that a stray date or currency is ignored. Empty
 /// if scales tie, or if none has two claims.
 #[expect(clippy::cast_precision_loss, reason = "seconds are below 2^53")]
-fn on_common_scale(
+pub(super) fn on_common_scale(
     candidates: &[OrderedClaim<'_, '_>],
     context: &LensContext,
 ) -> Vec<MeasuredClaim> {

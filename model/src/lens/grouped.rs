@@ -13,7 +13,7 @@ use super::voices::{VoiceCounts, held};
 use super::{
     ClaimValue, DecidingReason, LensContext, LensOutcome, LensTerms, LensVersion, Rule,
     WinningClaim, agreement, authority, confidence, consensus, constraints, layered, lists, none,
-    recency, skeptic,
+    recency, skeptic, tie_rule,
 };
 use crate::comparison::{ConflictKind, ValueComparison};
 use crate::id::AgentId;
@@ -55,6 +55,7 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
         decisions::imply_units(&mut candidates, context);
         let decay = WeightDecay::new(terms);
         let groups = agreement::group(&mut candidates, comparison, decay, context);
+        tie_rule::apply(&mut candidates, context);
         Self {
             candidates,
             claims,
@@ -139,7 +140,7 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
         };
         others.iter().any(is_by_first)
             && held(&self.candidates, self.context)
-                .chunk_by(|a, b| a.author == b.author)
+                .chunk_by(|a, b| a.author == b.author && a.voice == b.voice)
                 .all(|values| values.len() == self.groups)
     }
 
@@ -267,8 +268,7 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
         let mut support = self.support(decision, &voices, &[], kind);
         // These lenses compare values, so any tiebreak is between two of them.
         let tiebreaks = [DecidingReason::TieNewer, DecidingReason::TieMoreAuthors];
-        if decision.reason == DecidingReason::TieSmallerId
-            || counts_voices && tiebreaks.contains(&decision.reason)
+        if decision.reason.is_last_resort() || counts_voices && tiebreaks.contains(&decision.reason)
         {
             let most = support.rows.first().map_or(0, |row| row.voices);
             let opposing = support.rows.iter().filter(|row| !row.stands);
@@ -306,9 +306,13 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
             DecidingReason::PreferredSource,
             DecidingReason::RuleFallback,
         ];
-        let known = match reason == DecidingReason::SameSource {
-            true => &self.context.joint.as_ref()?.known,
-            false => own.filter(|_| choices.contains(&reason) || self.has_synonyms)?,
+        let tiebreaks = [DecidingReason::TieFirstSource, DecidingReason::TieNoOutlier];
+        let known = if reason == DecidingReason::SameSource {
+            &self.context.joint.as_ref()?.known
+        } else if tiebreaks.contains(&reason) {
+            self.context.tie_rule.as_ref()?
+        } else {
+            own.filter(|_| choices.contains(&reason) || self.has_synonyms)?
         };
         Some(AppliedRule {
             known: Arc::clone(known),

@@ -53,6 +53,7 @@ mod terms;
 mod testimony;
 #[cfg(test)]
 mod tests;
+mod tie_rule;
 mod trust;
 mod unanimity;
 mod voices;

@@ -1,10 +1,12 @@
 //! The order of candidates, and how ties are broken.
 //!
-//! Candidates are sorted by clamped timestamp, newest first, and then by id. Lenses that rank
-//! claims prefer the value with more voices before they fall back on the id. Every lens receives
-//! its candidates in this order and sorts them stably, so ties end the same way everywhere.
+//! Candidates are sorted by clamped timestamp, newest first, then by a curator's [rule for
+//! ties](super::tie_rule), and then by id. Lenses that rank claims prefer the value with more
+//! voices before they fall back on the last two. Every lens receives its candidates in this order
+//! and sorts them stably, so ties end the same way everywhere.
 
 use super::resolution::DecidingReason;
+use super::tie_rule::TiePlace;
 use super::{ClaimAppraisal, Millionths, RankedClaim, StoredClaim};
 use crate::comparison::Quantity;
 use crate::record::SourceClass;
@@ -30,6 +32,11 @@ pub(super) struct OrderedClaim<'c, 'a> {
     pub variant: usize,
     /// Number of voices that state the claim's value, if the lens breaks ties by it; otherwise 0.
     pub voices: usize,
+    /// The subject under which the claim was made, if an author's rows under different names
+    /// compete: from version 7 on, where a predicate has one value. Otherwise empty.
+    pub row: &'a str,
+    /// The claim's place under a rule for ties. Set when the candidates are grouped.
+    pub tie_place: TiePlace,
 }
 
 impl<'c> OrderedClaim<'c, '_> {
@@ -82,6 +89,10 @@ pub(super) fn tie(first: &OrderedClaim<'_, '_>, second: &OrderedClaim<'_, '_>) -
         DecidingReason::TieNewer
     } else if first.voices > second.voices {
         DecidingReason::TieMoreAuthors
+    } else if second.tie_place.is_outlier && !first.tie_place.is_outlier {
+        DecidingReason::TieNoOutlier
+    } else if first.tie_place != second.tie_place {
+        DecidingReason::TieFirstSource
     } else {
         DecidingReason::TieSmallerId
     }

@@ -238,6 +238,10 @@ pub enum DecidingReason {
     TieMoreAuthors,
     /// Scores tied, and the winner is newer.
     TieNewer,
+    /// Scores and timestamps tied, and the rule for ties passes over the next value as an outlier.
+    TieNoOutlier,
+    /// Scores and timestamps tied, and the rule for ties lists the winner's source first.
+    TieFirstSource,
     /// Everything else tied, and the winner has the smaller id.
     TieSmallerId,
 }
@@ -329,8 +333,18 @@ impl DecidingReason {
             Self::RuleFallback => "rule_fallback",
             Self::TieMoreAuthors => "tie_more_authors",
             Self::TieNewer => "tie_newer",
+            Self::TieNoOutlier => "tie_no_outlier",
+            Self::TieFirstSource => "tie_first_source",
             Self::TieSmallerId => "tie_smaller_id",
         }
+    }
+
+    /// Whether the claims were level in all that a lens considers, their time included.
+    pub fn is_last_resort(self) -> bool {
+        matches!(
+            self,
+            Self::TieNoOutlier | Self::TieFirstSource | Self::TieSmallerId
+        )
     }
 }
 

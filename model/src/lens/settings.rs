@@ -20,6 +20,7 @@ pub enum LensVersion {
     V6,
     /// A rule that takes several predicates from one source yields to tiers and to strict rules.
     /// A review's judgement lapses when its sources change, and other decisions are then marked.
+    /// An author's joined rows compete with each other, and a rule for all predicates orders ties.
     V7,
 }
 

@@ -1,9 +1,10 @@
 //! Statements: on each question, only an author's latest statement counts.
 //!
 //! The claims of one author that carry the same `timestamp` are one **statement**: their values
-//! stand side by side. A newer statement replaces the author's older ones; where a predicate has
-//! many values, a claim is replaced only by a newer one of the same value. A claim of several
-//! authors is replaced once all of them have moved on.
+//! stand side by side, unless they were made under different names of the subject. A newer
+//! statement replaces the author's older ones; where a predicate has many values, a claim is
+//! replaced only by a newer one of the same value. A claim of several authors is replaced once all
+//! of them have moved on.
 //!
 //! Claims that are `deprecated` or `rejected` say that a value holds no longer. So they replace
 //! older claims of that value and no others, and are replaced by the same.
@@ -245,9 +246,9 @@ impl<'s, 'c, 'a> WeighedClaims<'s, 'c, 'a> {
             runners_up: self.rivals.iter().map(ranked).collect(),
             reason: match self.rivals.first().map(&reason) {
                 None => DecidingReason::OnlyCandidate,
-                // A tie-break by id between agreeing claims explains nothing, so use the first
+                // Such a tie-break between agreeing claims explains nothing, so use the first
                 // opponent.
-                Some(DecidingReason::TieSmallerId) => {
+                Some(first) if first.is_last_resort() => {
                     let opponent = self.opponent.and_then(|place| self.rivals.get(place));
                     opponent.map_or(DecidingReason::Unanimous, reason)
                 }
@@ -265,7 +266,9 @@ fn is_beside(
 ) -> bool {
     let is_of_the_statement = || {
         let shares = |author: &ArchivedAgentId| winner.claim.authors.contains(author);
-        other.claim.timestamp == winner.claim.timestamp && other.claim.authors.iter().any(shares)
+        other.claim.timestamp == winner.claim.timestamp
+            && other.row == winner.row
+            && other.claim.authors.iter().any(shares)
     };
     (cardinality == Cardinality::Many || is_of_the_statement()) && other.group != winner.group
 }

@@ -3,12 +3,15 @@
 //! An author counts for the values of its newest statement or, with cardinality `many`, for all
 //! values that it ever stated, each through its newest claim. A claim with several authors counts
 //! for each of them. Authors who cite the same source and state the same values share a voice,
-//! because they only repeat that source. Nothing here weighs a claim.
+//! because they only repeat that source. If an author's joined rows contradict each other, each
+//! has a voice. Nothing here weighs a claim.
 
 use super::context::SourceIdentity;
 use super::order::OrderedClaim;
 use super::{Cardinality, LensContext};
 use crate::id::{AgentId, ArchivedAgentId};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 /// An author, paired with one of its claims that currently count.
@@ -109,18 +112,11 @@ pub(super) fn held_among<'s, 'c, 'a>(
     }
     let mut held = Vec::with_capacity(named.len());
     let mut repeated = Vec::new();
-    for (voice, said) in named.chunk_by(|a, b| a.author == b.author).enumerate() {
+    let mut voice = 0;
+    let mut add_voice = |words: &[HeldClaim<'s, 'c, 'a>]| {
         let from = held.len();
-        if let [word] = said {
-            held.push(HeldClaim { voice, ..*word });
-        } else {
-            held.extend(
-                last_words(said, context.cardinality)
-                    .into_iter()
-                    .map(|word| HeldClaim { voice, ..word }),
-            );
-        }
-        let words = held.get(from..).unwrap_or_default();
+        held.extend(words.iter().map(|word| HeldClaim { voice, ..*word }));
+        voice += 1;
         if let Some(source) = only_source(words, context) {
             repeated.push(RepeatedSource {
                 source,
@@ -128,26 +124,67 @@ pub(super) fn held_among<'s, 'c, 'a>(
                 held: from..held.len(),
             });
         }
+    };
+    for said in named.chunk_by(|a, b| a.author == b.author) {
+        if said.len() == 1 {
+            add_voice(said);
+            continue;
+        }
+        let mut words = last_words(said, context.cardinality);
+        if let Some(rows) = contradicting_rows(&words) {
+            rows.iter().for_each(|row| add_voice(row));
+        } else {
+            words.dedup_by_key(|word| word.value());
+            add_voice(&words);
+        }
     }
     share_voices(&mut held, repeated);
     held
 }
 
-/// Selects one author's current claims, one per value and sorted by value. `said` must be sorted
-/// newest first.
+/// Selects one author's current claims, sorted by value and then newest first. `said` must be
+/// sorted newest first.
 fn last_words<'s, 'c, 'a>(
     said: &[HeldClaim<'s, 'c, 'a>],
     cardinality: Cardinality,
 ) -> Vec<HeldClaim<'s, 'c, 'a>> {
-    let last = said.iter().map(|word| word.candidate.moment()).max();
+    let last = (said.iter().map(|word| word.candidate)).max_by_key(|it| it.moment());
     let is_last = |word: &&HeldClaim<'_, '_, '_>| {
+        let own = word.candidate;
         cardinality == Cardinality::Many
-            || last.is_some_and(|(_, timestamp)| word.candidate.claim.timestamp == timestamp)
+            || last.is_some_and(|last| {
+                own.claim.timestamp == last.claim.timestamp
+                    || (own.row != last.row && own.clamped == last.clamped)
+            })
     };
     let mut words: Vec<_> = said.iter().filter(is_last).copied().collect();
     words.sort_by_key(HeldClaim::value); // stable: the newest claim of a value stays first
-    words.dedup_by_key(|word| word.value());
     words
+}
+
+/// Splits an author's current claims by the subject under which they were made; `None` if one row
+/// has all values. A value stays only in the fullest row that has it, so that it counts once.
+fn contradicting_rows<'s, 'c, 'a>(
+    words: &[HeldClaim<'s, 'c, 'a>],
+) -> Option<Vec<Vec<HeldClaim<'s, 'c, 'a>>>> {
+    if (words.array_windows()).all(|[a, b]| a.candidate.row == b.candidate.row) {
+        return None;
+    }
+    let mut rows = BTreeMap::<_, Vec<_>>::new();
+    for word in words {
+        rows.entry(word.candidate.row).or_default().push(*word);
+    }
+    let mut rows = Vec::from_iter(rows.into_values());
+    for row in &mut rows {
+        row.dedup_by_key(|word| word.value());
+    }
+    rows.sort_by_key(|row| Reverse(row.len()));
+    let mut seen = BTreeSet::new();
+    rows.retain_mut(|row| {
+        row.retain(|word| seen.insert(word.value()));
+        !row.is_empty()
+    });
+    (rows.len() > 1).then_some(rows)
 }
 
 /// The source that all of these claims rest on, if there is one.

@@ -2,8 +2,8 @@
 
 use super::{
     DistinctPredicates, DistinctSubjects, Edition, Import, ImportedRecords, KeyLink, LearnedPart,
-    LearnedRun, MergeAliases, MergeRun, OpaqueKind as _, PredicateAlias, PredicateDefinition,
-    PredicateRule, TableEdition,
+    LearnedRun, MergeAliases, MergeRun, MergeStart, OpaqueKind as _, PredicateAlias,
+    PredicateDefinition, PredicateRule, TableEdition,
 };
 
 /// The kinds of records that this release knows.
@@ -55,6 +55,8 @@ pub enum RecordKind {
     MergeAliases,
     /// The result of a run of a merge.
     MergeRun,
+    /// The beginning of a run of a merge.
+    MergeStart,
 }
 
 impl RecordKind {
@@ -95,6 +97,7 @@ impl RecordKind {
             Self::ImportedRecords => ImportedRecords::KIND,
             Self::MergeAliases => MergeAliases::KIND,
             Self::MergeRun => MergeRun::KIND,
+            Self::MergeStart => MergeStart::KIND,
         }
     }
 
@@ -117,6 +120,7 @@ impl RecordKind {
                 Self::ImportedRecords,
                 Self::MergeAliases,
                 Self::MergeRun,
+                Self::MergeStart,
             ])
             .find(|kind| kind.as_str() == word)
     }

@@ -1,9 +1,9 @@
-//! The records of `stemedb merge`: which aliases it made, and the result of its last run.
+//! The records of `stemedb merge`: that a run began, which aliases it made, and its result.
 //!
-//! Both are stored in the global partition, and count if a curator of the merge's prefix signed
-//! them. They change no answer. Besides the prefix, they hold only ids, digests and counts.
+//! All are stored in the global partition, and count if a curator of the merge's prefix signed
+//! them. They change no answer. A result is erased along with any subject that it names.
 
-use super::field::{Authors, Brief, Subject};
+use super::field::{Authors, Brief, Predicate, Subject};
 use super::import::read_authors;
 use super::{BODY_VERSION, OpaqueBody, OpaqueKind, OpaqueTopic};
 use crate::canonical::{CanonicalReader, JsonObject, array, hex_array, integer, string};
@@ -15,6 +15,20 @@ use std::collections::BTreeSet;
 
 /// The format version from which the database holds the history of merges.
 pub const MERGES_SINCE: u16 = 4;
+
+/// A curator's statement that a merge is changing the rows under its prefix. Not signed.
+///
+/// The run retracts it once the rows are complete. Until then, tables report an unfinished merge.
+/// Only the start with the latest timestamp counts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MergeStart {
+    /// The agents that sign the statement.
+    pub authors: Authors,
+    /// When the run began.
+    pub timestamp: Timestamp,
+    /// The prefix of the merge's subjects, which identifies the merge.
+    pub prefix: Subject,
+}
 
 /// A curator's statement that a merge made these aliases, and may therefore retract them. Not
 /// signed.
@@ -48,9 +62,9 @@ pub struct MergeRun {
     pub editions: ContentDigest,
     /// A digest of the plan and of its files' contents; `None` if a file is a folder or a URL.
     pub fingerprint: Option<ContentDigest>,
-    /// The timestamp of the claims of the plan's first file.
+    /// The timestamp of the run's claims.
     pub claim_time: Timestamp,
-    /// A digest of the plan, and of the aliases and refused aliases after the run.
+    /// A digest of the corrections that were in force after the run.
     pub basis: ContentDigest,
     /// For each file, the number of its rows that an alias joins to another row; not empty.
     pub joined: Vec<u64>,
@@ -58,11 +72,60 @@ pub struct MergeRun {
     pub keyed: u64,
     /// Number of pairs of rows that were left for a review.
     pub doubtful: u64,
+    /// The likeliest of those pairs, each with the preferred subject last.
+    pub pairs: Vec<[Subject; 2]>,
+    /// The predicates with which the merged table begins.
+    pub columns: Vec<Predicate>,
 }
 
 /// The name of the table whose editions a merge imports for each of its sources.
 pub fn merge_table(prefix: &Subject) -> Brief {
     Brief::new(prefix.as_str()).unwrap_or_else(|_| unreachable!("both have the same size limit"))
+}
+
+impl MergeStart {
+    fn canonical(&self) -> Vec<u8> {
+        let mut out = Vec::with_capacity(256);
+        let mut body = JsonObject::open(&mut out);
+        hex_array(self.authors.as_slice(), body.key("authors"));
+        string(Self::KIND, body.key("kind"));
+        string(self.prefix.as_str(), body.key("prefix"));
+        integer(self.timestamp.ms(), body.key("timestamp"));
+        integer(BODY_VERSION, body.key("v"));
+        body.close();
+        out
+    }
+}
+
+impl OpaqueKind for MergeStart {
+    const KIND: &str = "merge_start";
+    const SINCE: u16 = MERGES_SINCE;
+    const LIST: Option<u8> = Some(26);
+
+    fn into_opaque(self) -> OpaqueBody {
+        OpaqueBody {
+            home: Home::GLOBAL,
+            canonical: self.canonical(),
+            authors: self.authors,
+        }
+    }
+
+    fn from_canonical(canonical: &[u8]) -> Option<Self> {
+        let mut reader = CanonicalReader::new(canonical);
+        let authors = read_authors(&mut reader)?;
+        reader.string("kind").filter(|kind| kind == Self::KIND)?;
+        let start = Self {
+            authors,
+            prefix: Subject::new(reader.string("prefix")?).ok()?,
+            timestamp: Timestamp::from_ms(reader.integer("timestamp")?)?,
+        };
+        // Reject non-canonical input, which re-encodes to different bytes.
+        (start.canonical() == canonical).then_some(start)
+    }
+
+    fn topic(self) -> OpaqueTopic {
+        topic_of(self.prefix)
+    }
 }
 
 impl MergeAliases {
@@ -127,6 +190,13 @@ impl MergeRun {
         hex_array(self.authors.as_slice(), body.key("authors"));
         string(&self.basis.to_string(), body.key("basis"));
         integer(self.claim_time.ms(), body.key("claim_time"));
+        if !self.columns.is_empty() {
+            array(
+                self.columns.iter().map(Predicate::as_str),
+                body.key("columns"),
+                string,
+            );
+        }
         integer(self.doubtful, body.key("doubtful"));
         string(&self.editions.to_string(), body.key("editions"));
         if let Some(fingerprint) = self.fingerprint {
@@ -135,6 +205,11 @@ impl MergeRun {
         array(self.joined.iter().copied(), body.key("joined"), integer);
         integer(self.keyed, body.key("keyed"));
         string(Self::KIND, body.key("kind"));
+        if !self.pairs.is_empty() {
+            array(self.pairs.iter(), body.key("pairs"), |pair, out| {
+                array(pair.iter().map(Subject::as_str), out, string);
+            });
+        }
         string(self.prefix.as_str(), body.key("prefix"));
         integer(self.timestamp.ms(), body.key("timestamp"));
         integer(BODY_VERSION, body.key("v"));
@@ -163,15 +238,23 @@ impl OpaqueKind for MergeRun {
             authors: read_authors(&mut reader)?,
             basis: ContentDigest::from_hex(&reader.string("basis")?)?,
             claim_time: Timestamp::from_ms(reader.integer("claim_time")?)?,
+            columns: {
+                let names = reader.strings("columns").unwrap_or_default().into_iter();
+                names
+                    .map(|it| Predicate::new(it).ok())
+                    .collect::<Option<_>>()?
+            },
             doubtful: reader.integer("doubtful")?,
             editions: ContentDigest::from_hex(&reader.string("editions")?)?,
             fingerprint: reader.optional("fingerprint", ContentDigest::from_hex)?,
             joined: reader.integers("joined")?,
             keyed: reader.integer("keyed")?,
-            prefix: {
+            pairs: {
                 reader.string("kind").filter(|kind| kind == Self::KIND)?;
-                Subject::new(reader.string("prefix")?).ok()?
+                let pairs = reader.string_lists("pairs").unwrap_or_default().into_iter();
+                pairs.map(pair_of).collect::<Option<_>>()?
             },
+            prefix: Subject::new(reader.string("prefix")?).ok()?,
             timestamp: Timestamp::from_ms(reader.integer("timestamp")?)?,
         };
         // Reject non-canonical input, which re-encodes to different bytes.
@@ -181,6 +264,11 @@ impl OpaqueKind for MergeRun {
     fn topic(self) -> OpaqueTopic {
         topic_of(self.prefix)
     }
+}
+
+fn pair_of(names: Vec<String>) -> Option<[Subject; 2]> {
+    let [from, to] = <[String; 2]>::try_from(names).ok()?.map(Subject::new);
+    Some([from.ok()?, to.ok()?])
 }
 
 /// An access key must cover the merge's prefix to read or write its records.
@@ -218,16 +306,23 @@ mod tests {
             prefix: prefix.clone(),
             aliases: (0..count).map(id).collect(),
         };
+        check(MergeStart {
+            authors: authors.clone(),
+            timestamp,
+            prefix: prefix.clone(),
+        });
         check(list(MergeAliases::ALIASES_MAX));
         let too_long = list(MergeAliases::ALIASES_MAX + 1).canonical();
         assert_eq!(MergeAliases::from_canonical(&too_long), None);
-        for fingerprint in [None, Some(ContentDigest([3; 16]))] {
+        for (count, fingerprint) in [(0, None), (2, Some(ContentDigest([3; 16])))] {
             check(MergeRun {
                 authors: authors.clone(),
                 timestamp,
                 prefix: prefix.clone(),
                 editions: ContentDigest([1; 16]),
                 fingerprint,
+                pairs: vec![[prefix.clone(), prefix.clone()]; count],
+                columns: vec![Predicate::new("name").unwrap(); count],
                 claim_time: Timestamp::from_ms(9).unwrap(),
                 basis: ContentDigest([2; 16]),
                 joined: vec![6, 0, 4],

@@ -51,7 +51,7 @@ pub use imported_records::ImportedRecords;
 pub use key_link::{KeyChange, KeyLink};
 pub use kind::RecordKind;
 pub use learned::{LearnedPart, LearnedRun};
-pub use merge::{MERGES_SINCE, MergeAliases, MergeRun, merge_table};
+pub use merge::{MERGES_SINCE, MergeAliases, MergeRun, MergeStart, merge_table};
 pub use opaque_kind::{KnownKind, OpaqueKind, OpaqueTopic};
 pub use outcome::{ArchivedOutcome, Outcome};
 pub use predicate_alias::PredicateAlias;
@@ -92,6 +92,7 @@ const OPAQUE_KINDS: &[KnownKind] = &[
     KnownKind::of::<ImportedRecords>(),
     KnownKind::of::<MergeAliases>(),
     KnownKind::of::<MergeRun>(),
+    KnownKind::of::<MergeStart>(),
 ];
 
 /// A body that this release knows, or one that it only keeps and forwards.

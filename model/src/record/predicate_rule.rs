@@ -199,6 +199,19 @@ impl OpaqueKind for PredicateRule {
 }
 
 impl PredicateRule {
+    /// The predicate of a rule that orders the ties in all predicates. Only its sources count.
+    pub const ANY_PREDICATE: &str = "*";
+
+    /// [`Self::ANY_PREDICATE`] as a predicate.
+    pub fn any_predicate() -> Predicate {
+        Predicate::new(Self::ANY_PREDICATE).unwrap_or_else(|_| unreachable!("it is a valid name"))
+    }
+
+    /// Whether the rule orders the ties in all predicates.
+    pub fn is_for_ties(&self) -> bool {
+        self.predicate.as_str() == Self::ANY_PREDICATE
+    }
+
     /// Parses a body as a rule; `None` if it is another kind of record.
     pub fn of(body: &RecordBody) -> Option<Self> {
         let RecordBody::Opaque(opaque) = body else {

@@ -8,7 +8,7 @@ use crate::erasure::Erasures;
 use api::database::EraseError;
 use api_types::admin::{HistoryMention, HistoryMentions};
 use model::record::{
-    Edition, Import, ImportedRecords, MergeAliases, MergeRun, OpaqueKind as _, Subject,
+    Edition, Import, ImportedRecords, MergeAliases, MergeRun, MergeStart, OpaqueKind as _, Subject,
     TableEdition,
 };
 use model::{RecordKind, Stamp};
@@ -23,12 +23,13 @@ const MENTIONS_MAX: usize = 1_000;
 const LETTERS_MIN: usize = 3;
 
 /// The kinds of records that form the history, each with its index list.
-const HISTORY: [(RecordKind, Option<u8>); 5] = [
+const HISTORY: [(RecordKind, Option<u8>); 6] = [
     (RecordKind::Import, Import::LIST),
     (RecordKind::TableEdition, TableEdition::LIST),
     (RecordKind::ImportedRecords, ImportedRecords::LIST),
     (RecordKind::MergeAliases, MergeAliases::LIST),
     (RecordKind::MergeRun, MergeRun::LIST),
+    (RecordKind::MergeStart, MergeStart::LIST),
 ];
 
 /// The forms in which a text may name one subject.
@@ -122,6 +123,8 @@ fn texts_of(record: &StoredRecord) -> Vec<String> {
         texts.push(list.prefix.to_string());
     } else if let Some(run) = record.view::<MergeRun>() {
         texts.push(run.prefix.to_string());
+    } else if let Some(start) = record.view::<MergeStart>() {
+        texts.push(start.prefix.to_string());
     }
     texts
 }

@@ -16,16 +16,18 @@ use model::comparison::comparison_key;
 use model::learning::ReliabilityModel;
 use model::lens::Rule;
 use model::record::{
-    DistinctSubjects, Edition, LearnedPart, LearnedRun, Object, Predicate, PredicateRule, Subject,
+    DistinctSubjects, Edition, LearnedPart, LearnedRun, MergeRun, Object, OpaqueKind as _,
+    Predicate, PredicateRule, Subject,
 };
 use model::{RecordBody, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use storage::log::LogPosition;
-use storage::reference::ReferenceKind;
+use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{IdLookup, ReadError, StoreReader};
 use storage::stored::StoredRecord;
 
+const MERGE_RUNS: ReferenceAnchor = ReferenceAnchor::list(MergeRun::LIST.unwrap());
 /// Page size, in questions, when searching for another claim with the same text.
 const QUESTIONS_AT_ONCE: NonZeroUsize = NonZeroUsize::new(256).unwrap();
 
@@ -138,7 +140,7 @@ impl Erasures {
     }
 
     /// Finds the editions and rules whose prefix is one of these subjects, and the refused aliases
-    /// that name one.
+    /// and results of merges that name one.
     async fn records_naming(&self, names: Vec<Subject>) -> Result<Vec<RecordId>, EraseError> {
         let found = self.read(move |reader| {
             let mut found = Vec::new();
@@ -151,12 +153,17 @@ impl Erasures {
                 };
                 let is_refused =
                     |it: DistinctSubjects| names.contains(&it.from) || names.contains(&it.to);
-                if prefix.as_ref().is_some_and(is_named) || record.view().is_some_and(is_refused) {
+                let is_doubted =
+                    |it: MergeRun| it.pairs.iter().flatten().any(|it| names.contains(it));
+                if prefix.as_ref().is_some_and(is_named)
+                    || record.view().is_some_and(is_refused)
+                    || record.view().is_some_and(is_doubted)
+                {
                     found.push(record.id());
                 }
             };
             let (relation, from) = (ReferenceKind::Opaque, LogPosition::START);
-            for list in [ALL_EDITIONS, ALL_RULES, DISTINCT_SUBJECTS] {
+            for list in [ALL_EDITIONS, ALL_RULES, DISTINCT_SUBJECTS, MERGE_RUNS] {
                 reader.visit_referring(list, relation, from, Stamp::MAX, &mut take)?;
             }
             Ok(found)

@@ -16,7 +16,7 @@ use crate::read::views::table::SliceSubjects;
 use api::database::{
     DatabaseFuture, Feed, FeedError, FeedItem, FeedStart, ReadError, TableFeedPlan,
 };
-use api_types::answer::TableChanges;
+use api_types::answer::{CountedGap, TableChanges};
 use model::Stamp;
 use model::record::Subject;
 use std::collections::BTreeSet;
@@ -76,7 +76,8 @@ struct TableFollower {
     /// time.
     read_once: BTreeSet<Subject>,
     pace: FollowerPace,
-    /// An upper bound on the stamps of the writes from before the subscription.
+    /// An upper bound on the stamps of the writes from before the subscription, and of finished
+    /// merges.
     began: Stamp,
     /// The time that the copy must reach to include the changes that were not sent early.
     held_back_until: Stamp,
@@ -84,6 +85,8 @@ struct TableFollower {
     is_unverified: bool,
     /// Whether the copy has included all writes up to `began`.
     has_caught_up: bool,
+    /// Whether a merge into the table was unfinished in the last turn.
+    was_merging: bool,
     is_current: bool,
 }
 
@@ -139,6 +142,7 @@ impl TableFollower {
         let is_unverified = reset || copy.checksum.is_none() || copy.is_provisional();
         // A pass needs none of the earlier records.
         let since = if is_unverified { now } else { copy.furthest() };
+        let was_merging = source.is_merging().await?;
         let mut pace = FollowerPace::default();
         // Without a cursor, a subscriber could not resume from the same "now".
         if *from != FeedStart::Now {
@@ -162,6 +166,7 @@ impl TableFollower {
             held_back_until: began,
             is_unverified,
             has_caught_up: false,
+            was_merging,
             is_current: false,
         })
     }
@@ -240,6 +245,22 @@ impl TableFollower {
             self.has_caught_up = !self.is_unverified && self.copy.settled >= self.began;
             self.is_current = self.has_caught_up;
         }
+        self.mind_merges().await
+    }
+
+    /// Keeps the copy from being called current until it has all rows of a running merge.
+    async fn mind_merges(&mut self) -> Result<(), FeedError> {
+        let is_merging = self.source.is_merging().await?;
+        if is_merging {
+            let reason = CountedGap::UNFINISHED_MERGE.to_owned();
+            self.unsent.gaps.insert(reason);
+        } else if self.was_merging {
+            let end = self.source.gatherer.node.stamp_now();
+            self.held_back_until = self.held_back_until.max(end);
+            self.began = self.began.max(end);
+        }
+        self.is_current &= !is_merging && !self.was_merging;
+        self.was_merging = is_merging;
         Ok(())
     }
 

@@ -5,6 +5,7 @@ use crate::erasure::mark::ErasureMark;
 use crate::feed::{FeedRelays, RelayKind};
 use crate::read::gather::ClaimGatherer;
 use crate::read::views::horizon::advance_clock;
+use crate::read::views::merges::unfinished_merges;
 use crate::read::views::table::{SliceSubjects, TableSlice, table_slice};
 use api::database::{
     Feed, FeedError, FeedItem, FeedPlan, FeedRecord, FeedStart, ReadError, TableFeedPlan,
@@ -41,6 +42,16 @@ impl TableSource {
             as_of,
         ))
         .await
+    }
+
+    /// Whether a merge into the table is running or was interrupted.
+    pub(super) async fn is_merging(&self) -> Result<bool, ReadError> {
+        let count = Box::pin(unfinished_merges(
+            &self.gatherer,
+            &self.plan.table,
+            Stamp::MAX,
+        ));
+        Ok(count.await? > 0)
     }
 
     pub(super) async fn records_after(&self, time: Stamp) -> Result<Box<dyn Feed>, FeedError> {

@@ -237,6 +237,11 @@ impl ResolvedCell {
     }
 }
 
+impl CountedGap {
+    /// The reason given while a merge changes rows of the table.
+    pub const UNFINISHED_MERGE: &str = "unfinished_merge";
+}
+
 impl TableMeta {
     /// Merges in the metadata of the next page. Start from `Default`, which covers no page.
     pub fn append(&mut self, mut next: Self) {
@@ -256,6 +261,11 @@ impl TableMeta {
             }
         }
         *self = next;
+    }
+
+    /// Whether the rows were read in the middle of a merge.
+    pub fn has_unfinished_merge(&self) -> bool {
+        (self.gaps.iter()).any(|gap| gap.reason == CountedGap::UNFINISHED_MERGE)
     }
 
     /// Returns a warning sentence for each way in which the rows are incomplete or stale.

@@ -53,6 +53,7 @@ pub fn submit_path(kind: RecordKind) -> &'static str {
         | RecordKind::ImportedRecords
         | RecordKind::MergeAliases
         | RecordKind::MergeRun
+        | RecordKind::MergeStart
         | RecordKind::Edition => "/v1/records",
     }
 }
@@ -189,6 +190,10 @@ fn parse_record(
             let timestamp = required(fields.timestamp, "timestamp", TIME)?;
             let list = fields.import.imported_records(authors, timestamp)?;
             list.into_opaque().into()
+        }
+        RecordKind::MergeStart => {
+            let start = MergeFields::start(authors, fields.timestamp, fields.learned.prefix)?;
+            start.into_opaque().into()
         }
         RecordKind::MergeAliases => {
             let list = (fields.merge).aliases(authors, fields.timestamp, fields.learned.prefix)?;
@@ -599,7 +604,7 @@ const KINDS: &str = "one of `assertion`, `vote`, `alias`, `retraction`, `source`
                      `gold_standard`, `outcome`, `predicate`, `learned_part`, `learned_run`, \
                      `predicate_alias`, `edition`, `predicate_rule`, `distinct_subjects`, \
                      `distinct_predicates`, `key_link`, `import`, `table_edition`, \
-                     `imported_records`, `merge_aliases`, `merge_run`";
+                     `imported_records`, `merge_aliases`, `merge_run`, `merge_start`";
 const SUPERSESSIONS: &str = "one of `replaces`, `refines`, `corrects`";
 const CLASSES: &str =
     "one of `regulatory`, `clinical`, `observational`, `expert`, `community`, `anecdotal`";

@@ -66,7 +66,10 @@ impl LearnedFields {
     ) -> Result<(), InputRefusal> {
         let is_part = kind == RecordKind::LearnedPart;
         let is_run = kind == RecordKind::LearnedRun;
-        let is_of_merge = matches!(kind, RecordKind::MergeAliases | RecordKind::MergeRun);
+        let is_of_merge = matches!(
+            kind,
+            RecordKind::MergeStart | RecordKind::MergeAliases | RecordKind::MergeRun
+        );
         let fields = [
             ("timestamp", has_timestamp, !is_part),
             ("data", self.data.is_some(), is_part),

@@ -1,19 +1,22 @@
 //! The fields that only the records of a merge have.
 
 use super::edition::ascending;
-use super::fields::{HEX_64, TIME, check_count, hex, list, once, refuse_foreign, required, time};
+use super::fields::{
+    HEX_64, TIME, check_count, hex, list, once, predicate, refuse_foreign, required, subject, time,
+};
 use super::learned::count;
 use super::path::JsonPath;
 use super::reader::JsonReader;
 use model::editions::ContentDigest;
-use model::record::{Authors, MergeAliases, MergeRun, Subject};
-use model::{InputRefusal, RecordId, RecordKind, Timestamp};
+use model::record::{Authors, MergeAliases, MergeRun, MergeStart, Predicate, Subject};
+use model::{InputRefusal, RecordId, RecordKind, RefusalCode, Timestamp};
 use std::collections::BTreeSet;
 
 const ALIASES: &str = "1 to 1,024 distinct ids of aliases, in ascending order";
 const DIGEST: &str = "32 lower-case hex digits";
 const JOINED: &str = "a count for each file";
 const PREFIX: &str = "the prefix of the merge";
+const PAIR: &str = "two subjects";
 const COUNT: &str = "a whole number";
 
 /// The fields of a merge's record that have been parsed so far.
@@ -27,6 +30,8 @@ pub(super) struct MergeFields {
     joined: Option<Vec<u64>>,
     keyed: Option<u64>,
     doubtful: Option<u64>,
+    pairs: Option<Vec<[Subject; 2]>>,
+    columns: Option<Vec<Predicate>>,
 }
 
 impl MergeFields {
@@ -49,6 +54,16 @@ impl MergeFields {
             "doubtful" => once(&mut self.doubtful, path, || count(reader, path)),
             "joined" => once(&mut self.joined, path, || {
                 list(reader, path, JOINED, |reader, path, _| count(reader, path))
+            }),
+            "columns" => once(&mut self.columns, path, || {
+                list(reader, path, "predicates", |reader, path, _| {
+                    predicate(reader, path)
+                })
+            }),
+            "pairs" => once(&mut self.pairs, path, || {
+                list(reader, path, "pairs of subjects", |reader, path, _| {
+                    pair(reader, path)
+                })
             }),
             "aliases" => once(&mut self.aliases, path, || {
                 ascending(reader, path, ALIASES, |reader, element, position| {
@@ -73,7 +88,21 @@ impl MergeFields {
             ("joined", self.joined.is_some(), is_run),
             ("keyed", self.keyed.is_some(), is_run),
             ("doubtful", self.doubtful.is_some(), is_run),
+            ("pairs", self.pairs.is_some(), is_run),
+            ("columns", self.columns.is_some(), is_run),
         ])
+    }
+
+    pub(super) fn start(
+        authors: Authors,
+        timestamp: Option<Timestamp>,
+        prefix: Option<Subject>,
+    ) -> Result<MergeStart, InputRefusal> {
+        Ok(MergeStart {
+            authors,
+            timestamp: required(timestamp, "timestamp", TIME)?,
+            prefix: required(prefix, "prefix", PREFIX)?,
+        })
     }
 
     pub(super) fn aliases(
@@ -107,6 +136,14 @@ impl MergeFields {
             joined: required(self.joined, "joined", JOINED)?,
             keyed: required(self.keyed, "keyed", COUNT)?,
             doubtful: required(self.doubtful, "doubtful", COUNT)?,
+            pairs: self.pairs.unwrap_or_default(),
+            columns: self.columns.unwrap_or_default(),
         })
     }
+}
+
+fn pair(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<[Subject; 2], InputRefusal> {
+    let names = list(reader, path, PAIR, |reader, path, _| subject(reader, path))?;
+    let refusal = || path.relocate(InputRefusal::new(RefusalCode::WrongType, "", PAIR));
+    names.try_into().ok().ok_or_else(refusal)
 }

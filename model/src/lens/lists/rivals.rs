@@ -38,7 +38,7 @@ pub(in crate::lens) fn rivals<'s, 'c, 'a>(
     for one in candidates {
         for author in one.claim.authors {
             stated
-                .entry((author, one.claim.timestamp))
+                .entry((author, one.claim.timestamp, one.row))
                 .or_default()
                 .push(one);
         }
@@ -51,7 +51,8 @@ pub(in crate::lens) fn rivals<'s, 'c, 'a>(
         else {
             continue;
         };
-        let claims = stated.remove(&(surest.author, surest.candidate.claim.timestamp));
+        let OrderedClaim { claim, row, .. } = surest.candidate;
+        let claims = stated.remove(&(surest.author, claim.timestamp, *row));
         let camp = camps
             .entry(words.iter().map(HeldClaim::value).collect())
             .or_default();

@@ -129,6 +129,7 @@ fn claims(crowd: &[([ArchivedAgentId; 1], String)]) -> Vec<StoredClaim<'_>> {
         written: None,
         position: None,
         added: None,
+        subject: "",
         linked_signers: None,
         is_of_a_set: false,
         confidence: 500_000,

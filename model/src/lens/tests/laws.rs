@@ -50,6 +50,7 @@ fn owned() -> impl Strategy<Value = OwnedClaim> {
                 from,
             )| OwnedClaim {
                 name: '?',
+                subject: String::new(),
                 authors: authors.into_iter().map(agent).collect(),
                 timestamp: timestamp * 100_000,
                 received_at: received_at * 100_000,

@@ -227,3 +227,62 @@ fn of_near_numbers_that_weigh_the_same_the_preferred_source_has_the_one_shown() 
     let expected = ["100: unanimous", "101: unanimous", "102: unanimous"];
     assert_eq!(["ann bob", "dan bob", "cyd ann"].map(shown), expected);
 }
+
+fn tie_ruled(sources: &str, lines: &str) -> LensScene {
+    let mut scene = ruled(sources, lines);
+    scene.context.standing.lenses.version = LensVersion::V7;
+    scene.context.tie_rule = scene.context.rule.take();
+    scene
+}
+
+#[test]
+fn a_rule_for_ties_orders_equally_new_claims_under_every_lens_and_leaves_them_a_tie() {
+    let level = "a@10 ann red 0.5; b@10 bob blue 0.5";
+    for lens in Rule::ALL.iter().copied().filter(|it| it.picks_winner()) {
+        let scene = tie_ruled("bob ann", level);
+        assert_eq!(answer(&scene, lens), "blue: tie_first_source", "{lens:?}");
+        let support = summary(&scene, lens).support.unwrap();
+        assert!(support.is_tie() && support.rule.is_some(), "{lens:?}");
+    }
+    let evidence = |sources, lines| answer(&tie_ruled(sources, lines), Rule::Evidence);
+    assert_eq!(evidence("ann bob", TIE), "blue: tie_newer");
+    assert_eq!(evidence("ann bob", OUTVOTED), "blue: most_evidence");
+    assert_eq!(evidence("dan", level), "red: tie_smaller_id");
+}
+
+#[test]
+fn a_rule_for_ties_passes_over_an_outlier() {
+    let winner = |[one, two, three]: [&str; 3]| {
+        let lines = format!("a@10 ann {one} 0.5; b@10 bob {two} 0.5; c@10 cyd {three} 0.5");
+        answer(&tie_ruled("ann bob cyd", &lines), Rule::Evidence)
+    };
+    assert_eq!(winner(["254", "29", "30"]), "29: tie_first_source");
+    assert_eq!(winner(["-254", "30", "29"]), "30: tie_first_source");
+    assert_eq!(winner(["34", "29", "30"]), "34: tie_first_source");
+    assert_eq!(winner(["254", "29", "many"]), "254: tie_first_source");
+    let camps = "a@10 ann 254 0.5; b@10 bob 254 0.5; c@10 cyd 30 0.5; d@10 dan 30 0.5; \
+                 e@10 eve 29 0.5";
+    let scene = tie_ruled("ann bob cyd", camps);
+    assert_eq!(answer(&scene, Rule::Evidence), "30: tie_no_outlier");
+}
+
+#[test]
+fn joined_rows_of_one_author_compete_and_count_once_where_they_agree() {
+    let answers = |lines| {
+        let scene = tie_ruled("nobody", lines);
+        [Rule::Evidence, Rule::Consensus, Rule::Authority].map(|lens| answer(&scene, lens))
+    };
+    let differing = "a@10 ann 120 0.5 row=one; b@10 ann 870 0.5 row=two";
+    assert_eq!(answers(differing), ["120: tie_smaller_id"; 3]);
+    let agreeing = "a@10 ann 120 0.5 row=one; b@10 ann 120 0.5 row=two; c@20 bob 870 0.5";
+    assert_eq!(answers(agreeing), ["870: tie_newer"; 3]);
+    let renamed = "a@10 ann 120 0.5 row=one; b@20 ann 870 0.5 row=two";
+    assert_eq!(answers(renamed), ["870: only_candidate"; 3]);
+    let list = "a@10 ann x 0.5 row=one; b@10 ann x 0.5 row=two; c@10 ann y 0.5 row=two";
+    assert!(
+        !summary(&tie_ruled("nobody", list), Rule::Evidence)
+            .support
+            .unwrap()
+            .is_tie()
+    );
+}

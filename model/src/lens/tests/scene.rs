@@ -33,6 +33,7 @@ pub(super) struct LensScene {
 #[derive(Clone, Debug)]
 pub(super) struct OwnedClaim {
     pub name: char,
+    pub subject: String,
     pub authors: Vec<ArchivedAgentId>,
     pub timestamp: u64,
     pub received_at: u64,
@@ -73,6 +74,7 @@ impl OwnedClaim {
         let (name, time) = named.split_once('@').unwrap();
         let mut owned = Self {
             name: name.chars().next().unwrap(),
+            subject: String::new(),
             authors: authors.split('+').map(agent).collect(),
             timestamp: time.parse().unwrap(),
             received_at: time.parse().unwrap(),
@@ -98,6 +100,7 @@ impl OwnedClaim {
 
     fn option(&mut self, option: &str) {
         match option.split_once('=') {
+            Some(("row", subject)) => subject.clone_into(&mut self.subject),
             Some(("unit", unit)) => unit.clone_into(&mut self.unit),
             Some(("written", written)) => {
                 let (number, unit) = written.split_once(':').unwrap();
@@ -124,6 +127,7 @@ impl OwnedClaim {
         StoredClaim {
             id: id(self.name),
             received_at: Stamp::new(self.received_at, 0).unwrap(),
+            subject: &self.subject,
             authors: &self.authors,
             timestamp: Timestamp::from_ms(self.timestamp).unwrap(),
             value: match self.value.as_str() {

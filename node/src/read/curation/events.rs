@@ -71,7 +71,7 @@ impl ContextPast<'_> {
                 .reweighed
                 .extend(self.times(gold, ReferenceKind::GoldStandard)?);
         }
-        for lead in self.leads(&names)? {
+        for lead in (self.leads(&names)?.into_iter()).chain([PredicateRule::any_predicate()]) {
             sifting.extend(self.times(ReferenceAnchor::predicate(&lead), ReferenceKind::Opaque)?);
         }
         events

@@ -13,6 +13,7 @@ pub(crate) mod imports;
 pub(crate) mod incremental_cache;
 pub(crate) mod judgements;
 pub(crate) mod learned;
+pub(crate) mod merge_starts;
 pub(crate) mod predicates;
 pub(crate) mod rules;
 pub(crate) mod signer_cache;

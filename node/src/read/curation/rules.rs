@@ -11,12 +11,14 @@ use model::{AgentId, Question, Stamp};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::slice::from_ref;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::StoreReader;
 use storage::stored::StoredRecord;
 
 pub(crate) const ALL_RULES: ReferenceAnchor = ReferenceAnchor::list(PredicateRule::LIST.unwrap());
+
+static ANY_PREDICATE: LazyLock<Predicate> = LazyLock::new(PredicateRule::any_predicate);
 
 pub(crate) type RuleCache = SignerCache<CuratorRules>;
 
@@ -55,6 +57,8 @@ pub(crate) struct QuestionRules {
     pub(crate) own: Option<Arc<KnownRule>>,
     /// The rule that resolves this predicate together with others. May be the same as `own`.
     pub(crate) joint: Option<Arc<KnownRule>>,
+    /// The rule that orders ties in all predicates.
+    pub(crate) ties: Option<Arc<KnownRule>>,
 }
 
 /// Memoises rule look-ups for one `RuleView`.
@@ -96,7 +100,11 @@ impl RuleLookup {
                 joint.take_if(|it| !it.rule.terms.together.iter().any(|it| names.contains(it)));
             }
         }
-        Ok(QuestionRules { own, joint })
+        let ties = match view.standing.lenses.version >= LensVersion::V7 {
+            true => self.of_predicate(view, &ANY_PREDICATE, &question.subject)?,
+            false => None,
+        };
+        Ok(QuestionRules { own, joint, ties })
     }
 
     /// Returns all rules in force, sorted by predicate and prefix.

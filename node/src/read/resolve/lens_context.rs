@@ -210,6 +210,7 @@ impl<'a> ClaimContext<'a> {
             policy,
             unit,
             rule: rules.own,
+            tie_rule: rules.ties,
             joint: rules.joint.map(|known| JointRule {
                 known,
                 choices: Vec::new(),

@@ -22,6 +22,7 @@ use crate::read::curation::identities::IdentityCache;
 use crate::read::curation::imports::ImportCache;
 use crate::read::curation::judgements::is_under;
 use crate::read::curation::learned::LearnedCache;
+use crate::read::curation::merge_starts::StartCache;
 use crate::read::curation::predicates::has_one_value;
 use crate::read::curation::rules::RuleCache;
 use crate::read::error::{to_client_error, to_search_error};
@@ -132,6 +133,7 @@ pub(crate) struct ReadCaches {
     pub(crate) global: GlobalMemo,
     pub(crate) imports: ImportCache,
     pub(crate) rules: RuleCache,
+    pub(crate) merge_starts: StartCache,
     pub(crate) identities: IdentityCache,
     /// The largest share of [`ScanLimits::ALONE`] that the needed claims of a question have taken.
     pub(crate) largest_question: UsedShare,
@@ -151,6 +153,7 @@ impl Default for ReadCaches {
             global: GlobalMemo::default(),
             imports: ImportCache::default(),
             rules: RuleCache::default(),
+            merge_starts: StartCache::default(),
             identities: IdentityCache::default(),
             largest_question: UsedShare::default(),
         }

@@ -3,10 +3,11 @@
 use crate::read::curation::aliases::set::AliasSet;
 use crate::read::curation::curated::{said_by, upheld, whole};
 use crate::read::curation::editions::{ALL_TABLE_EDITIONS, EditionView};
+use crate::read::curation::merge_starts::StartView;
 use crate::read::curation::tables::tables_of;
 use crate::read::error::ContextError;
 use crate::read::gather::ClaimGatherer;
-use api::database::{MergeQuestion, ReadError, StoredMerge};
+use api::database::{MergeQuestion, ReadError, StoredMerge, TablePlan};
 use api_types::access::SubjectScope;
 use model::editions::ContentDigest;
 use model::lens::AuthorStanding;
@@ -44,12 +45,52 @@ pub(crate) async fn stored_merge(
         let with_rows = heads.iter().filter(|it| !it.1.lists.predicates.is_empty());
         let keys = |source: &AgentId| standing.identities.keys(*source).collect();
         let records = MergeRecords::read(reader, &standing, &question.prefix)?;
+        let starts = StartView {
+            reader,
+            cache: &caches.merge_starts,
+            standing: &standing,
+            as_of: Stamp::MAX,
+        };
         Ok(StoredMerge {
+            last_start: starts.latest(|it| *it == question.prefix)?.pop(),
             sources: with_rows.map(|(source, _)| keys(source)).collect(),
             editions,
             last_run: records.last_run(editions)?,
             aliases: records.aliases(&aliases, &question)?,
         })
+    });
+    read.await
+}
+
+/// Counts the merges that were changing rows of a table at `as_of`.
+pub(crate) async fn unfinished_merges(
+    gatherer: &ClaimGatherer,
+    plan: &TablePlan,
+    as_of: Stamp,
+) -> Result<u64, ReadError> {
+    let standing = gatherer.node.standing(as_of);
+    if standing.all_curators().next().is_none() {
+        return Ok(0);
+    }
+    let selection = &plan.terms.selection;
+    let (subject, prefix) = (selection.subject.clone(), selection.prefix.clone());
+    let within = selection.within.clone();
+    let is_read = move |merged: &Subject| {
+        let is_merged = |it: &Subject| it.as_str().starts_with(merged.as_str());
+        let meets = |it: &Subject| is_merged(it) || merged.as_str().starts_with(it.as_str());
+        subject.as_ref().is_none_or(is_merged)
+            && prefix.as_ref().is_none_or(meets)
+            && within.parts(Some(merged)).is_none_or(|it| !it.is_empty())
+    };
+    let read = gatherer.read_store(move |reader, caches| {
+        let view = StartView {
+            reader,
+            cache: &caches.merge_starts,
+            standing: &standing,
+            as_of,
+        };
+        let starts = view.latest(is_read)?;
+        Ok(starts.iter().filter(|it| it.is_unfinished).count() as u64)
     });
     read.await
 }

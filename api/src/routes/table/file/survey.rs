@@ -40,6 +40,9 @@ impl TableSurvey {
             note(app, who, &question, facts, Vec::new());
         });
         let (mut found, meta) = scanned.await?;
+        if meta.has_unfinished_merge() && request.plan.terms.as_of.is_none() {
+            return Err(unfinished_merge());
+        }
         if found.units().next().is_none() {
             check_conditions(&plan, &meta.absent)?;
         }
@@ -91,6 +94,16 @@ async fn find_columns(
         }
         meta.append(page.reading.into_meta(None));
     }
+}
+
+/// Refuses the present table during a merge, since programs that read files ignore their headers.
+fn unfinished_merge() -> RequestFault {
+    RequestFault::Parameter(InputRefusal::new(
+        RefusalCode::MissingField,
+        "as_of",
+        "a time while a merge into this table is running or was interrupted; or try again once it \
+         has finished",
+    ))
 }
 
 /// Refuses a condition on a column without values, since an empty file cannot show a warning.

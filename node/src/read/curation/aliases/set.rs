@@ -70,6 +70,7 @@ impl AliasSet {
             names: AliasedNames::Predicates(it.from.clone(), it.to.clone()),
         });
         let subjects = subjects.filter(|it| plan.shows(&it.names)).take(plan.limit);
+        let predicates = predicates.filter(|it| plan.shows(&it.names));
         let mut page = Vec::from_iter(subjects.chain(predicates.take(plan.limit)));
         page.sort_by_key(|it| it.id);
         page.truncate(plan.limit);

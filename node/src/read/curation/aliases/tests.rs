@@ -233,6 +233,7 @@ fn described(set: &AliasSet) -> String {
         limit: usize::MAX,
         within: SubjectScope::Every,
         are_refused: false,
+        subject: None,
     });
     let mut text = format!("{listed:?} {} {:?}", set.digest, set.predicates);
     for name in (0..NAMES).map(subject) {

@@ -16,6 +16,7 @@ use crate::read::gather::owners::older;
 use crate::read::gather::page::{empty_page, gather_page};
 use crate::read::plan::{WantedClaims, behind};
 use crate::read::scan::ScannedQuestion;
+use crate::read::views::merges::unfinished_merges;
 use crate::replica::stable_time::CUTOFF_BACK_MS;
 use ::cluster::NodeId;
 use ::cluster::placement::homes;
@@ -26,7 +27,7 @@ use model::record::Subject;
 use model::search::SubjectPart;
 use model::{Stamp, SubjectPrefix};
 use proto::{HomeSet, RowsRequest};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
@@ -86,6 +87,11 @@ impl<'a> TableWalk<'a> {
             gatherer.replica.global_age_ms()
         };
         page.stable_at = gatherer.replica.global_stable_at();
+        let mut gaps = BTreeMap::new();
+        if plan.product == TableProduct::Rows && plan.after.is_none() {
+            let count = Box::pin(unfinished_merges(gatherer, &plan, as_of)).await?;
+            gaps.extend((count > 0).then_some((TableGap::UnfinishedMerge, count)));
+        }
         let selection = &plan.terms.selection;
         let parts = match (
             &selection.subject,
@@ -113,7 +119,7 @@ impl<'a> TableWalk<'a> {
             asks_owners: !hears_all,
             reading: TableReading {
                 page,
-                gaps: [].into(),
+                gaps,
                 absent: plan.predicates().map(ToString::to_string).collect(),
             },
             task: Arc::new(TableTask::new(gatherer, plan, as_of).await?),
