@@ -1,12 +1,14 @@
 // Starts the dashboard: the tools beside the menu, the end of a login, and the first view.
 
+import { addressOf, currentAddress } from "./address.js";
 import { byId, fill, h, isShortcut } from "./dom.js";
-import { answerEvents, endLogin, heldKey } from "./login.js";
+import { answerEvents, endLogin, heldKey, holdKey } from "./login.js";
 import { notice } from "./parts/blocks.js";
 import { toastFailure } from "./parts/dialog.js";
 import { icon } from "./parts/icons.js";
 import { currentVisit, route } from "./router.js";
-import { access } from "./session.js";
+import { access, forgetAccess } from "./session.js";
+import { holdSigningKey } from "./signing/key.js";
 
 const THEME = "stemedb.theme";
 const root = document.documentElement;
@@ -48,7 +50,20 @@ function searchOnSlash(event) {
   else location.hash = "#/";
 }
 
+/** Moves the keys in a link of `stemedb node open --dashboard` out of the address. */
+function takeKeys() {
+  const { view, terms: { access_key, signing_key, ...terms } } = currentAddress();
+  if (!access_key) return;
+  history.replaceState(null, "", addressOf(view, terms));
+  // Elsewhere, a stranger's link could make a person sign with a key that the stranger knows.
+  if (location.hostname !== "127.0.0.1") return;
+  holdKey({ name: "", token: access_key, isLogin: false });
+  holdSigningKey(signing_key ?? "");
+  forgetAccess();
+}
+
 async function showView() {
+  takeKeys();
   showCaveats({ isStale: false });
   await route();
   fill(person, heldKey()?.name || access().key || "Account");

@@ -19,6 +19,7 @@ const VIEWS = {
   table: ["table", () => import("./views/table.js")],
   contested: ["contested", () => import("./views/contested.js")],
   review: ["review", () => import("./views/review.js")],
+  pairs: ["table", () => import("./views/pairs.js")],
   decisions: ["contested", () => import("./views/decisions.js")],
   rules: ["contested", () => import("./views/rules.js")],
   sources: ["sources", () => import("./views/sources.js")],

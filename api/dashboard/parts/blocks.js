@@ -121,3 +121,10 @@ export function outerLink(address) {
   if (!/^https?:\/\//i.test(address)) return address;
   return h("a.link", { href: address, rel: "noreferrer", target: "_blank" }, address);
 }
+
+/** A button that shows its key.
+ * @param {string} key @param {string} label @param {() => void} onclick */
+export function keyed(key, label, onclick) {
+  const hint = h("kbd", { "aria-hidden": "true" }, key);
+  return h("button.tool", { onclick, "aria-keyshortcuts": key }, hint, label);
+}

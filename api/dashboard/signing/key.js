@@ -1,10 +1,14 @@
 // The signing key of this browser: an Ed25519 key in IndexedDB that no script can export.
+// A tab that `stemedb node open --dashboard` has opened signs with the key in that link instead.
 
 /** @typedef {{ id: string, secret: CryptoKey }} StoredKey */
 
 const DATABASE = "stemedb";
 const STORE = "keys";
 const OWN = "own";
+const HANDED = "stemedb.signing_key";
+/** What precedes the 32 bytes of an Ed25519 key in PKCS #8. */
+const PKCS8_HEAD = "302e020100300506032b657004220420";
 
 /** Why this page cannot sign, if it cannot. */
 export function whyNoSigning() {
@@ -16,6 +20,8 @@ export function whyNoSigning() {
 /** The key, if there is one. @returns {Promise<StoredKey | undefined>} */
 export async function storedKey() {
   if (whyNoSigning()) return undefined;
+  const handed = sessionStorage.getItem(HANDED);
+  if (handed) return await importKey(handed);
   // A browser that stores nothing can still read.
   return await inStore("readonly", (store) => store.get(OWN)).catch(() => undefined);
 }
@@ -28,6 +34,20 @@ export async function ownKey() {
   /** @param {Uint8Array<ArrayBuffer>} bytes */
   const sign = async (bytes) => hexOf(await crypto.subtle.sign("Ed25519", secret, bytes));
   return { id, sign };
+}
+
+/** Signs with this key until the tab is closed. @param {string} secret 64 hex digits */
+export function holdSigningKey(secret) {
+  if (/^[0-9a-f]{64}$/.test(secret)) sessionStorage.setItem(HANDED, secret);
+}
+
+/** @param {string} hex @returns {Promise<StoredKey>} */
+async function importKey(hex) {
+  const bytes = Uint8Array.from((PKCS8_HEAD + hex).match(/../g) ?? [], (it) => parseInt(it, 16));
+  const secret = await crypto.subtle.importKey("pkcs8", bytes, "Ed25519", true, ["sign"]);
+  const { x = "" } = await crypto.subtle.exportKey("jwk", secret);
+  const letters = atob(x.replaceAll("-", "+").replaceAll("_", "/"));
+  return { id: hexOf(Uint8Array.from(letters, (letter) => letter.charCodeAt(0)).buffer), secret };
 }
 
 /** @returns {Promise<StoredKey>} */

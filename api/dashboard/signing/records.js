@@ -78,6 +78,20 @@ export async function alias(from, to) {
   throw new Error(`No alias is added. ${effect.explanation}`);
 }
 
+/** States that two subjects are different things. @param {string} from @param {string} to */
+export async function refuseAlias(from, to) {
+  const body = { kind: "distinct_subjects", from, to, timestamp: now() };
+  // This kind has no route of its own. The reply is the result of the one line.
+  const result = await ask("v1/records", {
+    method: "POST",
+    headers: { "content-type": "application/x-ndjson" },
+    body: JSON.stringify(await sign(body, await ownKey())),
+  });
+  if (!result.id) throw new Error(result.detail);
+  holdWriteToken(joinTokens(heldWriteToken(), result.write_token));
+  return String(result.id);
+}
+
 /** @param {RuleTerms} terms */
 export function setRule(terms) {
   return accept({ kind: "predicate_rule", ...terms });

@@ -6,7 +6,7 @@ import { addressOf, questionAddress } from "../address.js";
 import { fill, h, isShortcut, joined } from "../dom.js";
 import { command, counted, words } from "../format.js";
 import { Refusal } from "../login.js";
-import { card, empty, facts, field, heading } from "../parts/blocks.js";
+import { card, empty, facts, field, heading, keyed } from "../parts/blocks.js";
 import { toastFailure } from "../parts/dialog.js";
 import { filters } from "../parts/filters.js";
 import { icon } from "../parts/icons.js";
@@ -267,10 +267,4 @@ function title({ subject, predicate, period, about }) {
     ["The ", h("bdi", words(predicate)), " of ", h("bdi", name)],
     period && [", ", h("bdi", period.label)],
   ];
-}
-
-/** @param {string} key @param {string} label @param {() => void} onclick */
-function keyed(key, label, onclick) {
-  const hint = h("kbd", { "aria-hidden": "true" }, key);
-  return h("button.tool", { onclick, "aria-keyshortcuts": key }, hint, label);
 }

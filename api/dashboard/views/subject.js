@@ -1,12 +1,14 @@
-// Subject: its names, and a line for each predicate.
+// Subject: its names, a line for each predicate, and the rows that were joined into it.
 
 import { addressOf, questionAddress } from "../address.js";
 import { h, joined } from "../dom.js";
 import { command, counted, words } from "../format.js";
-import { empty, heading } from "../parts/blocks.js";
-import { toast, toastFailure } from "../parts/dialog.js";
+import { card, empty, heading } from "../parts/blocks.js";
+import { openForm, toast, toastFailure } from "../parts/dialog.js";
 import { icon } from "../parts/icons.js";
-import { more } from "../parts/loading.js";
+import { later, more } from "../parts/loading.js";
+import { inOrder, mergeOf } from "../parts/merges.js";
+import { sideBySide, sourceRows } from "../parts/source_rows.js";
 import { crumbs, levelsOf } from "../parts/subjects.js";
 import {
   heldIn,
@@ -31,7 +33,11 @@ const CLAIMS_MAX = 12;
 export async function show(visit) {
   const { subject } = visit.terms;
   if (!subject) throw new Error("This address names no subject.");
-  const reply = await page(visit);
+  const [reply, merge] = await Promise.all([
+    page(visit),
+    mergeOf(visit, subject).catch(() => undefined),
+  ]);
+  const columns = merge?.columns ?? [];
   /** @type {Answer[]} */
   const answers = reply.result.answers;
   const naming = NAMING.map((name) => answers.find((one) => one.predicate === name)?.winner);
@@ -56,8 +62,10 @@ export async function show(visit) {
     h(
       "section.card",
       { "aria-label": "Predicates" },
-      answers.length ? lines(visit, reply) : none(),
+      answers.length ? lines(visit, reply, columns) : none(),
     ),
+    (aliases.length > 0 || (merge && answers.length > 0)) &&
+    card("Source rows", null, later(joinedRows(visit, reply.meta.names ?? [subject], columns))),
   ];
 
   function none() {
@@ -80,13 +88,38 @@ function page(visit, cursor) {
 /**
  * @param {Visit} visit
  * @param {{ result: { answers: Answer[] }, meta: { cursor: string | null } }} reply
+ * @param {string[]} columns the predicates that come first
  * @returns {Child}
  */
-function lines(visit, { result, meta: { cursor } }) {
+function lines(visit, { result: { answers }, meta: { cursor } }, columns) {
+  const order = columns.length ? inOrder(answers.map((one) => one.predicate), columns) : [];
+  /** @param {Answer} answer */
+  const place = (answer) => order.indexOf(answer.predicate);
   return [
-    result.answers.map(line),
-    cursor && more("More predicates", async () => lines(visit, await page(visit, cursor))),
+    answers.toSorted((one, other) => place(one) - place(other)).map(line),
+    cursor && more("More predicates", async () => lines(visit, await page(visit, cursor), columns)),
   ];
+}
+
+/** @param {Visit} visit @param {string[]} names @param {string[]} columns */
+async function joinedRows(visit, names, columns) {
+  /** @param {string} subject */
+  const takeOut = async (subject) => {
+    const { mayCurate } = await import("../signing/forms.js");
+    if (!await mayCurate(subject)) return;
+    const content = h("p", h("code", subject), " becomes a row of its own, also in later merges.");
+    const form = { title: "Undo the join", submit: "Sign and separate", content };
+    const { separate } = await import("../signing/joins.js");
+    if (!await openForm(form, () => separate(visit, subject, names).then(() => true))) return;
+    toast("The rows are separate.");
+    visit.refresh();
+  };
+  const found = await sourceRows(visit, names);
+  const isJoin = new Set(found.rows.map((row) => row.subject)).size > 1;
+  return sideBySide(found, columns, ({ subject }) => {
+    const onclick = () => void takeOut(subject).catch(toastFailure);
+    return isJoin && covers(access().write, subject) && h("button.button", { onclick }, "Separate");
+  });
 }
 
 /** @param {Answer} answer */

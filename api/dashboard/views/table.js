@@ -4,10 +4,11 @@ import { addressOf, questionAddress, withQuery } from "../address.js";
 import { fill, h } from "../dom.js";
 import { command, counted } from "../format.js";
 import { askForStream, Refusal } from "../login.js";
-import { badge, field, heading, nothing } from "../parts/blocks.js";
+import { badge, field, heading, nothing, notice } from "../parts/blocks.js";
 import { toastFailure } from "../parts/dialog.js";
 import { gapNotices } from "../parts/gaps.js";
 import { failure, more } from "../parts/loading.js";
+import { inOrder, mergeOf } from "../parts/merges.js";
 import { cellValues, valueList } from "../parts/values.js";
 
 /** @import { TableRow, Terms } from "../shapes.d.ts" */
@@ -54,6 +55,8 @@ async function sheet(visit, terms, chosen) {
   let as_of = "";
   const scroller = h("section.card.sheet", { "aria-label": "Rows", tabindex: 0 });
   const [summary, tail] = [h("div"), h("div")];
+  /** @type {ReturnType<typeof mergeOf> | undefined} */
+  let merge;
   const readOn = async () => {
     const wanted = rows.length + ROWS_PER_PAGE;
     for (let pages = 0; pages < PAGES_MAX && rows.length < wanted; pages += 1) {
@@ -63,7 +66,10 @@ async function sheet(visit, terms, chosen) {
       ({ cursor, as_of } = meta);
       if (!cursor) break;
     }
-    fill(scroller, rows.length ? grid(visit, rows, chosen) : nothing("No row was found."));
+    // The table is of use without its merge, too.
+    merge ??= mergeOf(visit, visit.terms.prefix ?? rows[0]?.subject ?? "").catch(() => undefined);
+    const first = chosen.length ? chosen : (await merge)?.columns ?? [];
+    fill(scroller, rows.length ? grid(visit, rows, first) : nothing("No row was found."));
     fill(tail, cursor && more("More rows", readOn));
     return null;
   };
@@ -71,7 +77,15 @@ async function sheet(visit, terms, chosen) {
   total(visit, { ...terms, as_of, order: undefined }).catch(failure).then((it) =>
     fill(summary, it)
   );
-  return h("div", summary, scroller, tail);
+  return h("div", doubts(await merge), summary, scroller, tail);
+}
+
+/** @param {Awaited<ReturnType<typeof mergeOf>>} merge */
+function doubts(merge) {
+  if (!merge?.doubtful) return null;
+  const href = addressOf("pairs", { prefix: merge.prefix });
+  const link = h("a.link", { href }, counted(merge.doubtful, "doubtful pair"));
+  return notice("plain", "info", "The last merge left ", link, " of rows apart.");
 }
 
 /** How many rows there are in all, and what they lack. @param {Visit} visit @param {Terms} terms */
@@ -80,10 +94,9 @@ async function total(visit, terms) {
   return [gapNotices(meta), h("p.footnote", counted(result.rows, "row"))];
 }
 
-/** @param {Visit} visit @param {TableRow[]} rows @param {string[]} chosen */
-function grid(visit, rows, chosen) {
-  const all = [...new Set(rows.flatMap((row) => Object.keys(row.cells)))].sort();
-  all.sort((one, other) => chosen.indexOf(one) - chosen.indexOf(other));
+/** @param {Visit} visit @param {TableRow[]} rows @param {string[]} first */
+function grid(visit, rows, first) {
+  const all = inOrder(rows.flatMap((row) => Object.keys(row.cells)), first);
   const names = all.slice(0, COLUMNS_MAX);
   const hasPeriods = rows.some((row) => row.period);
   const headers = [

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import curating
+import merged
 import operating
 import pictures
 import reading
@@ -73,6 +74,7 @@ CHECKS: tuple[Callable[[Stage, Tab], None], ...] = (
     curating.an_alias_takes_a_subject_by_the_name_that_is_shown,
     curating.a_share_beside_an_opposing_source_is_never_a_bare_100,
     reading.who_only_cites_a_source_is_named,
+    merged.the_owner_of_a_merge_answers_pairs_and_undoes_a_join,
     writing.learning_begins,
     operating.it_works_under_the_path_of_a_proxy,
     operating.an_insecure_origin_reads_and_says_why_it_cannot_sign,

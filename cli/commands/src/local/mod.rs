@@ -10,6 +10,7 @@
 mod background;
 mod copy;
 mod curators;
+mod dashboard;
 mod folder;
 mod launch;
 mod lease;

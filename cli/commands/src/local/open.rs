@@ -2,6 +2,7 @@
 //!
 //! The command exits when the node does, so the printed address is valid while the command runs.
 
+use super::dashboard::OpenedFolder;
 use super::folder::LocalFolder;
 use super::lease::{FolderAccess, NodeLease};
 use super::{background, curators};
@@ -22,6 +23,9 @@ pub struct OpenCommand {
     /// Also makes the agent with this id a curator, unless it was one before
     #[arg(long, value_name = "AGENT", value_parser = agent_id)]
     pub curator: Option<AgentId>,
+    /// Opens the table under this prefix in a browser, with you as curator
+    #[arg(long, value_name = "PREFIX", num_args = 0..=1, default_missing_value = "")]
+    pub dashboard: Option<String>,
     /// Runs the node itself; only for the process that holds the node lock
     #[arg(long, hide = true)]
     pub background: bool,
@@ -40,9 +44,13 @@ impl OpenCommand {
             return background::run(folder);
         }
         let keys = key_dir.unwrap_or_else(|| folder.signing_keys());
-        let access = self
-            .curator
-            .map_or(FolderAccess::Read, |_| FolderAccess::Write);
+        if self.dashboard.is_some() {
+            folder.must_exist()?;
+        }
+        let access = match self.curator.is_some() || self.dashboard.is_some() {
+            true => FolderAccess::Write,
+            false => FolderAccess::Read,
+        };
         let lease = NodeLease::take(&folder, access, at, &keys)?;
         let urls = &lease.node.urls;
         if let Some(agent) = self.curator {
@@ -50,8 +58,16 @@ impl OpenCommand {
         }
         let header = lease.key.header();
         let key = header.trim_start_matches("Bearer ");
+        let owned = OpenedFolder {
+            folder: &folder,
+            url: &urls.url,
+            access_key: key,
+        };
+        let link = (self.dashboard.as_ref()).map(|prefix| owned.link(prefix, &lease.admin(at)?));
+        let link = link.transpose()?;
         if console.is_json {
             let opened = json!({
+                "dashboard": link.as_ref().unwrap_or(&urls.url),
                 "url": urls.url,
                 "admin_url": urls.admin_url,
                 "access_key": key,
@@ -62,6 +78,15 @@ impl OpenCommand {
             writeln!(console.out, "{opened}")?;
             console.out.flush()?;
             exit_at_end_of_input()?;
+        } else if let Some(link) = link {
+            console.line(format_args!("{folder} is open until Ctrl-C"))?;
+            console.line(format_args!(
+                "This link has all rights, so keep it to yourself:\n{link}"
+            ))?;
+            console.out.flush()?;
+            if console.for_person {
+                owned.browse(&link)?;
+            }
         } else {
             console.line(format_args!("{folder} is open until Ctrl-C"))?;
             console.line(format_args!("  dashboard   {}", urls.url))?;
