@@ -62,7 +62,9 @@ mod lost_log;
 mod mcp;
 mod merge;
 mod merge_columns;
+mod merge_corrections;
 mod merge_history;
+mod merge_readers;
 mod own_writes;
 #[path = "support/pem.rs"]
 mod pem;

@@ -95,9 +95,11 @@ fn files_without_a_shared_key_become_one_table_and_a_second_run_stores_nothing()
         Imported  atlas: 30 values new
                   guide: 30 values new
                   club: 14 values new
-        Matched   6 rows of atlas, 5 rows of guide, 4 rows of club
+        Changed   guide: 6 cells in another unit
+        Matched   6 rows of atlas, 5 rows of guide, 4 rows of club; shared keys: zip
         Disputed  2 cells, with 0 ties; most in height (1), name (1)
         Wrote     merged.csv: 8 rows and 7 columns
+                  merged.crosswalk.csv: where each input row went
     "#]]
     .assert_eq(said);
     let [table, plan] = ["merged.csv", "merged.toml"].map(|name| read(&node, name));
@@ -109,8 +111,8 @@ fn files_without_a_shared_key_become_one_table_and_a_second_run_stores_nothing()
         merged://atlas/4,4,Little Anvil,Brackwater Fells,762,13579,1
         merged://atlas/5,5,Grey Tooth,Umber Massif,2286,97531,2
         merged://atlas/6,6,Crow Stack,Pennick Ridge,381,86420,7
-        merged://club/Fox Knoll/,,Fox Knoll,,190,,
         merged://guide/5,,Thunder Dome,Ixley Heights,3810,11223,5
+        merged://club/Fox Knoll/,,Fox Knoll,,190,,
     "#]]
     .assert_eq(&table);
     let stored = records(&node);
@@ -125,7 +127,7 @@ fn files_without_a_shared_key_become_one_table_and_a_second_run_stores_nothing()
 }
 
 #[test]
-fn a_new_edition_changes_its_cells_and_a_reused_id_loses_its_alias() {
+fn a_new_edition_changes_its_cells_and_a_row_with_a_reused_id_keeps_its_subject() {
     let node = with_files();
     node.run(MERGE);
     edit(&node, "merged.toml", "out =", "# mine\nout =");
@@ -134,8 +136,9 @@ fn a_new_edition_changes_its_cells_and_a_reused_id_loses_its_alias() {
     let done = node.json("merge atlas.csv guide-2.csv club.json");
     assert_eq!(done["files"][1]["claims"]["created"], 1, "{done}");
     assert_eq!(done["table"]["contested"], json!({"name": 1}));
-    // The only new records are the claim, an import and an edition of each file, and the result.
-    assert_eq!(records(&node), stored + 8);
+    // The only new records are the claim, an import and an edition of each file, and the run's
+    // start, end and result.
+    assert_eq!(records(&node), stored + 10);
     assert!(read(&node, "merged.toml").contains("# mine"));
 
     edit(
@@ -150,8 +153,8 @@ fn a_new_edition_changes_its_cells_and_a_reused_id_loses_its_alias() {
     expect![[r#"
         [
             "4,Little Anvil,Brackwater Fells,762,13579,",
-            ",Thunder Dome,Ixley Heights,3810,11223,1",
             "",
+            ",Thunder Dome,Ixley Heights,3810,11223,1",
         ]
     "#]]
     .assert_debug_eq(&rows);
@@ -283,17 +286,25 @@ fn a_series_and_numbers_as_texts_join_a_plain_table() {
 }
 
 #[test]
-fn a_decision_whose_row_got_another_key_is_pointed_out() {
+fn a_decision_stays_with_a_renumbered_row_and_is_pointed_out_when_its_row_is_gone() {
     let node = with_files();
-    node.run(MERGE);
+    node.run("merge atlas.csv");
     node.run("decide merged://atlas/6 range Pennick --reason map");
-    edit(&node, "atlas.csv", "\n6,", "\n66,");
+    edit(&node, "atlas.csv", "\n6,", "\n7,");
+    assert_eq!(node.warns("merge"), "");
+    assert!(row(&node, "atlas/6").starts_with("7,Crow Stack,Pennick,"));
+    edit(
+        &node,
+        "atlas.csv",
+        "7,Crow Stack,Pennick Ridge,381,86420",
+        "66,Raven Rock,Moor,90,55501",
+    );
     assert!(
         node.warns("merge")
             .contains("1 row, such as merged://atlas/6:")
     );
     node.run("alias add merged://atlas/6 merged://atlas/66");
-    assert_eq!(node.warns("merge"), "");
+    assert!(!node.warns("merge").contains("only decisions"));
     assert!(row(&node, "atlas/66").contains(",Pennick,"));
 }
 

@@ -184,7 +184,7 @@ fn act(
             target.lenient_client()
         }),
 
-        Merge(it) => it.run(&at.url, &target, console),
+        Merge(it) => it.run(&target, console),
         Assert(it) => it.run(&client()?, &keys, console),
         Retract(it) => it.run(&client()?, &keys, console),
         Import(ImportAction::File(it)) => {

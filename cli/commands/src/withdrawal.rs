@@ -3,11 +3,11 @@
 //! It compares what the node lists before and after the ruling, so it covers the subjects that the
 //! user's access key may read.
 
-use crate::alias::store::{NameRelation, listed};
 use crate::withdrawn_links::{LinkedIdentities, WithdrawnLinks};
 use api_types::answer::{
     AnswerChanges, ChangeCounts, DecisionList, Predicates, RuleList, TableMeta,
 };
+use merging::aliases::{NameRelation, listed};
 use model::Stamp;
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -113,10 +113,15 @@ impl NamedKey {
         write_new(path, &self.print())
     }
 
-    /// Formats the key as the contents of its file, including the secret.
-    pub fn print(&self) -> String {
+    /// The secret, as 64 hex digits.
+    pub fn secret_hex(&self) -> String {
         let mut secret = Vec::with_capacity(64);
         hex::push(self.secret.as_bytes(), &mut secret);
+        String::from_utf8_lossy(&secret).into_owned()
+    }
+
+    /// Formats the key as the contents of its file, including the secret.
+    pub fn print(&self) -> String {
         let source = self.source_since.map_or_else(String::new, |since| {
             format!("# its claims rest on a source since: {}\n", since.ms())
         });
@@ -129,7 +134,7 @@ impl NamedKey {
              {}\n{source}{format}{}\n",
             self.agent_id(),
             serde_json::Value::from(self.name.as_str()),
-            String::from_utf8_lossy(&secret),
+            self.secret_hex(),
         )
     }
 

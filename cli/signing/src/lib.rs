@@ -93,3 +93,13 @@ pub fn refused(refusal: &InputRefusal) -> CommandFailure {
         refusal.field, refusal.expected, refusal.code
     ))
 }
+
+/// Builds the error for a key that is not a curator's, with advice on how to get the role.
+pub fn no_curator(consequence: &str, key: &NamedKey) -> CommandFailure {
+    let agent = key.agent_id();
+    CommandFailure::Refused(format!(
+        "{consequence}: this key is not a curator of that subject. Sign with a curator's key \
+         (--key), or ask an operator to run `stemedb agent curator add {agent}`; --prefix there \
+         limits the role to some subjects"
+    ))
+}

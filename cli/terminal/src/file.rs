@@ -39,10 +39,11 @@ impl OutputFile {
         half.push(".part");
         let half = PathBuf::from(half);
         let mode = replaced.as_ref().map_or(mode, |it| it.mode() & 0o777);
+        // What has this name may be a link, which must not be followed.
+        fs::remove_file(&half).ok();
         let file = OpenOptions::new()
             .write(true)
-            .create(true)
-            .truncate(true)
+            .create_new(true)
             .mode(mode)
             .open(&half)?;
         if let Some(replaced) = replaced {
@@ -138,6 +139,10 @@ fn a_file_is_replaced_and_nothing_else() {
         fs::metadata(at("other/real")).unwrap().mode() & 0o777,
         0o600
     );
+    fs::write(at("other/spared"), "old").unwrap();
+    std::os::unix::fs::symlink("other/spared", at("planted.part")).unwrap();
+    write(&at("planted"));
+    assert_eq!(fs::read(at("other/spared")).unwrap(), b"old");
     drop(OutputFile::create(&at("given up"), 0o644).unwrap());
     assert!(!at("given up.part").exists());
     write(Path::new("/dev/null"));

@@ -108,20 +108,6 @@ impl<'a> TableGuesses<'a> {
         Ok(())
     }
 
-    /// Adds a note if a merge plan gives several rows the same subject.
-    pub(super) fn note_repeats(&mut self, mapping: &Mapping, table: &Table, name: &str) {
-        self.notes
-            .extend(mapping.try_subject(table, name).repeated.map(|it| {
-                let [first, second] = it.lines;
-                format!(
-                    "{} will be merged with an earlier one, like {} in lines {first} and {second}; \
-                 the plan's `subject` can name more columns to keep them apart",
-                    counted(it.rows, "row"),
-                    it.subject
-                )
-            }));
-    }
-
     /// Sets each column's unit from the suffix of its name, unless its stored numbers have no unit.
     pub(super) fn units(
         &mut self,

@@ -47,7 +47,7 @@ pub use identity::IdentityChoice;
 use input::ImportInput;
 use journals::ImportJournal;
 pub use journals::journals;
-pub use merging::{MergeScope, TableDraft};
+pub use merging::{MappedRow, MergeScope, RowSubjects, SourceImport, SourceTables, TableDraft};
 use model::Timestamp;
 use model::editions::ContentDigest;
 pub use places::is_address;
@@ -135,10 +135,18 @@ pub struct ImportCommand {
     pub table: TableOptions,
 }
 
+/// Opens the file of an import that has this index; `None` for a table that was only previewed.
+type OpenFile<'a> =
+    dyn Fn(usize, &mut CommandConsole<'_>) -> Result<Option<ImportInput>, CommandFailure> + 'a;
+
 /// The files of an import, of which the first is open.
 struct ImportInputs<'a> {
     first: (&'a ImportFile, ImportInput),
     others: &'a [ImportFile],
+    /// Opens one of `others`.
+    open_other: &'a OpenFile<'a>,
+    /// Collects the outcome of each line.
+    report: &'a Mutex<ImportReport>,
     digest: Option<ContentDigest>,
     stop: Arc<StopRequest>,
     /// The admin listener, for the rulings of an export.
@@ -187,19 +195,23 @@ impl ImportCommand {
             // Find out before the first record whether the operator's rights are missing.
             self.cluster_admin(client, admin)?;
         }
-        let client = &match self.allow_erased {
-            true => client.clone(),
-            false => client.clone().refusing_erased_subjects(),
-        };
+        let client = &self.guarded(client);
         let stop = Arc::new(StopRequest::default());
         let mut found = ImportFiles::of(&self.file, &stop)?;
         // A table without a mapping is only previewed, which needs neither a node nor keys.
         let mut files = found.files.iter();
         while let Some(file) = files.next() {
             if let Some(input) = self.open(file, found.stream.take(), client, console)? {
+                let others = files.as_slice();
+                let open_other = |at: usize, console: &mut CommandConsole<'_>| {
+                    let file = others.get(at);
+                    file.map_or(Ok(None), |it| self.open(it, None, client, console))
+                };
                 let inputs = ImportInputs {
                     first: (file, input),
-                    others: files.as_slice(),
+                    others,
+                    open_other: &open_other,
+                    report: &Mutex::default(),
                     digest: shares::input_digest(self, &found.files),
                     stop,
                     admin,
@@ -208,6 +220,14 @@ impl ImportCommand {
             }
         }
         Ok(ImportSummary::default())
+    }
+
+    /// A client that leaves out erased subjects, unless they are allowed.
+    fn guarded(&self, client: &NodeClient) -> NodeClient {
+        match self.allow_erased {
+            true => client.clone(),
+            false => client.clone().refusing_erased_subjects(),
+        }
     }
 
     /// Opens `stream` if given, or else `file`. Returns `None` for a table that was only previewed.
@@ -320,7 +340,7 @@ impl ImportCommand {
         } else {
             &self.file
         };
-        let report = Mutex::new(ImportReport::default());
+        let report = inputs.report;
         let mut shares = ImportShares::new(client, name, inputs.digest, console.now)?;
         let has_journals = || !journals(keys).is_ok_and(|paths| paths.is_empty());
         if shares.takes_editions && !self.dry_run && has_journals() {
@@ -334,7 +354,7 @@ impl ImportCommand {
             client,
             dry_run: self.dry_run,
             sends_rows: signer.shares.takes_editions,
-            report: &report,
+            report,
             journal: journal.as_ref(),
             stop: &stop,
         };
@@ -353,8 +373,9 @@ impl ImportCommand {
         let result = stop.on_interrupt(|| {
             let (file, input) = inputs.first;
             run.send(input, (!is_one_file).then_some(&file.name))?;
-            for file in inputs.others.iter().take_while(|_| !stop.is_asked()) {
-                if let Some(input) = self.open(file, None, client, run.console)? {
+            let others = inputs.others.iter().enumerate();
+            for (at, file) in others.take_while(|_| !stop.is_asked()) {
+                if let Some(input) = (inputs.open_other)(at, run.console)? {
                     run.send(input, Some(&file.name))?;
                 }
             }
@@ -362,7 +383,7 @@ impl ImportCommand {
         });
         progress.finish();
         run.print_refused()?;
-        lock(&report).erased_note().into_iter().for_each(tell);
+        lock(report).erased_note().into_iter().for_each(tell);
         let mut rulings = RulingChanges::default();
         let result = result.and_then(|()| {
             if !stop.is_asked() {
@@ -379,13 +400,13 @@ impl ImportCommand {
         let hint = run.signer.shared_questions.hint();
         let is_empty = run.lines == run.signer.without_value;
         if self.dry_run {
-            print_replaced(&lock(&report), run.console)?;
+            print_replaced(&lock(report), run.console)?;
         }
         let without_value = run.signer.without_value;
         let summary = ImportSummary {
             without_value,
             dropped: run.dropped.claims,
-            ..lock(&report).summary
+            ..lock(report).summary
         };
         let dropped = std::mem::take(&mut run.dropped);
         let in_journal = journal
@@ -394,6 +415,7 @@ impl ImportCommand {
         let in_database = run.signer.shares.name().filter(|_| !self.dry_run);
         let undo = in_database.or(in_journal.as_deref()).map(str::to_owned);
         let (units, subjects) = (run.signer.units, run.signer.subjects);
+        lock(report).converted = units.converted();
         let since = cluster_began.filter(|_| result.is_ok() && !stop.is_asked());
         let outcome = ImportOutcome {
             summary,

@@ -1,18 +1,26 @@
-//! Import support for `stemedb merge`: reading a file's claims before any is signed, and replacing
-//! all earlier claims of a source with a file.
+//! Import support for `stemedb merge`: reading a source's files once, mapping their rows before any
+//! is signed, and replacing all earlier claims of the source with them.
 
 use crate::input::ImportInput;
 use crate::places::{ImportFile, ImportFiles};
-use crate::table::{HeaderLine, TableOptions, unfit};
+use crate::report::{ImportReport, ImportSummary};
+use crate::table::{HeaderLine, ReadTable, TableOptions, unfit};
 use crate::units::is_unit;
+use crate::{ImportCommand, ImportInputs, lock, shares};
 use intake::{
-    ClaimedColumn, ColumnSurvey, ColumnType, MappedClaim, Mapping, MappingFault, RowMapper,
-    RowNaming, Table, TableError,
+    CellCounts, ClaimedColumn, ColumnProfile, ColumnSurvey, ColumnType, MappedClaim, Mapping,
+    MappingFault, RowMapper, RowNaming, RowRefusal, Table, TableError, TableLayout,
 };
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
+use stemedb_client::NodeClient;
+use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
+
+/// The subjects under which some rows of a table are stored, in place of the one that the mapping
+/// gives them. The first data row has the number 1.
+pub type RowSubjects = BTreeMap<u64, Vec<String>>;
 
 /// The merge that an import is a part of. Such an import prints only what needs attention.
 #[derive(Clone, Debug)]
@@ -21,6 +29,44 @@ pub struct MergeScope {
     pub prefix: String,
     /// Sources that were removed from the merge. All their claims under `prefix` are pruned.
     pub former_sources: Vec<String>,
+    /// The other subjects of rows, for each table of the source.
+    pub subjects: Vec<RowSubjects>,
+}
+
+/// The tables of one source, which are read once and can be mapped any number of times.
+#[derive(Debug)]
+pub struct SourceTables {
+    files: Vec<ImportFile>,
+    /// The table of each file. There is at least one.
+    tables: Vec<Table>,
+}
+
+/// One data row of a source, with its claims.
+#[derive(Debug)]
+pub struct MappedRow {
+    /// The index of the row's table in [`SourceTables::names`].
+    pub table: usize,
+    /// The row's number among the data rows of its table, from 1.
+    pub number: u64,
+    /// The row's line in a text file, or its row number in other formats.
+    pub place: u64,
+    /// Whether the row meets the conditions of the mapping.
+    pub is_kept: bool,
+    /// The row's claims, or why it is refused.
+    pub claims: Result<Vec<MappedClaim>, RowRefusal>,
+}
+
+/// The result of importing one source of a merge.
+#[derive(Debug)]
+pub struct SourceImport {
+    /// The counts of claims.
+    pub summary: ImportSummary,
+    /// How the cells of the source's tables were used.
+    pub cells: CellCounts,
+    /// The number of values that were converted to another unit.
+    pub converted: u64,
+    /// The subjects that were left out because an operator has erased them.
+    pub erased: BTreeSet<String>,
 }
 
 /// A table's mapping and columns, read without a node or keys.
@@ -30,116 +76,218 @@ pub struct TableDraft {
     pub mapping: Mapping,
     /// The predicates named by the table's header, rows or mapping.
     pub columns: Vec<ClaimedColumn>,
+    /// For each predicate, its profile in each of the tables.
+    pub profiles: BTreeMap<String, Vec<ColumnProfile>>,
     /// The columns that are stored only in the `meta` of claims.
     pub note_columns: Vec<String>,
     /// Whether the file has a header with column names.
     pub has_header: bool,
 }
 
-impl TableDraft {
-    /// Reads a file, folder or archive, and passes its claims to `take` until that returns false.
-    /// Unreadable rows are skipped; the import reports them later.
+impl SourceTables {
+    /// Reads a file, folder, archive or URL. `may_read` is asked about each file before it is
+    /// opened.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if there is no table, or the mapping does not fit it.
+    /// [`CommandFailure`] if there is no table, or one cannot be read.
     pub fn read(
         path: &Path,
         options: &TableOptions,
-        naming: RowNaming<'_>,
-        mut take: impl FnMut(MappedClaim) -> bool,
+        mut may_read: impl FnMut(&Path) -> Result<(), CommandFailure>,
     ) -> Result<Self, CommandFailure> {
         let found = ImportFiles::of(path, &Arc::default())?;
-        let no_table = || {
-            CommandFailure::Refused(format!(
+        let mut this = Self {
+            files: Vec::new(),
+            tables: Vec::new(),
+        };
+        let mut options = options.clone();
+        for file in found.files.iter().filter(|_| found.stream.is_none()) {
+            may_read(&file.name)?;
+            let mut layout = options.layout(&file.name, options.planned.as_ref());
+            // Later files are read like the first.
+            if let Some(first) = this.tables.first() {
+                layout.is_mapped = true;
+                (layout.named).extend(first.columns.iter().map(ToString::to_string));
+            }
+            if let Some(table) = read_table(file, &layout)? {
+                let is_headless = this.tables.is_empty() && !table.has_header;
+                options.header = options.header.or(is_headless.then_some(HeaderLine(None)));
+                this.files.push(file.clone());
+                this.tables.push(table);
+            }
+        }
+        match this.tables.is_empty() {
+            false => Ok(this),
+            true => Err(CommandFailure::Refused(format!(
                 "{} is not a file with a table: use `stemedb import` for streams, claims and \
                  graphs",
                 path.display()
-            ))
-        };
-        let mut files = found.files.iter().filter(|_| found.stream.is_none());
-        let first = tables(files.by_ref(), options).next();
-        let (first_file, first) = first.ok_or_else(no_table)?;
-        let first = first?;
-        let unfit = |fault, table: &Table, file: &ImportFile| {
+            ))),
+        }
+    }
+
+    /// The name of each table's file.
+    pub fn names(&self) -> impl Iterator<Item = &Path> {
+        self.files.iter().map(|it| it.name.as_path())
+    }
+
+    /// Maps the rows by the `planned` mapping, or else by a guessed one, and passes them to `take`
+    /// until that returns false.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure`] if the mapping does not fit a table.
+    pub fn draft(
+        &self,
+        planned: Option<&Mapping>,
+        naming: RowNaming<'_>,
+        mut take: impl FnMut(MappedRow) -> bool,
+    ) -> Result<TableDraft, CommandFailure> {
+        let all = || self.files.iter().zip(&self.tables);
+        let unfit = |fault, (file, table): (&ImportFile, &Table)| {
             let mut failure = unfit(fault, table, &file.name);
-            if let (CommandFailure::Refused(why), Some(_)) = (&mut failure, &options.planned) {
+            if let (CommandFailure::Refused(why), Some(_)) = (&mut failure, planned) {
                 why.push_str("\nIf the column is gone or renamed, change its line in the plan.");
             }
             failure
         };
-        let unfit_first = |fault| unfit(fault, &first, first_file);
-        let mapping = match options.planned.clone() {
-            Some(mapping) => mapping,
-            None => Mapping::guess_for_merge(&first, naming).map_err(unfit_first)?,
+        let first = self.first();
+        let mapping = match planned {
+            Some(mapping) => mapping.clone(),
+            None => Mapping::guess_for_merge(first.1, naming).map_err(|it| unfit(it, first))?,
         };
-        let has_header = first.has_header;
-        let later_options = TableOptions {
-            planned: Some(mapping.clone()),
-            header: options.header.or((!has_header).then_some(HeaderLine(None))),
-            ..options.clone()
-        };
-        let later = || tables(files.clone(), &later_options);
         let mut survey = ColumnSurvey::new(&mapping);
-        survey.separate(&first).map_err(unfit_first)?;
-        for (file, table) in later() {
-            let table = table?;
-            survey
-                .separate(&table)
-                .map_err(|it| unfit(it, &table, file))?;
+        for one in all() {
+            survey.separate(one.1).map_err(|it| unfit(it, one))?;
         }
         if let Some(column) = survey.absent_column() {
-            return Err(unfit_first(MappingFault::NoColumn(column.to_owned())));
+            return Err(unfit(MappingFault::NoColumn(column.to_owned()), first));
         }
         let mut note_columns = BTreeSet::new();
-        for (file, table) in [(first_file, Ok(first))].into_iter().chain(later()) {
-            let table = table?;
-            if let Some(planned) = &options.planned {
-                planned
-                    .must_know_units(&table)
-                    .map_err(|it| unfit(it, &table, file))?;
+        let mut profiles = BTreeMap::<_, Vec<_>>::new();
+        for (index, one @ (_, table)) in all().enumerate() {
+            let known = planned.map_or(Ok(()), |it| it.must_know_units(table));
+            let mapper = known.and_then(|()| RowMapper::new(&survey.add(table)?, table, is_unit));
+            let mut mapper = mapper.map_err(|it| unfit(it, one))?;
+            for (predicate, profile) in mapper.profiles() {
+                profiles
+                    .entry(predicate.to_owned())
+                    .or_default()
+                    .push(profile);
             }
-            let mapper = survey.add(&table).and_then(|it| typed_mapper(&it, &table));
-            let mut mapper = mapper.map_err(|it| unfit(it, &table, file))?;
-            note_columns.extend(mapper.mapping().note_columns(&table));
-            let rows = table.rows().map_while(Result::ok);
-            if !rows
-                .flat_map(|row| mapper.claims(&row).unwrap_or_default())
-                .all(&mut take)
-            {
+            decide_evident_types(&mut mapper);
+            note_columns.extend(mapper.mapping().note_columns(table));
+            if !map_rows(index, table, &mut mapper).all(&mut take) {
                 break;
             }
         }
-        Ok(Self {
+        Ok(TableDraft {
             mapping,
             columns: survey.into_columns(),
+            profiles,
             note_columns: note_columns.into_iter().collect(),
-            has_header,
+            has_header: first.1.has_header,
         })
+    }
+
+    /// Imports the tables as `command` says, which must have a planned mapping and a merge.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`ImportCommand::run`].
+    pub fn import(
+        &self,
+        command: &ImportCommand,
+        client: &NodeClient,
+        keys: &Path,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<SourceImport, CommandFailure> {
+        let client = &command.guarded(client);
+        let open = |at: usize, console: &mut CommandConsole<'_>| {
+            let Some((file, table)) = self.files.get(at).zip(self.tables.get(at)) else {
+                return Ok(None);
+            };
+            let subjects = command.merge.as_ref().and_then(|it| it.subjects.get(at));
+            let read = ReadTable {
+                table: table.copy(),
+                rows_ahead: 0,
+                progress: (Arc::default(), None),
+                subjects: subjects.cloned().unwrap_or_default(),
+            };
+            (command.table).claims_of(read, &file.name, Some(client), console)
+        };
+        let report = Mutex::new(ImportReport::default());
+        let mut summary = ImportSummary::default();
+        if let Some(input) = open(0, console)? {
+            let inputs = ImportInputs {
+                first: (self.first().0, input),
+                others: self.files.get(1..).unwrap_or_default(),
+                open_other: &|at, console| open(at + 1, console),
+                report: &report,
+                digest: shares::input_digest(command, &self.files),
+                stop: Arc::default(),
+                admin: None,
+            };
+            summary = command.import(inputs, client, keys, console)?;
+        }
+        let mut report = lock(&report);
+        Ok(SourceImport {
+            summary,
+            cells: command.table.cell_counts(),
+            converted: report.converted,
+            erased: std::mem::take(&mut report.erased_subjects),
+        })
+    }
+
+    fn first(&self) -> (&ImportFile, &Table) {
+        let first = self.files.first().zip(self.tables.first());
+        first.unwrap_or_else(|| unreachable!("a source has a table"))
     }
 }
 
-/// Builds a mapper that types a column as text where the table's own values make that evident.
-fn typed_mapper(mapping: &Mapping, table: &Table) -> Result<RowMapper, MappingFault> {
-    let mut mapper = RowMapper::new(mapping, table, is_unit)?;
+/// Maps the rows of the source's table number `index`, including those that hold no data.
+fn map_rows(
+    index: usize,
+    table: &Table,
+    mapper: &mut RowMapper,
+) -> impl Iterator<Item = MappedRow> {
+    let mut counter = table.row_counter();
+    let rows = table.copy().rows().map_while(Result::ok);
+    let mut rows = rows.filter(|row| row.left_out.is_none()).peekable();
+    std::iter::from_fn(move || {
+        let next_line = rows.peek().map_or(u64::MAX, |row| row.place);
+        if let Some((number, place)) = counter.next_passed_over(next_line) {
+            return Some(MappedRow {
+                table: index,
+                number,
+                place,
+                is_kept: true,
+                claims: Ok(Vec::new()),
+            });
+        }
+        let row = rows.next()?;
+        Some(MappedRow {
+            table: index,
+            number: counter.number(row.place),
+            place: row.place,
+            is_kept: mapper.keeps(&row),
+            claims: mapper.claims(&row),
+        })
+    })
+}
+
+/// Types a column as text where the table's own values make that evident.
+fn decide_evident_types(mapper: &mut RowMapper) {
     for proposal in mapper.text_proposals() {
         if proposal.reason.is_evident() {
             mapper.decide(&proposal.predicate, ColumnType::Text);
         }
     }
-    Ok(mapper)
-}
-
-/// Lazily reads the tables among `files`, one at a time.
-fn tables<'a>(
-    files: impl Iterator<Item = &'a ImportFile>,
-    options: &TableOptions,
-) -> impl Iterator<Item = (&'a ImportFile, Result<Table, CommandFailure>)> {
-    files.filter_map(|file| Some((file, read_table(file, options).transpose()?)))
 }
 
 /// Reads a file as a table; `None` if it is empty, or holds claims or an RDF graph.
-fn read_table(file: &ImportFile, options: &TableOptions) -> Result<Option<Table>, CommandFailure> {
+fn read_table(file: &ImportFile, layout: &TableLayout) -> Result<Option<Table>, CommandFailure> {
     let name = file.name.display();
     let refused = |error: TableError| CommandFailure::Refused(format!("{name}: {error}"));
     let mut input = ImportInput::open(&file.path)?;
@@ -147,9 +295,8 @@ fn read_table(file: &ImportFile, options: &TableOptions) -> Result<Option<Table>
     if !is_table.map_err(|error| CommandFailure::of(format!("cannot read {name}"), &error))? {
         return Ok(None);
     }
-    let layout = options.layout(&file.name, options.planned.as_ref());
-    let (table, _) = input.into_table(&layout).map_err(refused)?;
-    let (mut table, _) = table.read_ahead(u64::MAX).map_err(refused)?;
+    let (table, _) = input.into_table(layout).map_err(refused)?;
+    let mut table = table.read_whole().map_err(refused)?;
     table.add_late_columns();
     Ok(Some(table).filter(|it| !it.has_claims()))
 }

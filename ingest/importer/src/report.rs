@@ -12,6 +12,8 @@ pub const SHOWN_MAX: usize = 1000;
 
 /// Maximum number of erased subjects that an import names.
 const ERASED_SHOWN_MAX: usize = 10;
+/// Maximum number of erased subjects that an import remembers, which is all rows of a merge.
+const ERASED_KEPT_MAX: usize = 1_000_000;
 /// Maximum characters shown of a refused value.
 const FOUND_CHARS_MAX: usize = 60;
 
@@ -211,8 +213,10 @@ pub struct ImportReport {
     /// Whether a line was refused because the access key is at its storage limit.
     pub is_out_of_storage: bool,
     pub(super) order: AcceptanceOrder,
-    /// The first erased subjects whose records were left out.
-    erased_subjects: BTreeSet<String>,
+    /// The number of values that were converted to another unit.
+    pub(super) converted: u64,
+    /// The erased subjects whose records were left out.
+    pub(super) erased_subjects: BTreeSet<String>,
     unprinted: Vec<RefusedLine>,
     replaced: Vec<ReplacedClaim>,
 }
@@ -221,7 +225,7 @@ impl ImportReport {
     /// Counts a record that was left out because `subject` was erased.
     pub(super) fn leave_out(&mut self, subject: String) {
         self.summary.erased += 1;
-        if self.erased_subjects.len() <= ERASED_SHOWN_MAX {
+        if self.erased_subjects.len() < ERASED_KEPT_MAX {
             self.erased_subjects.insert(subject);
         }
     }

@@ -42,7 +42,10 @@ impl SendItem {
     fn claim_of(self, key: &Arc<NamedKey>) -> Result<(u64, Box<Assertion>), Self> {
         match self.payload {
             SendPayload::Claim(it) if Arc::ptr_eq(&it.key, key) => Ok((self.line, it.claim)),
-            payload => Err(Self { payload, ..self }),
+            payload @ (SendPayload::Envelope(_)
+            | SendPayload::Own(..)
+            | SendPayload::Source(_)
+            | SendPayload::Claim(_)) => Err(Self { payload, ..self }),
         }
     }
 }

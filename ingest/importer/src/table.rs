@@ -1,14 +1,15 @@
 //! Tables for `stemedb import`: shows the meaning of their columns before anything is stored.
 
 use super::guesses::TableGuesses;
-use super::input::{ImportInput, InputLine};
+use super::input::{ImportInput, InputLine, InputProgress};
 use super::lock;
+use super::merging::RowSubjects;
 use super::preview::{self, FirstRows};
 use super::units::is_unit;
 use host::text_input;
 use intake::{
-    CellCounts, ColumnType, DateOrder, Mapping, MappingFault, PeriodRule, RowMapper, ScaleFactor,
-    Table, TableError, TableLayout, Template,
+    CellCounts, ColumnType, DateOrder, MappedClaim, Mapping, MappingFault, PeriodRule, RowCounter,
+    RowMapper, ScaleFactor, Table, TableError, TableLayout, Template,
 };
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -117,6 +118,15 @@ pub struct TableOptions {
     /// Counts of how the cells read so far were used. Clones share the counts.
     #[arg(skip)]
     pub cells: Arc<Mutex<CellCounts>>,
+}
+
+/// A table whose first rows have been read.
+pub(super) struct ReadTable {
+    pub(super) table: Table,
+    /// The number of rows that were read ahead.
+    pub(super) rows_ahead: u64,
+    pub(super) progress: InputProgress,
+    pub(super) subjects: RowSubjects,
 }
 
 /// The number of the line that names the columns, if one does.
@@ -234,10 +244,32 @@ impl TableOptions {
         let layout = self.layout(path, saved.as_ref());
         let (table, (consumed, bytes_total)) = input.into_table(&layout).map_err(refused)?;
         let rows_max = bytes_total.map_or(STREAM_ROWS_AHEAD, |_| u64::MAX);
-        let (mut table, rows_ahead) = table.read_ahead(rows_max).map_err(refused)?;
-        if self.planned.is_some() {
-            table.add_late_columns();
-        }
+        let (table, rows_ahead) = table.read_ahead(rows_max).map_err(refused)?;
+        let read = ReadTable {
+            table,
+            rows_ahead,
+            progress: (consumed, bytes_total),
+            subjects: RowSubjects::new(),
+        };
+        self.claims_of(read, path, node, console)
+    }
+
+    /// Maps a table that is open to claims, or only previews it.
+    pub(super) fn claims_of(
+        &self,
+        read: ReadTable,
+        path: &Path,
+        node: Option<&NodeClient>,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<Option<ImportInput>, CommandFailure> {
+        let ReadTable {
+            mut table,
+            rows_ahead,
+            progress: (consumed, bytes_total),
+            subjects,
+        } = read;
+        let file = path.display();
+        let saved = self.saved_mapping()?;
         let renamed = std::mem::take(&mut table.renamed);
         table.left_out.iter().for_each(|note| tell(path, note));
         let name = path
@@ -259,8 +291,14 @@ impl TableOptions {
         let mut claims = TableClaims {
             mapper: trial.clone(),
             counts: Arc::clone(&self.cells),
+            subjects,
+            rows: table.row_counter(),
         };
-        let notes = [guesses.notes(), trial.clone().doubts(&table)].concat();
+        let doubts = match claims.subjects.is_empty() {
+            true => trial.clone().doubts(&table),
+            false => trial.doubts_about_columns(&table),
+        };
+        let notes = [guesses.notes(), doubts].concat();
         notes.iter().for_each(|note| tell(path, note));
         if let Some(path) = &self.save_mapping {
             let written = OutputFile::create(path, 0o644).and_then(|mut file| {
@@ -424,9 +462,6 @@ impl TableOptions {
         if is_guessed && self.subject.is_none() {
             guesses.subject(&mut mapping, table, name)?;
         }
-        if self.planned.is_some() {
-            guesses.note_repeats(&mapping, table, name);
-        }
         mapping.name_columns(table);
         if is_guessed {
             guesses.units(&mut mapping, table)?;
@@ -581,6 +616,8 @@ fn no_column(unknown: &str, table: &Table) -> String {
 struct TableClaims {
     mapper: RowMapper,
     counts: Arc<Mutex<CellCounts>>,
+    subjects: RowSubjects,
+    rows: RowCounter,
 }
 
 impl TableClaims {
@@ -591,15 +628,23 @@ impl TableClaims {
             Err(error) => return vec![Err(io::Error::other(error))],
         };
         let place = row.place;
-        match self.mapper.claims(&row) {
-            Ok(claims) => {
-                let lines = claims
-                    .iter()
-                    .map(|claim| InputLine::Bytes(claim.to_string().into_bytes()));
-                lines.map(|line| Ok((place, line))).collect()
+        let number = row.left_out.is_none().then(|| self.rows.number(place));
+        let mut claims = match self.mapper.claims(&row) {
+            Ok(claims) => claims,
+            Err(refusal) => return vec![Ok((place, InputLine::Refused(refusal)))],
+        };
+        let line = |claim: &MappedClaim| Ok((place, InputLine::Bytes(claim.to_string().into())));
+        let Some(subjects) = number.and_then(|it| self.subjects.get(&it)) else {
+            return claims.iter().map(line).collect();
+        };
+        let mut lines = Vec::new();
+        for subject in subjects {
+            for field in claims.iter_mut().filter_map(|it| it.get_mut("subject")) {
+                *field = subject.as_str().into();
             }
-            Err(refusal) => vec![Ok((place, InputLine::Refused(refusal)))],
+            lines.extend(claims.iter().map(line));
         }
+        lines
     }
 }
 

@@ -16,6 +16,10 @@ pub struct CellCounts {
     pub total: u64,
     /// Cells that became one or more claims.
     pub values: u64,
+    /// Those of `values` that are stored in another form than they were written, like 1,200 as
+    /// 1200.
+    #[serde(skip)]
+    pub rewritten: u64,
     /// Cells that gave claims a subject, predicate, source, date, period or unit.
     pub used: u64,
     /// Cells that are kept in the `meta` of claims.
@@ -61,6 +65,7 @@ impl CellCounts {
     pub fn add(&mut self, other: Self) {
         self.total += other.total;
         self.values += other.values;
+        self.rewritten += other.rewritten;
         self.used += other.used;
         self.notes += other.notes;
         self.empty += other.empty;

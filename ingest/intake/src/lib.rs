@@ -35,6 +35,7 @@ mod plan;
 mod quantity;
 mod rdf;
 mod row_key;
+mod row_numbers;
 mod row_time;
 mod scale;
 mod sheet;
@@ -54,7 +55,7 @@ pub use column_survey::{ClaimedColumn, ColumnSurvey, PREDICATES_SURVEYED_MAX, Pr
 pub use columnar::{is_parquet, read_parquet};
 pub use dates::{DateOrder, ReadDay, day as read_day, day_start_ms};
 pub use json_fault::json_fault;
-pub use mapper::{RowMapper, TextProposal, TextReason, holds_codes};
+pub use mapper::{ColumnProfile, RowMapper, TextProposal, TextReason};
 pub use mapping::{
     ColumnRule, ColumnType, MappedClaim, Mapping, MappingFault, PeriodRule, RowRefusal,
 };
@@ -63,6 +64,7 @@ pub use merged_table::{DUMPED_NULL, RowNaming};
 pub use quantity::{UnitTest, split_unit};
 pub use rdf::RenamedPredicate;
 pub use row_key::{RepeatedSubjects, SubjectChoice};
+pub use row_numbers::RowCounter;
 pub use row_time::PERIOD_META_KEY;
 pub use scale::ScaleFactor;
 pub use table::{Row, Table, TableError, TableLayout, is_same_name};

@@ -23,7 +23,8 @@ pub struct RowNaming<'a> {
     pub prefix: &'a str,
     /// The name of the table's source.
     pub source: &'a str,
-    /// The alternative names of a key column that the tables share; empty if they share none.
+    /// The names that the tables have for the columns of their shared key; empty if they share
+    /// none. A table's key consists of those that it has.
     pub shared_key: &'a [String],
 }
 
@@ -71,24 +72,32 @@ impl Mapping {
         }
         let is_series = mapping.predicate.is_some() || mapping.row_period().is_some();
         let column = |name: &String| table.columns.iter().find(|it| is_same_name(it, name));
-        let shared = shared_key.iter().find_map(column);
+        let mut shared = Vec::new();
+        for column in shared_key.iter().filter_map(column) {
+            shared.extend((!shared.contains(&&**column)).then_some(&**column));
+        }
+        let is_shared = !shared.is_empty();
         let guessed = mapping.subject.clone();
-        let key = match shared {
-            Some(column) => vec![&**column],
-            None if is_series => guessed.columns().collect(),
-            None => unique_key(&mapping, table),
+        let key = match is_shared {
+            true => shared,
+            false if is_series => guessed.columns().collect(),
+            false => unique_key(&mapping, table),
         };
-        let own = shared.map_or_else(|| format!("{source}/"), |_| String::new());
+        let own = match is_shared {
+            true => String::new(),
+            false => format!("{source}/"),
+        };
         let cells = Vec::from_iter(key.iter().map(|column| format!("{{{column}}}")));
         mapping.subject = Template::parse(&format!("{prefix}{own}{}", cells.join("/")))
             .filter(|_| !key.is_empty())
             .ok_or_else(|| MappingFault::Unusable("no column identifies the rows".to_owned()))?;
         let has_gaps = || table.scan().any(|row| mapping.subject.fill(&row).is_none());
-        mapping.partial_subject = shared.is_none() && !is_series && (key.len() > 1 || has_gaps());
+        mapping.partial_subject = !is_shared && !is_series && (key.len() > 1 || has_gaps());
         // Add rules so that the subject's columns are claimed too, unless each row is one claim.
         let (is_long, is_dated) = (mapping.value.is_some(), mapping.row_period().is_some());
-        for column in key.into_iter().filter(|_| !is_long) {
-            let name = shared.and(shared_key.first()).map(String::as_str);
+        for (place, column) in key.into_iter().enumerate().filter(|_| !is_long) {
+            let name = shared_key.get(place).filter(|_| is_shared);
+            let name = name.map(String::as_str);
             let rule = mapping.columns.entry(column.to_owned()).or_default();
             rule.predicate = name.or(is_series.then_some(column)).map(snake_case);
             rule.undated = is_dated;
@@ -120,6 +129,11 @@ impl Mapping {
             }
         }
         Ok(mapping)
+    }
+
+    /// Whether each row describes a thing of its own, rather than one period or one value of it.
+    pub fn has_row_for_each_thing(&self) -> bool {
+        self.predicate.is_none() && self.row_period().is_none()
     }
 
     fn guess_with_period(table: &Table, source: &str) -> Self {

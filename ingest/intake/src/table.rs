@@ -4,6 +4,7 @@ use crate::held_rows::HeldRows;
 use crate::lines::LINE_BYTES_MAX;
 use crate::mapping::RowRefusal;
 use crate::rdf::RenamedPredicate;
+use crate::row_numbers::{PassedOverLines, RowCounter};
 use serde_json::Value;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -235,6 +236,7 @@ pub struct Table {
     pub has_header: bool,
     /// Whether reading ahead reached the end of the table.
     pub(crate) is_whole: bool,
+    pub(crate) passed_over: PassedOverLines,
     /// The rows after `first` that were read ahead.
     held: Rc<HeldRows>,
     rest: Rows,
@@ -276,6 +278,7 @@ impl Table {
             separator: None,
             has_header: true,
             is_whole: false,
+            passed_over: PassedOverLines::default(),
             held: Rc::default(),
             rest: rows,
         })
@@ -338,6 +341,44 @@ impl Table {
     pub(crate) fn scan(&self) -> impl Iterator<Item = Cow<'_, Row>> {
         let sample = self.sample().map(Cow::Borrowed);
         sample.chain(self.later().map(Cow::Owned))
+    }
+
+    /// Reads all remaining rows ahead, so that the table can be [copied](Self::copy).
+    ///
+    /// # Errors
+    ///
+    /// [`TableError`] if a row cannot be read, or there is no room for all of them.
+    pub fn read_whole(self) -> Result<Self, TableError> {
+        let (mut table, _) = self.read_ahead(u64::MAX)?;
+        if table.has_claims() {
+            return Ok(table);
+        }
+        match table.rest.next().transpose()? {
+            None => Ok(table),
+            Some(_) => Err(TableError::Malformed(
+                "it has more rows than can be held in memory and temporary files".to_owned(),
+            )),
+        }
+    }
+
+    /// Returns a table with the rows that were read ahead, which the two tables share.
+    #[must_use]
+    pub fn copy(&self) -> Self {
+        Self {
+            columns: self.columns.clone(),
+            first: self.first.clone(),
+            left_out: self.left_out.clone(),
+            renamed: self.renamed.clone(),
+            passed_over: self.passed_over.clone(),
+            held: Rc::clone(&self.held),
+            rest: Box::new(std::iter::empty()),
+            ..*self
+        }
+    }
+
+    /// A counter for the rows that were read ahead.
+    pub fn row_counter(&self) -> RowCounter {
+        self.passed_over.counter()
     }
 
     /// All rows, in order.

@@ -1,4 +1,5 @@
-//! Finds the columns that tell all rows of a table apart.
+//! Finds the columns that tell the rows of a table apart, and that stay the same in its next
+//! edition.
 
 use crate::guess::{has_numbers, is_one_of};
 use crate::mapping::Mapping;
@@ -26,7 +27,8 @@ struct KeyCandidate<'t> {
 
 /// Chooses the columns that identify a row. Prefers one unique column: a leading id (which survives
 /// renames), the mapping's subject, or another id. Otherwise extends the subject with the columns
-/// that separate the most rows.
+/// that separate the most rows, but never with figures, since these change. So rows may share the
+/// key.
 pub(crate) fn unique_key<'t>(mapping: &Mapping, table: &'t Table) -> Vec<&'t str> {
     let candidates = candidates(mapping, table);
     let rows = candidates.first().map_or(0, |it| it.hashes.len());
@@ -49,11 +51,9 @@ pub(crate) fn unique_key<'t>(mapping: &Mapping, table: &'t Table) -> Vec<&'t str
         key = extended(&key, column);
         names.push(column.name);
         let reached = distinct(key.clone());
-        // Prefer text columns: numbers change more often from one edition to the next.
-        let gains = fitting().rev().map(|it| {
-            let gain = distinct(extended(&key, it)).saturating_sub(reached);
-            (gain * if has_numbers(table, it.name) { 1 } else { 2 }, it)
-        });
+        let lasting = fitting().rev();
+        let lasting = lasting.filter(|it| is_id(it.name) || !has_numbers(table, it.name));
+        let gains = lasting.map(|it| (distinct(extended(&key, it)).saturating_sub(reached), it));
         let best = gains
             .filter(|(gain, _)| *gain > 0)
             .max_by_key(|(gain, _)| *gain);

@@ -5,7 +5,6 @@ use api_types::answer::{Answer, QueryAnswer};
 use host::text_input::composed;
 use model::acts::ActKind;
 use serde_json::json;
-use signing::key_folder::NamedKey;
 use std::path::Path;
 use stemedb_client::typed::understood;
 use stemedb_client::{ActReceipt, NodeClient};
@@ -125,16 +124,6 @@ impl DecideCommand {
         };
         Ok(console.line(console.paint(tone, note))?)
     }
-}
-
-/// Builds the error for a key that is not a curator's, with advice on how to get the role.
-pub(crate) fn no_curator(consequence: &str, key: &NamedKey) -> CommandFailure {
-    let agent = key.agent_id();
-    CommandFailure::Refused(format!(
-        "{consequence}: this key is not a curator of that subject. Sign with a curator's key \
-         (--key), or ask an operator to run `stemedb agent curator add {agent}`; --prefix there \
-         limits the role to some subjects"
-    ))
 }
 
 fn reason(text: &str) -> Result<String, String> {

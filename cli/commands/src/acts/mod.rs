@@ -73,7 +73,7 @@ impl TypedAct<'_> {
         match client.act(&request.with_values(&objects, unit.as_deref()), &key.secret) {
             Err(ClientError::Problem {
                 code: Some(code), ..
-            }) if code == "not_curator" => Err(decide::no_curator("nothing is decided", &key)),
+            }) if code == "not_curator" => Err(signing::no_curator("nothing is decided", &key)),
             Err(error @ ClientError::AmbiguousPeriod { .. }) => {
                 Err(CommandFailure::Refused(format!("{error}. Use --period")))
             }

@@ -1,22 +1,21 @@
 //! `stemedb alias`: manages alternative names of subjects and predicates.
 
 pub(crate) mod propose;
-pub(crate) mod store;
 mod table;
 pub(crate) mod twins;
 
-use crate::acts::decide::no_curator;
 use crate::record::add::AliasCommand;
 use api_types::answer::QueryAnswer;
 use host::text_input::composed;
+use merging::aliases::{AliasKind, AliasWriter, KnownAlias, NamePair, NameRelation, known, listed};
 use model::RecordId;
 use propose::ProposeAliases;
 use serde_json::json;
+use signing::no_curator;
 use signing::options::SigningOptions;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use stemedb_client::NodeClient;
-use store::{AliasKind, AliasWriter, KnownAlias, NamePair, NameRelation, known, listed};
 use table::AliasVerdicts;
 use terminal::console::{CommandConsole, tell, warn};
 use terminal::failure::CommandFailure;

@@ -1,9 +1,10 @@
 //! `stemedb alias propose`: reads the claims, and shows, saves or accepts likely aliases.
 
-use super::store::{AliasKind, NamePair, NameRelation};
 use super::twins::TwinSearch;
 use super::{table, writer};
 use matching::{ProposedAlias, SuspectSubject};
+use merging::SCORE_SURE;
+use merging::aliases::{AliasKind, NamePair, NameRelation};
 use serde_json::json;
 use signing::options::SigningOptions;
 use std::io;
@@ -13,10 +14,6 @@ use terminal::console::{CommandConsole, TextTone, tell, warn};
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, harmless};
 
-/// Minimum score at which a saved proposal is marked as accepted, and a review skips the pair.
-pub(crate) const SCORE_SURE: f64 = 0.8;
-/// Minimum match score at which a proposed alias is worth showing to a reviewer.
-pub(crate) const SCORE_DOUBTFUL: f64 = 0.1;
 /// Maximum number of similar predicates, and of suspect subjects, listed after the proposals.
 const NAMED_MAX: usize = 10;
 

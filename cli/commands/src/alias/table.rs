@@ -1,11 +1,11 @@
 //! Aliases in a table, with the columns `from`, `to`, and optionally `kind` and `accept`.
 
-use super::store::{AliasKind, NamePair, NameRelation};
 use crate::written_cell::written_cell;
 use host::text_input::composed;
 use importer::input::ImportInput;
 use intake::{Row, TableLayout};
 use matching::ProposedAlias;
+use merging::aliases::{AliasKind, NamePair, NameRelation};
 use std::io;
 use std::path::Path;
 use terminal::console::tell;

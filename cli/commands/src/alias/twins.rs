@@ -1,18 +1,15 @@
 //! Fetches the sources' statements from a node, and searches them for likely aliases.
 
-use super::store::{AliasKind, KnownAlias, NameRelation, listed};
 use api_types::answer::{CellValue, StatementList};
 use matching::{
-    JoinedNames, KnownNames, MatchTerms, RowTable, StatedCell, StatedValue, TableMatches,
+    CELLS_MAX, CandidateCache, JoinedNames, KnownNames, MatchTerms, RowTable, SUBJECTS_MAX,
+    StatedCell, StatedValue, TableMatches,
 };
+use merging::aliases::{AliasKind, NameVerdicts, names};
 use stemedb_client::NodeClient;
 use terminal::connection::refuse_damaged;
 use terminal::console::{CommandConsole, SPINNER_TICK, tell};
 use terminal::failure::CommandFailure;
-
-/// Maximum number of subjects and of values to compare, since all are held in memory.
-const SUBJECTS_MAX: usize = 1_000_000;
-const CELLS_MAX: usize = 20_000_000;
 
 /// A search for different names that sources use for the same thing.
 pub(crate) struct TwinSearch<'a> {
@@ -24,12 +21,6 @@ pub(crate) struct TwinSearch<'a> {
     pub(crate) kind: AliasKind,
 }
 
-/// The aliases and refusals that are in force.
-pub(crate) struct NameVerdicts {
-    pub(crate) aliases: Vec<KnownAlias>,
-    pub(crate) refusals: Vec<KnownAlias>,
-}
-
 impl TwinSearch<'_> {
     /// Finds likely aliases, leaving out names that an alias already joins.
     pub(crate) fn run(
@@ -37,35 +28,23 @@ impl TwinSearch<'_> {
         client: &NodeClient,
         console: &CommandConsole<'_>,
     ) -> Result<TableMatches, CommandFailure> {
-        let terms = self.terms(&NameVerdicts::read(client)?);
-        self.run_under(&terms, client, console)
-    }
-
-    pub(crate) fn terms(&self, verdicts: &NameVerdicts) -> MatchTerms {
+        let verdicts = NameVerdicts::read(client)?;
         let known = |kind| {
-            KnownNames::new(
-                names(&verdicts.aliases, kind).collect(),
-                names(&verdicts.refusals, kind),
-            )
+            let [aliases, refusals] = [&verdicts.aliases, &verdicts.refusals]
+                .map(|all| names(all.iter().map(|it| &it.pair), kind));
+            KnownNames::new(aliases.collect(), refusals)
         };
-        MatchTerms {
+        let terms = MatchTerms {
             score_min: self.score_min,
             within_sources: self.within_sources,
             rows: known(AliasKind::Subject),
             columns: known(AliasKind::Predicate),
             ..MatchTerms::default()
-        }
-    }
-
-    pub(crate) fn run_under(
-        &self,
-        terms: &MatchTerms,
-        client: &NodeClient,
-        console: &CommandConsole<'_>,
-    ) -> Result<TableMatches, CommandFailure> {
+        };
         let spinner = console.spinner("matching");
         spinner.enable_steady_tick(SPINNER_TICK);
-        let matches = self.table(client, &terms.columns.same)?.find_matches(terms);
+        let table = self.table(client, &terms.columns.same)?;
+        let matches = table.find_matches(&terms, &mut CandidateCache::default());
         spinner.finish_and_clear();
         Ok(matches)
     }
@@ -108,7 +87,7 @@ impl TwinSearch<'_> {
                     });
                 }
             }
-            if is_overfull(&table) {
+            if table.is_overfull() {
                 let why = format!(
                     "more than {SUBJECTS_MAX} subjects or {CELLS_MAX} values: narrow them with \
                      --prefix"
@@ -124,29 +103,6 @@ impl TwinSearch<'_> {
         }
         Ok(table)
     }
-}
-
-impl NameVerdicts {
-    pub(crate) fn read(client: &NodeClient) -> Result<Self, CommandFailure> {
-        Ok(Self {
-            aliases: listed(client, NameRelation::Same)?.unwrap_or_default(),
-            refusals: listed(client, NameRelation::Distinct)?.unwrap_or_default(),
-        })
-    }
-}
-
-/// Returns `[from, to]` for each alias of the given kind.
-pub(crate) fn names(known: &[KnownAlias], kind: AliasKind) -> impl Iterator<Item = [&str; 2]> {
-    let pairs = known
-        .iter()
-        .map(|it| &it.pair)
-        .filter(move |it| it.kind == kind);
-    pairs.map(|it| [&*it.from, &*it.to])
-}
-
-/// Whether a table has too many subjects or cells to be matched in memory.
-pub(crate) fn is_overfull(table: &RowTable) -> bool {
-    table.subjects() > SUBJECTS_MAX || table.cells() > CELLS_MAX
 }
 
 pub(crate) fn value_text(value: &CellValue) -> String {

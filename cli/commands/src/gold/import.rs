@@ -3,7 +3,6 @@
 //! It signs only what the node lacks, so it can be stopped and repeated without harm.
 
 use super::known::{ListedStatement, QuestionName, gold_by_question, rules_by_predicate};
-use crate::acts::decide::no_curator;
 use api_types::answer::Receipt;
 use importer::TableOptions;
 use importer::bulk::{read_claims, send_envelopes};
@@ -16,6 +15,7 @@ use model::record::{Brief, GoldStandard, Predicate, Retraction, RetractionScope}
 use model::{InputRefusal, RecordBody, RecordId, RecordKind, RefusalCode};
 use serde_json::json;
 use signing::key_folder::NamedKey;
+use signing::no_curator;
 use signing::options::{SigningOptions, post_for_effect};
 use signing::{refused, signed_line, sole_author};
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,6 +3,7 @@
 use super::folder::LocalFolder;
 use super::lease::{FolderAccess, NodeLease};
 use crate::key::lookup::find_key;
+use merging::PlanConsent;
 use signing::key_folder::KeyFolder;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
@@ -15,6 +16,8 @@ use terminal::failure::CommandFailure;
 pub(crate) struct NodeTarget {
     /// The folder of signing keys.
     pub(crate) keys: PathBuf,
+    /// The user's own key folder. Unlike `keys`, it is never inside a data folder.
+    pub(crate) user_keys: PathBuf,
     at: NodeArguments,
     folder: Option<LocalFolder>,
     lease: Mutex<Option<Arc<NodeLease>>>,
@@ -26,13 +29,15 @@ impl NodeTarget {
     /// Resolves the target from the flags, without creating or starting anything.
     pub(crate) fn new(at: &NodeArguments, key_dir: Option<&Path>) -> Self {
         let folder = LocalFolder::named_by(&at.url);
+        let default = || KeyFolder::default_path(|name| std::env::var(name).ok());
+        let user_keys = key_dir.map_or_else(default, Path::to_owned);
         let keys = match (key_dir, &folder) {
-            (Some(given), _) => given.to_owned(),
             (None, Some(folder)) => folder.signing_keys(),
-            (None, None) => KeyFolder::default_path(|name| std::env::var(name).ok()),
+            (Some(_), _) | (None, None) => user_keys.clone(),
         };
         Self {
             keys,
+            user_keys,
             at: at.clone(),
             folder,
             lease: Mutex::default(),
@@ -43,6 +48,11 @@ impl NodeTarget {
     /// The value of `--url`, for commands that are printed.
     pub(crate) fn url(&self) -> &str {
         &self.at.url
+    }
+
+    /// Whether the target is a data folder.
+    pub(crate) fn is_folder(&self) -> bool {
+        self.folder.is_some()
     }
 
     /// A client of the node's client listener, with the user's access key. Its reads are current
@@ -132,6 +142,23 @@ impl NodeTarget {
     /// share one `--key-dir`.
     pub(crate) fn journal_folder(&self) -> PathBuf {
         (self.folder.as_ref()).map_or_else(|| self.keys.clone(), LocalFolder::signing_keys)
+    }
+
+    /// Notes what the use of a data folder involves, for a folder that a plan may have brought
+    /// along.
+    pub(crate) fn note_folder_steps(&self, consent: &mut PlanConsent) {
+        let Some(folder) = &self.folder else {
+            return;
+        };
+        consent.note_folder(&folder.path);
+        if let Some(settings) = folder.settings() {
+            let contents = blake3::hash(&std::fs::read(&settings).unwrap_or_default()).to_hex();
+            let version = contents.split_at(16).0;
+            let path = settings.display();
+            consent.note_step(format!(
+                "run its node with the settings in {path} (version {version})"
+            ));
+        }
     }
 
     fn with_key(&self, client: NodeClient) -> Result<NodeClient, CommandFailure> {

@@ -1,37 +1,21 @@
-//! `stemedb merge`: turns several files into one table, by running the steps of `import`, `alias`
-//! and `show table`.
-//!
-//! Each run brings the database in line with the plan and its files, and writes only what differs.
+//! `stemedb merge`: runs the steps of the crate `merging`, writes the table, and prints a summary.
 
-mod agreement;
-mod column_values;
-mod columns;
-mod drafting;
-mod history;
-mod journal;
+mod corrections;
+mod decisions;
 mod output;
-mod plan;
-mod plan_file;
-mod rows;
 mod summary;
-#[cfg(test)]
-mod tests;
 
-use crate::alias::store::AliasWriter;
+use crate::alias::propose::warn_of_suspects;
 use crate::local::target::NodeTarget;
-use history::{MergeHistory, MergeInputs};
-use importer::report::ImportSummary;
-use importer::{IdentityChoice, ImportCommand, MergeScope, PruneScope};
-pub(crate) use journal::JOURNAL_FOLDER;
-use model::Timestamp;
-use plan::PlannedFile;
-use plan_file::PlanFile;
+use corrections::{CorrectionFile, CorrectionTarget};
+use importer::IdentityChoice;
+use merging::aliases::AliasWriter;
+use merging::{MergeHistory, MergeRequest, MergeTarget, PlanConsent, PlanFile};
 use serde_json::json;
 use signing::options::SigningOptions;
 use std::path::{Path, PathBuf};
-use stemedb_client::NodeClient;
 use summary::{MergeSummary, print_guesses};
-use terminal::console::{CommandConsole, warn};
+use terminal::console::{CommandConsole, SPINNER_TICK};
 use terminal::failure::CommandFailure;
 use terminal::row_writer::RowFormat;
 use terminal::text::counted;
@@ -45,7 +29,7 @@ pub struct MergeCommand {
     /// The file to write: .csv, .parquet or .jsonl [default: as planned, or merged.csv]
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
-    /// The key column that the tables share; if its names differ, all of them, comma-separated
+    /// The columns of the key that the tables share, comma-separated, under all their names
     #[arg(long, value_name = "COLUMNS", value_delimiter = ',')]
     pub on: Vec<String>,
     /// The prefix of all subjects [default: the plan's name, like merged://]
@@ -54,6 +38,9 @@ pub struct MergeCommand {
     /// Writes the plan, and stores nothing
     #[arg(long)]
     pub dry_run: bool,
+    /// Consents to the plan's steps beyond its folder and its own claims, from now on
+    #[arg(long)]
+    pub trust: bool,
     /// Also stores rows whose subjects an operator has erased
     #[arg(long)]
     pub allow_erased: bool,
@@ -68,61 +55,81 @@ pub struct MergeCommand {
 impl MergeCommand {
     /// The default data folder, next to the plan, in the form that `--url` accepts.
     pub(crate) fn own_folder(&self) -> String {
-        let folder = Path::new(".").join(self.plan_path().with_extension("stemedb"));
-        folder.to_string_lossy().into_owned()
+        let folder = self.request().plan_path().with_extension("stemedb");
+        Path::new(".").join(folder).to_string_lossy().into_owned()
     }
 
     /// Runs the merge. The plan is updated before the node is contacted, so that bad input leaves
     /// no database behind.
     pub(crate) fn run(
         &self,
-        database: &str,
         target: &NodeTarget,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
-        RowFormat::of(self.out_or_default(), false)?;
-        let file = &PlanFile::update(self, console)?;
+        let request = self.request();
+        RowFormat::of(request.out_or_default(), false)?;
+        let mut consent = PlanConsent::of(&request.plan_path(), &target.user_keys, self.trust);
+        // The plan's own folder may have come with it.
+        let has_own_folder = target.url() == self.own_folder();
+        if has_own_folder && !self.dry_run {
+            target.note_folder_steps(&mut consent);
+        }
+        let mut plan = PlanFile::update(&request, &mut consent, &target.journal_folder(), console)?;
         if !console.is_json {
-            print_guesses(file, console)?;
+            print_guesses(&plan, console)?;
         } else if self.dry_run {
-            let plan = file.path.display().to_string();
-            console.json(&json!({"plan": plan, "guesses": file.guesses}))?;
+            let path = plan.path.display().to_string();
+            console.json(&json!({"plan": path, "guesses": plan.guesses}))?;
         }
         if self.dry_run {
             return Ok(());
         }
+        let corrections = CorrectionFile::read(&plan)?;
         let client = &target.client()?;
-        let keys = &target.keys;
-        let (key, time) = self.signing.key_and_time(keys, console.now)?;
-        let settings = &file.plan.settings;
-        let sources = file.plan.files.iter().map(PlannedFile::source);
-        self.identity.check_all(client, keys, sources)?;
-        let writer = AliasWriter { client, key, time };
-        let inputs = MergeInputs {
-            plan: &file.plan,
-            fingerprint: file.fingerprint(),
-            keys,
+        let (key, time) = self.signing.key_and_time(&target.keys, console.now)?;
+        let database = MergeTarget {
+            writer: AliasWriter { client, key, time },
+            keys: &target.keys,
             journal_folder: &target.journal_folder(),
-            now: console.now,
+            identity: &self.identity,
+            allow_erased: self.allow_erased,
         };
-        let mut history = MergeHistory::begin(&inputs, &writer)?;
-        let imports = import_all(self, file, &mut history, client, keys, console)?;
-        let matched = rows::join_rows(&file.plan, &mut history, &writer, console);
-        let matched = matched.inspect_err(|_| {
-            warn(
-                "the files are imported, but their rows are not matched again: the table in the \
-                 database may be wrong until the merge is repeated",
-            );
-        })?;
-        let refused = imports.iter().map(|it| it.refused).sum();
-        history.finish(&matched, refused == 0)?;
-        let table = output::write_table(client, settings, &file.out(self), console)?;
+        let mut history = MergeHistory::begin(&plan, &database, &mut consent, console.now)?;
+        let mut known = history.known_rows()?;
+        let correcting = CorrectionTarget::of(&plan, &database);
+        let new = correcting.new_in(&corrections, history.last_basis(), &mut known)?;
+        if !has_own_folder {
+            new.note_wider_rules(&mut consent);
+        }
+        consent.must_be_given()?;
+
+        let spinner = console.spinner("matching");
+        spinner.enable_steady_tick(SPINNER_TICK);
+        let mut matched = plan.match_rows(&mut known);
+        spinner.finish_and_clear();
+        warn_of_suspects(&matched.suspects);
+        let published = history.publish(&plan, &known, &matched, !new.is_empty(), console)?;
+        let is_from_elsewhere = new.is_from_elsewhere;
+        let applied = correcting.apply(new, &published)?;
+        history.end_changes()?;
+        let table = output::write_table(client, &plan, console)?;
+        let rows = output::write_crosswalk(&plan, &matched, &table)?;
+        let kept = correcting.in_force(&known, &matched, &published, &table)?;
+        if is_from_elsewhere {
+            kept.warn_of_additions(&corrections, &plan.corrections());
+        }
+        matched.outcome.basis = kept.save(&corrections, &plan.corrections())?;
+        let refused = published.refused();
+        history.finish(&plan, &matched, &published)?;
         MergeSummary {
-            plan: file,
-            database,
-            imports,
+            plan: &plan,
+            database: target.url(),
+            is_folder: target.is_folder(),
+            imports: published.imports,
+            rows,
             matched,
             table,
+            applied,
         }
         .print(console)?;
         match refused {
@@ -130,68 +137,17 @@ impl MergeCommand {
             lines => Err(CommandFailure::Refused(format!(
                 "the table lacks {}: correct the files or {}, and merge again",
                 counted(lines, "refused line"),
-                file.path.display()
+                plan.path.display()
             ))),
         }
     }
 
-    fn out_or_default(&self) -> &Path {
-        self.out.as_deref().unwrap_or(Path::new("merged.csv"))
-    }
-
-    fn named_plan(&self) -> Option<&String> {
-        self.files.iter().find(|it| it.ends_with(".toml"))
-    }
-
-    fn plan_path(&self) -> PathBuf {
-        let beside_out = || self.out_or_default().with_extension("toml");
-        self.named_plan().map_or_else(beside_out, PathBuf::from)
-    }
-
-    fn tables(&self) -> impl Iterator<Item = &String> {
-        self.files
-            .iter()
-            .filter(|it| Some(*it) != self.named_plan())
-    }
-}
-
-/// Imports each file as the complete data of its source, and prunes the sources that were removed
-/// from the plan.
-fn import_all(
-    command: &MergeCommand,
-    file: &PlanFile,
-    history: &mut MergeHistory<'_>,
-    client: &NodeClient,
-    keys: &Path,
-    console: &mut CommandConsole<'_>,
-) -> Result<Vec<ImportSummary>, CommandFailure> {
-    let mut imports = Vec::new();
-    for (planned, place) in file.plan.files.iter().zip(0..) {
-        let import = ImportCommand {
-            file: file.resolve(&planned.place.path),
-            // The newer claim wins a tie, so each file is dated just before its predecessor in the
-            // plan.
-            timestamp: Timestamp::from_ms(history.claim_time().ms().saturating_sub(place)),
-            prune: Some(PruneScope::All),
-            allow_erased: command.allow_erased,
-            identity: command.identity.clone(),
-            table_name: Some(history.table_name()),
-            merge: Some(MergeScope {
-                prefix: file.plan.settings.prefix.clone(),
-                former_sources: history.former_sources(),
-            }),
-            table: planned.place.options(Some(planned.mapping.clone())),
-            ..ImportCommand::default()
-        };
-        let summary = import.run(client, keys, console)?;
-        // An import with refused lines prunes nothing, so the next one must try again.
-        if summary.refused == 0 {
-            history.note_pruned();
+    fn request(&self) -> MergeRequest {
+        MergeRequest {
+            files: self.files.clone(),
+            out: self.out.clone(),
+            on: self.on.clone(),
+            prefix: self.prefix.clone(),
         }
-        if summary.created + summary.replaced + summary.dropped > 0 {
-            history.note_changed();
-        }
-        imports.push(summary);
     }
-    Ok(imports)
 }

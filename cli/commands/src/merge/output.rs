@@ -1,15 +1,15 @@
-//! Writes the merged table.
+//! Writes the merged table and its crosswalk.
 
-use super::plan::MergeSettings;
 use crate::show::table::spool::{RowSpool, TypedRows};
 use crate::show::table::warnings;
+use merging::{FileRowCounts, MatchedRows, PlanFile};
 use serde::Serialize;
-use std::collections::BTreeMap;
-use std::path::Path;
+use std::collections::{BTreeMap, BTreeSet};
 use stemedb_client::NodeClient;
-use tabular::CellDetails;
+use tabular::{CellDetails, RowCell};
 use terminal::console::{CommandConsole, SPINNER_TICK, tell, warn};
 use terminal::failure::CommandFailure;
+use terminal::file::OutputFile;
 use terminal::row_writer::{RowFormat, RowWriter};
 use terminal::text::{counted, harmless};
 
@@ -22,14 +22,18 @@ pub(super) struct WrittenTable {
     /// Number of contested cells for each predicate.
     pub(super) contested: BTreeMap<String, u64>,
     pub(super) ties: u64,
+    #[serde(skip)]
+    pub(super) has_decisions: bool,
+    #[serde(skip)]
+    subjects: BTreeSet<String>,
 }
 
 pub(super) fn write_table(
     client: &NodeClient,
-    settings: &MergeSettings,
-    path: &Path,
+    plan: &PlanFile,
     console: &CommandConsole<'_>,
 ) -> Result<WrittenTable, CommandFailure> {
+    let (settings, path) = (&plan.plan.settings, &plan.out);
     let spinner = console.spinner("resolving");
     spinner.enable_steady_tick(SPINNER_TICK);
     let terms = [
@@ -60,11 +64,36 @@ pub(super) fn write_table(
         columns: 0,
         contested: spool.contested.clone(),
         ties: spool.ties.count,
+        has_decisions: spool.has_decisions,
+        subjects: BTreeSet::new(),
     };
-    let TypedRows { columns, mut rows } = spool.finish(&order, CellDetails::default())?;
+    // The rows of the first file come first.
+    let prefixes = plan.plan.files.iter().map(|it| it.mapping.subject.prefix());
+    let prefixes = prefixes.map(str::to_owned).collect();
+    let TypedRows { columns, rows } = spool.finish(&order, prefixes, CellDetails::default());
     written.columns = columns.len() as u64;
     let mut out = RowWriter::file(path, RowFormat::of(path, false)?, columns)?;
-    rows.try_for_each(|row| out.write(row?))?;
+    for row in rows {
+        let row = row?;
+        if let Some(RowCell::Text(subject)) = row.first() {
+            written.subjects.insert(subject.clone());
+        }
+        out.write(row)?;
+    }
     out.finish()?;
     Ok(written)
+}
+
+/// Writes the crosswalk, and returns what became of each file's rows.
+pub(super) fn write_crosswalk(
+    plan: &PlanFile,
+    matched: &MatchedRows,
+    table: &WrittenTable,
+) -> Result<Vec<FileRowCounts>, CommandFailure> {
+    let path = plan.crosswalk();
+    let written = OutputFile::create(&path, 0o644).and_then(|mut file| {
+        let counts = matched.write_crosswalk(&plan.table_paths(), &table.subjects, &mut file)?;
+        file.finish().map(|()| counts)
+    });
+    written.map_err(|error| CommandFailure::of(format!("cannot write {}", path.display()), &error))
 }

@@ -1,9 +1,9 @@
 //! Says what a merge guessed, what matched, what is disputed, and what to do next.
 
 use super::output::WrittenTable;
-use super::plan_file::PlanFile;
-use super::rows::MatchOutcome;
+use importer::SourceImport;
 use importer::report::ImportSummary;
+use merging::{FileRowCounts, MatchOutcome, MatchedRows, PlanFile};
 use serde_json::{Value, json};
 use std::cmp::Reverse;
 use std::io;
@@ -20,10 +20,16 @@ pub(super) struct MergeSummary<'a> {
     pub(super) plan: &'a PlanFile,
     /// The `--url` value of the database that holds the claims.
     pub(super) database: &'a str,
-    /// The import summary of each file, in the order of the plan.
-    pub(super) imports: Vec<ImportSummary>,
-    pub(super) matched: MatchOutcome,
+    /// Whether `database` is a data folder.
+    pub(super) is_folder: bool,
+    /// The import of each file, in the order of the plan.
+    pub(super) imports: Vec<SourceImport>,
+    /// What became of each file's rows.
+    pub(super) rows: Vec<FileRowCounts>,
+    pub(super) matched: MatchedRows,
     pub(super) table: WrittenTable,
+    /// The number of corrections that came from their file into the database.
+    pub(super) applied: u64,
 }
 
 impl MergeSummary<'_> {
@@ -31,10 +37,27 @@ impl MergeSummary<'_> {
         if console.is_json {
             return console.json(&self.json());
         }
-        let files = self.plan.plan.files.iter().zip(&self.imports);
-        let imported = files.map(|(file, it)| format!("{}: {}", file.source(), changes(it)));
-        section("Imported", imported, console)?;
-        section("Matched", [self.matches()], console)?;
+        section(
+            "Imported",
+            self.by_file(|it, _| changes(&it.summary)),
+            console,
+        )?;
+        section("Dropped", self.by_file(dropped), console)?;
+        section("Changed", self.by_file(changed), console)?;
+        let applied = (self.applied > 0).then(|| {
+            let path = self.plan.corrections();
+            format!(
+                "{} from {}",
+                counted(self.applied, "correction"),
+                path.display()
+            )
+        });
+        section("Signed", applied, console)?;
+        section(
+            "Matched",
+            [self.matches()].into_iter().chain(self.unpaired()),
+            console,
+        )?;
         section("Disputed", [self.disputes()], console)?;
         let WrittenTable {
             path,
@@ -47,22 +70,69 @@ impl MergeSummary<'_> {
             counted(*rows, "row"),
             counted(*columns, "column")
         );
-        section("Wrote", [size], console)?;
+        let crosswalk = format!(
+            "{}: where each input row went",
+            self.plan.crosswalk().display()
+        );
+        section("Wrote", [size, crosswalk], console)?;
         section("Next", self.next_steps(), console)
     }
 
+    /// A line for each file of which `describe` has something to say.
+    fn by_file(&self, describe: fn(&SourceImport, &FileRowCounts) -> String) -> Vec<String> {
+        let files = self
+            .plan
+            .plan
+            .files
+            .iter()
+            .zip(&self.imports)
+            .zip(&self.rows);
+        let lines = files.map(|((file, import), rows)| (file.source(), describe(import, rows)));
+        let lines = lines.filter(|(_, line)| !line.is_empty());
+        Vec::from_iter(lines.map(|(source, line)| format!("{source}: {line}")))
+    }
+
+    fn unpaired(&self) -> Option<String> {
+        (self.matched.unpaired_keys > 0).then(|| {
+            format!(
+                "several files have several rows for {}, so those rows stay apart",
+                counted(self.matched.unpaired_keys, "key")
+            )
+        })
+    }
+
     fn json(&self) -> Value {
-        let files = self.plan.plan.files.iter().zip(&self.imports).map(|(file, it)| {
-            json!({"path": file.place.path, "claims": it.json(), "pruned": it.dropped})
+        let files = self
+            .plan
+            .plan
+            .files
+            .iter()
+            .zip(&self.imports)
+            .zip(&self.rows);
+        let files = files.map(|((file, import), rows)| {
+            json!({
+                "path": file.place.path,
+                "claims": import.summary.json(),
+                "pruned": import.summary.dropped,
+                "rows": rows,
+                "cells": import.cells,
+                "rewritten_cells": import.cells.rewritten,
+                "converted_cells": import.converted,
+            })
         });
+        let outcome = &self.matched.outcome;
         json!({
             "plan": self.plan.path.display().to_string(),
             "url": self.database,
             "guesses": self.plan.guesses,
             "files": Vec::from_iter(files),
-            "joined_rows": self.matched.joined,
-            "keyed_rows": self.matched.keyed,
-            "doubtful_pairs": self.matched.doubtful,
+            "joined_rows": outcome.joined,
+            "keyed_rows": outcome.keyed,
+            "doubtful_pairs": outcome.doubtful,
+            "found_keys": self.matched.keys,
+            "unpaired_keys": self.matched.unpaired_keys,
+            "signed_corrections": self.applied,
+            "crosswalk": self.plan.crosswalk().display().to_string(),
             "table": self.table,
         })
     }
@@ -73,7 +143,7 @@ impl MergeSummary<'_> {
             keyed,
             doubtful,
             ..
-        } = &self.matched;
+        } = &self.matched.outcome;
         let plan = &self.plan.plan;
         let files = plan.files.iter().zip(joined);
         let own = files.filter(|(it, _)| it.mapping.subject.prefix() != plan.settings.prefix);
@@ -89,7 +159,11 @@ impl MergeSummary<'_> {
             0 => String::new(),
             pairs => format!("; {}", counted(*pairs, "doubtful pair")),
         };
-        parts.join(", ") + &rest
+        let keys = match self.matched.keys.as_slice() {
+            keys @ [_, ..] if !is_keyed => format!("; shared keys: {}", keys.join(", ")),
+            _ => String::new(),
+        };
+        parts.join(", ") + &keys + &rest
     }
 
     fn disputes(&self) -> String {
@@ -128,12 +202,17 @@ impl MergeSummary<'_> {
             Some(folder) => format!("$PWD/{}", shell_word(folder)),
             None => shell_word(self.database),
         };
+        let dashboard = self.is_folder.then(|| {
+            let folder = shell_word(self.database.trim_start_matches("./"));
+            format!("stemedb node open {folder} --dashboard {prefix}")
+        });
         let steps = [
+            dashboard.map(|command| (command, "shows the joins")),
             Some((format!("export STEMEDB_URL={database}"), "has all claims")),
-            (self.matched.doubtful > 0).then_some((pairs, "asks about the doubtful pairs")),
+            (self.matched.outcome.doubtful > 0).then_some((pairs, "asks about the doubtful pairs")),
             (!self.table.contested.is_empty())
                 .then_some((values, "finds the most reliable sources")),
-            Some((again, "applies your answers, edits and new data")),
+            Some((again, "applies answers and new data")),
         ];
         let steps = steps.iter().flatten();
         let width = steps
@@ -173,6 +252,35 @@ fn section(
         );
         console.line(format_args!("{title}{}", harmless(&line)))
     })
+}
+
+/// Lists the rows and cells of a file that are not in the table. Empty cells do not count.
+fn dropped(import: &SourceImport, rows: &FileRowCounts) -> String {
+    let cells = &import.cells;
+    listed([
+        (rows.filtered, "row", "by `where`"),
+        (rows.without_value, "row", "without a value"),
+        (rows.refused, "row", "refused"),
+        (rows.not_stored, "row", "erased or not stored"),
+        (cells.missing.values().sum(), "cell", "marked as missing"),
+        (cells.skipped, "cell", "in skipped columns"),
+    ])
+}
+
+/// Lists the rows and cells of a file that the table has in another form.
+fn changed(import: &SourceImport, rows: &FileRowCounts) -> String {
+    listed([
+        (rows.repeated, "row", "combined with an earlier one"),
+        (import.cells.rewritten, "cell", "in a standard format"),
+        (import.converted, "cell", "in another unit"),
+    ])
+}
+
+/// Lists the counts that are not zero, each with its noun and the words that follow.
+fn listed(counts: impl IntoIterator<Item = (u64, &'static str, &'static str)>) -> String {
+    let counts = counts.into_iter().filter(|(count, ..)| *count > 0);
+    let parts = counts.map(|(count, noun, how)| format!("{} {how}", counted(count, noun)));
+    Vec::from_iter(parts).join(", ")
 }
 
 fn changes(import: &ImportSummary) -> String {

@@ -1,6 +1,5 @@
 //! Signs the judgements of a review, and prints their values.
 
-use crate::acts::decide::no_curator;
 use api_types::acts::{ActRequest, RequestedValue};
 use api_types::answer::{Answer, Claim, QueryAnswer, ReviewQuestion};
 use host::clock::{NodeClock as _, SystemClock};
@@ -9,6 +8,7 @@ use model::basis::BASIS_META_KEY;
 use model::record::{Brief, Meta, Retraction, RetractionScope, Subject};
 use model::review::SAMPLE_META_KEY;
 use model::{RecordId, RecordKind, Timestamp};
+use signing::no_curator;
 use signing::options::{SigningOptions, post_for_effect};
 use signing::{refused, signed_line, sole_author};
 use std::path::Path;

@@ -3,10 +3,10 @@
 use super::ReviewCommand;
 use super::judgement::now;
 use super::prompt::{PairInput, ReviewPrompt};
-use crate::alias::propose::{SCORE_DOUBTFUL, SCORE_SURE};
-use crate::alias::store::{AliasKind, AliasWriter, NamePair, NameRelation};
 use crate::alias::twins::{TwinSearch, value_text};
 use matching::{JOINED_SCORE, ProposedAlias};
+use merging::aliases::{AliasKind, AliasWriter, NamePair, NameRelation};
+use merging::{SCORE_DOUBTFUL, SCORE_SURE};
 use model::RecordId;
 use serde_json::json;
 use std::collections::BTreeMap;

@@ -3,10 +3,10 @@
 
 use super::judgement::{about_text, choice_text, question_text};
 use super::typed::typed_values;
-use crate::alias::store::NameRelation;
 use api_types::acts::RequestedValue;
 use api_types::answer::ReviewQuestion;
 use console::{Key, Term};
+use merging::aliases::NameRelation;
 use signing::refused;
 use std::io::{self, IsTerminal as _};
 use terminal::console::{CommandConsole, TextTone};

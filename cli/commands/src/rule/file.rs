@@ -23,9 +23,9 @@ pub(super) struct RuleFile {
 /// A rule in editable form, with fields named after the flags of `rule set`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct WrittenRule {
-    pub(super) predicate: String,
-    pub(super) prefix: Option<String>,
+pub(crate) struct WrittenRule {
+    pub(crate) predicate: String,
+    pub(crate) prefix: Option<String>,
     /// The preferred sources, best first, by name or agent id.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) prefer: Vec<String>,
@@ -101,7 +101,7 @@ impl WrittenRule {
     }
 
     /// Describes where the rule applies, like "revenue under co://".
-    pub(super) fn place(&self) -> String {
+    pub(crate) fn place(&self) -> String {
         harmless(&match &self.prefix {
             Some(prefix) => format!("{} under {prefix}", self.predicate),
             None => self.predicate.clone(),
@@ -114,6 +114,14 @@ impl WrittenRule {
         authors: &Authors,
         timestamp: Timestamp,
     ) -> Result<PredicateRule, CommandFailure> {
+        let only_sources = Self {
+            prefer: self.prefer.clone(),
+            ..self.ended()
+        };
+        if self.predicate == PredicateRule::ANY_PREDICATE && *self != only_sources {
+            let why = "a rule for all predicates only orders their ties: give it --prefer alone";
+            return Err(CommandFailure::Usage(why.to_owned()));
+        }
         let record = || {
             let rule = PredicateRule {
                 authors: authors.clone(),

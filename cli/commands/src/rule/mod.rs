@@ -4,14 +4,16 @@ mod file;
 mod preview;
 mod sources;
 
-use api_types::answer::{RuleList, ShownRule};
-use file::{RuleFile, WrittenRule};
+use api_types::answer::{Receipt, RuleList, ShownRule};
+use file::RuleFile;
+pub(crate) use file::WrittenRule;
 use host::text_input::composed;
+use merging::aliases::AliasWriter;
 use model::record::{OpaqueKind as _, PredicateRule};
 use model::{AgentId, RecordBody, RecordKind, Timestamp};
 use signing::key_folder::NamedKey;
-use signing::options::{SigningOptions, send};
-use signing::{refused, sole_author};
+use signing::options::{SigningOptions, post_for_effect, send};
+use signing::{no_curator, refused, signed_line, sole_author};
 use sources::SourceNames;
 use std::path::{Path, PathBuf};
 use stemedb_client::NodeClient;
@@ -178,6 +180,47 @@ impl RuleCommand {
         let key = change.signing.key(keys)?;
         sign(&changed, timestamp, &key, client, console)
     }
+}
+
+/// The rules in force, with the names of their sources. A release that has no rules has none.
+pub(crate) fn written_rules(
+    client: &NodeClient,
+    keys: &Path,
+) -> Result<Vec<WrittenRule>, CommandFailure> {
+    let reply = client.get("/v1/rules", &[])?;
+    if reply.status == 404 {
+        return Ok(Vec::new());
+    }
+    let RuleList { rules } = reply.parsed()?;
+    let mut rules = Vec::from_iter(rules.iter().map(WrittenRule::from));
+    let mut names = SourceNames::new(client, keys);
+    for source in rules.iter_mut().flat_map(|rule| &mut rule.prefer) {
+        *source = names.name_of(source)?;
+    }
+    Ok(rules)
+}
+
+/// Signs rules that name their sources, and prints nothing. Fails if one does not count.
+pub(crate) fn sign_written(
+    mut rules: Vec<WrittenRule>,
+    writer: &AliasWriter<'_>,
+    keys: &Path,
+) -> Result<(), CommandFailure> {
+    let mut names = SourceNames::new(writer.client, keys);
+    for source in rules.iter_mut().flat_map(|rule| &mut rule.prefer) {
+        *source = names.key_of(source)?;
+    }
+    for record in records(&rules, writer.key.agent_id(), writer.time)? {
+        let body = RecordBody::Opaque(Box::new(record.into_opaque()));
+        let (id, line) = signed_line(body, &writer.key).map_err(|why| refused(&why))?;
+        let receipt = post_for_effect(writer.client, RecordKind::PredicateRule, &line, false)?;
+        if (understood::<Receipt>(receipt)?.effect).is_some_and(|it| !it.counts) {
+            // It would take effect if the signer later became a curator.
+            writer.retract_because(&[id], "the rule has no effect")?;
+            return Err(no_curator("no rule is set", &writer.key));
+        }
+    }
+    Ok(())
 }
 
 /// Signs and sends rules whose sources are resolved to agent ids. If one is malformed, none is

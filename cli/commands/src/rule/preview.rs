@@ -34,10 +34,12 @@ pub(super) fn print(
     let (mut changed, mut checked, mut may_be_incomplete) = (0, 0, false);
     for (predicate, prefixes) in prefixes {
         let mut terms = vec![
-            ("predicate", predicate.clone()),
             ("aliases", "follow".to_owned()),
             ("limit", "1000".to_owned()),
         ];
+        if predicate != PredicateRule::ANY_PREDICATE {
+            terms.push(("predicate", predicate.clone()));
+        }
         if let [Some(prefix)] = Vec::from_iter(prefixes).as_slice() {
             terms.push(("prefix", prefix.to_string()));
         }

@@ -55,7 +55,10 @@ impl ComparedFile {
         for (identity, source) in sources {
             let keeps_scope =
                 is_whole && self.is_current && self.is_new_edition() && !source.extent.is_cut;
-            let pruning = match terms.prune.filter(|_| is_whole) {
+            let pruning = match terms
+                .prune
+                .filter(|_| is_whole && !source.spares_other_tables)
+            {
                 Some(PruneScope::Cells) => PrunedCells::Scope,
                 Some(PruneScope::All) => PrunedCells::Prefixes,
                 None => PrunedCells::Listed,

@@ -72,6 +72,8 @@ pub(crate) enum ListingEnd {
 pub(super) struct ComparedSource {
     pub extent: SourceExtent,
     keeping: Keeping,
+    /// Whether only the cells of this table may be pruned: a merge retracts no claim of an import.
+    pub spares_other_tables: bool,
     /// The table's latest edition.
     pub follows: Option<EditionId>,
     /// Whether `follows` comes from the node's list, which the comparison rests on.
@@ -141,7 +143,17 @@ impl FileEdition {
                 | EditionDating::PerClaim) => Keeping::AsSigned(dating),
             };
             let follows = head.and_then(|it| EditionId::parse(&it.edition));
-            (identity, ComparedSource::of(extent, keeping, follows))
+            let heads = shares.get(identity).into_iter().flat_map(|it| &it.tables);
+            let mut others = heads
+                .filter(|it| it.table != table)
+                .map(|it| &it.widest_prefix);
+            let own = self.prefix.as_deref().unwrap_or_default();
+            let has_other_tables = others.any(|it| it.starts_with(own) || own.starts_with(it));
+            let source = ComparedSource {
+                spares_other_tables: self.options.is_merged && has_other_tables,
+                ..ComparedSource::of(extent, keeping, follows)
+            };
+            (identity, source)
         };
         let sources = self.sources.into_iter().map(source).collect();
         let mut compared = ComparedFile {
@@ -521,7 +533,7 @@ impl ComparedFile {
         if is_in_extent && !known.cell.outside_table {
             source.lacking.push(cell.key());
         }
-        if known.cell.claims == 0 {
+        if known.cell.claims == 0 || (source.spares_other_tables && known.cell.outside_table) {
             return Ok(false);
         }
         if !is_in_extent && self.options.prune != Some(PruneScope::All) {
@@ -551,6 +563,7 @@ impl ComparedSource {
         Self {
             extent,
             keeping,
+            spares_other_tables: false,
             follows,
             is_listed: false,
             loose_until: None,

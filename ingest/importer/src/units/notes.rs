@@ -66,6 +66,13 @@ impl UnitConverter {
         summary
     }
 
+    /// The number of values that were converted to another unit.
+    pub(crate) fn converted(&self) -> u64 {
+        let met = self.predicates.values().flat_map(|it| it.written.values());
+        let converted = met.filter(|it| it.plan.change.is_some());
+        converted.map(|it| it.values - it.failed).sum()
+    }
+
     /// Warns of predicates that have no defined unit. Gold standards need one, since they store
     /// bare numbers.
     pub fn undefined_notes(&self) -> Vec<String> {

@@ -7,7 +7,8 @@ mod units;
 
 use self::absence::FirstLine;
 use self::position::HeaderSearch;
-use crate::table::{Row, Rows, Table, TableError, TableLayout, cell_bytes, is_empty, take_sample};
+use crate::row_numbers::PassedOverLines;
+use crate::table::{Row, Table, TableError, TableLayout, cell_bytes, is_empty, take_sample};
 use serde_json::Value;
 use std::cmp::Ordering;
 use std::ops::RangeInclusive;
@@ -58,7 +59,15 @@ fn table(
     facts: &SheetFacts,
     is_typed: bool,
 ) -> Result<Table, TableError> {
-    let lines = lines.filter(|line| !matches!(line, Ok((_, cells)) if filled(cells) == 0));
+    let passed_over = PassedOverLines::default();
+    let blank = passed_over.clone();
+    let lines = lines.filter(move |line| match line {
+        Ok((place, cells)) if filled(cells) == 0 => {
+            blank.note(*place);
+            false
+        }
+        _ => true,
+    });
     let mut lines = lines.peekable();
     let header = layout.header;
     let mut unit = None;
@@ -83,7 +92,8 @@ fn table(
         let names = names::of_header(&[(0, vec![Value::Null; width.unwrap_or(0)])], facts);
         let place = rows.first().map_or(1, |(place, _)| *place);
         let rest = rows.into_iter().map(Ok).chain(lines);
-        let mut table = Table::of(body(rest, Vec::new(), names, is_typed))?;
+        passed_over.begin_after(place);
+        let mut table = body(rest, Vec::new(), names, is_typed, passed_over)?;
         table.has_header = false;
         let titles = if start > 0 {
             ", the lines above it are left out"
@@ -115,7 +125,8 @@ fn table(
         format!("line {bottom} names the columns, but has numbers; --header none makes it a row")
     });
     let rest = rows.into_iter().map(Ok).chain(lines);
-    let mut table = match Table::of(body(rest, head, names, is_typed)) {
+    passed_over.begin_after(bottom);
+    let mut table = match body(rest, head, names, is_typed, passed_over) {
         Err(TableError::Empty) => return Err(TableError::NoRows(bottom)),
         table => table?,
     };
@@ -124,23 +135,27 @@ fn table(
     Ok(table)
 }
 
-/// The rows in the lines below `head`.
+/// The table of the lines below `head`.
 fn body(
     rest: impl Iterator<Item = Result<CellLine, TableError>> + 'static,
     head: Vec<CellLine>,
     names: Vec<Arc<str>>,
     is_typed: bool,
-) -> Rows {
+    passed_over: PassedOverLines,
+) -> Result<Table, TableError> {
+    let omitted = passed_over.clone();
     let mut notes = 0;
     let mut has_repeated = false;
     let rest = rest.filter_map(move |line| match line {
         // Concatenated files and printed pages repeat the header.
         Ok((place, cells)) if head.iter().any(|(_, names)| *names == cells) => {
+            omitted.note(place);
             let note = || format!("line {place} repeats the header; such lines are left out");
             let is_first = !std::mem::replace(&mut has_repeated, true);
             is_first.then(|| Ok(Row::of_note(place, note())))
         }
         Ok((place, cells)) if is_note(&cells, names.len()) => {
+            omitted.note(place);
             notes += 1;
             note(place, &cells, notes).map(Ok)
         }
@@ -149,7 +164,9 @@ fn body(
             ..row(&names, line)
         })),
     });
-    Box::new(rest)
+    let mut table = Table::of(Box::new(rest))?;
+    table.passed_over = passed_over;
+    Ok(table)
 }
 
 /// Says where the header is, unless it is just the first line.

@@ -16,15 +16,19 @@ impl RowMapper {
     /// Returns warnings about the mapping. Consumes the mapper, since mapping the first rows
     /// changes its counts.
     pub fn doubts(mut self, table: &Table) -> Vec<String> {
+        let mut doubts = self.doubts_about_columns(table);
+        doubts.extend(self.repeated_question(table));
+        doubts
+    }
+
+    /// The warnings that hold whichever subjects the rows get.
+    pub fn doubts_about_columns(&mut self, table: &Table) -> Vec<String> {
+        let doubts = [self.merged_columns(table), self.units_in_texts(table)];
         let kinds = self.kinds.iter();
         let spellings = kinds.filter_map(|(predicate, kinds)| kinds.odd_spelling(predicate));
-        let spellings: Vec<_> = spellings.take(SPELLINGS_MAX).collect();
-        let doubts = [
-            self.merged_columns(table),
-            self.units_in_texts(table),
-            self.repeated_question(table),
-        ];
-        doubts.into_iter().flatten().chain(spellings).collect()
+        (doubts.into_iter().flatten())
+            .chain(spellings.take(SPELLINGS_MAX))
+            .collect()
     }
 
     /// Warns if several numeric columns map to the same predicate and period.

@@ -7,7 +7,7 @@
 mod doubts;
 mod types;
 
-pub use types::{TextProposal, TextReason, holds_codes};
+pub use types::{ColumnProfile, TextProposal, TextReason};
 
 use self::types::TypeEvidence;
 use crate::cell::{CellContext, CellReading, parts};
@@ -219,6 +219,7 @@ impl RowMapper {
         let kinds = kinds_of(&mut self.kinds, predicate);
         let before = reading.statements.len();
         let mut mark = None;
+        let mut is_rewritten = false;
         let array = cell.as_array().filter(|array| array.len() > 1);
         // Order matters in an array of numbers. Texts are mostly names or tags, in any order.
         let is_set = array.is_some_and(|array| array.iter().any(Value::is_string));
@@ -246,6 +247,7 @@ impl RowMapper {
                     None => kinds.numbers += u64::from(value.is_number()),
                 }
             }
+            is_rewritten |= part.as_str().is_some_and(|it| !is_written_as(&value, it));
             let flag = flag.or_else(|| column.heading.flag.clone());
             if let Some(flag) = &flag {
                 count(&mut reading.counts.flags, flag.clone(), 1);
@@ -276,6 +278,7 @@ impl RowMapper {
                 notes: notes.collect(),
             });
         }
+        reading.counts.rewritten += u64::from(is_rewritten);
         match mark {
             _ if reading.statements.len() > before => reading.counts.values += 1,
             Some(mark) => count(&mut reading.counts.missing, mark, 1),
@@ -513,6 +516,14 @@ fn meta(
         });
     }
     Ok(meta)
+}
+
+/// Whether a value is printed as `text`, apart from the spaces around that.
+fn is_written_as(value: &Value, text: &str) -> bool {
+    match value.as_f64() {
+        Some(number) => number.to_string() == text.trim(),
+        None => value.as_str() == Some(text.trim()) || plain(value) == text.trim(),
+    }
 }
 
 fn type_of(value: &Value) -> &'static str {

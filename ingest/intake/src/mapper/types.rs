@@ -1,10 +1,11 @@
-//! Decides once for a column whether its digits are numbers or text.
+//! Decides once for a column whether its digits are numbers or text, in one table or in several.
 
 use super::{OTHER_PROPERTIES, PropertyKinds, RowMapper};
 use crate::cell::CellContext;
 use crate::guess::{VALUES, has_word, is_one_of};
 use crate::mapping::ColumnType;
 use crate::marks::may_be_missing;
+use crate::parsed_text;
 use crate::plan::{ColumnRole, ValueColumn};
 use crate::row_key::is_id;
 use crate::table::is_empty;
@@ -53,7 +54,7 @@ impl TextReason {
 }
 
 /// Whether a column's name indicates codes rather than amounts: versions, ids, postal codes.
-pub fn holds_codes(name: &str) -> bool {
+fn holds_codes(name: &str) -> bool {
     holds_names(name) || is_id(name) || has_word(name, &CODE_WORDS)
 }
 
@@ -94,6 +95,12 @@ pub(super) struct TypeEvidence {
     /// `words` those that begin with a letter.
     texts: u64,
     with_digits: SeenCells,
+    /// Texts like 1.2.3, beside which 1.10 is no number.
+    versions: SeenCells,
+    /// Number of texts that are plain whole numbers, as in JSON's `"12"`.
+    numerals: u64,
+    /// Number of texts that are other numbers, like `"1.10"` and `"1,200"`.
+    written_numbers: u64,
     words: u64,
 }
 
@@ -163,6 +170,14 @@ impl TypeEvidence {
             if has_digits {
                 self.with_digits.note(text);
             }
+            if is_digits(text) {
+                self.numerals += 1;
+            } else if is_short && parsed_text(text).is_some_and(|it| it.is_number()) {
+                self.written_numbers += 1;
+            }
+            if is_version(text) {
+                self.versions.note(text);
+            }
             if is_short && looks_like_date(text) {
                 self.odd_dates.note(text);
             } else if is_short && looks_like_number(text) {
@@ -192,6 +207,45 @@ impl TypeEvidence {
     }
 }
 
+/// What one table shows about the type of a predicate's values.
+#[derive(Clone, Debug)]
+pub struct ColumnProfile(PropertyKinds);
+
+impl ColumnProfile {
+    /// Whether a predicate is text in all tables that have these profiles of it. It is if one of
+    /// them shows codes or words, unless amounts with fractions outweigh that.
+    pub fn is_text(predicate: &str, profiles: &[&Self]) -> bool {
+        let all = || profiles.iter().map(|it| &it.0);
+        let is_named = all().any(|it| it.evidence.undecided(predicate).is_some_and(|it| it.2));
+        let shows_text = |kinds: &PropertyKinds| match kinds.text_proposal(predicate) {
+            Some(proposal) => {
+                proposal.reason.is_evident() || (is_named && kinds.evidence.codes.count > 0)
+            }
+            None => kinds.evidence.has_digits_as_text(is_named),
+        };
+        let has_fractions = all().any(|it| it.evidence.has_fractions);
+        all().any(|it| it.evidence.has_versions())
+            || (all().any(shows_text) && (is_named || !has_fractions))
+    }
+}
+
+impl TypeEvidence {
+    /// Whether more than 1 % of the values with digits are like 1.2.3.
+    fn has_versions(&self) -> bool {
+        100 * self.versions.count > self.numbers.count + self.with_digits.count
+    }
+
+    /// Whether a column without numbers has digits that must not become numbers.
+    fn has_digits_as_text(&self, is_named: bool) -> bool {
+        let has_words = self.texts > self.numerals + self.written_numbers;
+        let has_codes = match self.written_numbers {
+            0 => self.numerals > 0 && has_words,
+            _ => is_named,
+        };
+        self.numbers.count == 0 && (self.codes.count > 0 || has_codes)
+    }
+}
+
 impl PropertyKinds {
     fn text_proposal(&self, predicate: &str) -> Option<TextProposal> {
         let seen = &self.evidence;
@@ -211,6 +265,8 @@ impl PropertyKinds {
         let is_free = seen.dates == 0 && !column.is_typed;
         let reason = if seen.codes.count > 0 && !seen.has_fractions && (is_named || are_codes) {
             TextReason::Codes(seen.codes.example.clone())
+        } else if is_free && !column.has_unit && seen.has_versions() {
+            TextReason::Codes(seen.versions.example.clone())
         } else if is_free && is_named && seen.with_digits.count > 0 && !column.has_unit {
             TextReason::Codes(seen.with_digits.example.clone())
         } else if is_free && is_of_words {
@@ -261,6 +317,12 @@ impl RowMapper {
         proposals.collect()
     }
 
+    /// The profile of each predicate's values in the surveyed rows.
+    pub fn profiles(&self) -> impl Iterator<Item = (&str, ColumnProfile)> {
+        (self.kinds.iter())
+            .map(|(predicate, kinds)| (predicate.as_str(), ColumnProfile(kinds.clone())))
+    }
+
     /// Reads the values of a predicate as this type from now on.
     pub fn decide(&mut self, predicate: &str, column_type: ColumnType) {
         let types = self.plan.mapping.types.get_or_insert_default();
@@ -297,6 +359,12 @@ impl RowMapper {
             }
         }
     }
+}
+
+/// Whether a text is a version number with at least three parts, such as 1.2.3.
+fn is_version(text: &str) -> bool {
+    let is_part = |part: &str| part.len() <= 2 && is_digits(part);
+    text.split('.').count() > 2 && text.split('.').all(is_part)
 }
 
 /// Whether a text looks like a date, such as `5/3/21`, `22-Dec-26` or `Dec. 22nd, 2026`.

@@ -134,7 +134,7 @@ pub(super) fn history_files(target: &NodeTarget, subjects: &[String]) -> Vec<Str
     );
     let search = || -> io::Result<Vec<String>> {
         let mut journals = importer::journals(&target.keys)?;
-        match fs::read_dir(target.journal_folder().join(crate::merge::JOURNAL_FOLDER)) {
+        match fs::read_dir(target.journal_folder().join(merging::JOURNAL_FOLDER)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             merges => {
                 for entry in merges? {

@@ -5,11 +5,11 @@
 
 use super::lines::{ExportLine, ExportLines, ExportWriter};
 use super::selection::PartSelection;
-use crate::alias::store::{AliasKind, NameRelation, listed};
-use crate::alias::twins::names;
 use answers::record_name::{RecordName, whole_id};
 use api_types::export::ExportNotice;
 use host::text_input::composed;
+use merging::aliases::names;
+use merging::aliases::{AliasKind, NameRelation, listed};
 use model::AgentId;
 use signing::identities::{IdentityLookup, look_up};
 use std::io::{self, BufWriter, Seek as _, Write as _};
@@ -80,7 +80,7 @@ impl ExportPart {
     ) -> Result<(), CommandFailure> {
         let no_spool = |error: io::Error| CommandFailure::of("cannot use a temporary file", &error);
         let aliases = listed(client, NameRelation::Same)?.unwrap_or_default();
-        let aliased = names(&aliases, AliasKind::Subject).collect();
+        let aliased = names(aliases.iter().map(|it| &it.pair), AliasKind::Subject).collect();
         let mut selection = PartSelection::new(self, aliased, self.agent_keys(client)?);
         let mut spool = tempfile::tempfile().map_err(no_spool)?;
         let mut buffered = BufWriter::new(&spool);

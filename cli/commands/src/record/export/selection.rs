@@ -8,6 +8,7 @@ use api_types::json::parse_envelope;
 use matching::JoinedNames;
 use model::canonical::{canonical_bytes, id_of};
 use model::editions::{EDITION_META_KEY, EditionId, EditionMark};
+use model::record::PredicateRule;
 use model::{RecordId, RecordKind};
 use serde::Deserialize;
 use serde_json::Value;
@@ -60,6 +61,7 @@ struct ExportedRecord {
     to: String,
     agent: String,
     together: Vec<String>,
+    pairs: Vec<Vec<String>>,
     source_hash: Option<String>,
     epoch: Option<String>,
     parts: Vec<String>,
@@ -250,7 +252,10 @@ impl<'a> PartSelection<'a> {
                 pair.iter().any(|it| self.predicates.contains(*it))
             }
             RecordKind::Predicate => has_predicate,
-            RecordKind::PredicateRule => has_predicate && self.meets(&record.prefix),
+            RecordKind::PredicateRule => {
+                let is_for_ties = record.predicate.as_deref() == Some(PredicateRule::ANY_PREDICATE);
+                (has_predicate || is_for_ties) && self.meets(&record.prefix)
+            }
             RecordKind::Edition => is_of_selected_source() && self.meets(&record.prefix),
             RecordKind::Import => is_named(),
             RecordKind::TableEdition => {
@@ -264,7 +269,11 @@ impl<'a> PartSelection<'a> {
                 (record.identity.iter().chain(&record.key)).any(|key| self.has_author(key))
             }
             RecordKind::Outcome => self.has_author(&record.agent),
-            RecordKind::LearnedRun | RecordKind::MergeAliases | RecordKind::MergeRun => {
+            RecordKind::MergeRun => {
+                self.meets(&record.prefix)
+                    && record.pairs.iter().flatten().all(|it| self.covers(it))
+            }
+            RecordKind::LearnedRun | RecordKind::MergeStart | RecordKind::MergeAliases => {
                 self.meets(&record.prefix)
             }
         }

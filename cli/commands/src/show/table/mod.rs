@@ -85,10 +85,12 @@ impl TableCommand {
             terms.extend(group.as_deref().map(|column| ("group", composed(column))));
             terms.push(("limit", self.limit.unwrap_or(usize::MAX).to_string()));
             let answer = client.count_rows(&terms)?;
+            self.must_be_merged(&answer.meta)?;
             warnings(&answer.meta).iter().for_each(tell);
             return self.write(counts(answer, group.as_deref()), format, console);
         }
         let spool = RowSpool::of(client.table_replies(&terms, self.limit))?;
+        self.must_be_merged(&spool.meta)?;
         let remarks = [spool.remarks(), warnings(&spool.meta)].concat();
         let details = CellDetails {
             marks: self.rows.marks,
@@ -96,10 +98,22 @@ impl TableCommand {
         };
         let written = match spool.rows {
             0 => Err(CommandFailure::Refused(self.why_empty(client, terms)?)),
-            _ => self.write(spool.finish(&wanted, details)?, format, console),
+            _ => self.write(spool.finish(&wanted, Vec::new(), details), format, console),
         };
         remarks.iter().for_each(tell);
         written
+    }
+
+    /// Fails in the middle of a merge, unless the user asked for that very time.
+    fn must_be_merged(&self, meta: &TableMeta) -> Result<(), CommandFailure> {
+        match meta.has_unfinished_merge() && self.as_of.is_none() {
+            false => Ok(()),
+            true => Err(CommandFailure::Refused(
+                "a merge into this table is running or was interrupted, so rows may be old or not \
+                 joined: wait for it or run it again, or read the table --as-of an earlier time"
+                    .to_owned(),
+            )),
+        }
     }
 
     fn write(

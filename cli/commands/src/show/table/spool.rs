@@ -1,8 +1,9 @@
 //! The pages of a resolved table, kept in a temporary file until its columns are known.
 
 use api_types::answer::{ResolvedCell, ResolvedRow, TableAnswer, TableMeta};
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::io::{self, Read as _, Seek as _, Write as _};
+use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 use std::sync::mpsc::sync_channel;
 use stemedb_client::{ClientError, NodeReply};
 use tabular::{CellDetails, FoundColumns, RowCell, RowColumn};
@@ -24,7 +25,7 @@ pub(crate) struct TypedRows {
 /// The buffered pages of a table, with the columns and statistics collected from them.
 pub(crate) struct RowSpool {
     file: SpooledTempFile,
-    page_bytes: Vec<usize>,
+    pages: Vec<SpooledPage>,
     pub(crate) columns: FoundColumns,
     pub(crate) meta: TableMeta,
     pub(crate) rows: u64,
@@ -33,9 +34,18 @@ pub(crate) struct RowSpool {
     overtaken: MarkedCells,
     /// How many cells of each predicate are marked as contested.
     pub(crate) contested: BTreeMap<String, u64>,
+    /// Whether a curator or a gold standard decides any cell.
+    pub(crate) has_decisions: bool,
     /// Number of rows in which every value comes from a curator's decision, and the first such
     /// row's subject. `None` if there is no such row.
     pub(crate) only_decided: Option<(u64, String)>,
+}
+
+/// The place of a page in the spool, and its first and last subject.
+struct SpooledPage {
+    start: u64,
+    length: usize,
+    subjects: [String; 2],
 }
 
 /// The number of cells that have some mark, and the names of the first few.
@@ -52,13 +62,14 @@ impl RowSpool {
     ) -> Result<Self, CommandFailure> {
         let mut spool = Self {
             file: SpooledTempFile::new(MEMORY_BYTES_MAX),
-            page_bytes: Vec::new(),
+            pages: Vec::new(),
             columns: FoundColumns::default(),
             meta: TableMeta::default(),
             rows: 0,
             ties: MarkedCells::default(),
             overtaken: MarkedCells::default(),
             contested: BTreeMap::new(),
+            has_decisions: false,
             only_decided: None,
         };
         std::thread::scope(|scope| {
@@ -109,29 +120,41 @@ impl RowSpool {
 
     /// Returns the typed columns and the rows. `wanted` predicates keep their order, and others are
     /// sorted by name.
+    ///
+    /// The rows come in the order of the longest of `prefixes` that their subjects have, and
+    /// otherwise as the node sent them. Rows that have none of the prefixes come last.
     pub(crate) fn finish(
         mut self,
         wanted: &[String],
+        prefixes: Vec<String>,
         details: CellDetails,
-    ) -> io::Result<TypedRows> {
+    ) -> TypedRows {
         let layout = self.columns.into_layout(wanted, &self.meta.absent, details);
-        self.file.rewind()?;
-        let mut read = move |length| {
+        let groups = RowGroups(prefixes);
+        let visits = (0..=groups.0.len()).flat_map(|group| {
+            let pages = self.pages.iter();
+            let pages = Vec::from_iter(pages.filter(|it| groups.may_have(group, &it.subjects)));
+            pages
+                .into_iter()
+                .map(move |page| (group, page.start, page.length))
+        });
+        let visits = Vec::from_iter(visits).into_iter();
+        let mut read = move |(group, start, length)| {
             let mut page = vec![0; length];
+            self.file.seek(SeekFrom::Start(start))?;
             self.file.read_exact(&mut page)?;
-            io::Result::Ok(serde_json::from_slice::<TableAnswer>(&page)?.result.rows)
+            let mut rows = serde_json::from_slice::<TableAnswer>(&page)?.result.rows;
+            rows.retain(|row| groups.of(&row.subject) == group);
+            io::Result::Ok(rows)
         };
-        let rows = self
-            .page_bytes
-            .into_iter()
-            .flat_map(move |length| match read(length) {
-                Ok(rows) => rows.into_iter().map(Ok).collect(),
-                Err(error) => vec![Err(error)],
-            });
-        Ok(TypedRows {
+        let rows = visits.flat_map(move |visit| match read(visit) {
+            Ok(rows) => rows.into_iter().map(Ok).collect(),
+            Err(error) => vec![Err(error)],
+        });
+        TypedRows {
             columns: layout.columns.clone(),
             rows: Box::new(rows.map(move |row| layout.cells(&row?).map_err(io::Error::other))),
-        })
+        }
     }
 
     fn push(&mut self, reply: &NodeReply) -> Result<(), CommandFailure> {
@@ -142,6 +165,7 @@ impl RowSpool {
             })?;
             self.ties.note(row, |cell| cell.tie);
             self.overtaken.note(row, |cell| cell.sources_changed);
+            self.has_decisions |= row.cells.values().any(|cell| cell.decided_at.is_some());
             if row.cells.values().all(|cell| cell.decided_at.is_some()) {
                 self.only_decided
                     .get_or_insert_with(|| (0, row.subject.clone()))
@@ -153,10 +177,36 @@ impl RowSpool {
         }
         self.rows += result.rows.len() as u64;
         self.meta.append(meta);
-        self.page_bytes.push(reply.body.len());
+        let ends = [result.rows.first(), result.rows.last()];
+        self.pages.push(SpooledPage {
+            start: (self.pages.last()).map_or(0, |it| it.start + it.length as u64),
+            length: reply.body.len(),
+            subjects: ends.map(|row| row.map(|it| it.subject.clone()).unwrap_or_default()),
+        });
         self.file
             .write_all(&reply.body)
             .map_err(|error| CommandFailure::of("cannot write a temporary file", &error))
+    }
+}
+
+/// The prefixes by which rows are grouped. The last group has the subjects without any of them.
+struct RowGroups(Vec<String>);
+
+impl RowGroups {
+    fn of(&self, subject: &str) -> usize {
+        let found = self.0.iter().enumerate();
+        let found = found.filter(|(_, prefix)| subject.starts_with(*prefix));
+        let longest = found.max_by_key(|(place, prefix)| (prefix.len(), Reverse(*place)));
+        longest.map_or(self.0.len(), |(place, _)| place)
+    }
+
+    /// Whether a page may have rows of a group. Its rows are sorted by subject if there are groups.
+    fn may_have(&self, group: usize, [first, last]: &[String; 2]) -> bool {
+        let own = self.0.get(group).map_or("", String::as_str);
+        let covers_page = |it: &&String| first.starts_with(*it) && last.starts_with(*it);
+        let mut longer = self.0.iter().filter(covers_page);
+        let reaches = own <= last.as_str() && (first.as_str() <= own || first.starts_with(own));
+        reaches && !longer.any(|it| it.len() > own.len())
     }
 }
 
@@ -176,4 +226,20 @@ impl MarkedCells {
         let has_more = self.count > self.first.len() as u64;
         self.first.join(", ") + if has_more { ", …" } else { "" }
     }
+}
+
+#[test]
+fn a_page_is_read_for_each_group_that_may_have_rows_on_it() {
+    let groups = RowGroups(["m://z/", "m://", "m://a/"].map(str::to_owned).into());
+    let of_page = |ends: [&str; 2]| {
+        let ends = ends.map(str::to_owned);
+        Vec::from_iter((0..4).filter(|it| groups.may_have(*it, &ends)))
+    };
+    assert_eq!(of_page(["m://a/1", "m://a/9"]), [2]);
+    assert_eq!(of_page(["m://1", "m://b"]), [1, 2]);
+    assert_eq!(of_page(["m://a/9", "n://1"]), [0, 1, 2, 3]);
+    assert_eq!(
+        ["m://z/1", "m://zz", "n://"].map(|it| groups.of(it)),
+        [0, 1, 3]
+    );
 }

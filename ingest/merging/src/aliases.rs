@@ -1,6 +1,5 @@
 //! Lists, adds and retracts the aliases and refused aliases on a node.
 
-use crate::acts::decide::no_curator;
 use api_types::ALIASES_MAX;
 use api_types::answer::Receipt;
 use importer::bulk::send_all;
@@ -12,6 +11,7 @@ use model::record::{
 use model::{Alias, InputRefusal, RecordBody, RecordId, RecordKind, Timestamp};
 use serde::{Deserialize, Serialize};
 use signing::key_folder::NamedKey;
+use signing::no_curator;
 use signing::options::post_for_effect;
 use signing::{refused, signed_line, sole_author};
 use std::collections::BTreeSet;
@@ -22,14 +22,16 @@ use terminal::failure::CommandFailure;
 /// Whether an alias joins two subjects or two predicates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum AliasKind {
+pub enum AliasKind {
+    /// The names are subjects.
     Subject,
+    /// The names are predicates.
     Predicate,
 }
 
 /// A curator's verdict on whether two names mean the same thing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum NameRelation {
+pub enum NameRelation {
     /// The names mean the same thing: an alias.
     Same,
     /// The names mean different things: a refused alias.
@@ -38,18 +40,23 @@ pub(crate) enum NameRelation {
 
 /// Two names. In an alias, `to` is the preferred one.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct NamePair {
-    pub(crate) kind: AliasKind,
-    pub(crate) from: String,
-    pub(crate) to: String,
+pub struct NamePair {
+    /// Whether the names are subjects or predicates.
+    pub kind: AliasKind,
+    /// The name that is joined to the other.
+    pub from: String,
+    /// The other name.
+    pub to: String,
 }
 
 /// An alias or a refusal that is in force, with the id of its record.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct KnownAlias {
-    pub(crate) id: String,
+pub struct KnownAlias {
+    /// The id of the record.
+    pub id: String,
+    /// The two names.
     #[serde(flatten)]
-    pub(crate) pair: NamePair,
+    pub pair: NamePair,
 }
 
 #[derive(Deserialize)]
@@ -59,14 +66,47 @@ struct KnownAliasPage {
 }
 
 /// Signs and sends aliases and their retractions.
-pub(crate) struct AliasWriter<'a> {
-    pub(crate) client: &'a NodeClient,
-    pub(crate) key: NamedKey,
-    pub(crate) time: Timestamp,
+#[derive(Debug)]
+pub struct AliasWriter<'a> {
+    /// The node.
+    pub client: &'a NodeClient,
+    /// A curator's key.
+    pub key: NamedKey,
+    /// The timestamp to sign.
+    pub time: Timestamp,
+}
+
+/// The aliases and refusals that are in force.
+#[derive(Debug)]
+pub struct NameVerdicts {
+    /// The aliases.
+    pub aliases: Vec<KnownAlias>,
+    /// The refused aliases.
+    pub refusals: Vec<KnownAlias>,
+}
+
+impl NameVerdicts {
+    /// Fetches them from a node. A release that cannot list them is taken to have none.
+    pub fn read(client: &NodeClient) -> Result<Self, CommandFailure> {
+        Ok(Self {
+            aliases: listed(client, NameRelation::Same)?.unwrap_or_default(),
+            refusals: listed(client, NameRelation::Distinct)?.unwrap_or_default(),
+        })
+    }
+}
+
+/// Returns `[from, to]` for each pair of the given kind.
+pub fn names<'a>(
+    pairs: impl IntoIterator<Item = &'a NamePair>,
+    kind: AliasKind,
+) -> impl Iterator<Item = [&'a str; 2]> {
+    let pairs = pairs.into_iter().filter(move |it| it.kind == kind);
+    pairs.map(|it| [&*it.from, &*it.to])
 }
 
 impl AliasKind {
-    pub(crate) fn of(is_predicate: bool) -> Self {
+    /// The kind that a flag selects.
+    pub fn of(is_predicate: bool) -> Self {
         if is_predicate {
             Self::Predicate
         } else {
@@ -74,7 +114,8 @@ impl AliasKind {
         }
     }
 
-    pub(crate) fn as_str(self) -> &'static str {
+    /// The word for the kind.
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Subject => "subject",
             Self::Predicate => "predicate",
@@ -83,7 +124,8 @@ impl AliasKind {
 }
 
 impl NameRelation {
-    pub(crate) fn of(is_refused: bool) -> Self {
+    /// The relation that a flag selects.
+    pub fn of(is_refused: bool) -> Self {
         if is_refused {
             Self::Distinct
         } else {
@@ -91,7 +133,8 @@ impl NameRelation {
         }
     }
 
-    pub(crate) fn plural(self) -> &'static str {
+    /// The word for several records of this relation.
+    pub fn plural(self) -> &'static str {
         match self {
             Self::Same => "aliases",
             Self::Distinct => "refusals",
@@ -100,7 +143,8 @@ impl NameRelation {
 }
 
 impl NamePair {
-    pub(crate) fn reversed(&self) -> Self {
+    /// The same names, with the other one preferred.
+    pub fn reversed(&self) -> Self {
         Self {
             kind: self.kind,
             from: self.to.clone(),
@@ -110,7 +154,7 @@ impl NamePair {
 }
 
 /// Fetches the aliases or refusals in force. `None` if the node's release cannot list them.
-pub(crate) fn listed(
+pub fn listed(
     client: &NodeClient,
     relation: NameRelation,
 ) -> Result<Option<Vec<KnownAlias>>, CommandFailure> {
@@ -133,7 +177,7 @@ pub(crate) fn listed(
 }
 
 /// Fetches the aliases or refusals in force, and fails if the node's release cannot list them.
-pub(crate) fn known(
+pub fn known(
     client: &NodeClient,
     relation: NameRelation,
 ) -> Result<Vec<KnownAlias>, CommandFailure> {
@@ -148,7 +192,7 @@ pub(crate) fn known(
 }
 
 /// Fails if there would be more than `ALIASES_MAX` subject aliases: nodes would then follow none.
-pub(crate) fn must_fit<'a>(all: impl Iterator<Item = &'a NamePair>) -> Result<(), CommandFailure> {
+pub fn must_fit<'a>(all: impl Iterator<Item = &'a NamePair>) -> Result<(), CommandFailure> {
     match all.filter(|it| it.kind == AliasKind::Subject).count() {
         ..=ALIASES_MAX => Ok(()),
         count => Err(CommandFailure::Refused(format!(
@@ -159,11 +203,7 @@ pub(crate) fn must_fit<'a>(all: impl Iterator<Item = &'a NamePair>) -> Result<()
 
 impl AliasWriter<'_> {
     /// Stores the pairs that are not yet in force, and returns their number.
-    pub(crate) fn add(
-        &self,
-        relation: NameRelation,
-        pairs: &[NamePair],
-    ) -> Result<usize, CommandFailure> {
+    pub fn add(&self, relation: NameRelation, pairs: &[NamePair]) -> Result<usize, CommandFailure> {
         let before = match relation {
             NameRelation::Same => listed(self.client, relation)?,
             NameRelation::Distinct => Some(known(self.client, relation)?),
@@ -193,7 +233,7 @@ impl AliasWriter<'_> {
 
     /// Signs and sends the pairs, and returns the record ids. Subject pairs must come before
     /// predicate pairs.
-    pub(crate) fn state(
+    pub fn state(
         &self,
         relation: NameRelation,
         new: &[&NamePair],
@@ -241,14 +281,20 @@ impl AliasWriter<'_> {
         Ok(signed.into_iter().map(|(id, _)| id).collect())
     }
 
-    pub(crate) fn retract(&self, ids: &[RecordId]) -> Result<(), CommandFailure> {
+    /// Retracts aliases or refusals by the ids of their records.
+    pub fn retract(&self, ids: &[RecordId]) -> Result<(), CommandFailure> {
+        self.retract_because(ids, "the alias is taken back")
+    }
+
+    /// Retracts records of the global partition by their ids.
+    pub fn retract_because(&self, ids: &[RecordId], reason: &str) -> Result<(), CommandFailure> {
         let signed = |target: &RecordId| {
             let retraction = Retraction {
                 authors: sole_author(self.key.agent_id())?,
                 timestamp: self.time,
                 target: *target,
                 scope: RetractionScope::Global,
-                reason: Brief::new("the alias is taken back")?,
+                reason: Brief::new(reason)?,
             };
             signed_line(retraction.into(), &self.key).map(|(_, line)| line)
         };
@@ -257,7 +303,7 @@ impl AliasWriter<'_> {
     }
 
     /// The ids that [`Self::state`] would give to aliases of these pairs.
-    pub(crate) fn alias_ids(&self, pairs: &[&NamePair]) -> Result<Vec<RecordId>, CommandFailure> {
+    pub fn alias_ids(&self, pairs: &[&NamePair]) -> Result<Vec<RecordId>, CommandFailure> {
         let bodies = pairs.iter().map(|it| self.body(NameRelation::Same, it));
         let ids = bodies.map(|body| body.map(|body| id_of(&canonical_bytes(&body))));
         ids.collect::<Result<_, _>>().map_err(|why| refused(&why))

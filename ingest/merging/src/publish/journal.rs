@@ -3,21 +3,22 @@
 //! Earlier releases read and write the same file. Once the database can hold the history, the next
 //! run moves it there and deletes the file.
 
-use super::plan_file::replace_file;
-use super::rows::MatchOutcome;
-use crate::alias::store::NamePair;
+use crate::aliases::NamePair;
+use crate::plan::file::replace_file;
+use crate::rows::MatchOutcome;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 use terminal::failure::CommandFailure;
 
 /// The folder of all merges' journals, inside the folder for journals of their database.
-pub(crate) const JOURNAL_FOLDER: &str = "merges";
+pub const JOURNAL_FOLDER: &str = "merges";
 
 /// The saved state of a merge. Each change is recorded before it is made, so a killed run can be
 /// repeated.
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct MergeJournal {
     #[serde(skip)]
     path: PathBuf,
@@ -29,14 +30,25 @@ pub(super) struct MergeJournal {
     pub(super) edition_ms: u64,
     /// The aliases that this merge may have created. All other aliases were made by users.
     pub(super) aliases: BTreeSet<NamePair>,
-    /// The cached result of row matching. `None` if claims may have changed since.
+    /// The result of the last run; `None` if that did not finish.
     pub(super) last_match: Option<MatchOutcome>,
+}
+
+/// Whether this user has a journal of a merge under `prefix`. One that came with a repository is in
+/// a folder that others may enter.
+pub(crate) fn was_kept(folder: &Path, prefix: &str) -> bool {
+    let is_private = fs::metadata(folder).is_ok_and(|it| it.mode() & 0o077 == 0);
+    is_private && journal_path(folder, prefix).is_file()
+}
+
+fn journal_path(folder: &Path, prefix: &str) -> PathBuf {
+    let name = blake3::hash(prefix.as_bytes());
+    folder.join(JOURNAL_FOLDER).join(format!("{name}.json"))
 }
 
 impl MergeJournal {
     pub(super) fn open(folder: &Path, prefix: &str) -> Result<Self, CommandFailure> {
-        let name = blake3::hash(prefix.as_bytes());
-        let path = folder.join(JOURNAL_FOLDER).join(format!("{name}.json"));
+        let path = journal_path(folder, prefix);
         let journal = match fs::read(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Self::default()),
             read => read.and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)),

@@ -2,7 +2,14 @@
 //!
 //! The text is edited in place, so the user's comments and edits are preserved.
 
-use crate::alias::propose::SCORE_SURE;
+mod agreement;
+mod columns;
+mod drafting;
+pub(crate) mod file;
+#[cfg(test)]
+mod guess_tests;
+
+use crate::SCORE_SURE;
 use importer::{HeaderLine, TableOptions};
 use intake::{ColumnRule, Mapping};
 use model::editions::ContentDigest;
@@ -14,22 +21,30 @@ use toml_edit::{DocumentMut, Item};
 
 /// A parsed merge plan. Its paths are relative to the plan file.
 #[derive(Debug)]
-pub(super) struct MergePlan {
-    pub(super) settings: MergeSettings,
-    pub(super) files: Vec<PlannedFile>,
+pub struct MergePlan {
+    /// The settings that apply to all files.
+    pub settings: MergeSettings,
+    /// The files, the most trusted first.
+    pub files: Vec<PlannedFile>,
 }
 
 /// The top-level settings of a merge plan.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct MergeSettings {
-    pub(super) out: String,
-    pub(super) prefix: String,
-    pub(super) accept_above: f64,
+pub struct MergeSettings {
+    pub(crate) out: String,
+    /// The prefix of all subjects.
+    pub prefix: String,
+    pub(crate) accept_above: f64,
+    /// Whether duplicates within a file are joined.
     #[serde(default)]
-    pub(super) within_sources: bool,
+    pub within_sources: bool,
+    /// Whether a shared key matches in any spelling of its value. Older plans compare its text.
     #[serde(default)]
-    pub(super) first_columns: Vec<String>,
+    pub(crate) keys_by_value: bool,
+    /// The predicates with which the table begins.
+    #[serde(default)]
+    pub first_columns: Vec<String>,
     /// The raw `[[file]]` tables. Parsing moves them into `MergePlan::files`.
     #[serde(default, rename = "file")]
     blocks: Vec<Table>,
@@ -37,44 +52,61 @@ pub(super) struct MergeSettings {
 
 /// One input file of a plan, with its mapping to claims.
 #[derive(Clone, Debug)]
-pub(super) struct PlannedFile {
-    pub(super) place: TablePlace,
-    pub(super) mapping: Mapping,
+pub struct PlannedFile {
+    /// Where the file is, and how its table is laid out.
+    pub place: TablePlace,
+    /// How its rows become claims.
+    pub mapping: Mapping,
+}
+
+/// What becomes of the rows of a file that have the same key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum RepeatedKeys {
+    /// Rows that differ get subjects of their own.
+    Apart,
+    /// The rows become one, whose cells list their values.
+    Lists,
 }
 
 /// The location and layout of an input table.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct TablePlace {
-    pub(super) path: String,
-    pub(super) sheet: Option<String>,
+pub struct TablePlace {
+    /// A path relative to the plan, or a URL.
+    pub path: String,
+    pub(crate) sheet: Option<String>,
     /// The line with the names of the columns; 0 if there is none.
-    pub(super) header: Option<u64>,
-    pub(super) separator: Option<char>,
+    pub(crate) header: Option<u64>,
+    pub(crate) separator: Option<char>,
+    /// `None` in older plans, which make lists.
+    pub(crate) repeated_keys: Option<RepeatedKeys>,
 }
 
 /// A guess about how to read an input file: its description for the user, and the edits that record
 /// it in the merge plan.
-pub(super) struct PlanAddition {
-    pub(super) guess: String,
-    pub(super) entries: Vec<PlanEntry>,
+pub(crate) struct PlanAddition {
+    pub(crate) guess: String,
+    pub(crate) entries: Vec<PlanEntry>,
 }
 
 /// An edit to one value in a `[[file]]` table of the plan.
-pub(super) struct PlanEntry {
+pub(crate) struct PlanEntry {
     /// Zero-based index of the `[[file]]` table.
-    pub(super) file: usize,
+    pub(crate) file: usize,
     /// The path of TOML keys from the `[[file]]` table to the value.
-    pub(super) keys: Vec<String>,
+    pub(crate) keys: Vec<String>,
     /// The new value, or `None` to remove the key.
-    pub(super) value: Option<toml_edit::Value>,
+    pub(crate) value: Option<toml_edit::Value>,
 }
 
 impl MergePlan {
     /// Parses and validates a plan. The error describes the problem and its location.
-    pub(super) fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let mut settings: MergeSettings = toml::from_str(text).map_err(|it| it.to_string())?;
-        if !(0.0..=1.0).contains(&settings.accept_above) {
-            return Err("expected a number from 0 to 1 as `accept_above`".to_owned());
+        if !(0.0..=2.0).contains(&settings.accept_above) {
+            return Err(
+                "expected a number from 0 to 1 as `accept_above`, or 2 to join no rows".into(),
+            );
         }
         let prefix = &settings.prefix;
         if !prefix.ends_with('/') {
@@ -106,15 +138,18 @@ impl MergePlan {
 
     /// A digest of the choices that decide the claims and the aliases. It leaves out paths and
     /// comments, so that it is the same on every machine.
-    pub(super) fn digest(&self) -> blake3::Hash {
+    pub(crate) fn digest(&self) -> blake3::Hash {
         let MergeSettings {
             prefix,
             accept_above,
             within_sources,
+            keys_by_value,
             ..
         } = &self.settings;
         let mut hasher = blake3::Hasher::new();
-        hasher.update(format!("{prefix:?} {accept_above} {within_sources}").as_bytes());
+        hasher.update(
+            format!("{prefix:?} {accept_above} {within_sources} {keys_by_value}").as_bytes(),
+        );
         for PlannedFile { place, mapping } in &self.files {
             let layout = TablePlace {
                 path: String::new(),
@@ -127,12 +162,12 @@ impl MergePlan {
 }
 
 /// Shortens a hash to the length of the digests in a merge's records.
-pub(super) fn short_digest(hash: &blake3::Hash) -> ContentDigest {
+pub fn short_digest(hash: &blake3::Hash) -> ContentDigest {
     ContentDigest(hash.as_bytes().first_chunk().copied().unwrap_or_default())
 }
 
 /// Renders the top-level settings of a new plan, with explanatory comments.
-pub(super) fn head(out: &str, prefix: &str, columns: &[String]) -> String {
+pub(crate) fn head(out: &str, prefix: &str, columns: &[String]) -> String {
     let [out, prefix] = [out, prefix].map(Value::from);
     let columns = Value::from(columns.to_vec());
     format!(
@@ -144,6 +179,8 @@ pub(super) fn head(out: &str, prefix: &str, columns: &[String]) -> String {
          accept_above = {SCORE_SURE}\n\
          # Whether duplicates within a file are joined, too.\n\
          within_sources = false\n\
+         # Whether a shared key matches in any spelling, like 007 and 7.\n\
+         keys_by_value = true\n\
          first_columns = {columns}\n\n\
          # Columns with the same `predicate` are merged. A column may have a `unit`, a `type`\n\
          # (text, number or mixed), the `separator` of a list (\"\" for none), or `skip = true`.\n"
@@ -152,7 +189,7 @@ pub(super) fn head(out: &str, prefix: &str, columns: &[String]) -> String {
 
 /// Applies `entries` to a plan, and returns its text. `None` if an entry's path does not lead to a
 /// table.
-pub(super) fn with_entries(mut plan: DocumentMut, entries: Vec<PlanEntry>) -> Option<String> {
+pub(crate) fn with_entries(mut plan: DocumentMut, entries: Vec<PlanEntry>) -> Option<String> {
     for PlanEntry { file, keys, value } in entries {
         let (key, tables) = keys.split_last()?;
         let mut table = plan.get_mut("file")?.get_mut(file)?;
@@ -179,12 +216,13 @@ pub(super) fn with_entries(mut plan: DocumentMut, entries: Vec<PlanEntry>) -> Op
 }
 
 impl PlannedFile {
-    pub(super) fn source(&self) -> &str {
+    /// The name of the file's source.
+    pub fn source(&self) -> &str {
         self.mapping.source.as_str()
     }
 
     /// Renders this file's `[[file]]` block, with one line per column.
-    pub(super) fn block(&self) -> String {
+    pub(crate) fn block(&self) -> String {
         let [place, mut mapping] = [fields(&self.place), fields(&self.mapping)];
         mapping.retain(|key, _| !["columns", "predicates", "types"].contains(&key));
         let Mapping {
@@ -203,13 +241,13 @@ impl PlannedFile {
         format!("\n[[file]]\n{place}{mapping}[file.columns]\n{columns}{heading}{predicates}")
     }
 
-    /// The key column that joins this file's rows to other files' rows. `None` if its subjects are
-    /// not built from a shared key.
-    pub(super) fn shared_key(&self, prefix: &str) -> Option<&str> {
+    /// The columns of the key that joins this file's rows to other files' rows; none unless its
+    /// subjects consist of the prefix and these columns.
+    pub(crate) fn shared_key(&self, prefix: &str) -> Vec<&str> {
         let subject = &self.mapping.subject;
-        subject
-            .columns()
-            .find(|it| subject.as_str() == format!("{prefix}{{{it}}}"))
+        let cells = Vec::from_iter(subject.columns().map(|it| format!("{{{it}}}")));
+        let is_shared = subject.as_str() == format!("{prefix}{}", cells.join("/"));
+        subject.columns().filter(|_| is_shared).collect()
     }
 
     fn parse(mut block: Table) -> Result<Self, toml::de::Error> {
@@ -224,7 +262,7 @@ impl PlannedFile {
 }
 
 impl TablePlace {
-    pub(super) fn options(&self, planned: Option<Mapping>) -> TableOptions {
+    pub(crate) fn options(&self, planned: Option<Mapping>) -> TableOptions {
         TableOptions {
             sheet: self.sheet.clone(),
             header: self
@@ -238,14 +276,14 @@ impl TablePlace {
 }
 
 /// Renders a column rule as an inline TOML table.
-pub(super) fn inline_rule(rule: &ColumnRule) -> toml_edit::Value {
+pub(crate) fn inline_rule(rule: &ColumnRule) -> toml_edit::Value {
     let text = Value::from(fields(rule)).to_string();
     text.parse()
         .unwrap_or_else(|error| unreachable!("it was written as TOML: {error}"))
 }
 
 /// Serialises `value` into a TOML table.
-pub(super) fn fields(value: &impl Serialize) -> Table {
+pub(crate) fn fields(value: &impl Serialize) -> Table {
     Table::try_from(value).unwrap_or_else(|error| unreachable!("it is plain values: {error}"))
 }
 

@@ -1,7 +1,7 @@
 //! Gives each group of matched columns one predicate, and its bare numbers a unit. No I/O.
 
 use super::drafting::DraftedFile;
-use super::plan::{PlanAddition, PlanEntry};
+use super::{PlanAddition, PlanEntry};
 use intake::{ClaimedColumn, PredicateOrigin, Template};
 use matching::SourceColumn;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,65 +1,38 @@
 //! Tests the guesses of a merge without a node: the plan, and the values that it yields.
 
-use super::MergeCommand;
-use super::plan_file::PlanFile;
-use clap::Parser;
-use importer::TableDraft;
+use crate::testing::PlanFolder;
 use intake::RowNaming;
 use serde_json::{Value, json};
-use terminal::console::CommandConsole;
-use terminal::failure::CommandFailure;
-
-/// A folder with tables that share the key `id`, and their plan.
-struct PlanFolder(tempfile::TempDir);
-
-#[derive(Parser)]
-struct MergeLine {
-    #[command(flatten)]
-    command: MergeCommand,
-}
-
-impl PlanFolder {
-    fn new() -> Self {
-        Self(tempfile::tempdir().unwrap())
-    }
-
-    /// Writes files, given by name and content, and updates the plan for them.
-    fn plan(&self, files: &[(&str, &str)]) -> Result<PlanFile, CommandFailure> {
-        let mut command = MergeLine::parse_from(["merge", "--on", "id"]).command;
-        command.out = Some(self.0.path().join("merged.csv"));
-        for (name, content) in files {
-            let path = self.0.path().join(name);
-            std::fs::write(&path, content).unwrap();
-            command.files.push(path.display().to_string());
-        }
-        PlanFile::update(&command, &CommandConsole::of_process(&mut Vec::new()))
-    }
-}
 
 /// Merges a CSV file with a JSON file, and returns for each the values that it claims for a
 /// predicate.
 fn claimed(csv: &str, records: &Value, predicate: &str) -> Value {
-    let folder = PlanFolder::new();
+    let folder = PlanFolder::on("id");
     let files = [("a.csv", csv), ("b.json", &records.to_string())];
     let plan = folder.plan(&files).unwrap();
-    let values_by_file = plan.plan.files.iter().map(|file| {
-        let naming = RowNaming {
-            prefix: &plan.plan.settings.prefix,
-            source: file.source(),
-            shared_key: &[],
-        };
-        let options = file.place.options(Some(file.mapping.clone()));
-        let mut values = Vec::new();
-        TableDraft::read(&plan.resolve(&file.place.path), &options, naming, |claim| {
-            if claim["predicate"] == predicate {
-                let value = &claim["object"]["value"];
-                values.push(value.as_f64().map_or_else(|| value.clone(), Value::from));
-            }
-            true
-        })
-        .unwrap();
-        values
-    });
+    let values_by_file = plan
+        .plan
+        .files
+        .iter()
+        .zip(&plan.sources)
+        .map(|(file, tables)| {
+            let naming = RowNaming {
+                prefix: &plan.plan.settings.prefix,
+                source: file.source(),
+                shared_key: &[],
+            };
+            let mut values = Vec::new();
+            let drafted = tables.draft(Some(&file.mapping), naming, |row| {
+                let claims = row.claims.unwrap().into_iter();
+                for claim in claims.filter(|it| it["predicate"] == predicate) {
+                    let value = &claim["object"]["value"];
+                    values.push(value.as_f64().map_or_else(|| value.clone(), Value::from));
+                }
+                true
+            });
+            drafted.unwrap();
+            values
+        });
     values_by_file.collect()
 }
 
@@ -106,8 +79,8 @@ fn no_unit_is_guessed_from_several_or_kept_against_those_that_rows_bring() {
         let plan = folder.plan(&[("a.csv", first), ("b.csv", bare)]).unwrap();
         plan.guesses.iter().any(|it| it.contains("is in m"))
     };
-    assert!(!guesses_metres(&PlanFolder::new(), mixed));
-    let folder = PlanFolder::new();
+    assert!(!guesses_metres(&PlanFolder::on("id"), mixed));
+    let folder = PlanFolder::on("id");
     assert!(guesses_metres(&folder, &metres));
     let edition = folder.plan(&[("a.csv", &metres), ("b.csv", mixed)]);
     let refusal = edition.err().unwrap().to_string();

@@ -1,8 +1,11 @@
-//! Profiles the values of a column. No I/O.
+//! Notes the units and formats of a column's values, to bring files to a common form. No I/O.
+//!
+//! Whether digits are numbers or text is decided by [`intake::ColumnProfile`], as for an import.
 
+use super::cells::HeldCell;
 use importer::units::is_unit;
 use intake::{DUMPED_NULL, ReadDay, may_be_missing, parsed_text, read_day, split_unit};
-use matching::{StatedCell, StatedValue};
+use matching::StatedValue;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -12,34 +15,31 @@ const SEPARATORS: [char; 3] = [';', '|', ','];
 const SAMPLE_BYTES_MAX: usize = 1 << 20;
 
 /// A profile of a column: the kinds of value that it contains, and a sample.
-#[derive(Default)]
-pub(super) struct ColumnValues {
+#[derive(Debug, Default)]
+pub(crate) struct ColumnValues {
     /// Units attached to numbers. `text_units` has the units in texts like `24 m`.
     number_units: SeenUnits,
     text_units: SeenUnits,
     /// Number of values, without missing-value markers. `quantities` counts the texts like `24 m`.
     count: u64,
     quantities: u64,
-    pub(super) has_booleans: bool,
+    pub(crate) has_booleans: bool,
     /// Whether the column has texts like `true`. `has_spelled_days` marks dates in a format other
     /// than 2026-12-22.
-    pub(super) has_spelled_booleans: bool,
-    pub(super) has_spelled_days: bool,
-    pub(super) has_numbers: bool,
+    pub(crate) has_spelled_booleans: bool,
+    pub(crate) has_spelled_days: bool,
+    pub(crate) has_numbers: bool,
     /// Whether the column has numbers written as text, as is common in JSON.
-    pub(super) has_numerals: bool,
-    /// Whether the column has texts like 1,200 or 1,2, which are numbers unless it holds codes.
-    pub(super) has_formatted_numerals: bool,
+    pub(crate) has_numerals: bool,
     /// Whether the column has digits that would change if read as a number, like the postal
     /// code 01234.
-    pub(super) has_codes: bool,
+    has_codes: bool,
     /// The first text like 1.10, which would lose its trailing zero as a number.
-    pub(super) trailing_zero: Option<String>,
-    pub(super) has_words: bool,
-    pub(super) has_fractions: bool,
-    pub(super) has_dumped_null: bool,
+    pub(crate) trailing_zero: Option<String>,
+    pub(crate) has_words: bool,
+    pub(crate) has_dumped_null: bool,
     /// Whether any cell is an array of several values.
-    pub(super) has_arrays: bool,
+    pub(crate) has_arrays: bool,
     /// The possible list separators that occur in the column's texts.
     separators: BTreeSet<char>,
     /// The column's first distinct values, in lower case.
@@ -48,10 +48,10 @@ pub(super) struct ColumnValues {
 }
 
 /// The first unit of measurement seen in a column, and whether the column has other units too.
-#[derive(Default)]
-pub(super) struct SeenUnits {
-    pub(super) first: Option<String>,
-    pub(super) are_several: bool,
+#[derive(Debug, Default)]
+pub(crate) struct SeenUnits {
+    pub(crate) first: Option<String>,
+    pub(crate) are_several: bool,
 }
 
 impl SeenUnits {
@@ -62,12 +62,12 @@ impl SeenUnits {
 
 impl ColumnValues {
     /// Adds a cell to the profile. A boolean arrives as text, with `is_boolean` set.
-    pub(super) fn note(&mut self, cell: &StatedCell<'_>, is_boolean: bool) {
+    pub(crate) fn note(&mut self, cell: &HeldCell, is_boolean: bool) {
         if !cell.unit.is_empty() {
-            self.number_units.note(cell.unit);
+            self.number_units.note(&cell.unit);
         }
         self.count += 1;
-        match cell.value {
+        match cell.value.stated() {
             _ if is_boolean => self.has_booleans = true,
             StatedValue::Text(text) if numeral(text).is_some() => {
                 self.has_numerals = true;
@@ -79,10 +79,7 @@ impl ColumnValues {
             StatedValue::Text(text) => {
                 match parsed_text(text) {
                     Some(Value::Bool(_)) => self.has_spelled_booleans = true,
-                    Some(Value::Number(_)) => {
-                        self.has_numerals = true;
-                        self.has_formatted_numerals = true;
-                    }
+                    Some(Value::Number(_)) => self.has_numerals = true,
                     Some(_) => self.has_spelled_days = true,
                     None if may_be_missing(text) => self.count -= 1,
                     None => self.note_word(text),
@@ -91,13 +88,10 @@ impl ColumnValues {
                 self.separators
                     .extend(text.chars().filter(|it| SEPARATORS.contains(it)));
             }
-            StatedValue::Number(number) => {
-                self.has_numbers = true;
-                self.has_fractions |= number.fract() != 0.0;
-            }
+            StatedValue::Number(_) => self.has_numbers = true,
         }
         if self.sample_bytes < SAMPLE_BYTES_MAX {
-            let text = match cell.value {
+            let text = match cell.value.stated() {
                 StatedValue::Text(text) => text.to_lowercase(),
                 StatedValue::Number(number) => number.to_string(),
             };
@@ -115,11 +109,11 @@ impl ColumnValues {
     }
 
     /// Whether most values are texts like `24 m`. A stray `12g` may be an address.
-    pub(super) fn has_mostly_quantities(&self) -> bool {
+    pub(crate) fn has_mostly_quantities(&self) -> bool {
         2 * self.quantities > self.count
     }
 
-    pub(super) fn units(&self) -> &SeenUnits {
+    pub(crate) fn units(&self) -> &SeenUnits {
         match self.has_mostly_quantities() && self.number_units.first.is_none() {
             true => &self.text_units,
             false => &self.number_units,
@@ -127,36 +121,27 @@ impl ColumnValues {
     }
 
     /// Whether the column has values that could be read either as numbers or as text.
-    pub(super) fn has_digits(&self) -> bool {
+    pub(crate) fn has_digits(&self) -> bool {
         self.has_numbers || self.has_numerals || self.has_codes
     }
 
     /// Whether reading the column with the type `text` could change any value.
-    pub(super) fn depends_on_type(&self) -> bool {
+    pub(crate) fn depends_on_type(&self) -> bool {
         self.has_digits() || self.has_booleans || self.has_days()
     }
 
     /// Whether the sample has dates in the stored format, like 2026-12-22.
-    pub(super) fn has_days(&self) -> bool {
+    pub(crate) fn has_days(&self) -> bool {
         self.sample.iter().any(|text| match read_day(text, None) {
             Some(ReadDay::Day(day)) => day.to_string() == *text,
             Some(ReadDay::Either(..)) | None => false,
         })
     }
 
-    /// Whether more than 1 % of the sample looks like version numbers, such as 1.2.3.
-    pub(super) fn has_versions(&self) -> bool {
-        let is_version = |text: &&String| {
-            let is_part = |part: &str| part.len() <= 2 && part.parse::<u8>().is_ok();
-            text.split('.').count() > 2 && text.split('.').all(is_part)
-        };
-        100 * self.sample.iter().filter(is_version).count() > self.sample.len()
-    }
-
     /// Guesses the list separator of this column by comparing it with `lists`, the matching columns
     /// of other files. The separator must split cells into values found there, and occur in none of
     /// those values.
-    pub(super) fn separator(&self, lists: &[&Self]) -> Option<char> {
+    pub(crate) fn separator(&self, lists: &[&Self]) -> Option<char> {
         let is_listed = |part: &&str| lists.iter().any(|it| it.sample.contains(*part));
         // A text with exactly one known part, like `Washington, D.C.`, votes against the separator.
         // A text with no known part abstains, since the other files may lack that row.
@@ -185,7 +170,7 @@ fn numeral(text: &str) -> Option<f64> {
 }
 
 /// The number and the unit of a text like `24 m`.
-pub(super) fn quantity(text: &str) -> Option<(f64, String)> {
+pub(crate) fn quantity(text: &str) -> Option<(f64, String)> {
     let (digits, unit) = split_unit(text, is_unit)?;
     Some((parsed_text(digits)?.as_f64()?, unit))
 }

@@ -1,37 +1,87 @@
 //! Brings the plan on disk in line with the files that the command line names.
 
-use super::MergeCommand;
 use super::agreement::{cell_formats, new_periods, set_value_types, text_types};
 use super::drafting::{DraftedFile, PlanDraft, survey_files};
-use super::plan::{
-    MergePlan, PlanAddition, PlanEntry, TablePlace, head, short_digest, with_entries,
+use super::{
+    MergePlan, PlanAddition, PlanEntry, PlannedFile, TablePlace, head, short_digest, with_entries,
 };
+use crate::consent::PlanConsent;
+use crate::publish::was_kept;
+use crate::rows::source::SourceRows;
+use crate::rows::{KnownRows, MatchedRows};
 use host::text_input;
-use importer::is_address;
+use importer::{SourceTables, is_address};
 use intake::is_same_name;
+use matching::CandidateCache;
 use model::editions::ContentDigest;
 use std::io::{self, Write as _};
 use std::path::{Component, Path, PathBuf, absolute};
-use terminal::console::{CommandConsole, tell};
+use terminal::console::{CommandConsole, SPINNER_TICK, tell};
 use terminal::failure::CommandFailure;
 use terminal::file::OutputFile;
 use terminal::text::harmless;
 
-/// A merge plan with its path and text.
-pub(super) struct PlanFile {
-    pub(super) path: PathBuf,
+/// What the user asks of a merge.
+#[derive(Clone, Debug, Default)]
+pub struct MergeRequest {
+    /// The tables, the most trusted first; or the plan, a .toml file; or both.
+    pub files: Vec<String>,
+    /// The file to write, unless it is the planned one.
+    pub out: Option<PathBuf>,
+    /// The names that the tables have for the columns of their shared key.
+    pub on: Vec<String>,
+    /// The prefix of all subjects, unless it is the planned one or the plan's name.
+    pub prefix: Option<String>,
+}
+
+/// A merge plan with its path and text, and the tables that it names.
+#[derive(Debug)]
+pub struct PlanFile {
+    /// The path of the plan.
+    pub path: PathBuf,
     pub(super) text: String,
-    pub(super) plan: MergePlan,
+    /// The choices of the plan.
+    pub plan: MergePlan,
     /// One line for each guess that this merge made about how to read its files, for the user to
     /// check.
-    pub(super) guesses: Vec<String>,
+    pub guesses: Vec<String>,
+    /// The path of the merged table.
+    pub out: PathBuf,
+    /// The tables of each file.
+    pub(crate) sources: Vec<SourceTables>,
+    surveyed: Vec<DraftedFile>,
+    pub(crate) candidates: CandidateCache,
+}
+
+impl MergeRequest {
+    /// The path of the plan, which need not exist yet.
+    pub fn plan_path(&self) -> PathBuf {
+        let beside_out = || self.out_or_default().with_extension("toml");
+        self.named_plan().map_or_else(beside_out, PathBuf::from)
+    }
+
+    /// The file to write if there is no plan yet.
+    pub fn out_or_default(&self) -> &Path {
+        self.out.as_deref().unwrap_or(Path::new("merged.csv"))
+    }
+
+    fn named_plan(&self) -> Option<&String> {
+        self.files.iter().find(|it| it.ends_with(".toml"))
+    }
+
+    fn tables(&self) -> impl Iterator<Item = &String> {
+        let files = self.files.iter();
+        files.filter(|it| Some(*it) != self.named_plan())
+    }
 }
 
 impl PlanFile {
-    /// Loads or creates the plan. New files are added, and a new edition of a file replaces that
-    /// file's path.
-    pub(super) fn update(
-        command: &MergeCommand,
+    /// Loads or creates the plan, and reads its files. New files are added, and a new edition of a
+    /// file replaces that file's path. `journal_folder` is that of the database.
+    pub fn update(
+        command: &MergeRequest,
+        consent: &mut PlanConsent,
+        journal_folder: &Path,
         console: &CommandConsole<'_>,
     ) -> Result<Self, CommandFailure> {
         let path = command.plan_path();
@@ -52,12 +102,19 @@ impl PlanFile {
             path,
             text,
             guesses: Vec::new(),
+            out: PathBuf::new(),
+            sources: Vec::new(),
+            surveyed: Vec::new(),
+            candidates: CandidateCache::default(),
         };
+        let planned_out = || file.resolve(&file.plan.settings.out);
+        file.out = command.out.clone().unwrap_or_else(planned_out);
         let named = command.tables().map(|it| place_of(it, &file.path));
-        let new = file.take_editions(
-            named.collect::<Result<_, _>>()?,
-            command.named_plan().is_none(),
-        )?;
+        let named = named.collect::<Result<Vec<_>, _>>()?;
+        for place in &named {
+            consent.note_named(&file.resolve(&place.path));
+        }
+        let new = file.take_editions(named, command.named_plan().is_none())?;
         if command.prefix.is_some() && prefix != file.plan.settings.prefix
             || new.is_empty() && !file.is_keyed_by(&command.on)
             || file.ignores_key(&command.on)
@@ -66,24 +123,33 @@ impl PlanFile {
                 "defines subjects that conflict with --prefix or --on: edit or delete the plan",
             ));
         }
-        file.must_spare_inputs(&file.out(command), &new)?;
-        if stored.is_none()
-            && command.out.is_none()
-            && !new.is_empty()
-            && file.out(command).exists()
-        {
+        file.must_spare_inputs(&file.out, &new)?;
+        file.must_spare_inputs(&file.crosswalk(), &new)?;
+        if stored.is_none() && command.out.is_none() && !new.is_empty() && file.out.exists() {
             return Err(CommandFailure::Usage(format!(
                 "{out} exists and was not created by a merge: name the file to write with --out"
             )));
         }
-        let mut surveyed = survey_files(&file, console)?;
-        if file.add(new_periods(&surveyed))? {
-            surveyed = survey_files(&file, console)?;
+        if command.out.is_some() {
+            consent.note_named(&file.out);
+            consent.note_beside_named(&file.crosswalk());
+        }
+        if stored.is_some() && was_kept(journal_folder, &file.plan.settings.prefix) {
+            consent.inherit();
+        }
+        let spinner = console.spinner("reading");
+        spinner.enable_steady_tick(SPINNER_TICK);
+        file.read_sources(&new, consent)?;
+        spinner.set_message("matching columns");
+        file.survey()?;
+        if file.add(new_periods(&file.surveyed))? {
+            file.survey()?;
         }
         let has_new_column =
             |file: &DraftedFile| file.columns.iter().any(|it| file.is_new_column(it));
-        if !new.is_empty() || surveyed.iter().any(has_new_column) {
-            let draft = PlanDraft::of(&file, new, &command.on, console)?;
+        if !new.is_empty() || file.surveyed.iter().any(has_new_column) {
+            file.surveyed.clear();
+            let draft = PlanDraft::of(&mut file, new, &command.on)?;
             if stored.is_none() {
                 file.text = head(&out, &prefix, &draft.columns);
             }
@@ -97,14 +163,15 @@ impl PlanFile {
                 .extend(draft.guesses(&file.plan.settings.prefix));
             file.plan = parsed(&file.text, &file.path)?;
             file.set(draft.into_entries())?;
-            surveyed = survey_files(&file, console)?;
+            file.survey()?;
         }
+        spinner.finish_and_clear();
         if file.plan.files.is_empty() {
             return Err(file.mistake("is missing or lists no file: name the tables to merge"));
         }
-        file.guesses
-            .extend(surveyed.iter().filter_map(DraftedFile::left_out));
-        file.make_values_agree(surveyed, console)?;
+        let left_out = file.surveyed.iter().filter_map(DraftedFile::left_out);
+        file.guesses.extend(left_out);
+        file.make_values_agree()?;
         if stored.as_ref() != Some(&file.text) {
             if stored.is_some_and(|it| it.contains("\r\n")) {
                 file.text = file.text.replace("\r\n", "\n").replace('\n', "\r\n");
@@ -114,8 +181,109 @@ impl PlanFile {
         Ok(file)
     }
 
+    /// Gives each row its subject, and joins the rows. This uses the rows up.
+    pub fn match_rows(&mut self, known: &mut KnownRows) -> MatchedRows {
+        let rows = self.take_rows();
+        MatchedRows::of(rows, &self.plan.settings, known, &mut self.candidates)
+    }
+
+    pub(crate) fn take_rows(&mut self) -> Vec<SourceRows> {
+        let files = self.surveyed.iter_mut();
+        Vec::from_iter(files.map(|it| it.take_rows(&self.plan.settings.prefix)))
+    }
+
+    /// The predicates for which the files have values.
+    pub fn predicates(&self) -> impl Iterator<Item = &String> {
+        self.surveyed.iter().flat_map(|it| it.values.keys())
+    }
+
+    /// The path of the crosswalk, which says where each input row went.
+    pub fn crosswalk(&self) -> PathBuf {
+        self.out.with_extension("crosswalk.csv")
+    }
+
+    /// The path of the file that keeps people's corrections.
+    pub fn corrections(&self) -> PathBuf {
+        self.path.with_extension("corrections.toml")
+    }
+
+    /// The path of each table of each file, relative to the plan.
+    pub fn table_paths(&self) -> Vec<Vec<String>> {
+        let paths = |(file, tables): (&PlannedFile, &SourceTables)| {
+            let TablePlace { path, sheet, .. } = &file.place;
+            let whole = self.resolve(path);
+            let member = |name: &Path| match name.strip_prefix(&whole) {
+                Ok(member) if member != Path::new("") => format!("{path}/{}", member.display()),
+                _ => sheet
+                    .iter()
+                    .fold(path.clone(), |path, it| format!("{path}#{it}")),
+            };
+            tables.names().map(member).collect()
+        };
+        self.plan
+            .files
+            .iter()
+            .zip(&self.sources)
+            .map(paths)
+            .collect()
+    }
+
+    /// Reads the planned and the `new` files, if the user consents to all that the plan reads and
+    /// writes.
+    fn read_sources(
+        &mut self,
+        new: &[TablePlace],
+        consent: &mut PlanConsent,
+    ) -> Result<(), CommandFailure> {
+        for written in [
+            &self.path,
+            &self.out,
+            &self.crosswalk(),
+            &self.corrections(),
+        ] {
+            consent.note_use("write", written);
+        }
+        let planned = self
+            .plan
+            .files
+            .iter()
+            .map(|it| (&it.place, Some(&it.mapping)));
+        let places = Vec::from_iter(planned.chain(new.iter().map(|it| (it, None))));
+        for (place, _) in &places {
+            consent.note_use("read", &self.resolve(&place.path));
+        }
+        consent.must_be_given()?;
+        let mut sources = Vec::new();
+        for (place, mapping) in places {
+            let path = self.resolve(&place.path);
+            // A folder may hold links.
+            let may_read = |file: &Path| {
+                let is_link = |it: &&Path| *it != path && it.is_symlink();
+                let within = file.ancestors().take_while(|it| it.starts_with(&path));
+                within
+                    .filter(is_link)
+                    .for_each(|link| consent.note_use("read", link));
+                consent.must_be_given()
+            };
+            sources.push(SourceTables::read(
+                &path,
+                &place.options(mapping.cloned()),
+                may_read,
+            )?);
+        }
+        self.sources = sources;
+        Ok(())
+    }
+
+    /// Profiles the planned files by the plan as it now is.
+    fn survey(&mut self) -> Result<(), CommandFailure> {
+        self.surveyed.clear();
+        self.surveyed = survey_files(self, Vec::new(), &[])?;
+        Ok(())
+    }
+
     /// Resolves a path in the plan against the plan's folder. URLs are returned unchanged.
-    pub(super) fn resolve(&self, path: &str) -> PathBuf {
+    pub(crate) fn resolve(&self, path: &str) -> PathBuf {
         match self.path.parent().filter(|_| !is_address(path)) {
             Some(folder) => folder.join(path),
             None => path.into(),
@@ -124,7 +292,7 @@ impl PlanFile {
 
     /// A digest of the plan's choices and the bytes of its files, wherever these are; `None` if one
     /// is a folder or a URL.
-    pub(super) fn fingerprint(&self) -> Option<ContentDigest> {
+    pub(crate) fn fingerprint(&self) -> Option<ContentDigest> {
         let mut hasher = blake3::Hasher::new();
         hasher.update(self.plan.digest().as_bytes());
         for planned in &self.plan.files {
@@ -135,24 +303,16 @@ impl PlanFile {
         Some(short_digest(&hasher.finalize()))
     }
 
-    /// The path of the merged table: `--out`, or else the plan's `out`.
-    pub(super) fn out(&self, command: &MergeCommand) -> PathBuf {
-        command
-            .out
-            .clone()
-            .unwrap_or_else(|| self.resolve(&self.plan.settings.out))
-    }
-
-    fn make_values_agree(
-        &mut self,
-        mut files: Vec<DraftedFile>,
-        console: &CommandConsole<'_>,
-    ) -> Result<(), CommandFailure> {
-        if self.add(cell_formats(&files))? {
-            files = survey_files(self, console)?;
+    fn make_values_agree(&mut self) -> Result<(), CommandFailure> {
+        if self.add(cell_formats(&self.surveyed))? {
+            self.survey()?;
         }
-        self.add(text_types(&files))?;
-        self.guesses.extend(set_value_types(&files, &mut self.plan));
+        // The rows are matched as the next run will read them.
+        if self.add(text_types(&self.surveyed))? {
+            self.survey()?;
+        }
+        let guesses = set_value_types(&self.surveyed, &mut self.plan);
+        self.guesses.extend(guesses);
         Ok(())
     }
 
@@ -288,7 +448,7 @@ pub(super) fn stem(path: &Path) -> String {
 }
 
 /// Replaces a file atomically, creating its folder if necessary.
-pub(super) fn replace_file(path: &Path, bytes: &[u8]) -> Result<(), CommandFailure> {
+pub fn replace_file(path: &Path, bytes: &[u8]) -> Result<(), CommandFailure> {
     let written = path
         .parent()
         .map_or(Ok(()), std::fs::create_dir_all)

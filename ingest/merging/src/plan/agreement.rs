@@ -3,10 +3,10 @@
 //! Every run decides this again from all files, since a new file or edition may be the first to
 //! contain a list or a leading zero. Existing entries of the plan are never changed.
 
-use super::column_values::ColumnValues;
 use super::drafting::DraftedFile;
-use super::plan::{MergePlan, PlanAddition, PlannedFile, inline_rule};
-use intake::{ClaimedColumn, ColumnRule, ColumnType, DUMPED_NULL, holds_codes};
+use super::{MergePlan, PlanAddition, PlannedFile, inline_rule};
+use crate::profile::column_values::ColumnValues;
+use intake::{ClaimedColumn, ColumnProfile, ColumnRule, ColumnType, DUMPED_NULL};
 use std::collections::BTreeMap;
 
 /// One predicate, and the merge's input files that have values for it, in the order of the plan.
@@ -165,16 +165,11 @@ impl PredicateFiles<'_> {
         if let Some(planned) = self.planned_type() {
             return planned == ColumnType::Text;
         }
-        let is_named = holds_codes(self.predicate)
-            || self.any(|it| it.column.names.iter().any(|name| holds_codes(name)));
-        let has_codes = self.any(|FileValues { values, .. }| {
-            // A stray value like 05 does not turn a numeric column into text.
-            values.has_codes && (is_named || !values.has_numbers)
-                || values.has_numerals && values.has_words && !values.has_formatted_numerals
-                || (values.trailing_zero.is_some() || values.has_formatted_numerals) && is_named
-        });
-        has_codes && (is_named || !self.any(|it| it.values.has_fractions))
-            || self.any(|it| it.values.has_versions())
+        let profiles = self
+            .files
+            .iter()
+            .flat_map(|it| it.file.profiles.get(self.predicate));
+        ColumnProfile::is_text(self.predicate, &Vec::from_iter(profiles.flatten()))
     }
 
     /// Chooses the type for a column that has none in the plan. Not used for text predicates.

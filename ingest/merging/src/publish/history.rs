@@ -5,17 +5,22 @@
 //! [journal](super::journal) stands in for the database.
 
 use super::journal::MergeJournal;
-use super::plan::MergePlan;
-use super::rows::MatchOutcome;
-use crate::acts::decide::no_curator;
-use crate::alias::store::{AliasKind, AliasWriter, KnownAlias, NamePair, NameRelation, known};
-use api_types::answer::{IdentityList, MergeState, MergedSource};
+use super::{MergeTarget, PublishedRows};
+use crate::aliases::{AliasKind, AliasWriter, KnownAlias, NamePair, NameRelation, known};
+use crate::consent::PlanConsent;
+use crate::plan::PlannedFile;
+use crate::plan::file::PlanFile;
+use crate::rows::MatchedRows;
+use api_types::answer::{IdentityList, ListedCell, MergeState, MergedSource, TableHead};
 use importer::bulk::send_all;
 use model::editions::ContentDigest;
-use model::record::{MergeAliases, MergeRun, OpaqueKind, Subject, merge_table};
+use model::record::{
+    MergeAliases, MergeRun, MergeStart, OpaqueKind, Predicate, Subject, merge_table,
+};
 use model::{AgentId, RecordBody, RecordId, Timestamp};
-use signing::identities::how_to_get_a_key;
+use signing::identities::{how_to_get_a_key, identity_of};
 use signing::key_folder::{KeyFolder, as_read};
+use signing::no_curator;
 use signing::{refused, signed_line, sole_author};
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -26,10 +31,17 @@ use terminal::failure::CommandFailure;
 use terminal::text::{counted, harmless};
 use terminal::upgrade::activation_command;
 
+/// The room for the pairs in a run's result, and for its columns. JSON's escapes may double it.
+const NAMES_BYTES_MAX: usize = 30_000;
+/// The quotes, commas and brackets around a pair.
+const PUNCTUATION_BYTES: usize = 8;
+
 /// The history of one merge, for the length of a run.
-pub(super) struct MergeHistory<'a> {
+#[derive(Debug)]
+pub struct MergeHistory<'a> {
+    pub(super) target: &'a MergeTarget<'a>,
     writer: &'a AliasWriter<'a>,
-    prefix: Subject,
+    pub(super) prefix: Subject,
     journal: MergeJournal,
     /// The history in the database when the run began; `None` before format version 4.
     stored: Option<StoredHistory>,
@@ -37,36 +49,36 @@ pub(super) struct MergeHistory<'a> {
     planned: BTreeSet<String>,
     /// The sources that have left the plan, and may still have rows.
     former: BTreeSet<String>,
+    /// The sources in the plan that no earlier run has had.
+    added: BTreeSet<String>,
     fingerprint: Option<ContentDigest>,
     claim_time: Timestamp,
-    /// The result of the last matching, while the merge's claims are the same as then.
-    last_match: Option<MatchOutcome>,
+    /// The digest of the corrections at the end of the last run, if that run finished.
+    last_basis: Option<String>,
+    /// The record that tells readers of an unfinished run: this one, or one that was interrupted.
+    start: Option<RecordId>,
 }
 
 /// The answer of `GET /v1/merges`, with the aliases of all its pages.
+#[derive(Debug)]
 struct StoredHistory {
     state: MergeState,
     aliases: BTreeSet<String>,
 }
 
-/// The inputs of one run of a merge.
-pub(super) struct MergeInputs<'a> {
-    pub(super) plan: &'a MergePlan,
-    pub(super) fingerprint: Option<ContentDigest>,
-    /// The folder of signing keys.
-    pub(super) keys: &'a Path,
-    pub(super) journal_folder: &'a Path,
-    pub(super) now: Timestamp,
-}
-
 impl<'a> MergeHistory<'a> {
     /// Reads the history, and checks that this run may continue it.
-    pub(super) fn begin(
-        inputs: &MergeInputs<'_>,
-        writer: &'a AliasWriter<'a>,
+    pub fn begin(
+        file: &PlanFile,
+        target: &'a MergeTarget<'a>,
+        consent: &mut PlanConsent,
+        now: Timestamp,
     ) -> Result<Self, CommandFailure> {
-        let prefix = inputs.plan.settings.prefix.as_str();
-        let journal = MergeJournal::open(inputs.journal_folder, prefix)?;
+        let writer = &target.writer;
+        let sources = file.plan.files.iter().map(PlannedFile::source);
+        (target.identity).check_all(writer.client, target.keys, sources.clone())?;
+        let prefix = file.plan.settings.prefix.as_str();
+        let journal = MergeJournal::open(target.journal_folder, prefix)?;
         let prefix = Subject::new(prefix).map_err(|why| refused(&why))?;
         // The sources follow from their editions, so the journal serves until imports sign those.
         let is_stored = writer.client.next_import("merge", None)?.takes_editions;
@@ -74,9 +86,9 @@ impl<'a> MergeHistory<'a> {
         let stored = stored.transpose()?;
         let mut earlier = journal.sources.clone();
         if let Some(stored) = &stored {
-            earlier.extend(stored.source_names(writer.client, inputs.keys)?);
+            earlier.extend(stored.source_names(writer.client, target.keys)?);
         }
-        let planned = BTreeSet::from_iter(inputs.plan.files.iter().map(|it| as_read(it.source())));
+        let planned = BTreeSet::from_iter(sources.map(as_read));
         // Refuse to run over an unrelated merge, whose rows would all be pruned.
         if let Some(other) = earlier.first().filter(|_| earlier.is_disjoint(&planned)) {
             return Err(CommandFailure::Usage(harmless(&format!(
@@ -84,17 +96,25 @@ impl<'a> MergeHistory<'a> {
                  another --out or --url"
             ))));
         }
+        let start = stored.as_ref().and_then(|it| it.state.last_start.as_ref());
         let mut history = Self {
+            start: start
+                .filter(|it| it.unfinished)
+                .and_then(|it| RecordId::from_hex(&it.id)),
+            target,
             writer,
             prefix,
             journal,
             stored,
             former: &earlier - &planned,
+            added: &planned - &earlier,
             planned,
-            fingerprint: inputs.fingerprint,
-            claim_time: inputs.now,
-            last_match: None,
+            fingerprint: file.fingerprint(),
+            claim_time: now,
+            last_basis: None,
         };
+        history.note_foreign_claims(consent)?;
+        consent.must_be_given()?;
         match is_stored {
             true => history.continue_stored(earlier.is_empty())?,
             false => history.continue_journal()?,
@@ -102,14 +122,87 @@ impl<'a> MergeHistory<'a> {
         Ok(history)
     }
 
+    /// Notes each new source that already has claims under the prefix which name no table. The
+    /// merge would take them for its own, and prune them.
+    fn note_foreign_claims(&self, consent: &mut PlanConsent) -> Result<(), CommandFailure> {
+        let client = self.writer.client;
+        let folder = KeyFolder::new(self.target.keys, true).all_by_agent();
+        for (agent, key) in folder
+            .iter()
+            .filter(|(_, it)| self.added.contains(&as_read(&it.name)))
+        {
+            let mut terms = vec![
+                ("prefix", self.prefix.to_string()),
+                ("agent", identity_of(client, *agent)?.to_string()),
+            ];
+            let table = TableHead::name_hash(&self.table_name());
+            terms.extend(self.stored.is_some().then(|| ("table", table.to_string())));
+            let is_foreign = |it: &ListedCell| {
+                it.claims > 0 && (self.stored.is_none() || it.loose_until.is_some())
+            };
+            for page in client.statements(&terms) {
+                let statements = page?.result.statements;
+                if statements.iter().flat_map(|it| &it.cells).any(is_foreign) {
+                    let (source, prefix) = (&key.name, &self.prefix);
+                    consent.note_step(format!("replace all claims of {source} under {prefix}"));
+                    break;
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// The name of the table of which each file is an edition.
     pub(super) fn table_name(&self) -> String {
         merge_table(&self.prefix).to_string()
     }
 
-    /// The timestamp of the first file's claims. It changes only with the plan or a file.
-    pub(super) fn claim_time(&self) -> Timestamp {
-        self.claim_time
+    /// Whether the database keeps the history, which it does from format version 4 on.
+    pub(super) fn is_stored(&self) -> bool {
+        self.stored.is_some()
+    }
+
+    /// The timestamp of the claims of the file at `place` in the plan. It changes only with the
+    /// plan or a file.
+    pub(super) fn claim_time(&self, place: u64) -> Option<Timestamp> {
+        // Earlier releases know no rule for ties. There, the newer claim wins.
+        let lead_ms = if self.is_stored() { 0 } else { place };
+        Timestamp::from_ms(self.claim_time.ms().saturating_sub(lead_ms))
+    }
+
+    /// Whether the last run finished with this plan and these files, and its claims still stand.
+    pub(super) fn has_same_inputs(&self) -> bool {
+        let last = (self.stored.as_ref()).and_then(|it| it.state.last_run.as_ref());
+        let fingerprint = last.and_then(|it| ContentDigest::from_hex(it.fingerprint.as_ref()?));
+        fingerprint.is_some() && fingerprint == self.fingerprint
+    }
+
+    /// Tells readers that the rows are changing, unless an interrupted run has told them.
+    pub(super) fn begin_changes(&mut self) -> Result<(), CommandFailure> {
+        let Some(stored) = self.stored.as_ref().filter(|_| self.start.is_none()) else {
+            return Ok(());
+        };
+        // The newer start counts, and this machine's clock may be behind.
+        let last = stored.state.last_start.as_ref();
+        let after = last.and_then(|it| Timestamp::from_ms(it.timestamp + 1));
+        let start = MergeStart {
+            authors: sole_author(self.writer.key.agent_id()).map_err(|it| refused(&it))?,
+            timestamp: after.map_or(self.writer.time, |it| it.max(self.writer.time)),
+            prefix: self.prefix.clone(),
+        };
+        let body = RecordBody::from(start.into_opaque());
+        let (id, line) = signed_line(body, &self.writer.key).map_err(|why| refused(&why))?;
+        send_all(self.writer.client, std::iter::once(Ok(line)))?;
+        self.start = Some(id);
+        Ok(())
+    }
+
+    /// Tells readers that the rows are complete.
+    pub fn end_changes(&mut self) -> Result<(), CommandFailure> {
+        match self.start.take() {
+            Some(id) => self.writer.retract_because(&[id], "the merge has finished"),
+            None => Ok(()),
+        }
     }
 
     /// The sources that have left the plan, and whose rows are not pruned yet.
@@ -122,14 +215,10 @@ impl<'a> MergeHistory<'a> {
         self.former.clear();
     }
 
-    /// Notes that an import has changed claims, so that all rows must be matched again.
-    pub(super) fn note_changed(&mut self) {
-        self.last_match = None;
-    }
-
-    /// The result of the last matching, unless claims have changed since.
-    pub(super) fn last_match(&self) -> Option<&MatchOutcome> {
-        self.last_match.as_ref()
+    /// The digest of the corrections at the end of the last run; `None` unless that run finished,
+    /// and the merge's claims are the same as then.
+    pub fn last_basis(&self) -> Option<&str> {
+        self.last_basis.as_deref()
     }
 
     /// Whether this merge made the alias, and may therefore retract it.
@@ -152,19 +241,20 @@ impl<'a> MergeHistory<'a> {
 
     /// Records that these are now all aliases of this merge. Only the journal needs to be told,
     /// since the database lists only the aliases in force.
-    pub(super) fn note_all_aliases(&mut self, all: BTreeSet<NamePair>) {
+    pub(super) fn note_all_aliases(&mut self, all: &BTreeSet<&NamePair>) {
         if self.stored.is_none() {
-            self.journal.aliases = all;
+            self.journal.aliases = all.iter().copied().cloned().collect();
         }
     }
 
-    /// Stores the result of the run, unless it is that of the last run. `is_complete` says that no
-    /// line was refused, so that every source has an edition.
-    pub(super) fn finish(
+    /// Stores the result of the run, unless it is that of the last run.
+    pub fn finish(
         mut self,
-        matched: &MatchOutcome,
-        is_complete: bool,
+        plan: &PlanFile,
+        rows: &MatchedRows,
+        published: &PublishedRows,
     ) -> Result<(), CommandFailure> {
+        let matched = &rows.outcome;
         if self.stored.is_none() {
             self.journal.sources = &self.planned | &self.former;
             self.journal.last_match = Some(matched.clone());
@@ -181,10 +271,18 @@ impl<'a> MergeHistory<'a> {
         let fingerprint = self.fingerprint.map(|it| it.to_string());
         let is_known = state.last_run.is_some_and(|last| {
             last.basis == matched.basis
+                && last.doubtful == matched.doubtful
                 && last.fingerprint == fingerprint
                 && last.claim_time == self.claim_time.ms()
         });
         if !is_known {
+            let pairs = rows.doubtful.iter().map(|it| [&*it.from, &*it.to]);
+            let pairs = pairs.filter(|pair| !pair.iter().any(|it| published.is_erased(it)));
+            let pairs = fitting(pairs, |pair| pair.map(str::len).iter().sum())
+                .filter_map(|[from, to]| Some([Subject::new(from).ok()?, Subject::new(to).ok()?]));
+            let columns = plan.plan.settings.first_columns.iter();
+            let columns =
+                fitting(columns, |it| it.len()).flat_map(|it| Predicate::new(it.as_str()));
             let run = MergeRun {
                 authors: sole_author(self.writer.key.agent_id()).map_err(|it| refused(&it))?,
                 timestamp: self.writer.time,
@@ -196,10 +294,13 @@ impl<'a> MergeHistory<'a> {
                 joined: matched.joined.clone(),
                 keyed: matched.keyed,
                 doubtful: matched.doubtful,
+                pairs: pairs.collect(),
+                columns: columns.collect(),
             };
             send_all(self.writer.client, std::iter::once(self.signed(run)))?;
         }
-        match is_complete {
+        // After refused lines, a source may lack an edition.
+        match published.refused() == 0 {
             true => self.journal.delete(),
             false => Ok(()),
         }
@@ -218,19 +319,14 @@ impl<'a> MergeHistory<'a> {
             return Ok(());
         };
         self.claim_time = self.time_after(last.fingerprint.as_deref(), last.claim_time);
-        self.last_match = Some(MatchOutcome {
-            basis: last.basis.clone(),
-            joined: last.joined.clone(),
-            keyed: last.keyed,
-            doubtful: last.doubtful,
-        });
+        self.last_basis = Some(last.basis.clone());
         Ok(())
     }
 
     fn continue_journal(&mut self) -> Result<(), CommandFailure> {
         let fingerprint = self.journal.fingerprint.as_deref();
         self.claim_time = self.time_after(fingerprint, self.journal.edition_ms);
-        self.last_match = self.journal.last_match.take();
+        self.last_basis = self.journal.last_match.take().map(|it| it.basis);
         self.journal.fingerprint = self.fingerprint.map(|it| it.to_string());
         self.journal.edition_ms = self.claim_time.ms();
         self.journal.sources.extend(self.planned.iter().cloned());
@@ -359,6 +455,18 @@ fn missing_key(
         harmless(name),
         how_to_get_a_key(name, &[id.as_str()], client, keys)
     )))
+}
+
+/// The first of these names, as many as fit into the result of a run.
+fn fitting<Names>(
+    all: impl Iterator<Item = Names>,
+    length: impl Fn(&Names) -> usize,
+) -> impl Iterator<Item = Names> {
+    let mut bytes = 0;
+    all.take_while(move |names| {
+        bytes += length(names) + PUNCTUATION_BYTES;
+        bytes <= NAMES_BYTES_MAX
+    })
 }
 
 fn read_page(

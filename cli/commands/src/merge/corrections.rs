@@ -1,0 +1,290 @@
+//! The file beside a plan that keeps people's corrections, so that git has all that makes the
+//! table.
+//!
+//! The database decides: each run writes the corrections in force to the file. If the file differs
+//! from what the last run on this database wrote, its new corrections are signed first.
+
+use super::decisions::{self, WrittenDecision};
+use super::output::WrittenTable;
+use crate::rule::{self, WrittenRule};
+use host::text_input;
+use merging::aliases::{AliasKind, NamePair, NameRelation};
+use merging::{
+    KeptSubjects, KnownRows, MatchedRows, MergeTarget, PlanConsent, PlanFile, PublishedRows,
+    replace_file, short_digest,
+};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::io;
+use std::path::Path;
+use terminal::console::warn;
+use terminal::failure::CommandFailure;
+use terminal::text::{counted, harmless};
+
+const HEAD: &str = "\
+# The corrections of a merge. Each run rewrites this file; keep it in git beside the plan.
+# A run signs the entries that its database lacks. To end a correction, retract it with the
+# command that made it, and merge again.
+
+";
+
+/// The contents of the file.
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct CorrectionFile {
+    /// The number of cells that a review or a gold standard decides. The file does not hold these.
+    #[serde(default, skip_serializing_if = "is_default")]
+    judged_cells: u64,
+    /// The rows that people have joined.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    same: Vec<SubjectPair>,
+    /// The rows that people have told apart.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    different: Vec<SubjectPair>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    rule: Vec<WrittenRule>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    decision: Vec<WrittenDecision>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    kept: KeptSubjects,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct SubjectPair {
+    from: String,
+    to: String,
+}
+
+/// The corrections of a file that the database lacks.
+#[derive(Debug, Default)]
+pub(super) struct NewCorrections {
+    /// Whether there is a file, and it is not the one that the last run on this database wrote.
+    pub(super) is_from_elsewhere: bool,
+    prefix: String,
+    same: Vec<NamePair>,
+    different: Vec<NamePair>,
+    rules: Vec<WrittenRule>,
+    decisions: Vec<WrittenDecision>,
+}
+
+/// The part of a database that a merge's corrections concern.
+pub(super) struct CorrectionTarget<'a> {
+    database: &'a MergeTarget<'a>,
+    prefix: String,
+    predicates: BTreeSet<String>,
+    has_file: bool,
+}
+
+impl CorrectionFile {
+    /// Reads the file of a plan, if there is one. It may name only subjects of that merge.
+    pub(super) fn read(plan: &PlanFile) -> Result<Self, CommandFailure> {
+        let path = plan.corrections();
+        let name = path.display();
+        let text = match text_input::read(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Self::default()),
+            read => read.map_err(|it| CommandFailure::of(format!("cannot read {name}"), &it))?,
+        };
+        let mistake = |why: String| CommandFailure::Usage(format!("{name}: {why}"));
+        let file: Self = toml::from_str(&text).map_err(|it| mistake(it.to_string()))?;
+        let prefix = &plan.plan.settings.prefix;
+        let foreign = file.subjects().find(|it| !it.starts_with(prefix));
+        match foreign.map(|it| harmless(&format!("{it} is not under the plan's prefix {prefix}"))) {
+            Some(why) => Err(mistake(why)),
+            None => Ok(file),
+        }
+    }
+
+    /// Warns of the corrections that `before` lacks. That file has come from elsewhere, where they
+    /// may have been retracted.
+    pub(super) fn warn_of_additions(&self, before: &Self, path: &Path) {
+        fn added<Entry: PartialEq>(now: &[Entry], before: &[Entry]) -> usize {
+            now.iter().filter(|it| !before.contains(it)).count()
+        }
+        let count = added(&self.same, &before.same)
+            + added(&self.different, &before.different)
+            + added(&self.rule, &before.rule)
+            + added(&self.decision, &before.decision);
+        if count > 0 {
+            warn(&format!(
+                "{} lacked {} of this database, and now has all: see its diff",
+                path.display(),
+                counted(count as u64, "correction")
+            ));
+        }
+    }
+
+    /// Writes the file unless it says the same as `before`, and returns its digest.
+    pub(super) fn save(&self, before: &Self, path: &Path) -> Result<String, CommandFailure> {
+        if self != before {
+            replace_file(path, format!("{HEAD}{}", self.text()?).as_bytes())?;
+        }
+        if self.judged_cells < before.judged_cells {
+            warn(&format!(
+                "{} that reviews or gold standards decided when {} was written are not decided in \
+                 this database: the file does not hold such judgements, but an export does",
+                counted(before.judged_cells - self.judged_cells, "cell"),
+                path.display()
+            ));
+        }
+        self.digest()
+    }
+
+    fn subjects(&self) -> impl Iterator<Item = &String> {
+        let pairs = self.same.iter().chain(&self.different);
+        let kept = self.kept.subjects.iter().chain(&self.kept.ids);
+        (pairs.flat_map(|it| [&it.from, &it.to]))
+            .chain(kept.flat_map(<[_; 2]>::from))
+            .chain(self.decision.iter().map(|it| &it.subject))
+    }
+
+    fn text(&self) -> Result<String, CommandFailure> {
+        toml::to_string(self).map_err(|it| CommandFailure::of("cannot write corrections", &it))
+    }
+
+    fn digest(&self) -> Result<String, CommandFailure> {
+        Ok(short_digest(&blake3::hash(self.text()?.as_bytes())).to_string())
+    }
+}
+
+impl NewCorrections {
+    pub(super) fn is_empty(&self) -> bool {
+        self.same.len() + self.different.len() + self.rules.len() + self.decisions.len() == 0
+    }
+
+    /// Notes the rules that would also change answers outside the merge.
+    pub(super) fn note_wider_rules(&self, consent: &mut PlanConsent) {
+        for rule in &self.rules {
+            if !(rule.prefix.as_ref()).is_some_and(|it| it.starts_with(&self.prefix)) {
+                consent.note_step(format!("set the database's rule for {}", rule.place()));
+            }
+        }
+    }
+}
+
+impl<'a> CorrectionTarget<'a> {
+    pub(super) fn of(plan: &PlanFile, database: &'a MergeTarget<'a>) -> Self {
+        Self {
+            database,
+            prefix: plan.plan.settings.prefix.clone(),
+            has_file: plan.corrections().exists(),
+            predicates: plan.predicates().cloned().collect(),
+        }
+    }
+
+    /// Finds the corrections of `file` that the database lacks, and adds its pairs and subjects to
+    /// `known`. It finds none if the file is the one that the last run wrote, whose digest is
+    /// `last_basis`: what the database lacks has then been retracted.
+    pub(super) fn new_in(
+        &self,
+        file: &CorrectionFile,
+        last_basis: Option<&str>,
+        known: &mut KnownRows,
+    ) -> Result<NewCorrections, CommandFailure> {
+        known.kept = file.kept.clone();
+        if last_basis == Some(&file.digest()?) {
+            return Ok(NewCorrections::default());
+        }
+        let lacking = |pairs: &[SubjectPair], in_force: &mut BTreeSet<NamePair>| {
+            let pairs = pairs
+                .iter()
+                .cloned()
+                .map(|SubjectPair { from, to }| NamePair {
+                    kind: AliasKind::Subject,
+                    from,
+                    to,
+                });
+            let is_new =
+                |it: &NamePair| !in_force.contains(&it.reversed()) && in_force.insert(it.clone());
+            Vec::from_iter(pairs.filter(is_new))
+        };
+        let client = self.database.writer.client;
+        let mut rules = file.rule.clone();
+        if !rules.is_empty() {
+            let in_force = rule::written_rules(client, self.database.keys)?;
+            rules.retain(|it| !in_force.contains(it));
+        }
+        let mut decisions = file.decision.clone();
+        if !decisions.is_empty() {
+            let in_force = decisions::under(client, &self.prefix)?.written;
+            decisions.retain(|it| !in_force.contains(it));
+        }
+        Ok(NewCorrections {
+            is_from_elsewhere: self.has_file,
+            prefix: self.prefix.clone(),
+            same: lacking(&file.same, &mut known.joined),
+            different: lacking(&file.different, &mut known.refused),
+            rules,
+            decisions,
+        })
+    }
+
+    /// Signs the new corrections, except those of erased subjects. Returns their number.
+    pub(super) fn apply(
+        &self,
+        mut new: NewCorrections,
+        published: &PublishedRows,
+    ) -> Result<u64, CommandFailure> {
+        let writer = &self.database.writer;
+        let mut count = new.rules.len();
+        for (relation, pairs) in [
+            (NameRelation::Same, &new.same),
+            (NameRelation::Distinct, &new.different),
+        ] {
+            let pairs = pairs.iter().filter(|it| !names_erased(it, published));
+            count += writer.state(relation, &Vec::from_iter(pairs))?.len();
+        }
+        rule::sign_written(new.rules, writer, self.database.keys)?;
+        new.decisions.retain(|it| !published.is_erased(&it.subject));
+        (new.decisions.iter()).try_for_each(|it| it.sign(writer))?;
+        Ok((count + new.decisions.len()) as u64)
+    }
+
+    /// The corrections that count for the merged table.
+    pub(super) fn in_force(
+        &self,
+        known: &KnownRows,
+        matched: &MatchedRows,
+        published: &PublishedRows,
+        table: &WrittenTable,
+    ) -> Result<CorrectionFile, CommandFailure> {
+        let client = self.database.writer.client;
+        let is_inside = |subject: &str| subject.starts_with(&self.prefix);
+        let written = |pairs: &BTreeSet<NamePair>| {
+            let pairs = pairs.iter().filter(|it| {
+                let are_inside = is_inside(&it.from) && is_inside(&it.to);
+                it.kind == AliasKind::Subject && are_inside && !names_erased(it, published)
+            });
+            let pairs = pairs.cloned().map(|it| SubjectPair {
+                from: it.from,
+                to: it.to,
+            });
+            pairs.collect()
+        };
+        let mut rule = rule::written_rules(client, self.database.keys)?;
+        rule.retain(|rule| {
+            let overlaps = |it: &String| is_inside(it) || self.prefix.starts_with(it);
+            self.predicates.contains(&rule.predicate) && rule.prefix.as_ref().is_none_or(overlaps)
+        });
+        let decided = match table.has_decisions {
+            true => decisions::under(client, &self.prefix)?,
+            false => decisions::DecidedCells::default(),
+        };
+        Ok(CorrectionFile {
+            judged_cells: decided.others,
+            same: written(&known.joined),
+            different: written(&known.refused),
+            rule,
+            decision: decided.written,
+            kept: matched.kept.clone(),
+        })
+    }
+}
+
+fn names_erased(pair: &NamePair, published: &PublishedRows) -> bool {
+    published.is_erased(&pair.from) || published.is_erased(&pair.to)
+}
+
+fn is_default<Value: Default + PartialEq>(value: &Value) -> bool {
+    *value == Value::default()
+}

@@ -1,0 +1,141 @@
+//! Curators' decisions in the form in which the corrections of a merge keep them.
+
+use api_types::acts::{ActRequest, RequestedValue};
+use api_types::answer::{ClaimObject, Decimal, DecisionList, ListedDecision};
+use merging::aliases::AliasWriter;
+use model::acts::ActKind;
+use serde::{Deserialize, Serialize};
+use signing::no_curator;
+use stemedb_client::{ClientError, NodeClient};
+use terminal::failure::CommandFailure;
+
+/// The most decisions that a node lists on one page.
+const DECISIONS_PER_PAGE: usize = 1_000;
+
+/// A decision on one cell.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct WrittenDecision {
+    pub(super) subject: String,
+    predicate: String,
+    /// The name of the period. Its bounds, in milliseconds since 1970, have precedence.
+    period: Option<String>,
+    valid_from: Option<i64>,
+    valid_to: Option<i64>,
+    values: Vec<WrittenValue>,
+    unit: Option<String>,
+    reason: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(untagged)]
+enum WrittenValue {
+    Boolean(bool),
+    Number(f64),
+    Text(String),
+    Reference { reference: String },
+}
+
+/// The decided cells under a prefix.
+#[derive(Debug, Default)]
+pub(super) struct DecidedCells {
+    /// The curators' decisions, sorted by their cells.
+    pub(super) written: Vec<WrittenDecision>,
+    /// The number of cells that are decided otherwise, or whose decision cannot be written.
+    pub(super) others: u64,
+}
+
+/// Lists the decided cells under a prefix.
+pub(super) fn under(client: &NodeClient, prefix: &str) -> Result<DecidedCells, CommandFailure> {
+    let mut cells = DecidedCells::default();
+    let mut cursor = None;
+    loop {
+        let mut terms = vec![
+            ("prefix", prefix.to_owned()),
+            ("limit", DECISIONS_PER_PAGE.to_string()),
+        ];
+        terms.extend(cursor);
+        let DecisionList { result, meta } =
+            client.get_in_turn("/v1/decisions", &terms)?.parsed()?;
+        for listed in result.decisions {
+            match WrittenDecision::of(listed) {
+                Some(written) => cells.written.push(written),
+                None => cells.others += 1,
+            }
+        }
+        cursor = meta.cursor.map(|cursor| ("cursor", cursor));
+        if cursor.is_none() {
+            cells
+                .written
+                .sort_by(|one, other| one.cell().cmp(&other.cell()));
+            return Ok(cells);
+        }
+    }
+}
+
+impl WrittenDecision {
+    fn of(listed: ListedDecision) -> Option<Self> {
+        let holds = listed.holds;
+        let is_whole = holds.values_left_out.is_none() && holds.units.is_empty();
+        if &*listed.decision.kind != "decision" || !is_whole || holds.values.is_empty() {
+            return None;
+        }
+        let value = |object| match object {
+            ClaimObject::Text(text) => Some(WrittenValue::Text(text)),
+            ClaimObject::Number(number) => Some(WrittenValue::Number(number.get())),
+            ClaimObject::Boolean(truth) => Some(WrittenValue::Boolean(truth)),
+            ClaimObject::Reference(reference) => Some(WrittenValue::Reference { reference }),
+            ClaimObject::Unknown { .. } => None,
+        };
+        let period = listed.period.as_ref();
+        Some(Self {
+            subject: listed.subject,
+            predicate: listed.predicate,
+            period: period.map(|it| it.label.clone()),
+            valid_from: period.and_then(|it| it.valid_from),
+            valid_to: period.and_then(|it| it.valid_to),
+            values: holds.values.into_iter().map(value).collect::<Option<_>>()?,
+            unit: holds.unit,
+            reason: listed.decision.reason,
+        })
+    }
+
+    /// Signs the decision as the writer's own.
+    pub(super) fn sign(&self, writer: &AliasWriter<'_>) -> Result<(), CommandFailure> {
+        let values = self.values.iter().cloned().map(|value| RequestedValue {
+            unit: (self.unit.clone()).filter(|_| matches!(value, WrittenValue::Number(_))),
+            object: match value {
+                WrittenValue::Boolean(truth) => ClaimObject::Boolean(truth),
+                WrittenValue::Number(number) => ClaimObject::Number(Decimal(number)),
+                WrittenValue::Text(text) => ClaimObject::Text(text),
+                WrittenValue::Reference { reference } => ClaimObject::Reference(reference),
+            },
+        });
+        let has_bounds = self.valid_from.or(self.valid_to).is_some();
+        let period = self.period.clone().unwrap_or_else(|| "all".to_owned());
+        let agent = writer.key.agent_id();
+        let request = ActRequest {
+            predicate: Some(self.predicate.clone()),
+            values: Some(values.collect()),
+            period: (!has_bounds).then_some(period),
+            valid_from: self.valid_from,
+            valid_to: self.valid_to,
+            reason: Some(self.reason.clone()),
+            ..ActRequest::new(ActKind::Decide, agent, writer.time, &self.subject)
+        };
+        match writer.client.act(&request, &writer.key.secret) {
+            Err(ClientError::Problem {
+                code: Some(code), ..
+            }) if code == "not_curator" => Err(no_curator("nothing is decided", &writer.key)),
+            done => Ok(done.map(drop)?),
+        }
+    }
+
+    fn cell(&self) -> (&str, &str, [Option<i64>; 2]) {
+        (
+            &self.subject,
+            &self.predicate,
+            [self.valid_from, self.valid_to],
+        )
+    }
+}

@@ -1,0 +1,134 @@
+//! What git keeps of a merge: its plan, which is not trusted, and its corrections.
+
+use crate::merge::{edit, read, records, row, with_files};
+use crate::support::folder::NodeFolder;
+use expect_test::expect;
+
+const MERGE: &str = "merge atlas.csv guide.csv club.json";
+const CORRECTIONS: &str = "merged.corrections.toml";
+
+/// A merge whose table people have corrected in every way, and in which a row was renumbered.
+fn corrected() -> NodeFolder {
+    let node = with_files();
+    node.run(MERGE);
+    node.run("alias refuse merged://guide/7 merged://atlas/6");
+    node.run("alias|add|merged://club/Fox Knoll/|merged://guide/5");
+    node.run("decide merged://atlas/4 height 800 --unit m --reason survey");
+    node.run("predicate rule set name --prefer guide --strict");
+    edit(&node, "atlas.csv", "\n2,", "\n22,");
+    node.run("merge");
+    node
+}
+
+/// Copies the files that git would keep to another person's folder, which has its own database.
+fn pull(from: &NodeFolder, to: &NodeFolder) {
+    for name in [
+        "atlas.csv",
+        "guide.csv",
+        "club.json",
+        "merged.toml",
+        CORRECTIONS,
+    ] {
+        to.write(name, &read(from, name));
+    }
+}
+
+#[test]
+fn a_clone_gives_the_same_table_and_a_retraction_is_not_undone_by_the_file() {
+    let node = corrected();
+    let file = read(&node, CORRECTIONS);
+    expect![[r#"
+        [[same]]
+        from = "merged://club/Fox Knoll/"
+        to = "merged://guide/5"
+
+        [[different]]
+        from = "merged://guide/7"
+        to = "merged://atlas/6"
+
+        [[rule]]
+        predicate = "name"
+        prefer = ["guide"]
+        strict = true
+
+        [[decision]]
+        subject = "merged://atlas/4"
+        predicate = "height"
+        values = [800.0]
+        unit = "m"
+        reason = "survey"
+
+        [kept.subjects]
+        "merged://atlas/22" = "merged://atlas/2"
+    "#]]
+    .assert_eq(file.split_once("\n\n").unwrap().1);
+    let clone = with_files();
+    pull(&node, &clone);
+    let said = clone.warns("merge");
+    assert!(said.contains("set the database's rule for name"), "{said}");
+    assert_eq!(records(&clone), 0);
+    assert_eq!(clone.json("merge --trust")["signed_corrections"], 4);
+    for name in ["merged.csv", "merged.crosswalk.csv", CORRECTIONS] {
+        assert_eq!(read(&clone, name), read(&node, name), "{name}");
+    }
+    let stored = records(&clone);
+    clone.run("merge");
+    assert_eq!(records(&clone), stored);
+
+    clone.run("alias remove --refused merged://guide/7 merged://atlas/6");
+    clone.run("decide merged://atlas/4 height 801 --unit m --reason laser");
+    clone.run("merge");
+    assert!(!read(&clone, CORRECTIONS).contains("[[different]]"));
+    assert_eq!(row(&clone, "guide/7"), "");
+    // The first person gets the new decision, and hears of the refusal that only she still has.
+    pull(&clone, &node);
+    let said = node.warns("merge");
+    assert!(said.contains("lacked 1 correction"), "{said}");
+    assert!(row(&node, "atlas/4").contains(",801,"));
+}
+
+#[test]
+fn corrections_cannot_reach_other_subjects_or_bring_an_erased_row_back() {
+    let node = corrected();
+    let file = read(&node, CORRECTIONS);
+    node.write(
+        CORRECTIONS,
+        &file.replace("merged://atlas/4", "staff://ann"),
+    );
+    assert!(node.warns("merge").contains("staff://ann is not under"));
+    node.write(CORRECTIONS, &file.replace("survey", "map"));
+    node.run("record erase --subject merged://atlas/4 --joined --yes");
+    node.run("merge");
+    for name in ["merged.csv", "merged.crosswalk.csv", CORRECTIONS] {
+        let text = read(&node, name);
+        assert!(
+            !text.contains("atlas/4") && !text.contains("Anvil"),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn a_merge_prunes_its_own_rows_and_no_claim_of_an_import_or_an_agent() {
+    let node = with_files();
+    node.write("pay.csv", "name,pay\nann,1\nbob,2\n");
+    node.run("import pay.csv --subject staff://{name} --source payroll");
+    let block = "[[file]]\npath = 'x.csv'\nsource = 'payroll'\nsubject = 'staff://{name}'";
+    let plan = format!("out = 'o.csv'\nprefix = 'staff://'\naccept_above = 0.8\n{block}\n");
+    node.write("p.toml", &plan);
+    for name in ["yan", "zoe"] {
+        node.write("x.csv", &format!("name,colour\n{name},red\n"));
+        node.run("merge p.toml");
+        let table =
+            format!("subject,colour,pay\nstaff://ann,,1\nstaff://bob,,2\nstaff://{name},red,\n");
+        assert_eq!(read(&node, "o.csv"), table);
+    }
+    node.run("assert team://ann pay 3 --key payroll");
+    node.write("q.toml", &plan.replace("staff://", "team://"));
+    let said = node.warns("merge q.toml");
+    assert!(
+        said.contains("replace all claims of payroll under team://"),
+        "{said}"
+    );
+    assert!(node.prints("show table --prefix team://").contains("ann,3"));
+}

@@ -1,0 +1,277 @@
+//! Profiles the files of a plan, and guesses the mappings of the new ones. No I/O.
+//!
+//! Columns that hold the same attribute get one predicate in the plan. Predicate aliases are not
+//! used, because they would apply to the whole cluster and would not reconcile units and types.
+
+use super::columns::{MergedColumn, name_columns};
+use super::file::{PlanFile, stem};
+use super::{PlanEntry, PlannedFile, RepeatedKeys, TablePlace, fields};
+use crate::profile::column_values::ColumnValues;
+use crate::profile::{InputRow, SourceProfile, SourceProfiler};
+use crate::rows::source::SourceRows;
+use crate::rows::{KnownRows, fill, name_rows};
+use intake::{ClaimedColumn, ColumnProfile, PredicateOrigin, RowNaming};
+use matching::{JoinedNames, RowTable};
+use signing::key_folder::as_read;
+use std::collections::BTreeMap;
+use std::path::Path;
+use terminal::failure::CommandFailure;
+use terminal::text::harmless;
+
+/// The guessed mappings of new files and columns, to be added to a plan.
+pub(super) struct PlanDraft {
+    pub(super) files: Vec<DraftedFile>,
+    /// All predicates, in the order of the files.
+    pub(super) columns: Vec<String>,
+    merged: Vec<MergedColumn>,
+}
+
+/// An input file of the merge, with its columns and their profiles.
+#[derive(Debug)]
+pub(super) struct DraftedFile {
+    pub(super) file: PlannedFile,
+    /// The file's index in the plan, starting at 0.
+    pub(super) number: usize,
+    pub(super) is_new: bool,
+    pub(super) columns: Vec<ClaimedColumn>,
+    note_columns: Vec<String>,
+    /// What decides the type of each predicate, for each table of the file.
+    pub(super) profiles: BTreeMap<String, Vec<ColumnProfile>>,
+    /// The units, formats and a sample of the file's values, for each predicate.
+    pub(super) values: BTreeMap<String, ColumnValues>,
+    rows: Vec<InputRow>,
+}
+
+/// Profiles the files of a plan by its mappings, and then the `new` ones by guessed mappings.
+/// `shared_key` has the names that files may have for the columns of a shared key.
+pub(super) fn survey_files(
+    plan: &PlanFile,
+    new: Vec<TablePlace>,
+    shared_key: &[String],
+) -> Result<Vec<DraftedFile>, CommandFailure> {
+    let planned = plan.plan.files.iter();
+    let planned = planned.map(|it| (it.place.clone(), Some(&it.mapping)));
+    let places = planned.chain(new.into_iter().map(|place| (place, None)));
+    let mut profiler = SourceProfiler::default();
+    let mut files = Vec::new();
+    for ((mut place, mapping), tables) in places.zip(&plan.sources) {
+        let naming = RowNaming {
+            prefix: &plan.plan.settings.prefix,
+            source: &free_source_name(&place, &files),
+            shared_key,
+        };
+        let SourceProfile {
+            draft,
+            values,
+            rows,
+        } = profiler.profile(tables, mapping, naming)?;
+        place.header = place.header.or((!draft.has_header).then_some(0));
+        if mapping.is_none() && draft.mapping.has_row_for_each_thing() {
+            place.repeated_keys = Some(RepeatedKeys::Apart);
+        }
+        files.push(DraftedFile {
+            file: PlannedFile {
+                place,
+                mapping: draft.mapping,
+            },
+            number: files.len(),
+            is_new: mapping.is_none(),
+            columns: draft.columns,
+            note_columns: draft.note_columns,
+            profiles: draft.profiles,
+            values,
+            rows,
+        });
+    }
+    Ok(files)
+}
+
+/// Picks an unused source name: the file's stem, followed by the sheet or a number if necessary.
+fn free_source_name(place: &TablePlace, files: &[DraftedFile]) -> String {
+    let name = stem(Path::new(&place.path));
+    let sheet = place.sheet.iter().map(|it| stem(Path::new(it)));
+    let longer = sheet.chain((2..).map(|number: u32| number.to_string()));
+    let mut names = [name.clone()]
+        .into_iter()
+        .chain(longer.map(|it| format!("{name}-{it}")));
+    let is_free = |name: &String| files.iter().all(|it| as_read(it.file.source()) != *name);
+    names.find(is_free).unwrap_or_default()
+}
+
+impl DraftedFile {
+    /// Takes the file's rows. `prefix` is that of the merge.
+    pub(super) fn take_rows(&mut self, prefix: &str) -> SourceRows {
+        let mut rows = SourceRows::of(&self.file, prefix, std::mem::take(&mut self.rows));
+        let key = Vec::from_iter(self.file.mapping.subject.columns());
+        let is_of_key = |it: &&ClaimedColumn| it.names.iter().any(|name| key.contains(&&**name));
+        let predicates = self.columns.iter().filter(is_of_key);
+        rows.key_predicates = predicates.map(|it| it.predicate.clone()).collect();
+        rows
+    }
+
+    pub(super) fn entry(&self, keys: &[&str], value: impl Into<toml_edit::Value>) -> PlanEntry {
+        PlanEntry {
+            file: self.number,
+            keys: keys.iter().map(|it| (*it).to_owned()).collect(),
+            value: Some(value.into()),
+        }
+    }
+
+    /// Returns edits to the merge plan that add `key = value` to this column's mapping rules,
+    /// except where `key` is already set.
+    pub(super) fn column_entries(
+        &self,
+        column: &ClaimedColumn,
+        key: &str,
+        value: &str,
+    ) -> Vec<PlanEntry> {
+        let mapping = &self.file.mapping;
+        let (table, rules) = match column.origin {
+            PredicateOrigin::Columns | PredicateOrigin::Measure => ("columns", &mapping.columns),
+            PredicateOrigin::Rows => ("predicates", &mapping.predicates),
+        };
+        let entry = |it: &String| self.entry(&[table, it, key], value);
+        let is_open = |it: &&String| {
+            rules
+                .get(*it)
+                .is_none_or(|rule| !fields(rule).contains_key(key))
+        };
+        column.names.iter().filter(is_open).map(entry).collect()
+    }
+
+    /// For a file whose rows name their predicates, returns plan edits that remove the mapping to
+    /// `predicate` from names that no longer occur. If such a name reappears alongside its
+    /// replacement, it is matched again.
+    pub(super) fn release_predicate(&self, predicate: &str) -> Vec<PlanEntry> {
+        let rules = self.file.mapping.predicates.iter();
+        let former = rules.filter(|(_, rule)| rule.predicate.as_deref() == Some(predicate));
+        let removal = |name: &str| PlanEntry {
+            file: self.number,
+            keys: ["predicates", name, "predicate"].map(str::to_owned).into(),
+            value: None,
+        };
+        former.map(|(name, _)| removal(name)).collect()
+    }
+
+    /// Builds a notice that names the columns which only annotate other values, and so are left out
+    /// of the merged table. `None` if the file has none.
+    pub(super) fn left_out(&self) -> Option<String> {
+        let (source, names) = (self.file.source(), self.note_columns.join(", "));
+        (!names.is_empty())
+            .then(|| format!("{source}: notes on its values, not in the table: {names}"))
+    }
+
+    /// Whether `column` has values but no predicate in the plan yet.
+    pub(super) fn is_new_column(&self, column: &ClaimedColumn) -> bool {
+        (self.is_new || !column.is_planned) && self.values.contains_key(&column.predicate)
+    }
+}
+
+impl PlanDraft {
+    pub(super) fn of(
+        plan: &mut PlanFile,
+        new: Vec<TablePlace>,
+        named_key: &[String],
+    ) -> Result<Self, CommandFailure> {
+        let settings = &plan.plan.settings;
+        let prefix = &settings.prefix;
+        let planned_key = plan.plan.files.iter().flat_map(|it| it.shared_key(prefix));
+        let shared_key = named_key
+            .iter()
+            .cloned()
+            .chain(planned_key.map(str::to_owned));
+        let mut files = survey_files(plan, new, &Vec::from_iter(shared_key))?;
+        must_share_a_key(&files, prefix, named_key)?;
+        let mut rows = Vec::from_iter(files.iter_mut().map(|it| it.take_rows(prefix)));
+        name_rows(&mut rows, settings, &KnownRows::default());
+        let mut table = RowTable::with_columns_apart();
+        fill(&mut table, &mut rows, &JoinedNames::default());
+        drop(rows);
+        let merged = name_columns(&mut files, table.group_columns(&mut plan.candidates));
+        files.retain(|it| it.is_new);
+        let columns = merged.iter().map(|it| it.predicate.clone()).collect();
+        Ok(Self {
+            files,
+            columns,
+            merged,
+        })
+    }
+
+    /// Plan entries for the predicates of new columns in existing files, and for guessed units.
+    pub(super) fn into_entries(self) -> Vec<PlanEntry> {
+        let entries = self.merged.into_iter().flat_map(|column| {
+            let units = column.units.into_iter().flat_map(|it| it.entries);
+            column.entries.into_iter().chain(units)
+        });
+        entries.collect()
+    }
+
+    /// Describes the guesses about the merge's input files, such as their key columns, one per
+    /// line, for the user to check.
+    pub(super) fn guesses(&self, prefix: &str) -> Vec<String> {
+        let files = self.files.iter().map(|DraftedFile { file, .. }| {
+            let key = Vec::from_iter(file.mapping.subject.columns()).join(" + ");
+            let header = if file.place.header == Some(0) {
+                "no header; "
+            } else {
+                ""
+            };
+            let periods = file
+                .mapping
+                .period
+                .as_ref()
+                .map_or("", |_| "; values have periods");
+            let shared = file.shared_key(prefix).first().map_or("", |_| "shared ");
+            format!(
+                "{}: {header}the {shared}key is {key}{periods}",
+                file.source()
+            )
+        });
+        files
+            .chain(self.merged.iter().filter_map(|it| it.guess.clone()))
+            .chain(
+                self.merged
+                    .iter()
+                    .flat_map(|it| &it.units)
+                    .map(|it| it.guess.clone()),
+            )
+            .collect()
+    }
+}
+
+/// Fails unless at least two files have the key that the user named, each with all its columns.
+fn must_share_a_key(
+    files: &[DraftedFile],
+    prefix: &str,
+    named_key: &[String],
+) -> Result<(), CommandFailure> {
+    let mistake = |what: String| Err(CommandFailure::Usage(harmless(&what)));
+    let keyed = files
+        .iter()
+        .filter(|it| it.file.mapping.subject.prefix() == prefix);
+    if !named_key.is_empty() && keyed.clone().count() < files.len().min(2) {
+        return mistake(format!(
+            "no two files have a column {}: give --on each of its names, comma-separated",
+            named_key.join(" or ")
+        ));
+    }
+    let key = |it: &DraftedFile| Vec::from_iter(it.file.mapping.subject.columns()).join(" + ");
+    let width = |it: &DraftedFile| it.file.mapping.subject.columns().count();
+    let Some(first) = keyed.clone().next() else {
+        return Ok(());
+    };
+    match keyed
+        .into_iter()
+        .find(|it| it.is_new && width(it) != width(first))
+    {
+        Some(other) => mistake(format!(
+            "the key of {} would be {}, but that of {} would be {}: each file needs the same \
+             number of the columns in --on",
+            first.file.source(),
+            key(first),
+            other.file.source(),
+            key(other)
+        )),
+        None => Ok(()),
+    }
+}

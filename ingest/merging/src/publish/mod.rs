@@ -1,0 +1,242 @@
+//! Brings the database in line with the matched rows, and writes only what differs.
+
+mod history;
+mod journal;
+mod tie_rule;
+
+pub use history::MergeHistory;
+pub use journal::JOURNAL_FOLDER;
+pub(crate) use journal::was_kept;
+
+use crate::aliases::{AliasWriter, NamePair, NameRelation, NameVerdicts, known, must_fit};
+use crate::plan::file::PlanFile;
+use crate::profile::cells::{HeldCell, HeldValue, SharedNames};
+use crate::rows::identity::EarlierRows;
+use crate::rows::source::SourceRows;
+use crate::rows::{KnownRows, MatchedRows};
+use api_types::answer::StatementList;
+use importer::{IdentityChoice, ImportCommand, MergeScope, PruneScope, RowSubjects, SourceImport};
+use matching::CELLS_MAX;
+use model::RecordId;
+use model::record::Subject;
+use signing::no_curator;
+use std::collections::BTreeSet;
+use std::path::Path;
+use stemedb_client::NodeClient;
+use terminal::connection::refuse_damaged;
+use terminal::console::{CommandConsole, warn};
+use terminal::failure::CommandFailure;
+
+/// The database into which a merge is published, and the keys that it signs with.
+#[derive(Debug)]
+pub struct MergeTarget<'a> {
+    /// The node, and the curator who signs the aliases.
+    pub writer: AliasWriter<'a>,
+    /// The folder of signing keys.
+    pub keys: &'a Path,
+    /// The folder for the journals of this database.
+    pub journal_folder: &'a Path,
+    /// How to treat a source whose name another key already uses.
+    pub identity: &'a IdentityChoice,
+    /// Whether rows are stored whose subjects an operator has erased.
+    pub allow_erased: bool,
+}
+
+/// What a merge has stored.
+#[derive(Debug)]
+pub struct PublishedRows {
+    /// The import of each file, in the order of the plan.
+    pub imports: Vec<SourceImport>,
+}
+
+impl PublishedRows {
+    /// Whether a subject was left out because an operator has erased it.
+    pub fn is_erased(&self, subject: &str) -> bool {
+        self.imports.iter().any(|it| it.erased.contains(subject))
+    }
+
+    /// The number of lines that were refused.
+    pub fn refused(&self) -> u64 {
+        self.imports.iter().map(|it| it.summary.refused).sum()
+    }
+}
+
+impl MergeHistory<'_> {
+    /// Reads the aliases and refusals in force, and the rows that the last run stored.
+    pub fn known_rows(&self) -> Result<KnownRows, CommandFailure> {
+        let client = self.target.writer.client;
+        let NameVerdicts { aliases, refusals } = NameVerdicts::read(client)?;
+        let mut known = KnownRows {
+            refused: refusals.into_iter().map(|it| it.pair).collect(),
+            earlier: earlier_rows(client, &self.prefix)?,
+            ..KnownRows::default()
+        };
+        for alias in aliases {
+            if self.has_made(&alias) {
+                known.own.entry(alias.pair).or_default().push(alias.id);
+            } else {
+                known.joined.insert(alias.pair);
+            }
+        }
+        Ok(known)
+    }
+
+    /// Stores the rows, and then the aliases that join them. Readers are told that the merge is
+    /// unfinished until [`Self::end_changes`]. `has_corrections` says that the caller will sign
+    /// more.
+    pub fn publish(
+        &mut self,
+        plan: &PlanFile,
+        known: &KnownRows,
+        matched: &MatchedRows,
+        has_corrections: bool,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<PublishedRows, CommandFailure> {
+        must_fit(known.joined.iter().chain(&matched.aliases))?;
+        let has_same_aliases = matched.aliases.len() == known.own.len()
+            && matched.aliases.iter().all(|it| known.own.contains_key(it));
+        if has_corrections || !has_same_aliases || !self.has_same_inputs() {
+            self.begin_changes()?;
+        }
+        let imports = self.import_all(plan, matched, console)?;
+        if self.is_stored() {
+            tie_rule::sign(plan, &self.prefix, self.target)?;
+        }
+        let published = PublishedRows { imports };
+        let may_be_named = |it: &String| !published.is_erased(it) && Subject::new(&**it).is_ok();
+        let wanted = matched.aliases.iter();
+        let wanted = wanted.filter(|it| may_be_named(&it.from) && may_be_named(&it.to));
+        self.update_aliases(known, wanted.collect()).inspect_err(|_| {
+            warn(
+                "the files are imported, but their rows are not matched again: the table in the \
+                 database may be wrong until the merge is repeated",
+            );
+        })?;
+        Ok(published)
+    }
+
+    /// Imports each file as the complete data of its source, and prunes the sources that were
+    /// removed from the plan.
+    fn import_all(
+        &mut self,
+        plan: &PlanFile,
+        matched: &MatchedRows,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<Vec<SourceImport>, CommandFailure> {
+        let target = self.target;
+        let files = plan
+            .plan
+            .files
+            .iter()
+            .zip(&plan.sources)
+            .zip(&matched.files);
+        let mut imports = Vec::new();
+        for (((planned, tables), rows), place) in files.zip(0..) {
+            let command = ImportCommand {
+                file: plan.resolve(&planned.place.path),
+                timestamp: self.claim_time(place),
+                prune: Some(PruneScope::All),
+                allow_erased: target.allow_erased,
+                identity: target.identity.clone(),
+                table_name: Some(self.table_name()),
+                merge: Some(MergeScope {
+                    prefix: plan.plan.settings.prefix.clone(),
+                    former_sources: self.former_sources(),
+                    subjects: other_subjects(rows),
+                }),
+                table: planned.place.options(Some(planned.mapping.clone())),
+                ..ImportCommand::default()
+            };
+            let import = tables.import(&command, target.writer.client, target.keys, console)?;
+            // An import with refused lines prunes nothing, so the next one must try again.
+            if import.summary.refused == 0 {
+                self.note_pruned();
+            }
+            imports.push(import);
+        }
+        Ok(imports)
+    }
+
+    fn update_aliases(
+        &mut self,
+        known: &KnownRows,
+        wanted: BTreeSet<&NamePair>,
+    ) -> Result<(), CommandFailure> {
+        let writer = &self.target.writer;
+        let new = wanted.iter().copied();
+        let new = Vec::from_iter(new.filter(|it| !known.own.contains_key(it)));
+        let ended = known.own.iter().filter(|(pair, _)| !wanted.contains(pair));
+        self.note_aliases(&new)?;
+        end_aliases(writer, &ended.flat_map(|(_, ids)| ids).collect())?;
+        writer.state(NameRelation::Same, &new)?;
+        self.note_all_aliases(&wanted);
+        Ok(())
+    }
+}
+
+/// The subjects of the rows that are not stored under the one that the plan's template gives them,
+/// for each table of a source.
+fn other_subjects(rows: &SourceRows) -> Vec<RowSubjects> {
+    let mut tables = Vec::new();
+    for row in &rows.inputs {
+        let thing = row.thing.as_ref().ok().and_then(|it| rows.things.get(*it));
+        tables.resize_with(tables.len().max(row.table + 1), RowSubjects::new);
+        if let Some((thing, table)) = thing.zip(tables.get_mut(row.table))
+            && thing.stored_under() != std::slice::from_ref(&thing.written_key)
+        {
+            table.insert(row.number, thing.stored_under().to_vec());
+        }
+    }
+    tables
+}
+
+/// Reads the cells that sources state under a prefix.
+fn earlier_rows(client: &NodeClient, prefix: &Subject) -> Result<EarlierRows, CommandFailure> {
+    let mut rows = EarlierRows::default();
+    let mut names = SharedNames::default();
+    let mut count = 0;
+    let parameters = [
+        ("values", "true".to_owned()),
+        ("prefix", prefix.to_string()),
+    ];
+    for page in client.statements(&parameters) {
+        let StatementList { result, meta } = page?;
+        refuse_damaged(&meta.gaps)?;
+        for statement in result.statements {
+            let stated = statement.cells.iter().filter(|cell| !cell.decision);
+            let cells = Vec::from_iter(stated.filter_map(|cell| {
+                Some(HeldCell {
+                    predicate: names.of(&cell.predicate),
+                    period: [cell.valid_from, cell.valid_to],
+                    value: HeldValue::of(&serde_json::to_value(cell.value.as_ref()?).ok()?)?,
+                    unit: names.of(&cell.unit),
+                })
+            }));
+            count += cells.len();
+            if !cells.is_empty() {
+                rows.0.entry(statement.subject).or_default().extend(cells);
+            }
+        }
+        if count > CELLS_MAX {
+            return Err(CommandFailure::Refused(format!(
+                "the database has more than {CELLS_MAX} values under {prefix}, which is more than \
+                 can be matched: merge under another --prefix"
+            )));
+        }
+    }
+    Ok(rows)
+}
+
+/// Retracts aliases, and fails if that had no effect, since their rows would stay joined.
+fn end_aliases(writer: &AliasWriter<'_>, ids: &BTreeSet<&String>) -> Result<(), CommandFailure> {
+    if ids.is_empty() {
+        return Ok(());
+    }
+    let targets = ids.iter().filter_map(|id| RecordId::from_hex(id));
+    writer.retract(&Vec::from_iter(targets))?;
+    let left = known(writer.client, NameRelation::Same)?;
+    match left.iter().any(|it| ids.contains(&it.id)) {
+        true => Err(no_curator("no alias is retracted", &writer.key)),
+        false => Ok(()),
+    }
+}

@@ -1,0 +1,257 @@
+//! Matches the rows of a merge's files. No I/O.
+//!
+//! Matching ignores the aliases that earlier runs made. So a row that now describes something else
+//! loses its alias, while a person's alias or refusal always holds.
+
+mod crosswalk;
+pub(crate) mod identity;
+mod joins;
+mod rare_cells;
+mod shared_key;
+pub(crate) mod source;
+#[cfg(test)]
+mod tests;
+
+pub use crosswalk::FileRowCounts;
+
+use crate::aliases::{AliasKind, NamePair, names};
+use crate::plan::MergeSettings;
+use crate::profile::cells::add_parsed;
+use crate::{SCORE_DOUBTFUL, SCORE_SURE};
+use identity::{EarlierRows, SubjectChooser};
+use joins::{FormerIds, RowGroups};
+use matching::{
+    CandidateCache, JoinedNames, KnownNames, MatchTerms, ProposedAlias, RowTable, StatedCell,
+    SuspectSubject,
+};
+use serde::{Deserialize, Serialize};
+use source::SourceRows;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The subjects and ids that rows have kept from earlier editions. With these, a new database gives
+/// the rows the same subjects.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct KeptSubjects {
+    /// Maps the subject that a row would get from its key to the subject that it has.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub subjects: BTreeMap<String, String>,
+    /// Maps the first subject of a merged row to the row's id, where they differ.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub ids: BTreeMap<String, String>,
+}
+
+/// What is known about the rows before they are matched.
+#[derive(Debug, Default)]
+pub struct KnownRows {
+    /// The aliases that people have made.
+    pub joined: BTreeSet<NamePair>,
+    /// The refused aliases.
+    pub refused: BTreeSet<NamePair>,
+    /// The subjects and ids that the last run kept.
+    pub kept: KeptSubjects,
+    /// The aliases that the merge has made, with the ids of their records.
+    pub(crate) own: BTreeMap<NamePair, Vec<String>>,
+    pub(crate) earlier: EarlierRows,
+}
+
+/// The figures of a match that the history of a merge keeps.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct MatchOutcome {
+    /// A digest of the corrections that were in force.
+    pub basis: String,
+    /// For each file, the number of its rows that are joined to another row without a shared key.
+    pub joined: Vec<u64>,
+    /// Number of rows that were joined by a shared key.
+    pub keyed: u64,
+    /// Number of pairs that a person should judge.
+    pub doubtful: u64,
+}
+
+/// The rows of all files, with their subjects and joins.
+#[derive(Debug)]
+pub struct MatchedRows {
+    /// The counts of joined rows and doubtful pairs.
+    pub outcome: MatchOutcome,
+    /// The columns that turned out to be keys of several files.
+    pub keys: Vec<String>,
+    /// The number of shared keys that repeat in several files, so that their rows stay apart.
+    pub unpaired_keys: u64,
+    /// The subjects under which the files seem to describe different things.
+    pub suspects: Vec<SuspectSubject>,
+    /// The subjects and ids that differ from those that a first run would choose.
+    pub kept: KeptSubjects,
+    pub(crate) files: Vec<SourceRows>,
+    /// The aliases that the merge needs.
+    pub(crate) aliases: BTreeSet<NamePair>,
+    /// The groups of subjects that these aliases and those of people join.
+    groups: JoinedNames,
+    /// The pairs that were joined one to one.
+    joins: Vec<ProposedAlias>,
+    look_ups: Vec<ProposedAlias>,
+    /// The pairs that a person should judge, the likeliest first.
+    pub(crate) doubtful: Vec<ProposedAlias>,
+}
+
+/// Gives each row its subject, and joins the rows that have the same shared key. Returns the number
+/// of shared keys that repeat in several files.
+pub(crate) fn name_rows(
+    files: &mut [SourceRows],
+    settings: &MergeSettings,
+    known: &KnownRows,
+) -> u64 {
+    if settings.keys_by_value {
+        shared_key::unify_spellings(files, &settings.prefix, &known.earlier);
+    }
+    let mut chooser = SubjectChooser::new(&known.earlier, &known.kept.subjects);
+    let unpaired = shared_key::look_up(files, &mut chooser);
+    for file in files.iter_mut().filter(|it| !it.is_keyed) {
+        chooser.choose(file);
+    }
+    unpaired
+}
+
+/// Moves the cells of all rows into `table`, each under the preferred name of its predicate.
+pub(crate) fn fill(table: &mut RowTable, files: &mut [SourceRows], predicates: &JoinedNames) {
+    for SourceRows { source, things, .. } in files {
+        for thing in things {
+            for cell in std::mem::take(&mut thing.cells) {
+                for subject in thing.stored_under() {
+                    let column = predicates.root(&cell.predicate);
+                    let stated = cell.stated(source, subject);
+                    add_parsed(table, StatedCell { column, ..stated });
+                }
+            }
+        }
+    }
+}
+
+impl MatchedRows {
+    pub(crate) fn of(
+        mut files: Vec<SourceRows>,
+        settings: &MergeSettings,
+        known: &mut KnownRows,
+        candidates: &mut CandidateCache,
+    ) -> Self {
+        let unpaired_keys = name_rows(&mut files, settings, known);
+        // Only the subjects are needed from here on, and matching needs the memory.
+        known.earlier.0.values_mut().for_each(|it| *it = Vec::new());
+        let terms = known.terms(settings);
+        let mut table = RowTable::default();
+        fill(&mut table, &mut files, &terms.columns.same);
+        let matches = table.find_matches(&terms, candidates);
+
+        let is_accepted = |it: &ProposedAlias| it.score >= settings.accept_above;
+        let (mut joins, mut doubtful): (Vec<_>, Vec<_>) =
+            matches.rows.into_iter().partition(is_accepted);
+        let (mut look_ups, open): (Vec<_>, Vec<_>) =
+            matches.look_ups.into_iter().partition(is_accepted);
+        let groups = RowGroups::of(&files, &terms.rows.same, &mut joins);
+        doubtful.extend(open);
+        doubtful.sort_by(|one, other| other.score.total_cmp(&one.score));
+        doubtful.retain(|it| {
+            it.score < SCORE_SURE && !(groups.is_keyed(&it.from) && groups.is_keyed(&it.to))
+        });
+        let hosts = groups.hosts(&mut look_ups);
+        let is_stored = |it: &str| {
+            hosts
+                .get(it)
+                .is_none_or(|all| all.iter().any(|host| host == it))
+        };
+        let existed = |it: &str| known.earlier.0.contains_key(it);
+        let (aliases, ids) = groups.aliases(&known.former_ids(&existed), is_stored);
+        for thing in files.iter_mut().flat_map(|it| &mut it.things) {
+            if thing.stored_under().iter().any(|it| hosts.contains_key(it)) {
+                let further = |it| {
+                    hosts
+                        .get(it)
+                        .map_or(std::slice::from_ref(it), Vec::as_slice)
+                };
+                thing.hosts = thing
+                    .stored_under()
+                    .iter()
+                    .flat_map(further)
+                    .cloned()
+                    .collect();
+            }
+        }
+        let things = files.iter().flat_map(|it| &it.things);
+        let renamed = things.filter(|it| it.subject != it.first_subject);
+        let subjects = renamed.map(|it| (it.first_subject.clone(), it.subject.clone()));
+        let mut this = Self {
+            outcome: MatchOutcome {
+                keyed: matches.shared_subjects as u64,
+                doubtful: doubtful.len() as u64,
+                ..MatchOutcome::default()
+            },
+            keys: matches.keys,
+            unpaired_keys,
+            suspects: matches.suspects,
+            kept: KeptSubjects {
+                subjects: subjects.collect(),
+                ids,
+            },
+            groups: names(known.joined.iter().chain(&aliases), AliasKind::Subject).collect(),
+            files,
+            aliases,
+            joins,
+            look_ups,
+            doubtful,
+        };
+        this.outcome.joined = this.joined_counts();
+        this
+    }
+
+    /// For each file, the number of its things that share a merged row with another thing.
+    fn joined_counts(&self) -> Vec<u64> {
+        let mut sizes = BTreeMap::<_, usize>::new();
+        for thing in self.files.iter().flat_map(|it| &it.things) {
+            for subject in thing.stored_under() {
+                *sizes.entry(self.groups.root(subject)).or_default() += 1;
+            }
+        }
+        let is_shared = |subject: &String| sizes.get(self.groups.root(subject)) > Some(&1);
+        let count = |file: &SourceRows| {
+            let things = file.things.iter().filter(|_| !file.is_keyed);
+            things
+                .filter(|it| it.stored_under().iter().any(is_shared))
+                .count() as u64
+        };
+        self.files.iter().map(count).collect()
+    }
+}
+
+impl KnownRows {
+    fn terms(&self, settings: &MergeSettings) -> MatchTerms {
+        let known = |kind| {
+            KnownNames::new(
+                names(&self.joined, kind).collect(),
+                names(&self.refused, kind),
+            )
+        };
+        let former = self.joined.iter().chain(self.own.keys());
+        MatchTerms {
+            score_min: settings.accept_above.min(SCORE_DOUBTFUL),
+            within_sources: settings.within_sources,
+            looks_up: true,
+            prior_odds: None,
+            rows: known(AliasKind::Subject),
+            columns: known(AliasKind::Predicate),
+            former_rows: names(former, AliasKind::Subject).collect(),
+        }
+    }
+
+    fn former_ids<'a>(&'a self, existed: &'a dyn Fn(&str) -> bool) -> FormerIds<'a> {
+        let kept = self
+            .kept
+            .ids
+            .iter()
+            .filter(|(subject, _)| !existed(subject));
+        let kept = kept.map(|(subject, id)| (subject.as_str(), id.as_str()));
+        let own = self.own.keys().map(|it| (it.from.as_str(), it.to.as_str()));
+        FormerIds {
+            of_joined: kept.chain(own).collect(),
+            existed,
+        }
+    }
+}

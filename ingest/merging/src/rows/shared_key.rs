@@ -1,0 +1,148 @@
+//! Joins the rows of files that share a key: compares keys by value, and looks up a row for each of
+//! the rows that repeat its key in another file.
+
+use super::identity::{EarlierRows, SubjectChooser};
+use super::source::{KeyNumbers, SourceRows, without_number};
+use intake::parsed_text;
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Gives the keys that have one value one spelling: that of the earlier edition, or else of the
+/// first file. Spellings that one file uses side by side are different keys.
+pub(super) fn unify_spellings(files: &mut [SourceRows], prefix: &str, earlier: &EarlierRows) {
+    let value_of = |key: &str| key_value(key.strip_prefix(prefix).unwrap_or(key));
+    let is_own = |subject: &str| {
+        let mut own = files.iter().filter(|it| !it.is_keyed);
+        own.any(|it| subject.starts_with(&it.prefix))
+    };
+    let mut spellings = BTreeMap::new();
+    for key in earlier
+        .subjects()
+        .map(without_number)
+        .filter(|it| !is_own(it))
+    {
+        spellings
+            .entry(value_of(key))
+            .or_insert_with(|| key.to_owned());
+    }
+    let mut ambiguous = BTreeSet::new();
+    for file in files.iter().filter(|it| it.is_keyed) {
+        let mut own = BTreeMap::new();
+        for key in file.things.iter().map(|it| &it.key) {
+            let value = value_of(key);
+            if *own.entry(value.clone()).or_insert(key) != key {
+                ambiguous.insert(value.clone());
+            }
+            spellings.entry(value).or_insert_with(|| key.clone());
+        }
+    }
+    spellings.retain(|value, _| !ambiguous.contains(value));
+    let keyed = files.iter_mut().filter(|it| it.is_keyed);
+    for thing in keyed.flat_map(|it| &mut it.things) {
+        if let Some(key) = spellings.get(&value_of(&thing.key)) {
+            for text in [&mut thing.key, &mut thing.first_subject, &mut thing.subject] {
+                text.clone_from(key);
+            }
+        }
+    }
+}
+
+/// Gives each row that repeats a key a subject of its own, and stores the other files' rows of that
+/// key under each of these subjects. Returns the number of keys that repeat in several files, whose
+/// rows cannot be paired.
+pub(super) fn look_up(files: &mut [SourceRows], chooser: &mut SubjectChooser<'_>) -> u64 {
+    let repeating = repeating_files(files, chooser.earlier);
+    let keyed = files.iter().filter(|it| it.is_keyed);
+    let keys = keyed.flat_map(|it| &it.things).map(|it| it.key.clone());
+    let keys = BTreeSet::from_iter(keys);
+    chooser.reserve(keys.iter().filter(|it| !repeating.contains_key(*it)));
+    let mut numbers = KeyNumbers::default();
+    let mut hosts = BTreeMap::<_, Vec<_>>::new();
+    let repeats =
+        |index: usize, key: &str| repeating.get(key).is_some_and(|it| it.contains(&index));
+    for (index, file) in files.iter_mut().enumerate().filter(|(_, it)| it.is_keyed) {
+        let things = file.things.iter_mut();
+        let mut things = Vec::from_iter(things.filter(|it| repeats(index, &it.key)));
+        let mut seen = BTreeSet::from_iter(hosts.keys().cloned());
+        for thing in things.iter_mut().filter(|it| !seen.insert(it.key.clone())) {
+            thing.first_subject = numbers.next(&thing.key, |it| !keys.contains(it));
+        }
+        chooser.choose_within_keys(&mut things, &file.key_predicates);
+        for thing in things {
+            let of_key = hosts.entry(thing.key.clone()).or_default();
+            of_key.push(thing.subject.clone());
+        }
+    }
+    for (index, file) in files.iter_mut().enumerate().filter(|(_, it)| it.is_keyed) {
+        for thing in file.things.iter_mut().filter(|it| !repeats(index, &it.key)) {
+            thing.hosts = hosts.get(&thing.key).cloned().unwrap_or_default();
+        }
+    }
+    repeating.values().filter(|it| it.len() > 1).count() as u64
+}
+
+/// For each key that repeats, the indexes of the files that repeat it. If a key repeated only in
+/// the earlier edition, its last row still has a subject of its own to keep.
+fn repeating_files(files: &[SourceRows], earlier: &EarlierRows) -> BTreeMap<String, Vec<usize>> {
+    let keyed = files.iter().enumerate().filter(|(_, it)| it.is_keyed);
+    let mut counts = Vec::from_iter(keyed.map(|(index, file)| (index, file.key_counts())));
+    let mut repeating = BTreeMap::<_, Vec<_>>::new();
+    for (index, of_file) in &counts {
+        for (key, _) in of_file.iter().filter(|(_, count)| **count > 1) {
+            repeating.entry((*key).to_owned()).or_default().push(*index);
+        }
+    }
+    counts.sort_by_cached_key(|(_, of_file)| of_file.values().all(|it| *it == 1));
+    let is_key = |text: &str| counts.iter().any(|(_, of_file)| of_file.contains_key(text));
+    for key in earlier
+        .subjects()
+        .filter(|it| !is_key(it))
+        .filter_map(|subject| Some(without_number(subject)).filter(|key| *key != subject))
+    {
+        if let Some((index, _)) = counts.iter().find(|(_, it)| it.contains_key(key)) {
+            repeating.entry(key.to_owned()).or_insert(vec![*index]);
+        }
+    }
+    repeating
+}
+
+/// The value of a key: the same for `007`, `7` and `7.0`, for two spellings of a day, and for texts
+/// that differ in case or in spaces.
+fn key_value(key: &str) -> String {
+    let day = |text: &str| match parsed_text(text)? {
+        Value::String(day) => Some(day),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => {
+            None
+        }
+    };
+    let part_value = |part: &str| {
+        let (whole, fraction) = part.split_once('.').unwrap_or((part, ""));
+        let is_whole_number = !whole.is_empty()
+            && whole.bytes().all(|it| it.is_ascii_digit())
+            && fraction.bytes().all(|it| it == b'0');
+        match is_whole_number {
+            true => format!("0{}", whole.trim_start_matches('0')),
+            false => day(part).unwrap_or_else(|| {
+                Vec::from_iter(part.split_whitespace())
+                    .join(" ")
+                    .to_lowercase()
+            }),
+        }
+    };
+    day(key).unwrap_or_else(|| Vec::from_iter(key.split('/').map(part_value)).join("/"))
+}
+
+#[test]
+fn keys_are_equal_by_their_values() {
+    for (one, other, are_equal) in [
+        ("007", "7.0", true),
+        ("North/Saw  Blade", "north/saw blade", true),
+        ("22 Dec 2026", "2026-12-22", true),
+        ("1.10", "1.1", false),
+        ("70", "7", false),
+        ("0", "", false),
+        ("a/b", "ab", false),
+    ] {
+        assert_eq!(key_value(one) == key_value(other), are_equal, "{one}");
+    }
+}

@@ -1,0 +1,309 @@
+//! Plans and matches files without a node, and reads the result from the crosswalk.
+
+use crate::aliases::{AliasKind, NamePair};
+use crate::testing::PlanFolder;
+use crate::{KnownRows, MatchedRows};
+use expect_test::expect;
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+
+const TOWNS: [&str; 10] = [
+    "Aldmere", "Brixa", "Corvo", "Dunholt", "Eskvale", "Farrow", "Glenmoor", "Harwick", "Isola",
+    "Jorvik",
+];
+
+/// The crosswalk of a match, with the given columns. The table is taken to have every stored row.
+fn crosswalk(matched: &MatchedRows, columns: &[usize]) -> String {
+    let things = matched.files.iter().flat_map(|it| &it.things);
+    let mut table = BTreeSet::from_iter(things.flat_map(|it| it.stored_under()).cloned());
+    for alias in &matched.aliases {
+        table.remove(&alias.from);
+        table.insert(alias.to.clone());
+    }
+    let paths = Vec::from_iter(matched.files.iter().map(|it| vec![it.source.clone()]));
+    let mut text = Vec::new();
+    matched.write_crosswalk(&paths, &table, &mut text).unwrap();
+    let mut lines = String::new();
+    for record in csv::Reader::from_reader(text.as_slice()).records() {
+        let record = record.unwrap();
+        let cells = columns
+            .iter()
+            .map(|it| record[*it].replace("merged://", ""));
+        writeln!(lines, "{}", Vec::from_iter(cells).join(" | ").trim_end()).unwrap();
+    }
+    lines
+}
+
+fn places(on: &str, files: &[(&str, &str)]) -> String {
+    let matched = PlanFolder::on(on).merge(files, &mut KnownRows::default());
+    crosswalk(&matched, &[0, 1, 2])
+}
+
+/// The id of the merged row that has this row of a source, which is counted from 1.
+fn id(matched: &MatchedRows, source: &str, row: usize) -> String {
+    let start = format!("{source} | {row} | ");
+    let all = crosswalk(matched, &[0, 1, 2]);
+    let found = all.lines().find_map(|it| it.strip_prefix(&start));
+    found.unwrap().to_owned()
+}
+
+fn census(header: &str, growth: usize, more: &str) -> String {
+    let row = |(at, town): (usize, _)| format!("{town},{}\n", (at + 2).pow(2) * 1371 + growth);
+    let rows = String::from_iter(TOWNS.iter().enumerate().map(row));
+    format!("{header}\n{rows}{more}")
+}
+
+#[test]
+fn every_input_row_has_a_line_that_says_what_became_of_it() {
+    let folder = PlanFolder::on("");
+    let one = "name,size,kind\nAlder Tools,5,shop\nBirch Foods,7,shop\nBirch Foods,7,shop\n\
+               ,,\nCedar Press,9,mill\nDune,1,shop,surplus\n";
+    let files = [
+        ("a.csv", one),
+        ("b.csv", "name,size\nAlder Tools,5\nElm Bank,4\n"),
+    ];
+    folder.plan(&files).unwrap();
+    let plan = std::fs::read_to_string(folder.at("merged.toml")).unwrap();
+    let filtered = plan.replace("source = \"a\"", "source = \"a\"\nwhere = [\"kind!=mill\"]");
+    folder.write("merged.toml", &filtered);
+    let matched = folder.merge(&files, &mut KnownRows::default());
+    let advice = " (a cell with a separator needs quotes)";
+    expect![[r#"
+        a | 1 | 2 | a/Alder Tools | “Alder Tools”; same: name, size
+        a | 2 | 3 | a/Birch Foods | no match
+        a | 3 | 4 | a/Birch Foods | repeats line 3; no match
+        a | 4 | 5 |  | has no value
+        a | 5 | 6 |  | left out by `where`
+        a | 6 | 7 |  | refused: row: expected nothing after the last column
+        b | 1 | 2 | a/Alder Tools | “Alder Tools”; same: name, size
+        b | 2 | 3 | b/Elm Bank | no match
+    "#]]
+    .assert_eq(&crosswalk(&matched, &[0, 1, 5, 2, 4]).replace(advice, ""));
+}
+
+#[test]
+fn a_key_of_two_columns_matches_by_value_under_any_of_its_names() {
+    let stock = "store,sku,qty\nNorth,007,1\nNorth,8,2\nSouth,007,3\n";
+    let prices = "article,shop,price\n7,south,16\n7,NORTH ,15\n9,North,29\n";
+    let files = [("stock.csv", stock), ("prices.csv", prices)];
+    expect![[r#"
+        stock | 1 | North/007
+        stock | 2 | North/8
+        stock | 3 | South/007
+        prices | 1 | South/007
+        prices | 2 | North/007
+        prices | 3 | North/9
+    "#]]
+    .assert_eq(&places("store,sku,shop,article", &files));
+    let lacking = PlanFolder::on("store,sku,shop").plan(&files).unwrap_err();
+    assert!(
+        lacking.to_string().contains("would be store + sku"),
+        "{lacking}"
+    );
+}
+
+#[test]
+fn spellings_that_one_file_tells_apart_are_different_keys() {
+    let files = [("a.csv", "id,x\naB,1\nAb,2\n"), ("b.csv", "id,y\nAb,3\n")];
+    expect![[r#"
+        a | 1 | aB
+        a | 2 | Ab
+        b | 1 | Ab
+    "#]]
+    .assert_eq(&places("id", &files));
+}
+
+#[test]
+fn each_order_keeps_its_row_and_looks_its_customer_up_with_or_without_on() {
+    let orders = "order_id,customer_id,amount\n101,1,50\n102,1,20\n103,1,20\n104,2,7\n";
+    let customers = "customer_id,name\n1,Alder Tools\n2,Birch Foods\n3,Cedar Press\n";
+    let files = [("orders.csv", orders), ("customers.csv", customers)];
+    expect![[r#"
+        orders | 1 | 1
+        orders | 2 | 1~2
+        orders | 3 | 1~3
+        orders | 4 | 2
+        customers | 1 | 1
+        customers | 1 | 1~2
+        customers | 1 | 1~3
+        customers | 2 | 2
+        customers | 3 | 3
+    "#]]
+    .assert_eq(&places("customer_id", &files));
+    expect![[r#"
+        orders | 1 | orders/101
+        orders | 2 | orders/102
+        orders | 3 | orders/103
+        orders | 4 | orders/104
+        customers | 1 | orders/101
+        customers | 1 | orders/102
+        customers | 1 | orders/103
+        customers | 2 | orders/104
+        customers | 3 | customers/3
+    "#]]
+    .assert_eq(&places("", &files));
+}
+
+#[test]
+fn equal_orders_stay_apart_and_keys_that_repeat_twice_are_not_paired() {
+    let files = [
+        ("a.csv", "k,amount\n1,50\n1,20\n1,20\n"),
+        ("b.csv", "k,note\n1,late\n1,paid\n"),
+    ];
+    let matched = PlanFolder::on("k").merge(&files, &mut KnownRows::default());
+    assert_eq!(matched.unpaired_keys, 1);
+    expect![[r#"
+        a | 1 | 1
+        a | 2 | 1~2
+        a | 3 | 1~3
+        b | 1 | 1~4
+        b | 2 | 1~5
+    "#]]
+    .assert_eq(&crosswalk(&matched, &[0, 1, 2]));
+}
+
+#[test]
+fn an_order_keeps_its_subject_when_others_of_its_customer_come_and_go() {
+    let folder = PlanFolder::on("customer");
+    let known = &mut KnownRows::default();
+    let mut subjects = |orders: &str| {
+        let orders = format!("order,customer,amount\n{orders}");
+        let files = [("a.csv", &*orders), ("b.csv", "customer,name\n1,Alder\n")];
+        crosswalk(&folder.merge(&files, known), &[2]).replace('\n', " ")
+    };
+    assert_eq!(subjects("A1,1,50\nA2,1,20\n"), "1 1~2 1 1~2 ");
+    assert_eq!(subjects("A3,1,9\nA2,1,21\n"), "1~3 1~2 1~3 1~2 ");
+    assert_eq!(subjects("A3,1,9\n"), "1~3 1~3 ");
+    assert_eq!(subjects("A3,1,10\n"), "1~3 1~3 ");
+}
+
+#[test]
+fn namesakes_keep_their_subjects_when_their_figures_and_their_order_change() {
+    let folder = PlanFolder::on("");
+    let known = &mut KnownRows::default();
+    let first = census("town,people", 0, "Kingsport,500\nKingsport,91000\n");
+    let matched = folder.merge(&[("c.csv", &first)], known);
+    let kingsports = |matched: &MatchedRows| [11, 12].map(|row| id(matched, "c", row));
+    assert_eq!(kingsports(&matched), ["c/Kingsport", "c/Kingsport~2"]);
+    let next = census("town,people", 3, "Kingsport,91003\nKingsport,503\n");
+    let matched = folder.merge(&[("c.csv", &next)], known);
+    assert_eq!(kingsports(&matched), ["c/Kingsport~2", "c/Kingsport"]);
+    // A new database learns the same subjects from the corrections.
+    let mut elsewhere = KnownRows {
+        kept: matched.kept.clone(),
+        ..KnownRows::default()
+    };
+    let cloned = folder.merge(&[("c.csv", &next)], &mut elsewhere);
+    assert_eq!(kingsports(&cloned), kingsports(&matched));
+}
+
+#[test]
+fn a_plan_with_a_figure_in_its_key_keeps_its_subjects() {
+    let folder = PlanFolder::on("");
+    let plan = "out = 'merged.csv'\nprefix = 'merged://'\naccept_above = 0.8\n[[file]]\n\
+                path = 'c.csv'\nsource = 'c'\nsubject = 'merged://c/{town}/{people}'\n\
+                [file.columns]\ntown = { predicate = 'town' }\npeople = { predicate = 'people' }\n";
+    folder.write("merged.toml", plan);
+    let known = &mut KnownRows::default();
+    let mut ids = |growth| {
+        let matched = folder.merge(&[("c.csv", &census("town,people", growth, ""))], known);
+        crosswalk(&matched, &[2])
+    };
+    let first = ids(0);
+    assert!(first.starts_with("c/Aldmere/5484\n"), "{first}");
+    assert_eq!([ids(30), ids(30), ids(70)], [&*first; 3]);
+}
+
+#[test]
+fn renumbered_rows_keep_their_subjects_although_they_share_most_texts_and_their_figures_change() {
+    for growth in [0, 7] {
+        let folder = PlanFolder::on("");
+        let known = &mut KnownRows::default();
+        let mut ids = |towns: &[&str], growth: usize| {
+            let rows = towns.iter().zip(1..).map(|(town, id)| {
+                let people = town.bytes().map(usize::from).sum::<usize>() * 31 + growth;
+                format!("{id},{town},TX,Dallas,{people}\n")
+            });
+            let table = format!("id,city,state,county,people\n{}", String::from_iter(rows));
+            crosswalk(&folder.merge(&[("a.csv", &table)], known), &[2]).replace('\n', " ")
+        };
+        assert_eq!(
+            ids(&["Irving", "Garland", "Mesquite", "Rowlett"], 0),
+            "a/1 a/2 a/3 a/4 "
+        );
+        let next = ids(&["Garland", "Mesquite", "Rowlett", "Wylie"], growth);
+        assert_eq!(next, "a/2 a/3 a/4 a/4~2 ");
+    }
+}
+
+#[test]
+fn equal_orders_keep_their_subjects_when_another_comes_before_them() {
+    let folder = PlanFolder::on("customer");
+    let known = &mut KnownRows::default();
+    let mut subjects = |orders: &str| {
+        let orders = format!("customer,amount\n{orders}");
+        let files = [("a.csv", &*orders), ("b.csv", "customer,name\n1,Alder\n")];
+        let matched = folder.merge(&files, known);
+        Vec::from_iter((1..orders.lines().count()).map(|row| id(&matched, "a", row))).join(" ")
+    };
+    assert_eq!(subjects("1,50\n1,20\n1,20\n"), "1 1~2 1~3");
+    assert_eq!(subjects("1,99\n1,50\n1,20\n1,20\n"), "1~4 1 1~2 1~3");
+}
+
+#[test]
+fn a_new_row_does_not_inherit_the_subject_of_a_deleted_one() {
+    let folder = PlanFolder::on("");
+    let known = &mut KnownRows::default();
+    let staff = |last: &str| {
+        let rows = TOWNS.map(|name| format!("{name},Sales,Leeds\n")).concat();
+        format!("name,team,office\n{rows}{last},Sales,Leeds\n")
+    };
+    folder.merge(&[("s.csv", &staff("Robert"))], known);
+    let matched = folder.merge(&[("s.csv", &staff("Annika"))], known);
+    assert_eq!(id(&matched, "s", 11), "s/Annika");
+}
+
+#[test]
+fn a_merged_row_keeps_its_id_when_an_earlier_file_gains_or_loses_it() {
+    let folder = PlanFolder::on("");
+    let known = &mut KnownRows::default();
+    let mut id_of_b = |a: &str, b: &str| {
+        let [a, b] = [a, b].map(|more| census("town,people", 0, more));
+        id(
+            &folder.merge(&[("a.csv", &a), ("b.csv", &b)], known),
+            "b",
+            11,
+        )
+    };
+    let (lund, moor) = ("Lund,777\n", "Moorfoot,31\n");
+    assert_eq!([id_of_b("", lund), id_of_b(lund, lund)], ["b/Lund"; 2]);
+    let ids = [id_of_b(moor, moor), id_of_b("", moor), id_of_b("", moor)];
+    assert_eq!(ids, ["a/Moorfoot"; 3]);
+}
+
+#[test]
+fn a_refusal_ends_a_look_up_and_the_candidates_are_searched_once() {
+    let folder = PlanFolder::on("");
+    let uses = "country,code\nFrance,EUR\nItaly,EUR\nJapan,JPY\nPeru,PEN\n";
+    let money = "code,name\nEUR,Euro\nJPY,Yen\nPEN,Sol\n";
+    let mut plan = folder
+        .plan(&[("uses.csv", uses), ("money.csv", money)])
+        .unwrap();
+    let known = &mut KnownRows::default();
+    known.refused.insert(NamePair {
+        kind: AliasKind::Subject,
+        from: "merged://money/EUR".to_owned(),
+        to: "merged://uses/Italy".to_owned(),
+    });
+    expect![[r#"
+        uses | 1 | uses/France
+        uses | 2 | uses/Italy
+        uses | 3 | uses/Japan
+        uses | 4 | uses/Peru
+        money | 1 | uses/France
+        money | 2 | uses/Japan
+        money | 3 | uses/Peru
+    "#]]
+    .assert_eq(&crosswalk(&plan.match_rows(known), &[0, 1, 2]));
+    assert_eq!(plan.candidates.searches(), 1);
+}

@@ -1,0 +1,78 @@
+//! A folder in which tests plan and match without a node.
+
+use crate::{KnownRows, MatchedRows, MergeRequest, PlanConsent, PlanFile};
+use std::path::PathBuf;
+use terminal::console::CommandConsole;
+use terminal::failure::CommandFailure;
+
+/// A temporary folder with `repo/`, which has the tables and their plan, and the user's `keys/`.
+pub(crate) struct PlanFolder {
+    root: tempfile::TempDir,
+    pub(crate) request: MergeRequest,
+    pub(crate) trusts: bool,
+}
+
+impl PlanFolder {
+    /// A folder for tables that share the key columns `on`, which are separated by commas.
+    pub(crate) fn on(on: &str) -> Self {
+        let root = tempfile::tempdir().unwrap();
+        std::fs::create_dir(root.path().join("repo")).unwrap();
+        let request = MergeRequest {
+            out: Some(root.path().join("repo/merged.csv")),
+            on: on.split_terminator(',').map(str::to_owned).collect(),
+            ..MergeRequest::default()
+        };
+        Self {
+            root,
+            request,
+            trusts: false,
+        }
+    }
+
+    pub(crate) fn at(&self, name: &str) -> PathBuf {
+        self.root.path().join("repo").join(name)
+    }
+
+    pub(crate) fn write(&self, name: &str, content: &str) {
+        std::fs::write(self.at(name), content).unwrap();
+    }
+
+    /// Writes files, given by name and content, and updates the plan for them.
+    pub(crate) fn plan(&self, files: &[(&str, &str)]) -> Result<PlanFile, CommandFailure> {
+        let mut request = self.request.clone();
+        for (name, content) in files {
+            self.write(name, content);
+            request.files.push(self.at(name).display().to_string());
+        }
+        let keys = self.root.path().join("keys");
+        let mut consent = PlanConsent::of(&request.plan_path(), &keys, self.trusts);
+        let mut printed = Vec::new();
+        PlanFile::update(
+            &request,
+            &mut consent,
+            &keys,
+            &CommandConsole::of_process(&mut printed),
+        )
+    }
+
+    /// Plans and matches files. Afterwards `known` is what a database would know.
+    pub(crate) fn merge(&self, files: &[(&str, &str)], known: &mut KnownRows) -> MatchedRows {
+        let matched = self.plan(files).unwrap().match_rows(known);
+        known.own = matched
+            .aliases
+            .iter()
+            .map(|it| (it.clone(), Vec::new()))
+            .collect();
+        known.earlier.0.clear();
+        let read = self.plan(files).unwrap().take_rows();
+        for (read, matched) in read.iter().zip(&matched.files) {
+            for (thing, named) in read.things.iter().zip(&matched.things) {
+                for subject in named.stored_under() {
+                    let cells = known.earlier.0.entry(subject.clone()).or_default();
+                    cells.extend(thing.cells.iter().cloned());
+                }
+            }
+        }
+        matched
+    }
+}
