@@ -144,3 +144,24 @@ fn an_interrupted_merge_is_not_taken_for_the_result_until_it_is_repeated() {
     );
     assert_eq!(client.get("/v1/table.csv", &[]).unwrap().status, 200);
 }
+
+#[test]
+fn a_confirmed_pair_keeps_the_id_of_the_first_file_and_is_erased_with_its_row() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    node.write(
+        "erp.csv",
+        "name,staff\nAvalon Mills North,120\nCorvina Steel Works,70\nBrixa,5\n",
+    );
+    node.write(
+        "crm.csv",
+        "name,staff\nAvalon Mills South,119\nCorvina Steel Trade,69\nBrixa,5\n",
+    );
+    node.run("merge erp.csv crm.csv");
+    node.given("review --pairs", "y\nq\n");
+    node.run("merge");
+    assert_ne!(row(&node, "erp/Avalon Mills North"), "");
+    assert_eq!(row(&node, "crm/Avalon Mills South"), "");
+    node.run("record|erase|--subject|merged://crm/Corvina Steel Trade|--yes");
+    assert!(!node.prints("record export").contains("Steel Trade"));
+}

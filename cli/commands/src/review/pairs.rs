@@ -4,12 +4,13 @@ use super::ReviewCommand;
 use super::judgement::now;
 use super::prompt::{PairInput, ReviewPrompt};
 use crate::alias::twins::{TwinSearch, value_text};
+use api_types::answer::MergeState;
 use matching::{JOINED_SCORE, ProposedAlias};
 use merging::aliases::{AliasKind, AliasWriter, NamePair, NameRelation};
 use merging::{SCORE_DOUBTFUL, SCORE_SURE};
 use model::RecordId;
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use stemedb_client::NodeClient;
 use terminal::console::{CommandConsole, TextTone};
@@ -43,7 +44,8 @@ impl PairReview<'_> {
             within_sources: self.command.within_sources,
             kind: AliasKind::Subject,
         };
-        let matches = search.run(self.client, console)?;
+        let mut matches = search.run(self.client, console)?;
+        self.prefer_as_merged(&mut matches.rows);
         let (sure, doubtful): (Vec<_>, Vec<_>) =
             matches.rows.iter().partition(|it| it.score >= SCORE_SURE);
         if console.is_json {
@@ -109,6 +111,30 @@ impl PairReview<'_> {
             ))?;
         }
         Ok(())
+    }
+
+    /// Turns the pairs that a merge has listed the other way round. It prefers the row of its
+    /// earlier file, which then keeps its id.
+    fn prefer_as_merged(&self, pairs: &mut [ProposedAlias]) {
+        let scheme = pairs
+            .first()
+            .and_then(|it| it.to.split_inclusive("://").next());
+        let Some(prefix) = self.command.prefix.as_deref().or(scheme) else {
+            return;
+        };
+        // An earlier release, or a key for fewer subjects, gets no history.
+        let reply = self
+            .client
+            .get("/v1/merges", &[("prefix", prefix.to_owned())]);
+        let run = reply
+            .ok()
+            .and_then(|it| it.parsed::<MergeState>().ok()?.last_run);
+        let listed = BTreeSet::from_iter(run.into_iter().flat_map(|it| it.pairs));
+        for ProposedAlias { from, to, .. } in pairs {
+            if listed.contains([to.clone(), from.clone()].as_slice()) {
+                std::mem::swap(from, to);
+            }
+        }
     }
 
     /// Creates a writer with the current time, so that repeating an undone verdict gives a new

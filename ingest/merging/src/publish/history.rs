@@ -276,7 +276,7 @@ impl<'a> MergeHistory<'a> {
                 && last.claim_time == self.claim_time.ms()
         });
         if !is_known {
-            let pairs = rows.doubtful.iter().map(|it| [&*it.from, &*it.to]);
+            let pairs = rows.doubtful_ids.iter().map(|[from, to]| [&**from, &**to]);
             let pairs = pairs.filter(|pair| !pair.iter().any(|it| published.is_erased(it)));
             let pairs = fitting(pairs, |pair| pair.map(str::len).iter().sum())
                 .filter_map(|[from, to]| Some([Subject::new(from).ok()?, Subject::new(to).ok()?]));

@@ -90,7 +90,9 @@ pub struct MatchedRows {
     joins: Vec<ProposedAlias>,
     look_ups: Vec<ProposedAlias>,
     /// The pairs that a person should judge, the likeliest first.
-    pub(crate) doubtful: Vec<ProposedAlias>,
+    doubtful: Vec<ProposedAlias>,
+    /// Those pairs as the aliases that would join their merged rows.
+    pub(crate) doubtful_ids: Vec<[String; 2]>,
 }
 
 /// Gives each row its subject, and joins the rows that have the same shared key. Returns the number
@@ -197,9 +199,42 @@ impl MatchedRows {
             joins,
             look_ups,
             doubtful,
+            doubtful_ids: Vec::new(),
         };
         this.outcome.joined = this.joined_counts();
+        this.name_doubtful_pairs();
         this
+    }
+
+    /// Names each doubtful pair by the ids of its two merged rows. The row of the earlier file is
+    /// preferred, so that it keeps its id if the pair is confirmed.
+    fn name_doubtful_pairs(&mut self) {
+        let ids = BTreeMap::from_iter(self.aliases.iter().map(|it| (&it.from, &it.to)));
+        let mut first_files = BTreeMap::new();
+        for (place, file) in self
+            .files
+            .iter()
+            .enumerate()
+            .filter(|_| !self.doubtful.is_empty())
+        {
+            for subject in file.things.iter().flat_map(|it| it.stored_under()) {
+                first_files
+                    .entry(self.groups.root(subject))
+                    .or_insert(place);
+            }
+        }
+        let named = self.doubtful.iter().map(|pair| {
+            let mut names = [&pair.to, &pair.from].map(|it| *ids.get(it).unwrap_or(&it));
+            names.sort_by_key(|it| {
+                first_files
+                    .get(self.groups.root(it))
+                    .copied()
+                    .unwrap_or(usize::MAX)
+            });
+            let [to, from] = names.map(String::clone);
+            [from, to]
+        });
+        self.doubtful_ids = named.collect();
     }
 
     /// For each file, the number of its things that share a merged row with another thing.

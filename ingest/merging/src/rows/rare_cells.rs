@@ -61,7 +61,8 @@ impl<'a> RareCells<'a> {
     /// The earlier row that alone had some of these cells, and had most of the others.
     pub(super) fn likeliest(&self, cells: &[HeldCell]) -> Option<RowLikeness<'a>> {
         let has_number = cells.iter().any(|it| is_row_number(it, self.key));
-        // A text is enough. Figures may pass to another row, as ranks do, and never outweigh a name.
+        // A text is enough. Figures may pass to another row, as ranks do, and never outweigh a
+        // name.
         let mut votes = BTreeMap::new();
         for cell in cells {
             if let Some(Some(row)) = self.owners.get(cell) {
