@@ -60,12 +60,15 @@ export async function show(visit) {
     crumbs(subject),
     heading(name ? value(name) : visit.title, lead, actions(visit, subject)),
     h(
-      "section.card",
-      { "aria-label": "Predicates" },
-      answers.length ? lines(visit, reply, columns) : none(),
+      "div.stack",
+      h(
+        "section.card",
+        { "aria-label": "Predicates" },
+        answers.length ? lines(visit, reply, columns) : none(),
+      ),
+      (aliases.length > 0 || (merge && answers.length > 0)) &&
+        card("Source rows", null, later(joinedRows(visit, reply.meta.names ?? [subject], columns))),
     ),
-    (aliases.length > 0 || (merge && answers.length > 0)) &&
-    card("Source rows", null, later(joinedRows(visit, reply.meta.names ?? [subject], columns))),
   ];
 
   function none() {

@@ -57,6 +57,10 @@ impl CellContext<'_> {
         match self.column_type {
             Some(ColumnType::Text) => Ok(self.read_text(cell, kinds)),
             Some(ColumnType::Number) => self.read_number(cell),
+            Some(ColumnType::Boolean) => match spelled_boolean(&plain(cell)) {
+                Some(truth) => self.read_any(&truth.into(), kinds),
+                None => self.read_any(cell, kinds),
+            },
             Some(ColumnType::Mixed | ColumnType::Parsed) | None => self.read_any(cell, kinds),
         }
     }
@@ -200,5 +204,14 @@ pub(crate) fn parts<'c>(cell: &'c Value, separator: Option<&str>) -> Cow<'c, [Va
             text.split(separator).map(Value::from).collect()
         }
         _ => Cow::Borrowed(std::slice::from_ref(cell)),
+    }
+}
+
+/// The boolean that a text means in a column of booleans, if any.
+pub fn spelled_boolean(text: &str) -> Option<bool> {
+    let is_among = |words: [&str; 5]| words.iter().any(|it| it.eq_ignore_ascii_case(text.trim()));
+    match is_among(["true", "t", "yes", "y", "1"]) {
+        true => Some(true),
+        false => is_among(["false", "f", "no", "n", "0"]).then_some(false),
     }
 }

@@ -50,6 +50,7 @@ mod wikidata;
 mod xml;
 mod yaml;
 
+pub use cell::spelled_boolean;
 pub use cell_counts::{CellCounts, PeriodSpan};
 pub use column_survey::{ClaimedColumn, ColumnSurvey, PREDICATES_SURVEYED_MAX, PredicateOrigin};
 pub use columnar::{is_parquet, read_parquet};

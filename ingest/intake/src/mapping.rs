@@ -155,6 +155,8 @@ pub enum ColumnType {
     /// Like `Mixed`, but also parses cells that the file types as text, or whose column name
     /// suggests codes.
     Parsed,
+    /// Like `Parsed`, but words like `yes` and `N`, and the digits 1 and 0, are booleans too.
+    Boolean,
 }
 
 /// A claim as `stemedb import` takes it: one JSON object.

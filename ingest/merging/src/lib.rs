@@ -33,3 +33,5 @@ pub use rows::{FileRowCounts, KeptSubjects, KnownRows, MatchOutcome, MatchedRows
 pub const SCORE_SURE: f64 = 0.8;
 /// Minimum match score at which a pair is worth showing to a reviewer.
 pub const SCORE_DOUBTFUL: f64 = 0.1;
+/// The minimum score in a plan whose files are stacked. No pair reaches it.
+const SCORE_STACKING: f64 = 2.0;

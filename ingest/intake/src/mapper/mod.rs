@@ -409,7 +409,10 @@ fn context<'m>(
     let decided = decided.copied().filter(|_| column.rule.scale.is_none());
     let column_type = column.rule.column_type.or(decided);
     let is_parsed = column.rule.scale.is_some()
-        || matches!(column_type, Some(ColumnType::Number | ColumnType::Parsed));
+        || matches!(
+            column_type,
+            Some(ColumnType::Number | ColumnType::Parsed | ColumnType::Boolean)
+        );
     let is_name = column.is_name || column.predicate.is_none() && holds_names(predicate);
     let has_period = column.heading.period.is_some() || mapping.row_period().is_some();
     let has_unit = column.heading.unit.is_some() || column.rule.unit.is_some();

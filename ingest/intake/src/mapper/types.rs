@@ -353,6 +353,7 @@ impl RowMapper {
         match column.rule.column_type.or(decided) {
             Some(ColumnType::Text) => Some("text"),
             Some(ColumnType::Number) => Some("number"),
+            Some(ColumnType::Boolean) => Some("boolean"),
             Some(ColumnType::Mixed | ColumnType::Parsed) | None => {
                 let (first, _) = names.next()?;
                 Some(names.next().map_or(first, |_| "mixed"))

@@ -174,6 +174,14 @@ impl PredicateFiles<'_> {
 
     /// Chooses the type for a column that has none in the plan. Not used for text predicates.
     fn value_type(&self, values: &ColumnValues) -> Option<ColumnType> {
+        let has_booleans =
+            self.any(|it| it.values.has_booleans) && !self.any(|it| !it.values.may_be_booleans());
+        if self
+            .planned_type()
+            .map_or(has_booleans, |it| it == ColumnType::Boolean)
+        {
+            return Some(ColumnType::Boolean);
+        }
         let has_numbers = self.any(|it| it.values.has_numbers);
         let converts = (values.has_numerals || values.has_mostly_quantities()) && has_numbers
             || values.has_spelled_booleans && self.any(|it| it.values.has_booleans)

@@ -206,6 +206,29 @@ impl PlanDraft {
         entries.collect()
     }
 
+    /// Finds a column of dates by which the files are successive parts of one table: they have the
+    /// same columns and no shared key, and each has a period of its own.
+    pub(super) fn dividing_column(&self, prefix: &str) -> Option<&String> {
+        let (first, others) = self.files.split_first()?;
+        let is_like = |it: &DraftedFile| {
+            it.values.keys().eq(first.values.keys()) && it.file.shared_key(prefix).is_empty()
+        };
+        let is_dividing = |predicate: &&String| {
+            let periods = self
+                .files
+                .iter()
+                .map(|it| it.values.get(*predicate)?.period());
+            let mut periods = periods.collect::<Option<Vec<_>>>().unwrap_or_default();
+            periods.sort_unstable();
+            !periods.is_empty()
+                && periods
+                    .array_windows()
+                    .all(|[[_, end], [start, _]]| end < start)
+        };
+        let are_parts = !others.is_empty() && others.iter().all(is_like);
+        first.values.keys().filter(|_| are_parts).find(is_dividing)
+    }
+
     /// Describes the guesses about the merge's input files, such as their key columns, one per
     /// line, for the user to check.
     pub(super) fn guesses(&self, prefix: &str) -> Vec<String> {

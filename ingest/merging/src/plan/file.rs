@@ -9,6 +9,7 @@ use crate::consent::PlanConsent;
 use crate::publish::was_kept;
 use crate::rows::source::SourceRows;
 use crate::rows::{KnownRows, MatchedRows};
+use crate::{SCORE_STACKING, SCORE_SURE};
 use host::text_input;
 use importer::{SourceTables, is_address};
 use intake::is_same_name;
@@ -96,7 +97,9 @@ impl PlanFile {
             .prefix
             .clone()
             .unwrap_or_else(|| format!("{}://", stem(&path)));
-        let text = stored.clone().unwrap_or_else(|| head(&out, &prefix, &[]));
+        let text = stored
+            .clone()
+            .unwrap_or_else(|| head(&out, &prefix, SCORE_SURE, &[]));
         let mut file = Self {
             plan: parsed(&text, &path)?,
             path,
@@ -151,7 +154,12 @@ impl PlanFile {
             file.surveyed.clear();
             let draft = PlanDraft::of(&mut file, new, &command.on)?;
             if stored.is_none() {
-                file.text = head(&out, &prefix, &draft.columns);
+                let divided_by = draft.dividing_column(&prefix);
+                let score_min = divided_by.map_or(SCORE_SURE, |_| SCORE_STACKING);
+                file.text = head(&out, &prefix, score_min, &draft.columns);
+                file.guesses.extend(divided_by.map(|column| {
+                    format!("the files have different periods of {column}, so they are stacked")
+                }));
             }
             file.text.extend(
                 draft

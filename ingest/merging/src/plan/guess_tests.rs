@@ -86,3 +86,15 @@ fn no_unit_is_guessed_from_several_or_kept_against_those_that_rows_bring() {
     let refusal = edition.err().unwrap().to_string();
     assert!(refusal.contains("put unit = \"{unit}\""), "{refusal}");
 }
+
+#[test]
+fn words_for_true_and_false_are_booleans_only_beside_a_file_with_booleans() {
+    let records = json!([{"id": "a", "is": true}, {"id": "b", "is": false}]);
+    let booleans = json!([[true, false], [true, false]]);
+    for csv in ["id,is\na,Yes\nb,no\n", "id,is\na,1\nb,0\n"] {
+        assert_eq!(claimed(csv, &records, "is"), booleans, "{csv}");
+    }
+    let words = json!([{"id": "a", "is": "yes"}, {"id": "b", "is": "no"}]);
+    let texts = json!([["yes", "no"], ["yes", "no"]]);
+    assert_eq!(claimed("id,is\na,yes\nb,no\n", &words, "is"), texts);
+}

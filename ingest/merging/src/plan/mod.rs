@@ -9,7 +9,7 @@ pub(crate) mod file;
 #[cfg(test)]
 mod guess_tests;
 
-use crate::SCORE_SURE;
+use crate::SCORE_STACKING;
 use importer::{HeaderLine, TableOptions};
 use intake::{ColumnRule, Mapping};
 use model::editions::ContentDigest;
@@ -103,9 +103,9 @@ impl MergePlan {
     /// Parses and validates a plan. The error describes the problem and its location.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let mut settings: MergeSettings = toml::from_str(text).map_err(|it| it.to_string())?;
-        if !(0.0..=2.0).contains(&settings.accept_above) {
+        if !(0.0..=SCORE_STACKING).contains(&settings.accept_above) {
             return Err(
-                "expected a number from 0 to 1 as `accept_above`, or 2 to join no rows".into(),
+                "expected a number from 0 to 1 as `accept_above`, or 2 to stack the files".into(),
             );
         }
         let prefix = &settings.prefix;
@@ -167,7 +167,7 @@ pub fn short_digest(hash: &blake3::Hash) -> ContentDigest {
 }
 
 /// Renders the top-level settings of a new plan, with explanatory comments.
-pub(crate) fn head(out: &str, prefix: &str, columns: &[String]) -> String {
+pub(crate) fn head(out: &str, prefix: &str, accept_above: f64, columns: &[String]) -> String {
     let [out, prefix] = [out, prefix].map(Value::from);
     let columns = Value::from(columns.to_vec());
     format!(
@@ -175,8 +175,9 @@ pub(crate) fn head(out: &str, prefix: &str, columns: &[String]) -> String {
          out = {out}\n\
          # The prefix of all subjects.\n\
          prefix = {prefix}\n\
-         # The minimum score at which rows are joined.\n\
-         accept_above = {SCORE_SURE}\n\
+         # The minimum score at which rows are joined. With {SCORE_STACKING}, the files are
+         # stacked.\n\
+         accept_above = {accept_above}\n\
          # Whether duplicates within a file are joined, too.\n\
          within_sources = false\n\
          # Whether a shared key matches in any spelling, like 007 and 7.\n\
@@ -302,7 +303,7 @@ id = {}
 "#;
 
     fn parsed(blocks: &str) -> Result<MergePlan, String> {
-        MergePlan::parse(&(head("t.csv", "t://", &[]) + blocks))
+        MergePlan::parse(&(head("t.csv", "t://", 0.8, &[]) + blocks))
     }
 
     #[test]

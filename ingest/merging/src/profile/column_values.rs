@@ -4,13 +4,17 @@
 
 use super::cells::HeldCell;
 use importer::units::is_unit;
-use intake::{DUMPED_NULL, ReadDay, may_be_missing, parsed_text, read_day, split_unit};
+use intake::{
+    DUMPED_NULL, ReadDay, may_be_missing, parsed_text, read_day, spelled_boolean, split_unit,
+};
 use matching::StatedValue;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
 /// Possible separators of list items within a cell, the most likely first.
 const SEPARATORS: [char; 3] = [';', '|', ','];
+/// A column with fewer distinct dates may tell when the table was made.
+const PERIOD_DAYS_MIN: usize = 3;
 /// Memory limit for one column's sample of values.
 const SAMPLE_BYTES_MAX: usize = 1 << 20;
 
@@ -132,10 +136,20 @@ impl ColumnValues {
 
     /// Whether the sample has dates in the stored format, like 2026-12-22.
     pub(crate) fn has_days(&self) -> bool {
-        self.sample.iter().any(|text| match read_day(text, None) {
-            Some(ReadDay::Day(day)) => day.to_string() == *text,
-            Some(ReadDay::Either(..)) | None => false,
-        })
+        self.sample.iter().any(|text| is_day(text))
+    }
+
+    /// The first and the last date, if the sample has several and nothing else.
+    pub(crate) fn period(&self) -> Option<[&String; 2]> {
+        let are_days =
+            self.sample.len() >= PERIOD_DAYS_MIN && self.sample.iter().all(|it| is_day(it));
+        Some([self.sample.first()?, self.sample.last()?]).filter(|_| are_days)
+    }
+
+    /// Whether all values are words or digits for true and false.
+    pub(crate) fn may_be_booleans(&self) -> bool {
+        let is_boolean = |it: &String| spelled_boolean(it).is_some() || may_be_missing(it);
+        self.sample.iter().all(is_boolean)
     }
 
     /// Guesses the list separator of this column by comparing it with `lists`, the matching columns
@@ -159,6 +173,13 @@ impl ColumnValues {
             lists.iter().all(|it| !it.separators.contains(sign))
                 && texts.map(|it| vote(it, *sign)).sum::<i64>() > 0
         })
+    }
+}
+
+fn is_day(text: &str) -> bool {
+    match read_day(text, None) {
+        Some(ReadDay::Day(day)) => day.to_string() == text,
+        Some(ReadDay::Either(..)) | None => false,
     }
 }
 

@@ -140,7 +140,9 @@ impl MatchedRows {
         known.earlier.0.values_mut().for_each(|it| *it = Vec::new());
         let terms = known.terms(settings);
         let mut table = RowTable::default();
-        fill(&mut table, &mut files, &terms.columns.same);
+        if settings.accept_above <= 1.0 {
+            fill(&mut table, &mut files, &terms.columns.same);
+        }
         let matches = table.find_matches(&terms, candidates);
 
         let is_accepted = |it: &ProposedAlias| it.score >= settings.accept_above;

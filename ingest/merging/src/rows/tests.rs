@@ -307,3 +307,23 @@ fn a_refusal_ends_a_look_up_and_the_candidates_are_searched_once() {
     .assert_eq(&crosswalk(&plan.match_rows(known), &[0, 1, 2]));
     assert_eq!(plan.candidates.searches(), 1);
 }
+
+#[test]
+fn files_of_successive_periods_are_stacked_and_those_of_one_period_are_joined() {
+    let sales = |month: u32| {
+        let rows = [
+            "03,Tea,2,3.50",
+            "05,Coffee,1,4.20",
+            "09,Milk,3,1.10",
+            "12,Bread,1,2.80",
+        ];
+        let rows = rows.map(|row| format!("2026-0{month}-{row}\n")).concat();
+        format!("date,product,qty,price\n{rows}")
+    };
+    let joined = |month| {
+        let files = [("a.csv", &*sales(1)), ("b.csv", &*sales(month))];
+        let matched = PlanFolder::on("").merge(&files, &mut KnownRows::default());
+        (matched.outcome.joined, matched.outcome.doubtful)
+    };
+    assert_eq!([joined(2), joined(1)], [(vec![0, 0], 0), (vec![4, 4], 0)]);
+}
