@@ -259,7 +259,7 @@ impl<'a> FitRounds<'a> {
     /// compared.
     fn prior_log_odds(&self, matches: f32, side: usize) -> f32 {
         let free = |side: usize| (self.candidates.sizes[side] - matches).max(0.0) + UNMATCHED_MIN;
-        let mut odds = (matches + 1.0) / free(side);
+        let mut odds = (matches + self.candidates.shared + 1.0) / free(side);
         if self.is_exclusive == [true; 2] {
             odds *= (self.candidates.sizes[1 - side] + UNMATCHED_MIN) / free(1 - side);
         }

@@ -17,8 +17,10 @@ const SURE_SIMILARITY: f32 = 0.35;
 pub(crate) struct SourcePair {
     /// The two sources, the one with fewer rows first.
     pub(crate) sources: [u32; 2],
-    /// The number of rows of each source.
+    /// The number of rows of each source that the other does not have.
     pub(crate) sizes: [f32; 2],
+    /// The number of subjects that both sources have. They are known matches.
+    pub(crate) shared: f32,
     /// The rows of each pair, in the order of `sources`.
     pub(crate) pairs: Vec<[u32; 2]>,
     pub(crate) rivals: RivalPlaces,
@@ -60,6 +62,7 @@ pub(crate) fn by_sources(
             of_sources.push((rows, hints));
         }
     }
+    let several = Vec::from_iter(table.rows_of_several_sources());
     let source_pair = |(sources, mut pairs): ([u32; 2], Vec<([u32; 2], PairHints)>)| {
         pairs.sort_by_key(|(rows, _)| *rows);
         pairs.dedup_by(|(rows, later), (kept_rows, kept)| {
@@ -68,9 +71,15 @@ pub(crate) fn by_sources(
         });
         let (pairs, hints): (Vec<_>, Vec<_>) = pairs.into_iter().unzip();
         let rivals = RivalPlaces::new(&pairs);
+        let shared = several.iter().map(|it| &table.rows[*it as usize].sources);
+        let shared = shared.filter(|it| {
+            sources[0] != sources[1] && sources.iter().all(|source| it.contains(*source))
+        });
+        let counted_under = |source| shared.clone().filter(|it| it.first() == source).count();
         SourcePair {
             sources,
-            sizes: sources.map(|it| sizes[it as usize] as f32),
+            sizes: sources.map(|it| (sizes[it as usize] as usize - counted_under(it)) as f32),
+            shared: shared.count() as f32,
             likely: likely(&pairs, &hints, &rivals),
             pairs,
             rivals,

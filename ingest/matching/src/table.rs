@@ -301,6 +301,10 @@ impl SourceSet {
         !self.0.iter().any(|it| other.0.binary_search(it).is_ok())
     }
 
+    pub(crate) fn contains(&self, source: u32) -> bool {
+        self.0.binary_search(&source).is_ok()
+    }
+
     pub(crate) fn first(&self) -> u32 {
         self.0.first().copied().unwrap_or_default()
     }

@@ -403,3 +403,24 @@ fn a_shared_key_is_found_and_its_difference_forbids_a_join() {
     assert_eq!(matches.keys, ["symbol"]);
     assert_eq!(matches.rows.len(), 40, "{:?}", matches.rows.last());
 }
+
+#[test]
+fn subjects_that_both_sources_have_make_a_match_of_the_others_likelier() {
+    let score = |shared: usize| {
+        let mut table = RowTable::default();
+        for (source, own) in [("a", "c://Slovakia"), ("b", "c://Slovak Republic")] {
+            let names = (0..shared).map(|it| format!("c://{}", word(it, 0)));
+            let rows = names
+                .chain([own.to_owned()])
+                .map(|name| format!("{name}|1"));
+            add(&mut table, source, source, &Vec::from_iter(rows));
+        }
+        table.matches(&above(0.01)).rows[0].score
+    };
+    assert!(
+        score(0) < 0.1 && score(200) > 0.4,
+        "{} {}",
+        score(0),
+        score(200)
+    );
+}
