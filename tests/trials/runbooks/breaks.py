@@ -118,11 +118,11 @@ def disk_full(trial):
     """The disk of one of three nodes is filled by a file that is not StemeDB's, twice."""
     site = trial.found(before=lambda site: site.give_disk(2, "1G"))
     full, foreign = {"the full node": 2}, site.folder(2) / "data/old.tar"
-    run("fallocate", "--length", "600M", foreign)
+    run("fallocate", "--length", "750M", foreign)
     trial.follow(full, "Check", "Something else lies there")
     foreign.unlink()
     trial.follow(full, "Proof")
-    run("fallocate", "--length", "600M", foreign)
+    run("fallocate", "--length", "750M", foreign)
     trial.follow(full, "Check")
     site.grow_disk(2, "2G")
     trial.follow(full, "The disk is too small", "Proof")
