@@ -140,9 +140,9 @@ pub struct TableMeta {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct CountedGap {
     /// The reason for the omission: `incomparable`, `undecided`, `damaged`, `abridged`,
-    /// `too_many_names` or `too_large`.
+    /// `too_many_names`, `too_large` or `unfinished_merge`.
     pub reason: String,
-    /// The number of rows or questions affected.
+    /// The number of rows or questions affected, or of unfinished merges.
     pub count: u64,
     /// A human-readable description of what is counted.
     pub explanation: String,
