@@ -376,6 +376,15 @@ fn namesakes_in_other_places_are_not_joined_and_a_small_overlap_is_found() {
 
 #[test]
 fn a_shared_key_is_found_and_its_difference_forbids_a_join() {
+    check_namesake_with_other_key(40);
+}
+
+#[test]
+fn one_namesake_does_not_disprove_the_key_of_ten_rows() {
+    check_namesake_with_other_key(9);
+}
+
+fn check_namesake_with_other_key(twins: usize) {
     let listed = |prefix: &str, last: &str| {
         let row = |it| {
             format!(
@@ -384,7 +393,11 @@ fn a_shared_key_is_found_and_its_difference_forbids_a_join() {
                 word(it, 0)
             )
         };
-        Vec::from_iter((0..40).map(row).chain([format!("{prefix}://last|{last}")]))
+        Vec::from_iter(
+            (0..twins)
+                .map(row)
+                .chain([format!("{prefix}://last|{last}")]),
+        )
     };
     let mut table = RowTable::default();
     add(
@@ -401,7 +414,7 @@ fn a_shared_key_is_found_and_its_difference_forbids_a_join() {
     );
     let matches = table.matches(&above(0.5));
     assert_eq!(matches.keys, ["symbol"]);
-    assert_eq!(matches.rows.len(), 40, "{:?}", matches.rows.last());
+    assert_eq!(matches.rows.len(), twins, "{:?}", matches.rows.last());
 }
 
 #[test]

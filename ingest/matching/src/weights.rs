@@ -13,6 +13,9 @@ const ALIKE: usize = 2;
 const EQUAL: usize = LEVELS.len() - 1;
 /// The prior shares count as much as this many observed pairs.
 const PRIOR_PAIRS: f32 = 12.0;
+/// With this many equal matches, one that differs is taken for a namesake. In a small table, that
+/// pair would otherwise disprove the very key that forbids it.
+const EQUAL_MATCHES_MIN: f32 = 4.0;
 /// Non-matches are taken to be alike at most this many times as often as the prior says.
 const ALIKE_OTHERS_FACTOR_MAX: f32 = 2.0;
 /// At each level, this many best candidates for each runner-up may be non-matches.
@@ -49,7 +52,7 @@ pub(crate) struct FeaturePrior {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FeatureWeight {
     log_ratios: LevelShares,
-    /// The share of matches in which the values are equal.
+    /// The share of matches in which the values are equal, allowing for one namesake.
     pub(crate) equal_share: f32,
 }
 
@@ -128,9 +131,11 @@ impl FeaturePrior {
         for (log_ratio, ratio) in log_ratios.0.iter_mut().zip(ratios) {
             *log_ratio = ratio.ln();
         }
+        let namesakes = f32::from(observed.matches.0[EQUAL] >= EQUAL_MATCHES_MIN);
+        let all = observed.matches.0.iter().sum::<f32>() + PRIOR_PAIRS;
         FeatureWeight {
             log_ratios,
-            equal_share: matches.0[EQUAL],
+            equal_share: (matches.0[EQUAL] * all / (all - namesakes)).min(1.0),
         }
     }
 }
