@@ -184,7 +184,7 @@ impl<'a> RowReasons<'a> {
             _ if !is_joined => return (None, doubt.unwrap_or_else(|| "no match".to_owned())),
             Some(pair) if host != subject => (pair.score, format!("looked up: {}", pair.reason)),
             Some(pair) => (pair.score, pair.reason.clone()),
-            None if file.is_keyed => (1.0, "the same key".to_owned()),
+            None if file.shares_subjects => (1.0, "the same key".to_owned()),
             None => (1.0, "joined by a person".to_owned()),
         };
         (

@@ -102,12 +102,17 @@ pub(crate) fn name_rows(
     settings: &MergeSettings,
     known: &KnownRows,
 ) -> u64 {
+    let prefixes = Vec::from_iter(files.iter().map(|it| it.prefix.clone()));
+    for file in files.iter_mut() {
+        let count = prefixes.iter().filter(|it| **it == file.prefix).count();
+        file.shares_subjects |= count > 1;
+    }
     if settings.keys_by_value {
         shared_key::unify_spellings(files, &settings.prefix, &known.earlier);
     }
     let mut chooser = SubjectChooser::new(&known.earlier, &known.kept.subjects);
     let unpaired = shared_key::look_up(files, &mut chooser);
-    for file in files.iter_mut().filter(|it| !it.is_keyed) {
+    for file in files.iter_mut().filter(|it| !it.shares_subjects) {
         chooser.choose(file);
     }
     unpaired

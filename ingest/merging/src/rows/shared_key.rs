@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) fn unify_spellings(files: &mut [SourceRows], prefix: &str, earlier: &EarlierRows) {
     let value_of = |key: &str| key_value(key.strip_prefix(prefix).unwrap_or(key));
     let is_own = |subject: &str| {
-        let mut own = files.iter().filter(|it| !it.is_keyed);
+        let mut own = files.iter().filter(|it| !it.shares_subjects);
         own.any(|it| subject.starts_with(&it.prefix))
     };
     let mut spellings = BTreeMap::new();
@@ -26,7 +26,7 @@ pub(super) fn unify_spellings(files: &mut [SourceRows], prefix: &str, earlier: &
             .or_insert_with(|| key.to_owned());
     }
     let mut ambiguous = BTreeSet::new();
-    for file in files.iter().filter(|it| it.is_keyed) {
+    for file in files.iter().filter(|it| it.shares_subjects) {
         let mut own = BTreeMap::new();
         for key in file.things.iter().map(|it| &it.key) {
             let value = value_of(key);
@@ -37,7 +37,7 @@ pub(super) fn unify_spellings(files: &mut [SourceRows], prefix: &str, earlier: &
         }
     }
     spellings.retain(|value, _| !ambiguous.contains(value));
-    let keyed = files.iter_mut().filter(|it| it.is_keyed);
+    let keyed = files.iter_mut().filter(|it| it.shares_subjects);
     for thing in keyed.flat_map(|it| &mut it.things) {
         if let Some(key) = spellings.get(&value_of(&thing.key)) {
             for text in [&mut thing.key, &mut thing.first_subject, &mut thing.subject] {
@@ -52,7 +52,7 @@ pub(super) fn unify_spellings(files: &mut [SourceRows], prefix: &str, earlier: &
 /// rows cannot be paired.
 pub(super) fn look_up(files: &mut [SourceRows], chooser: &mut SubjectChooser<'_>) -> u64 {
     let repeating = repeating_files(files, chooser.earlier);
-    let keyed = files.iter().filter(|it| it.is_keyed);
+    let keyed = files.iter().filter(|it| it.shares_subjects);
     let keys = keyed.flat_map(|it| &it.things).map(|it| it.key.clone());
     let keys = BTreeSet::from_iter(keys);
     chooser.reserve(keys.iter().filter(|it| !repeating.contains_key(*it)));
@@ -60,7 +60,11 @@ pub(super) fn look_up(files: &mut [SourceRows], chooser: &mut SubjectChooser<'_>
     let mut hosts = BTreeMap::<_, Vec<_>>::new();
     let repeats =
         |index: usize, key: &str| repeating.get(key).is_some_and(|it| it.contains(&index));
-    for (index, file) in files.iter_mut().enumerate().filter(|(_, it)| it.is_keyed) {
+    for (index, file) in files
+        .iter_mut()
+        .enumerate()
+        .filter(|(_, it)| it.shares_subjects)
+    {
         let things = file.things.iter_mut();
         let mut things = Vec::from_iter(things.filter(|it| repeats(index, &it.key)));
         let mut seen = BTreeSet::from_iter(hosts.keys().cloned());
@@ -73,7 +77,11 @@ pub(super) fn look_up(files: &mut [SourceRows], chooser: &mut SubjectChooser<'_>
             of_key.push(thing.subject.clone());
         }
     }
-    for (index, file) in files.iter_mut().enumerate().filter(|(_, it)| it.is_keyed) {
+    for (index, file) in files
+        .iter_mut()
+        .enumerate()
+        .filter(|(_, it)| it.shares_subjects)
+    {
         for thing in file.things.iter_mut().filter(|it| !repeats(index, &it.key)) {
             thing.hosts = hosts.get(&thing.key).cloned().unwrap_or_default();
         }
@@ -84,7 +92,10 @@ pub(super) fn look_up(files: &mut [SourceRows], chooser: &mut SubjectChooser<'_>
 /// For each key that repeats, the indexes of the files that repeat it. If a key repeated only in
 /// the earlier edition, its last row still has a subject of its own to keep.
 fn repeating_files(files: &[SourceRows], earlier: &EarlierRows) -> BTreeMap<String, Vec<usize>> {
-    let keyed = files.iter().enumerate().filter(|(_, it)| it.is_keyed);
+    let keyed = files
+        .iter()
+        .enumerate()
+        .filter(|(_, it)| it.shares_subjects);
     let mut counts = Vec::from_iter(keyed.map(|(index, file)| (index, file.key_counts())));
     let mut repeating = BTreeMap::<_, Vec<_>>::new();
     for (index, of_file) in &counts {

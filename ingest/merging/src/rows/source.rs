@@ -16,6 +16,9 @@ pub(crate) struct SourceRows {
     pub(crate) prefix: String,
     /// Whether the subjects are built from a key that the files share.
     pub(crate) is_keyed: bool,
+    /// Whether other files may state the same subjects: the file is keyed, or the plan gives
+    /// another file the same prefix.
+    pub(crate) shares_subjects: bool,
     /// The predicates of the columns from which the subjects are built.
     pub(crate) key_predicates: BTreeSet<String>,
     /// Whether each input row describes a thing of its own.
@@ -73,6 +76,7 @@ impl SourceRows {
             source: file.source().to_owned(),
             prefix: mapping.subject.prefix().to_owned(),
             is_keyed,
+            shares_subjects: is_keyed,
             key_predicates: BTreeSet::new(),
             has_row_for_each_thing: mapping.has_row_for_each_thing(),
             inputs,

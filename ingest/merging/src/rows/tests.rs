@@ -327,3 +327,29 @@ fn files_of_successive_periods_are_stacked_and_those_of_one_period_are_joined() 
     };
     assert_eq!([joined(2), joined(1)], [(vec![0, 0], 0), (vec![4, 4], 0)]);
 }
+
+#[test]
+fn files_to_which_a_plan_gives_the_same_subjects_share_them() {
+    let folder = PlanFolder::on("");
+    let [a, b] = [("a", "area"), ("b", "people")].map(|(source, column)| {
+        format!(
+            "[[file]]\npath = '{source}.csv'\nsource = '{source}'\n\
+             subject = 'merged://town/{{name}}'\n\
+             [file.columns]\n{column} = {{ predicate = '{column}' }}\n"
+        )
+    });
+    let plan = format!("out = 'merged.csv'\nprefix = 'merged://'\naccept_above = 0.8\n{a}{b}");
+    folder.write("merged.toml", &plan);
+    let files = [
+        ("a.csv", "name,area\nBrixa,5\nCorvo,7\n"),
+        ("b.csv", "name,people\nCorvo,900\nBrixa,400\n"),
+    ];
+    let matched = folder.merge(&files, &mut KnownRows::default());
+    expect![[r#"
+        a | 1 | town/Brixa
+        a | 2 | town/Corvo
+        b | 1 | town/Corvo
+        b | 2 | town/Brixa
+    "#]]
+    .assert_eq(&crosswalk(&matched, &[0, 1, 6]));
+}
