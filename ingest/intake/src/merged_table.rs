@@ -26,6 +26,8 @@ pub struct RowNaming<'a> {
     /// The names that the tables have for the columns of their shared key; empty if they share
     /// none. A table's key consists of those that it has.
     pub shared_key: &'a [String],
+    /// The columns of the shared key in each earlier table that has it.
+    pub earlier_keys: &'a [Vec<&'a str>],
 }
 
 impl Table {
@@ -58,6 +60,7 @@ impl Mapping {
             prefix,
             source,
             shared_key,
+            earlier_keys,
         } = naming;
         let mut mapping = Self::guess_with_period(table, source);
         mapping.guess_measure(table, source);
@@ -79,7 +82,7 @@ impl Mapping {
         let is_shared = !shared.is_empty();
         let guessed = mapping.subject.clone();
         let key = match is_shared {
-            true => shared,
+            true => aligned(shared, earlier_keys),
             false if is_series => guessed.columns().collect(),
             false => unique_key(&mapping, table),
         };
@@ -95,9 +98,13 @@ impl Mapping {
         mapping.partial_subject = !is_shared && !is_series && (key.len() > 1 || has_gaps());
         // Add rules so that the subject's columns are claimed too, unless each row is one claim.
         let (is_long, is_dated) = (mapping.value.is_some(), mapping.row_period().is_some());
-        for (place, column) in key.into_iter().enumerate().filter(|_| !is_long) {
-            let name = shared_key.get(place).filter(|_| is_shared);
-            let name = name.map(String::as_str);
+        let first_key = earlier_keys.first().unwrap_or(&key);
+        for (place, column) in key.iter().copied().enumerate().filter(|_| !is_long) {
+            let name = match key.len() {
+                1 => shared_key.first().map(String::as_str),
+                _ => first_key.get(place).copied(),
+            };
+            let name = name.filter(|_| is_shared);
             let rule = mapping.columns.entry(column.to_owned()).or_default();
             rule.predicate = name.or(is_series.then_some(column)).map(snake_case);
             rule.undated = is_dated;
@@ -273,4 +280,23 @@ impl Mapping {
         }
         self
     }
+}
+
+/// Orders the columns of a shared key. A name that an earlier key has gets the same place, and the
+/// other names fill the remaining places in their order.
+fn aligned<'t>(columns: Vec<&'t str>, earlier_keys: &[Vec<&str>]) -> Vec<&'t str> {
+    let mut key = Vec::new();
+    let mut placed = Vec::new();
+    for column in columns {
+        let mut earlier = earlier_keys.iter();
+        match earlier.find_map(|names| names.iter().position(|it| is_same_name(it, column))) {
+            Some(place) => placed.push((place, column)),
+            None => key.push(column),
+        }
+    }
+    placed.sort_unstable();
+    for (place, column) in placed {
+        key.insert(place.min(key.len()), column);
+    }
+    key
 }

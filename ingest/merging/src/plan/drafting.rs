@@ -53,12 +53,16 @@ pub(super) fn survey_files(
     let planned = planned.map(|it| (it.place.clone(), Some(&it.mapping)));
     let places = planned.chain(new.into_iter().map(|place| (place, None)));
     let mut profiler = SourceProfiler::default();
-    let mut files = Vec::new();
+    let mut files = Vec::<DraftedFile>::new();
     for ((mut place, mapping), tables) in places.zip(&plan.sources) {
+        let prefix = &plan.plan.settings.prefix;
+        let keys = files.iter().map(|it| it.file.shared_key(prefix));
+        let earlier_keys = Vec::from_iter(keys.filter(|it| !it.is_empty()));
         let naming = RowNaming {
-            prefix: &plan.plan.settings.prefix,
+            prefix,
             source: &free_source_name(&place, &files),
             shared_key,
+            earlier_keys: &earlier_keys,
         };
         let SourceProfile {
             draft,

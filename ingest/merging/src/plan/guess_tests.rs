@@ -20,6 +20,7 @@ fn claimed(csv: &str, records: &Value, predicate: &str) -> Value {
                 prefix: &plan.plan.settings.prefix,
                 source: file.source(),
                 shared_key: &[],
+                earlier_keys: &[],
             };
             let mut values = Vec::new();
             let drafted = tables.draft(Some(&file.mapping), naming, |row| {

@@ -353,3 +353,22 @@ fn files_to_which_a_plan_gives_the_same_subjects_share_them() {
     "#]]
     .assert_eq(&crosswalk(&matched, &[0, 1, 6]));
 }
+
+#[test]
+fn the_parts_of_a_key_line_up_wherever_another_name_of_one_is_listed() {
+    let files = [
+        ("a.csv", "city,state,area\nSalem,OR,5\nDover,DE,7\n"),
+        ("b.csv", "town,state,people\nDover,DE,900\nSalem,OR,400\n"),
+    ];
+    for on in ["city,state,town", "city,town,state"] {
+        expect![[r#"
+            a | 1 | Salem/OR
+            a | 2 | Dover/DE
+            b | 1 | Dover/DE
+            b | 2 | Salem/OR
+        "#]]
+        .assert_eq(&places(on, &files));
+        let plan = PlanFolder::on(on).plan(&files).unwrap();
+        assert!(plan.predicates().any(|it| it.ends_with("state")), "{on}");
+    }
+}
