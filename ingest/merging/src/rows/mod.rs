@@ -96,26 +96,27 @@ pub struct MatchedRows {
 }
 
 /// Gives each row its subject, and joins the rows that have the same shared key. Returns the number
-/// of shared keys that repeat in several files.
+/// of shared keys that repeat in several files, and the spellings that keys have kept.
 pub(crate) fn name_rows(
     files: &mut [SourceRows],
     settings: &MergeSettings,
     known: &KnownRows,
-) -> u64 {
+) -> (u64, BTreeMap<String, String>) {
     let prefixes = Vec::from_iter(files.iter().map(|it| it.prefix.clone()));
     for file in files.iter_mut() {
         let count = prefixes.iter().filter(|it| **it == file.prefix).count();
         file.shares_subjects |= count > 1;
     }
-    if settings.keys_by_value {
-        shared_key::unify_spellings(files, &settings.prefix, &known.earlier);
-    }
+    let spellings = match settings.keys_by_value {
+        true => shared_key::unify_spellings(files, &settings.prefix, known),
+        false => BTreeMap::new(),
+    };
     let mut chooser = SubjectChooser::new(&known.earlier, &known.kept.subjects);
     let unpaired = shared_key::look_up(files, &mut chooser);
     for file in files.iter_mut().filter(|it| !it.shares_subjects) {
         chooser.choose(file);
     }
-    unpaired
+    (unpaired, spellings)
 }
 
 /// Moves the cells of all rows into `table`, each under the preferred name of its predicate.
@@ -140,7 +141,7 @@ impl MatchedRows {
         known: &mut KnownRows,
         candidates: &mut CandidateCache,
     ) -> Self {
-        let unpaired_keys = name_rows(&mut files, settings, known);
+        let (unpaired_keys, spellings) = name_rows(&mut files, settings, known);
         // Only the subjects are needed from here on, and matching needs the memory.
         known.earlier.0.values_mut().for_each(|it| *it = Vec::new());
         let terms = known.terms(settings);
@@ -197,7 +198,7 @@ impl MatchedRows {
             unpaired_keys,
             suspects: matches.suspects,
             kept: KeptSubjects {
-                subjects: subjects.collect(),
+                subjects: subjects.chain(spellings).collect(),
                 ids,
             },
             groups: names(known.joined.iter().chain(&aliases), AliasKind::Subject).collect(),

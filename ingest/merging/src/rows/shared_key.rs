@@ -1,6 +1,7 @@
 //! Joins the rows of files that share a key: compares keys by value, and looks up a row for each of
 //! the rows that repeat its key in another file.
 
+use super::KnownRows;
 use super::identity::{EarlierRows, SubjectChooser};
 use super::source::{KeyNumbers, SourceRows, without_number};
 use intake::parsed_text;
@@ -9,22 +10,25 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Gives the keys that have one value one spelling: that of the earlier edition, or else of the
 /// first file. Spellings that one file uses side by side are different keys.
-pub(super) fn unify_spellings(files: &mut [SourceRows], prefix: &str, earlier: &EarlierRows) {
+///
+/// Returns the earlier spellings that differ from those of the files, by the latter.
+pub(super) fn unify_spellings(
+    files: &mut [SourceRows],
+    prefix: &str,
+    known: &KnownRows,
+) -> BTreeMap<String, String> {
     let value_of = |key: &str| key_value(key.strip_prefix(prefix).unwrap_or(key));
     let is_own = |subject: &str| {
         let mut own = files.iter().filter(|it| !it.shares_subjects);
         own.any(|it| subject.starts_with(&it.prefix))
     };
-    let mut spellings = BTreeMap::new();
-    for key in earlier
-        .subjects()
-        .map(without_number)
-        .filter(|it| !is_own(it))
-    {
-        spellings
-            .entry(value_of(key))
-            .or_insert_with(|| key.to_owned());
+    let from_corrections = known.kept.subjects.values().map(String::as_str);
+    let subjects = known.earlier.subjects().chain(from_corrections);
+    let mut earlier = BTreeMap::<String, &str>::new();
+    for key in subjects.map(without_number).filter(|it| !is_own(it)) {
+        earlier.entry(value_of(key)).or_insert(key);
     }
+    let mut spellings = BTreeMap::<String, String>::new();
     let mut ambiguous = BTreeSet::new();
     for file in files.iter().filter(|it| it.shares_subjects) {
         let mut own = BTreeMap::new();
@@ -37,6 +41,15 @@ pub(super) fn unify_spellings(files: &mut [SourceRows], prefix: &str, earlier: &
         }
     }
     spellings.retain(|value, _| !ambiguous.contains(value));
+    let mut kept = BTreeMap::new();
+    for (value, spelling) in &mut spellings {
+        if let Some(before) = earlier.remove(value)
+            && before != spelling.as_str()
+        {
+            let written = std::mem::replace(spelling, before.to_owned());
+            kept.insert(written, before.to_owned());
+        }
+    }
     let keyed = files.iter_mut().filter(|it| it.shares_subjects);
     for thing in keyed.flat_map(|it| &mut it.things) {
         if let Some(key) = spellings.get(&value_of(&thing.key)) {
@@ -45,6 +58,7 @@ pub(super) fn unify_spellings(files: &mut [SourceRows], prefix: &str, earlier: &
             }
         }
     }
+    kept
 }
 
 /// Gives each row that repeats a key a subject of its own, and stores the other files' rows of that

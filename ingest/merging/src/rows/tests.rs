@@ -372,3 +372,20 @@ fn the_parts_of_a_key_line_up_wherever_another_name_of_one_is_listed() {
         assert!(plan.predicates().any(|it| it.ends_with("state")), "{on}");
     }
 }
+
+#[test]
+fn a_new_database_learns_the_spelling_that_a_shared_key_has_kept() {
+    let folder = PlanFolder::on("id");
+    let known = &mut KnownRows::default();
+    let other = ("b.csv", "id,y\nelm,30\noak,40\n");
+    folder.merge(&[("a.csv", "id,x\nelm,1\nfir,2\n"), other], known);
+    let next = [("a.csv", "id,x\nelm,1\nfir,2\nOAK,3\n"), other];
+    let matched = folder.merge(&next, known);
+    let mut elsewhere = KnownRows {
+        kept: matched.kept.clone(),
+        ..KnownRows::default()
+    };
+    let cloned = folder.merge(&next, &mut elsewhere);
+    assert_eq!([id(&matched, "a", 3), id(&cloned, "a", 3)], ["oak"; 2]);
+    assert_eq!(cloned.kept, matched.kept);
+}
