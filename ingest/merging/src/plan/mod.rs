@@ -175,8 +175,8 @@ pub(crate) fn head(out: &str, prefix: &str, accept_above: f64, columns: &[String
          out = {out}\n\
          # The prefix of all subjects.\n\
          prefix = {prefix}\n\
-         # The minimum score at which rows are joined. With {SCORE_STACKING}, the files are
-         # stacked.\n\
+         # The minimum score at which rows are joined. With {SCORE_STACKING}, the files are \
+         stacked.\n\
          accept_above = {accept_above}\n\
          # Whether duplicates within a file are joined, too.\n\
          within_sources = false\n\
@@ -304,6 +304,11 @@ id = {}
 
     fn parsed(blocks: &str) -> Result<MergePlan, String> {
         MergePlan::parse(&(head("t.csv", "t://", 0.8, &[]) + blocks))
+    }
+
+    #[test]
+    fn no_line_of_the_head_is_indented() {
+        assert!(!head("t.csv", "t://", 0.8, &[]).contains("\n "));
     }
 
     #[test]
