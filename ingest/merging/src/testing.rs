@@ -37,6 +37,13 @@ impl PlanFolder {
         std::fs::write(self.at(name), content).unwrap();
     }
 
+    /// Replaces a text in the plan.
+    pub(crate) fn edit_plan(&self, from: &str, to: &str) {
+        let plan = std::fs::read_to_string(self.at("merged.toml")).unwrap();
+        assert!(plan.contains(from), "{plan}");
+        self.write("merged.toml", &plan.replace(from, to));
+    }
+
     /// Writes files, given by name and content, and updates the plan for them.
     pub(crate) fn plan(&self, files: &[(&str, &str)]) -> Result<PlanFile, CommandFailure> {
         let mut request = self.request.clone();

@@ -4,7 +4,7 @@
 //! contain a list or a leading zero. Existing entries of the plan are never changed.
 
 use super::drafting::DraftedFile;
-use super::{MergePlan, PlanAddition, PlannedFile, inline_rule};
+use super::{MergePlan, MergeSettings, PlanAddition, PlannedFile, inline_rule};
 use crate::profile::column_values::ColumnValues;
 use intake::{ClaimedColumn, ColumnProfile, ColumnRule, ColumnType, DUMPED_NULL};
 use std::collections::BTreeMap;
@@ -76,7 +76,7 @@ pub(super) fn set_value_types(files: &[DraftedFile], plan: &mut MergePlan) -> Ve
     for group in by_predicate(files).iter().filter(|it| !it.is_text()) {
         let predicate = group.predicate;
         for FileValues { file, values, .. } in group.untyped() {
-            let Some(column_type) = group.value_type(values) else {
+            let Some(column_type) = group.value_type(values, &plan.settings) else {
                 continue;
             };
             if let Some(PlannedFile { mapping, .. }) = plan.files.get_mut(file.number) {
@@ -173,9 +173,10 @@ impl PredicateFiles<'_> {
     }
 
     /// Chooses the type for a column that has none in the plan. Not used for text predicates.
-    fn value_type(&self, values: &ColumnValues) -> Option<ColumnType> {
-        let has_booleans =
-            self.any(|it| it.values.has_booleans) && !self.any(|it| !it.values.may_be_booleans());
+    fn value_type(&self, values: &ColumnValues, settings: &MergeSettings) -> Option<ColumnType> {
+        let has_booleans = settings.booleans_by_value
+            && self.any(|it| it.values.has_booleans)
+            && !self.any(|it| !it.values.may_be_booleans());
         if self
             .planned_type()
             .map_or(has_booleans, |it| it == ColumnType::Boolean)

@@ -7,7 +7,10 @@ use serde_json::{Value, json};
 /// Merges a CSV file with a JSON file, and returns for each the values that it claims for a
 /// predicate.
 fn claimed(csv: &str, records: &Value, predicate: &str) -> Value {
-    let folder = PlanFolder::on("id");
+    claimed_in(&PlanFolder::on("id"), csv, records, predicate)
+}
+
+fn claimed_in(folder: &PlanFolder, csv: &str, records: &Value, predicate: &str) -> Value {
     let files = [("a.csv", csv), ("b.json", &records.to_string())];
     let plan = folder.plan(&files).unwrap();
     let values_by_file = plan
@@ -98,4 +101,14 @@ fn words_for_true_and_false_are_booleans_only_beside_a_file_with_booleans() {
     let words = json!([{"id": "a", "is": "yes"}, {"id": "b", "is": "no"}]);
     let texts = json!([["yes", "no"], ["yes", "no"]]);
     assert_eq!(claimed("id,is\na,yes\nb,no\n", &words, "is"), texts);
+}
+
+#[test]
+fn an_older_plan_keeps_its_words_beside_booleans() {
+    let folder = PlanFolder::on("id");
+    let records = json!([{"id": "a", "is": true}, {"id": "b", "is": false}]);
+    let values = || claimed_in(&folder, "id,is\na,yes\nb,no\n", &records, "is");
+    assert_eq!(values(), json!([[true, false], [true, false]]));
+    folder.edit_plan("booleans_by_value = true\n", "");
+    assert_eq!(values(), json!([["yes", "no"], [true, false]]));
 }

@@ -42,6 +42,13 @@ pub struct MergeSettings {
     /// Whether a shared key matches in any spelling of its value. Older plans compare its text.
     #[serde(default)]
     pub(crate) keys_by_value: bool,
+    /// Whether one row may be matched with many rows of another file. Older plans match one to one.
+    #[serde(default)]
+    pub(crate) look_ups: bool,
+    /// Whether `yes`, 0 and the like become booleans beside a file with booleans. Older plans keep
+    /// them as they are written.
+    #[serde(default)]
+    pub(crate) booleans_by_value: bool,
     /// The predicates with which the table begins.
     #[serde(default)]
     pub first_columns: Vec<String>,
@@ -144,12 +151,13 @@ impl MergePlan {
             accept_above,
             within_sources,
             keys_by_value,
+            look_ups,
+            booleans_by_value,
             ..
         } = &self.settings;
         let mut hasher = blake3::Hasher::new();
-        hasher.update(
-            format!("{prefix:?} {accept_above} {within_sources} {keys_by_value}").as_bytes(),
-        );
+        let switches = [within_sources, keys_by_value, look_ups, booleans_by_value];
+        hasher.update(format!("{prefix:?} {accept_above} {switches:?}").as_bytes());
         for PlannedFile { place, mapping } in &self.files {
             let layout = TablePlace {
                 path: String::new(),
@@ -182,6 +190,10 @@ pub(crate) fn head(out: &str, prefix: &str, accept_above: f64, columns: &[String
          within_sources = false\n\
          # Whether a shared key matches in any spelling, like 007 and 7.\n\
          keys_by_value = true\n\
+         # Whether a row may match many rows of another file, as a customer does its orders.\n\
+         look_ups = true\n\
+         # Whether yes, no, 1 and 0 are booleans beside a file that has booleans.\n\
+         booleans_by_value = true\n\
          first_columns = {columns}\n\n\
          # Columns with the same `predicate` are merged. A column may have a `unit`, a `type`\n\
          # (text, number or mixed), the `separator` of a list (\"\" for none), or `skip = true`.\n"

@@ -276,7 +276,7 @@ impl KnownRows {
         MatchTerms {
             score_min: settings.accept_above.min(SCORE_DOUBTFUL),
             within_sources: settings.within_sources,
-            looks_up: true,
+            looks_up: settings.look_ups,
             prior_odds: None,
             rows: known(AliasKind::Subject),
             columns: known(AliasKind::Predicate),

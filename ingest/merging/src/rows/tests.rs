@@ -389,3 +389,18 @@ fn a_new_database_learns_the_spelling_that_a_shared_key_has_kept() {
     assert_eq!([id(&matched, "a", 3), id(&cloned, "a", 3)], ["oak"; 2]);
     assert_eq!(cloned.kept, matched.kept);
 }
+
+#[test]
+fn an_older_plan_stores_each_row_under_its_own_subject() {
+    let folder = PlanFolder::on("");
+    let orders = "order_id,customer_id,amount\n101,1,50\n102,1,20\n103,1,20\n104,2,7\n";
+    let customers = "customer_id,name\n1,Alder Tools\n2,Birch Foods\n3,Cedar Press\n";
+    let files = [("orders.csv", orders), ("customers.csv", customers)];
+    let first_customer = || {
+        let matched = folder.merge(&files, &mut KnownRows::default());
+        matched.files[1].things[0].stored_under().to_vec()
+    };
+    assert_eq!(first_customer().len(), 3);
+    folder.edit_plan("look_ups = true\n", "");
+    assert_eq!(first_customer(), ["merged://customers/1"]);
+}
