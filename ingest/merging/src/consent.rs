@@ -174,7 +174,8 @@ fn resolved(place: &Path) -> PathBuf {
 #[cfg(test)]
 mod tests {
     use crate::testing::PlanFolder;
-    use std::os::unix::fs::symlink;
+    use std::fs::{File, Permissions, set_permissions};
+    use std::os::unix::fs::{PermissionsExt as _, symlink};
 
     const TABLE: &str = "name,pay\nAnn,1\nBob,2\n";
 
@@ -217,6 +218,40 @@ mod tests {
                 said.contains(expected) && said.ends_with("--trust"),
                 "{said}"
             );
+        }
+    }
+
+    #[test]
+    fn only_the_plan_that_the_user_ran_with_an_earlier_release_needs_no_consent() {
+        for (case, source, digits, mode) in [
+            ("own", "a", 64, 0o755),
+            ("another merge", "b", 64, 0o755),
+            ("this release", "a", 32, 0o755),
+            ("cloned under umask 077", "a", 64, 0o700),
+            ("unpacked", "a", 64, 0o755),
+        ] {
+            let folder = cloned("../private/a.csv", "merged.csv");
+            for (name, mode) in [("../keys", 0o700), ("../keys/merges", mode)] {
+                std::fs::create_dir(folder.at(name)).unwrap();
+                set_permissions(folder.at(name), Permissions::from_mode(mode)).unwrap();
+            }
+            let journal = serde_json::json!({
+                "sources": [source],
+                "fingerprint": "0".repeat(digits),
+                "edition_ms": 1,
+                "aliases": [],
+            });
+            let name = format!("../keys/merges/{}.json", blake3::hash(b"m://"));
+            folder.write(&name, &journal.to_string());
+            if case == "unpacked" {
+                let file = File::open(folder.at(&name)).unwrap();
+                file.set_modified(std::time::UNIX_EPOCH).unwrap();
+            }
+            let said = refusal(&folder);
+            match case {
+                "own" => assert_eq!(said, ""),
+                _ => assert!(said.ends_with("--trust"), "{case}: {said}"),
+            }
         }
     }
 

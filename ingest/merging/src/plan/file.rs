@@ -6,7 +6,7 @@ use super::{
     MergePlan, PlanAddition, PlanEntry, PlannedFile, TablePlace, head, short_digest, with_entries,
 };
 use crate::consent::PlanConsent;
-use crate::publish::was_kept;
+use crate::publish::was_run_unasked;
 use crate::rows::source::SourceRows;
 use crate::rows::{KnownRows, MatchedRows};
 use crate::{SCORE_STACKING, SCORE_SURE};
@@ -137,7 +137,7 @@ impl PlanFile {
             consent.note_named(&file.out);
             consent.note_beside_named(&file.crosswalk());
         }
-        if stored.is_some() && was_kept(journal_folder, &file.plan.settings.prefix) {
+        if stored.is_some() && was_run_unasked(journal_folder, &file) {
             consent.inherit();
         }
         let spinner = console.spinner("reading");

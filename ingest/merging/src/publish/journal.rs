@@ -4,9 +4,10 @@
 //! run moves it there and deletes the file.
 
 use crate::aliases::NamePair;
-use crate::plan::file::replace_file;
+use crate::plan::file::{PlanFile, replace_file};
 use crate::rows::MatchOutcome;
 use serde::{Deserialize, Serialize};
+use signing::key_folder::as_read;
 use std::collections::BTreeSet;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -15,6 +16,8 @@ use terminal::failure::CommandFailure;
 
 /// The folder of all merges' journals, inside the folder for journals of their database.
 pub const JOURNAL_FOLDER: &str = "merges";
+/// Maximum time between the last write to a journal and its renaming.
+const SAVING_SECONDS_MAX: u64 = 10;
 
 /// The saved state of a merge. Each change is recorded before it is made, so a killed run can be
 /// repeated.
@@ -34,11 +37,31 @@ pub(super) struct MergeJournal {
     pub(super) last_match: Option<MatchOutcome>,
 }
 
-/// Whether this user has a journal of a merge under `prefix`. One that came with a repository is in
-/// a folder that others may enter.
-pub(crate) fn was_kept(folder: &Path, prefix: &str) -> bool {
-    let is_private = fs::metadata(folder).is_ok_and(|it| it.mode() & 0o077 == 0);
-    is_private && journal_path(folder, prefix).is_file()
+/// Whether the journal in `folder` shows that this user has run the plan, as it now is, with a
+/// release that asked for no consent.
+pub(crate) fn was_run_unasked(folder: &Path, file: &PlanFile) -> bool {
+    let Ok(journal) = MergeJournal::open(folder, &file.plan.settings.prefix) else {
+        return false;
+    };
+    let paths = [
+        folder,
+        journal.folder(),
+        journal.path.as_path(),
+        file.path.as_path(),
+    ];
+    let [Ok(outer), Ok(inner), Ok(saved), Ok(plan)] = paths.map(fs::symlink_metadata) else {
+        return false;
+    };
+    // A run makes only the outer folder private, whereas git gives all folders the same mode.
+    let is_private = |it: &fs::Metadata| it.mode() & 0o077 == 0;
+    let is_no_clone = is_private(&outer) && inner.is_dir() && !is_private(&inner);
+    // An archive restores modes and modification times, but cannot set the time of a status change.
+    let is_written_here = saved.ctime().abs_diff(saved.mtime()) <= SAVING_SECONDS_MAX;
+    let is_plan_older = (plan.ctime(), plan.ctime_nsec()) <= (saved.ctime(), saved.ctime_nsec());
+    // The releases that ask for consent write a shorter digest.
+    let is_unasked = (journal.fingerprint.iter()).all(|it| it.len() == 2 * blake3::OUT_LEN);
+    let sources = BTreeSet::from_iter(file.plan.files.iter().map(|it| as_read(it.source())));
+    is_no_clone && is_written_here && is_plan_older && is_unasked && sources == journal.sources
 }
 
 fn journal_path(folder: &Path, prefix: &str) -> PathBuf {

@@ -6,7 +6,7 @@ mod tie_rule;
 
 pub use history::MergeHistory;
 pub use journal::JOURNAL_FOLDER;
-pub(crate) use journal::was_kept;
+pub(crate) use journal::was_run_unasked;
 
 use crate::aliases::{AliasWriter, NamePair, NameRelation, NameVerdicts, known, must_fit};
 use crate::plan::file::PlanFile;
