@@ -132,3 +132,19 @@ fn a_merge_prunes_its_own_rows_and_no_claim_of_an_import_or_an_agent() {
     );
     assert!(node.prints("show table --prefix team://").contains("ann,3"));
 }
+
+#[test]
+fn a_new_entry_in_the_file_does_not_undo_what_was_corrected_since_the_last_run() {
+    let node = corrected();
+    node.run("alias remove --refused merged://guide/7 merged://atlas/6");
+    node.run("decide merged://atlas/4 height 801 --unit m --reason laser");
+    node.run("predicate rule set name --prefer atlas");
+    let entry = "[[different]]\nfrom = 'merged://guide/3'\nto = 'merged://atlas/3'\n";
+    edit(&node, CORRECTIONS, "[[rule]]", &format!("{entry}[[rule]]"));
+    assert_eq!(node.json("merge")["signed_corrections"], 1);
+    assert!(row(&node, "atlas/4").contains(",801,"));
+    let file = read(&node, CORRECTIONS);
+    assert!(file.contains("prefer = [\"atlas\"]"), "{file}");
+    assert!(file.contains("guide/3"), "{file}");
+    assert_eq!(row(&node, "guide/7"), "");
+}

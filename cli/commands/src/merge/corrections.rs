@@ -2,7 +2,8 @@
 //! table.
 //!
 //! The database decides: each run writes the corrections in force to the file. If the file differs
-//! from what the last run on this database wrote, its new corrections are signed first.
+//! from what the last run on this database wrote, its new corrections are signed first. An entry
+//! that the last run wrote is never new: if the database lacks it, it was retracted or replaced.
 
 use super::decisions::{self, WrittenDecision};
 use super::output::WrittenTable;
@@ -16,11 +17,13 @@ use merging::{
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use terminal::console::warn;
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, harmless};
 
+/// The folder of [`EntryDigests`], inside the folder for journals of their database.
+const DIGEST_FOLDER: &str = "merge-corrections";
 const HEAD: &str = "\
 # The corrections of a merge. Each run rewrites this file; keep it in git beside the plan.
 # A run signs the entries that its database lacks. To end a correction, retract it with the
@@ -54,6 +57,18 @@ pub(super) struct CorrectionFile {
 struct SubjectPair {
     from: String,
     to: String,
+}
+
+/// The entries that a run wrote to the file. They are kept as digests, since their subjects may be
+/// erased later.
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct EntryDigests {
+    /// The digest of the whole file, which the database has too.
+    basis: String,
+    same: BTreeSet<String>,
+    different: BTreeSet<String>,
+    rules: BTreeSet<String>,
+    decisions: BTreeSet<String>,
 }
 
 /// The corrections of a file that the database lacks.
@@ -185,26 +200,24 @@ impl<'a> CorrectionTarget<'a> {
         if last_basis == Some(&file.digest()?) {
             return Ok(NewCorrections::default());
         }
-        let lacking = |pairs: &[SubjectPair], in_force: &mut BTreeSet<NamePair>| {
-            let pairs = pairs
-                .iter()
-                .cloned()
-                .map(|SubjectPair { from, to }| NamePair {
-                    kind: AliasKind::Subject,
-                    from,
-                    to,
-                });
+        let last = self.last_entries(last_basis).unwrap_or_default();
+        let lacking = |pairs: Vec<SubjectPair>, in_force: &mut BTreeSet<NamePair>| {
+            let pairs = pairs.into_iter().map(|SubjectPair { from, to }| NamePair {
+                kind: AliasKind::Subject,
+                from,
+                to,
+            });
             let is_new =
                 |it: &NamePair| !in_force.contains(&it.reversed()) && in_force.insert(it.clone());
             Vec::from_iter(pairs.filter(is_new))
         };
         let client = self.database.writer.client;
-        let mut rules = file.rule.clone();
+        let mut rules = unseen(&file.rule, &last.rules);
         if !rules.is_empty() {
             let in_force = rule::written_rules(client, self.database.keys)?;
             rules.retain(|it| !in_force.contains(it));
         }
-        let mut decisions = file.decision.clone();
+        let mut decisions = unseen(&file.decision, &last.decisions);
         if !decisions.is_empty() {
             let in_force = decisions::under(client, &self.prefix)?.written;
             decisions.retain(|it| !in_force.contains(it));
@@ -212,8 +225,8 @@ impl<'a> CorrectionTarget<'a> {
         Ok(NewCorrections {
             is_from_elsewhere: self.has_file,
             prefix: self.prefix.clone(),
-            same: lacking(&file.same, &mut known.joined),
-            different: lacking(&file.different, &mut known.refused),
+            same: lacking(unseen(&file.same, &last.same), &mut known.joined),
+            different: lacking(unseen(&file.different, &last.different), &mut known.refused),
             rules,
             decisions,
         })
@@ -279,6 +292,49 @@ impl<'a> CorrectionTarget<'a> {
             kept: matched.kept.clone(),
         })
     }
+
+    /// Remembers the entries of the file that this run wrote, whose digest is `basis`.
+    pub(super) fn note_written(&self, file: &CorrectionFile, basis: &str) {
+        let path = self.digest_path();
+        if is_default(file) && !path.exists() {
+            return;
+        }
+        let digests = EntryDigests {
+            basis: basis.to_owned(),
+            same: file.same.iter().map(entry_digest).collect(),
+            different: file.different.iter().map(entry_digest).collect(),
+            rules: file.rule.iter().map(entry_digest).collect(),
+            decisions: file.decision.iter().map(entry_digest).collect(),
+        };
+        // A key folder may be read-only. The next run then acts like one on another machine.
+        replace_file(&path, &serde_json::to_vec(&digests).unwrap_or_default()).ok();
+    }
+
+    /// The entries that the last run on this database wrote, if this machine knows them.
+    fn last_entries(&self, last_basis: Option<&str>) -> Option<EntryDigests> {
+        let bytes = std::fs::read(self.digest_path()).ok()?;
+        let digests: EntryDigests = serde_json::from_slice(&bytes).ok()?;
+        (last_basis == Some(digests.basis.as_str())).then_some(digests)
+    }
+
+    fn digest_path(&self) -> PathBuf {
+        let name = blake3::hash(self.prefix.as_bytes());
+        let folder = self.database.journal_folder.join(DIGEST_FOLDER);
+        folder.join(format!("{name}.json"))
+    }
+}
+
+/// The entries whose digests are not in `seen`.
+fn unseen<Entry: Clone + Serialize>(entries: &[Entry], seen: &BTreeSet<String>) -> Vec<Entry> {
+    let new = entries
+        .iter()
+        .filter(|it| !seen.contains(&entry_digest(*it)));
+    new.cloned().collect()
+}
+
+fn entry_digest<Entry: Serialize>(entry: &Entry) -> String {
+    let bytes = serde_json::to_vec(entry).unwrap_or_default();
+    short_digest(&blake3::hash(&bytes)).to_string()
 }
 
 fn names_erased(pair: &NamePair, published: &PublishedRows) -> bool {

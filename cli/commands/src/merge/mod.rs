@@ -119,6 +119,7 @@ impl MergeCommand {
             kept.warn_of_additions(&corrections, &plan.corrections());
         }
         matched.outcome.basis = kept.save(&corrections, &plan.corrections())?;
+        correcting.note_written(&kept, &matched.outcome.basis);
         let refused = published.refused();
         history.finish(&plan, &matched, &published)?;
         MergeSummary {
