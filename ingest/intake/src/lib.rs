@@ -64,7 +64,7 @@ pub use marks::{ValueKinds, may_be_missing};
 pub use merged_table::{DUMPED_NULL, RowNaming};
 pub use quantity::{UnitTest, split_unit};
 pub use rdf::RenamedPredicate;
-pub use row_key::{RepeatedSubjects, SubjectChoice};
+pub use row_key::{RepeatedSubjects, SubjectChoice, is_id};
 pub use row_numbers::RowCounter;
 pub use row_time::PERIOD_META_KEY;
 pub use scale::ScaleFactor;

@@ -158,7 +158,7 @@ impl Mapping {
 }
 
 /// Whether the name of a column says that it has ids.
-pub(crate) fn is_id(column: &str) -> bool {
+pub fn is_id(column: &str) -> bool {
     let before = column.strip_suffix("Id").or(column.strip_suffix("ID"));
     has_word(column, &ID_WORDS) || before.is_some_and(|name| name.ends_with(char::is_lowercase))
 }

@@ -8,9 +8,9 @@ use super::file::{PlanFile, stem};
 use super::{PlanEntry, PlannedFile, RepeatedKeys, TablePlace, fields};
 use crate::profile::column_values::ColumnValues;
 use crate::profile::{InputRow, SourceProfile, SourceProfiler};
-use crate::rows::source::SourceRows;
+use crate::rows::source::{SourceRows, SourceThing};
 use crate::rows::{KnownRows, fill, name_rows};
-use intake::{ClaimedColumn, ColumnProfile, PredicateOrigin, RowNaming};
+use intake::{ClaimedColumn, ColumnProfile, PredicateOrigin, RowNaming, is_id};
 use matching::{JoinedNames, RowTable};
 use signing::key_folder::as_read;
 use std::collections::BTreeMap;
@@ -24,6 +24,8 @@ pub(super) struct PlanDraft {
     /// All predicates, in the order of the files.
     pub(super) columns: Vec<String>,
     merged: Vec<MergedColumn>,
+    /// Whether two files list the same things by their ids.
+    has_shared_ids: bool,
 }
 
 /// An input file of the merge, with its columns and their profiles.
@@ -187,6 +189,7 @@ impl PlanDraft {
         let mut files = survey_files(plan, new, &Vec::from_iter(shared_key))?;
         must_share_a_key(&files, prefix, named_key)?;
         let mut rows = Vec::from_iter(files.iter_mut().map(|it| it.take_rows(prefix)));
+        let has_shared_ids = has_shared_ids(&files, &rows);
         name_rows(&mut rows, settings, &KnownRows::default());
         let mut table = RowTable::with_columns_apart();
         fill(&mut table, &mut rows, &JoinedNames::default());
@@ -198,6 +201,7 @@ impl PlanDraft {
             files,
             columns,
             merged,
+            has_shared_ids,
         })
     }
 
@@ -211,7 +215,7 @@ impl PlanDraft {
     }
 
     /// Finds a column of dates by which the files are successive parts of one table: they have the
-    /// same columns and no shared key, and each has a period of its own.
+    /// same columns and no shared key or ids, and each has a period of its own.
     pub(super) fn dividing_column(&self, prefix: &str) -> Option<&String> {
         let (first, others) = self.files.split_first()?;
         let is_like = |it: &DraftedFile| {
@@ -229,7 +233,7 @@ impl PlanDraft {
                     .array_windows()
                     .all(|[[_, end], [start, _]]| end < start)
         };
-        let are_parts = !others.is_empty() && others.iter().all(is_like);
+        let are_parts = !self.has_shared_ids && !others.is_empty() && others.iter().all(is_like);
         first.values.keys().filter(|_| are_parts).find(is_dividing)
     }
 
@@ -264,6 +268,34 @@ impl PlanDraft {
             )
             .collect()
     }
+}
+
+/// Whether two files have an id as their key, and most ids of the shorter one are in the other.
+fn has_shared_ids(files: &[DraftedFile], rows: &[SourceRows]) -> bool {
+    let mut earlier = Vec::<BTreeMap<&str, &SourceThing>>::new();
+    for (drafted, rows) in files.iter().zip(rows) {
+        if !drafted.file.mapping.subject.columns().all(is_id) {
+            continue;
+        }
+        let things = rows.things.iter();
+        let by_id = things.filter_map(|it| Some((it.key.strip_prefix(rows.prefix.as_str())?, it)));
+        let by_id = BTreeMap::from_iter(by_id);
+        // Each file may number its rows anew. Such an id counts only if another cell is equal too.
+        let are_row_numbers =
+            (by_id.keys()).all(|id| id.parse::<usize>().is_ok_and(|it| it <= by_id.len()));
+        for others in &earlier {
+            let pairs = (by_id.iter()).filter_map(|(id, thing)| Some((*thing, *others.get(*id)?)));
+            let same = pairs.filter(|(one, other)| {
+                let equal = one.cells.iter().filter(|it| other.cells.contains(it));
+                !are_row_numbers || equal.count() > 1
+            });
+            if 2 * same.count() > by_id.len().min(others.len()) {
+                return true;
+            }
+        }
+        earlier.push(by_id);
+    }
+    false
 }
 
 /// Fails unless at least two files have the key that the user named, each with all its columns.

@@ -404,3 +404,18 @@ fn an_older_plan_stores_each_row_under_its_own_subject() {
     folder.edit_plan("look_ups = true\n", "");
     assert_eq!(first_customer(), ["merged://customers/1"]);
 }
+
+#[test]
+fn files_with_the_same_ids_are_joined_although_their_dates_differ() {
+    let towns = |month: u32| {
+        let rows = TOWNS
+            .iter()
+            .zip(1_u32..)
+            .map(|(town, id)| format!("{id},{town},{},2026-0{month}-{id:02}\n", id * id * 1371));
+        format!("id,town,people,updated\n{}", String::from_iter(rows))
+    };
+    let [a, b] = [1, 2].map(towns);
+    let files = [("a.csv", a.as_str()), ("b.csv", b.as_str())];
+    let matched = PlanFolder::on("").merge(&files, &mut KnownRows::default());
+    assert_eq!(matched.outcome.joined, [10, 10]);
+}
