@@ -386,3 +386,16 @@ fn any_node_of_a_cluster_with_keys_gives_the_same_table_and_keeps_a_refusal() {
         (done["table"]["rows"] == 9).then_some(()).ok_or(done)
     });
 }
+
+#[test]
+fn the_summary_counts_the_rows_and_cells_that_the_table_lacks() {
+    let node = with_files();
+    let table = "name,size,kind\nAlder,5,shop\nBirch,N/A,shop\nCedar,9,mill\nDune,7,shop\n";
+    node.write("a.csv", table);
+    node.run("merge a.csv --dry-run");
+    let filtered = "source = \"a\"\nwhere = [\"kind!=mill\"]";
+    edit(&node, "merged.toml", "source = \"a\"", filtered);
+    let said = node.prints("merge");
+    let dropped = "Dropped   a: 1 row by `where`, 1 cell marked as missing\n";
+    assert!(said.contains(dropped), "{said}");
+}

@@ -148,3 +148,30 @@ fn a_new_entry_in_the_file_does_not_undo_what_was_corrected_since_the_last_run()
     assert!(file.contains("guide/3"), "{file}");
     assert_eq!(row(&node, "guide/7"), "");
 }
+
+#[test]
+fn settings_that_came_with_a_plan_need_consent_again_when_they_change() {
+    let node = with_files();
+    std::fs::create_dir_all(node.folder.path().join("merged.stemedb/local-node")).unwrap();
+    // The missing table stops each run after the question of consent, before a node starts.
+    let asks = |settings: &str, flags: &str| {
+        node.write("merged.stemedb/local-node/settings.toml", settings);
+        let mut command = node.command(&format!("merge missing.csv {flags}"));
+        command
+            .env_remove("STEMEDB_URL")
+            .env_remove("STEMEDB_ADMIN_URL");
+        let said = String::from_utf8(command.output().unwrap().stderr).unwrap();
+        let is_asked = said.contains("needs your consent");
+        let named = if is_asked {
+            "settings.toml"
+        } else {
+            "missing.csv"
+        };
+        assert!(said.contains(named), "{said}");
+        is_asked
+    };
+    assert!(asks("# one\n", ""));
+    assert!(!asks("# one\n", "--trust"));
+    assert!(!asks("# one\n", ""));
+    assert!(asks("# two\n", ""));
+}

@@ -419,3 +419,21 @@ fn files_with_the_same_ids_are_joined_although_their_dates_differ() {
     let matched = PlanFolder::on("").merge(&files, &mut KnownRows::default());
     assert_eq!(matched.outcome.joined, [10, 10]);
 }
+
+#[test]
+fn duplicates_within_a_file_are_joined_only_if_the_plan_says_so() {
+    let folder = PlanFolder::on("");
+    let rows = (0..10_usize).chain(0..3).zip(1_u32..).map(|(at, id)| {
+        let town = TOWNS[at];
+        let people = (at + 2).pow(2) * 1371;
+        format!("{id},{town},hall@{town}.example,{people}\n")
+    });
+    let table = format!("id,town,mail,people\n{}", String::from_iter(rows));
+    let are_joined = || {
+        let matched = folder.merge(&[("a.csv", &table)], &mut KnownRows::default());
+        [11, 2].map(|row| id(&matched, "a", row) == id(&matched, "a", 1))
+    };
+    assert_eq!(are_joined(), [false, false]);
+    folder.edit_plan("within_sources = false", "within_sources = true");
+    assert_eq!(are_joined(), [true, false]);
+}
