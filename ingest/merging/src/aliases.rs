@@ -2,7 +2,9 @@
 
 use api_types::ALIASES_MAX;
 use api_types::answer::Receipt;
+use api_types::json::envelope_json;
 use importer::bulk::send_all;
+use model::acceptance::sign_batch;
 use model::canonical::{canonical_bytes, id_of};
 use model::record::{
     Brief, DistinctNames, OpaqueKind, Predicate, PredicateAlias, Retraction, RetractionScope,
@@ -18,6 +20,9 @@ use std::collections::BTreeSet;
 use stemedb_client::NodeClient;
 use stemedb_client::typed::understood;
 use terminal::failure::CommandFailure;
+
+/// Maximum pairs that are signed together.
+const BATCH_PAIRS_MAX: usize = 1024;
 
 /// Whether an alias joins two subjects or two predicates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -240,10 +245,8 @@ impl AliasWriter<'_> {
     ) -> Result<Vec<RecordId>, CommandFailure> {
         let has_receipt =
             |it: &NamePair| relation == NameRelation::Same && it.kind == AliasKind::Subject;
-        let signed = (new.iter()).map(|pair| signed_line(self.body(relation, pair)?, &self.key));
-        let signed = signed
-            .collect::<Result<Vec<_>, _>>()
-            .map_err(|why| refused(&why))?;
+        let signed = in_halves(new, |pairs| self.signed_lines(relation, pairs))?;
+        let signed = Vec::from_iter(signed.into_iter().flatten());
         // Retract records that have no effect, or they would take effect if the signer later became
         // a curator.
         if let Some((id, line)) = signed.first()
@@ -258,7 +261,9 @@ impl AliasWriter<'_> {
                 return Err(no_curator("no alias is added", &self.key));
             }
         }
-        send_all(self.client, signed.iter().map(|(_, line)| Ok(line.clone())))?;
+        in_halves(signed.as_slice(), |half| {
+            send_all(self.client, half.iter().map(|(_, line)| Ok(line.clone())))
+        })?;
         let unchecked = signed.iter().zip(new).filter(|(_, it)| !has_receipt(it));
         let mut idle: BTreeSet<_> = unchecked.map(|((id, _), _)| *id).collect();
         if !idle.is_empty() {
@@ -309,6 +314,24 @@ impl AliasWriter<'_> {
         ids.collect::<Result<_, _>>().map_err(|why| refused(&why))
     }
 
+    /// Signs the pairs, and returns the id and the JSON of each record.
+    fn signed_lines(
+        &self,
+        relation: NameRelation,
+        pairs: &[&NamePair],
+    ) -> Result<Vec<(RecordId, Vec<u8>)>, CommandFailure> {
+        let mut lines = Vec::with_capacity(pairs.len());
+        for batch in pairs.chunks(BATCH_PAIRS_MAX) {
+            let bodies = batch.iter().map(|pair| self.body(relation, pair));
+            let bodies = bodies.collect::<Result<Vec<_>, _>>();
+            for record in sign_batch(bodies.map_err(|why| refused(&why))?, &self.key.secret) {
+                let record = record.map_err(|why| refused(&why))?;
+                lines.push((record.id(), envelope_json(record.envelope())));
+            }
+        }
+        Ok(lines)
+    }
+
     fn body(&self, relation: NameRelation, pair: &NamePair) -> Result<RecordBody, InputRefusal> {
         let authors = sole_author(self.key.agent_id())?;
         let timestamp = self.time;
@@ -353,6 +376,24 @@ impl AliasWriter<'_> {
     }
 }
 
+/// Works on both halves of `items` at once, unless they fit into one batch. The results keep their
+/// order.
+fn in_halves<Item: Sync, Done: Send>(
+    items: &[Item],
+    work: impl Fn(&[Item]) -> Result<Done, CommandFailure> + Sync,
+) -> Result<Vec<Done>, CommandFailure> {
+    if items.len() <= BATCH_PAIRS_MAX {
+        return Ok(vec![work(items)?]);
+    }
+    let (front, back) = items.split_at(items.len() / 2);
+    std::thread::scope(|scope| {
+        let thread = scope.spawn(|| work(back));
+        let first = work(front);
+        let second = (thread.join()).unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        Ok(vec![first?, second?])
+    })
+}
+
 fn opaque(record: impl OpaqueKind) -> RecordBody {
     RecordBody::Opaque(Box::new(record.into_opaque()))
 }
@@ -366,4 +407,19 @@ fn one_alias_more_than_nodes_follow_is_refused() {
     };
     assert!(must_fit(std::iter::repeat_n(&pair, ALIASES_MAX)).is_ok());
     assert!(must_fit(std::iter::repeat_n(&pair, ALIASES_MAX + 1)).is_err());
+}
+
+#[test]
+fn work_in_halves_keeps_the_order_and_reports_a_failure_of_either() {
+    let items = Vec::from_iter(0..=BATCH_PAIRS_MAX);
+    let halves = in_halves(items.as_slice(), |half| Ok(half.to_vec())).unwrap();
+    assert_eq!(halves.len(), 2);
+    assert_eq!(halves.concat(), items);
+    for bad in [0, BATCH_PAIRS_MAX] {
+        let work = |half: &[usize]| match half.contains(&bad) {
+            true => Err(CommandFailure::Failed(String::new())),
+            false => Ok(()),
+        };
+        assert!(in_halves(items.as_slice(), work).is_err());
+    }
 }
