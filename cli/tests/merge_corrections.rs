@@ -135,13 +135,61 @@ fn a_merge_prunes_its_own_rows_and_no_claim_of_an_import_or_an_agent() {
 
 #[test]
 fn a_new_entry_in_the_file_does_not_undo_what_was_corrected_since_the_last_run() {
+    check_that_only_the_new_entry_is_signed(|_| {});
+}
+
+#[test]
+fn ended_corrections_are_passed_over_with_another_key_folder() {
+    check_that_only_the_new_entry_is_signed(|node| {
+        let [keys, former] = ["keys", "former"].map(|it| node.folder.path().join(it));
+        std::fs::rename(&keys, &former).unwrap();
+        std::fs::create_dir(&keys).unwrap();
+        for entry in std::fs::read_dir(&former).unwrap().map(Result::unwrap) {
+            if entry.path().is_file() {
+                std::fs::copy(entry.path(), keys.join(entry.file_name())).unwrap();
+            }
+        }
+    });
+}
+
+#[test]
+fn ended_corrections_are_passed_over_after_an_interrupted_run() {
+    check_that_only_the_new_entry_is_signed(|node| {
+        // The run fails after it has stored the new edition, because this rule names no source.
+        let broken = "[[rule]]\npredicate = 'name'\nprefix = 'merged://'\nprefer = ['nobody']\n";
+        edit(node, "atlas.csv", "3048", "3049");
+        edit(node, CORRECTIONS, "[[rule]]", &format!("{broken}[[rule]]"));
+        assert!(node.warns("merge").contains("no source is named nobody"));
+        edit(node, CORRECTIONS, broken, "");
+    });
+}
+
+#[test]
+fn an_entry_that_confirms_a_join_of_the_merge_is_new() {
+    let node = with_files();
+    node.run(MERGE);
+    let entry = "[[same]]\nfrom = 'merged://guide/7'\nto = 'merged://atlas/6'\n";
+    node.write(CORRECTIONS, entry);
+    assert_eq!(node.json("merge")["signed_corrections"], 1);
+}
+
+/// Ends a correction of each kind, lets `event` happen, and merges with one more entry in the file.
+fn check_that_only_the_new_entry_is_signed(event: impl Fn(&NodeFolder)) {
     let node = corrected();
+    node.run("alias|remove|merged://club/Fox Knoll/|merged://guide/5");
     node.run("alias remove --refused merged://guide/7 merged://atlas/6");
     node.run("decide merged://atlas/4 height 801 --unit m --reason laser");
     node.run("predicate rule set name --prefer atlas");
+    event(&node);
     let entry = "[[different]]\nfrom = 'merged://guide/3'\nto = 'merged://atlas/3'\n";
     edit(&node, CORRECTIONS, "[[rule]]", &format!("{entry}[[rule]]"));
-    assert_eq!(node.json("merge")["signed_corrections"], 1);
+    let output = node.output("merge --json");
+    let said = String::from_utf8(output.stderr).unwrap();
+    for kind in ["alias", "refusal", "rule", "decision"] {
+        assert!(said.contains(&format!("passed over the {kind}")), "{said}");
+    }
+    let summary: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!(summary["signed_corrections"], 1);
     assert!(row(&node, "atlas/4").contains(",801,"));
     let file = read(&node, CORRECTIONS);
     assert!(file.contains("prefer = [\"atlas\"]"), "{file}");

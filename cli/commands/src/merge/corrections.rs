@@ -3,11 +3,12 @@
 //!
 //! The database decides: each run writes the corrections in force to the file. If the file differs
 //! from what the last run on this database wrote, its new corrections are signed first. An entry
-//! that the last run wrote is never new: if the database lacks it, it was retracted or replaced.
+//! is new only if the database has never had it.
 
 use super::decisions::{self, WrittenDecision};
 use super::output::WrittenTable;
-use crate::rule::{self, WrittenRule};
+use super::past::{self, PastPairs};
+use crate::rule::{self, RecordedRule, WrittenRule};
 use host::text_input;
 use merging::aliases::{AliasKind, NamePair, NameRelation};
 use merging::{
@@ -17,17 +18,15 @@ use merging::{
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use terminal::console::warn;
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, harmless};
 
-/// The folder of [`EntryDigests`], inside the folder for journals of their database.
-const DIGEST_FOLDER: &str = "merge-corrections";
 const HEAD: &str = "\
 # The corrections of a merge. Each run rewrites this file; keep it in git beside the plan.
-# A run signs the entries that its database lacks. To end a correction, retract it with the
-# command that made it, and merge again.
+# A run signs the entries that its database has never had. To end a correction, retract it with
+# the command that made it, and merge again.
 
 ";
 
@@ -57,18 +56,6 @@ pub(super) struct CorrectionFile {
 struct SubjectPair {
     from: String,
     to: String,
-}
-
-/// The entries that a run wrote to the file. They are kept as digests, since their subjects may be
-/// erased later.
-#[derive(Debug, Default, Serialize, Deserialize)]
-struct EntryDigests {
-    /// The digest of the whole file, which the database has too.
-    basis: String,
-    same: BTreeSet<String>,
-    different: BTreeSet<String>,
-    rules: BTreeSet<String>,
-    decisions: BTreeSet<String>,
 }
 
 /// The corrections of a file that the database lacks.
@@ -187,8 +174,10 @@ impl<'a> CorrectionTarget<'a> {
         }
     }
 
-    /// Finds the corrections of `file` that the database lacks, and adds its pairs and subjects to
-    /// `known`. It finds none if the file is the one that the last run wrote, whose digest is
+    /// Finds the corrections of `file` that the database has never had, and adds their pairs and
+    /// the kept subjects to `known`.
+    ///
+    /// It finds none if the file is the one that the last run wrote, whose digest is
     /// `last_basis`: what the database lacks has then been retracted.
     pub(super) fn new_in(
         &self,
@@ -200,36 +189,85 @@ impl<'a> CorrectionTarget<'a> {
         if last_basis == Some(&file.digest()?) {
             return Ok(NewCorrections::default());
         }
-        let last = self.last_entries(last_basis).unwrap_or_default();
-        let lacking = |pairs: Vec<SubjectPair>, in_force: &mut BTreeSet<NamePair>| {
-            let pairs = pairs.into_iter().map(|SubjectPair { from, to }| NamePair {
-                kind: AliasKind::Subject,
-                from,
-                to,
-            });
-            let is_new =
-                |it: &NamePair| !in_force.contains(&it.reversed()) && in_force.insert(it.clone());
+        let lacking = |pairs: &[SubjectPair], in_force: &BTreeSet<NamePair>| {
+            let pairs = pairs
+                .iter()
+                .cloned()
+                .map(|SubjectPair { from, to }| NamePair {
+                    kind: AliasKind::Subject,
+                    from,
+                    to,
+                });
+            let mut seen = in_force.clone();
+            let is_new = |it: &NamePair| !seen.contains(&it.reversed()) && seen.insert(it.clone());
             Vec::from_iter(pairs.filter(is_new))
         };
         let client = self.database.writer.client;
-        let mut rules = unseen(&file.rule, &last.rules);
+        let mut rules = file.rule.clone();
         if !rules.is_empty() {
             let in_force = rule::written_rules(client, self.database.keys)?;
             rules.retain(|it| !in_force.contains(it));
         }
-        let mut decisions = unseen(&file.decision, &last.decisions);
+        let mut decisions = file.decision.clone();
         if !decisions.is_empty() {
             let in_force = decisions::under(client, &self.prefix)?.written;
             decisions.retain(|it| !in_force.contains(it));
         }
-        Ok(NewCorrections {
+        let mut new = NewCorrections {
             is_from_elsewhere: self.has_file,
             prefix: self.prefix.clone(),
-            same: lacking(unseen(&file.same, &last.same), &mut known.joined),
-            different: lacking(unseen(&file.different, &last.different), &mut known.refused),
+            same: lacking(&file.same, &known.joined),
+            different: lacking(&file.different, &known.refused),
             rules,
             decisions,
-        })
+        };
+        self.pass_over_ended(&mut new)?;
+        known.joined.extend(new.same.iter().cloned());
+        known.refused.extend(new.different.iter().cloned());
+        Ok(new)
+    }
+
+    /// Drops the entries that are in the database's history. They were retracted or replaced, and
+    /// signing them again would undo that.
+    fn pass_over_ended(&self, new: &mut NewCorrections) -> Result<(), CommandFailure> {
+        let client = self.database.writer.client;
+        let mut aliases = match new.same.is_empty() && new.decisions.is_empty() {
+            true => PastPairs::default(),
+            false => PastPairs::aliases(client, &self.prefix)?,
+        };
+        if !new.decisions.is_empty() {
+            let had = decisions::PastDecisions::under(client, &self.prefix)?;
+            pass_over(&mut new.decisions, "decide", |it| {
+                had.has(it, &aliases)
+                    .then(|| format!("the decision on {} {}", it.subject, it.predicate))
+            });
+        }
+        if new.same.iter().any(|it| aliases.has(it)) {
+            aliases.forget_matches(client)?;
+            pass_over(&mut new.same, "alias add", |it| {
+                aliases
+                    .has(it)
+                    .then(|| format!("the alias of {} and {}", it.from, it.to))
+            });
+        }
+        if !new.different.is_empty() {
+            let had = PastPairs::refusals(client)?;
+            pass_over(&mut new.different, "alias refuse", |it| {
+                had.has(it)
+                    .then(|| format!("the refusal of {} and {}", it.from, it.to))
+            });
+        }
+        if !new.rules.is_empty() {
+            let had = past::records::<RecordedRule>(client, &[("kind", "predicate_rule")])?;
+            let mut had = Vec::from_iter(had.into_iter().map(|it| WrittenRule::from(it.record)));
+            had.retain(|old| new.rules.iter().any(|it| it.predicate == old.predicate));
+            let named = rule::with_source_names(had.clone(), client, self.database.keys)?;
+            pass_over(&mut new.rules, "predicate rule set", |it| {
+                let is_ended = had.contains(it) || named.contains(it);
+                is_ended.then(|| format!("the rule for {}", it.place()))
+            });
+        }
+        Ok(())
     }
 
     /// Signs the new corrections, except those of erased subjects. Returns their number.
@@ -292,49 +330,25 @@ impl<'a> CorrectionTarget<'a> {
             kept: matched.kept.clone(),
         })
     }
+}
 
-    /// Remembers the entries of the file that this run wrote, whose digest is `basis`.
-    pub(super) fn note_written(&self, file: &CorrectionFile, basis: &str) {
-        let path = self.digest_path();
-        if is_default(file) && !path.exists() {
-            return;
-        }
-        let digests = EntryDigests {
-            basis: basis.to_owned(),
-            same: file.same.iter().map(entry_digest).collect(),
-            different: file.different.iter().map(entry_digest).collect(),
-            rules: file.rule.iter().map(entry_digest).collect(),
-            decisions: file.decision.iter().map(entry_digest).collect(),
+/// Drops each entry that `ended` describes, and names the `command` that would make it count.
+fn pass_over<Entry>(
+    entries: &mut Vec<Entry>,
+    command: &str,
+    ended: impl Fn(&Entry) -> Option<String>,
+) {
+    entries.retain(|entry| {
+        let Some(what) = ended(entry) else {
+            return true;
         };
-        // A key folder may be read-only. The next run then acts like one on another machine.
-        replace_file(&path, &serde_json::to_vec(&digests).unwrap_or_default()).ok();
-    }
-
-    /// The entries that the last run on this database wrote, if this machine knows them.
-    fn last_entries(&self, last_basis: Option<&str>) -> Option<EntryDigests> {
-        let bytes = std::fs::read(self.digest_path()).ok()?;
-        let digests: EntryDigests = serde_json::from_slice(&bytes).ok()?;
-        (last_basis == Some(digests.basis.as_str())).then_some(digests)
-    }
-
-    fn digest_path(&self) -> PathBuf {
-        let name = blake3::hash(self.prefix.as_bytes());
-        let folder = self.database.journal_folder.join(DIGEST_FOLDER);
-        folder.join(format!("{name}.json"))
-    }
-}
-
-/// The entries whose digests are not in `seen`.
-fn unseen<Entry: Clone + Serialize>(entries: &[Entry], seen: &BTreeSet<String>) -> Vec<Entry> {
-    let new = entries
-        .iter()
-        .filter(|it| !seen.contains(&entry_digest(*it)));
-    new.cloned().collect()
-}
-
-fn entry_digest<Entry: Serialize>(entry: &Entry) -> String {
-    let bytes = serde_json::to_vec(entry).unwrap_or_default();
-    short_digest(&blake3::hash(&bytes)).to_string()
+        warn(&format!(
+            "passed over {} in the corrections: this database has had it, and it is not in force; \
+             to make it count, repeat it with `stemedb {command}`, and merge again",
+            harmless(&what)
+        ));
+        false
+    });
 }
 
 fn names_erased(pair: &NamePair, published: &PublishedRows) -> bool {

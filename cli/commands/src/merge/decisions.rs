@@ -1,11 +1,13 @@
 //! Curators' decisions in the form in which the corrections of a merge keep them.
 
+use super::past::{self, PastPairs};
 use api_types::acts::{ActRequest, RequestedValue};
 use api_types::answer::{ClaimObject, Decimal, DecisionList, ListedDecision};
 use merging::aliases::AliasWriter;
 use model::acts::ActKind;
 use serde::{Deserialize, Serialize};
 use signing::no_curator;
+use std::collections::BTreeMap;
 use stemedb_client::{ClientError, NodeClient};
 use terminal::failure::CommandFailure;
 
@@ -17,7 +19,7 @@ const DECISIONS_PER_PAGE: usize = 1_000;
 #[serde(deny_unknown_fields)]
 pub(super) struct WrittenDecision {
     pub(super) subject: String,
-    predicate: String,
+    pub(super) predicate: String,
     /// The name of the period. Its bounds, in milliseconds since 1970, have precedence.
     period: Option<String>,
     valid_from: Option<i64>,
@@ -43,6 +45,28 @@ pub(super) struct DecidedCells {
     pub(super) written: Vec<WrittenDecision>,
     /// The number of cells that are decided otherwise, or whose decision cannot be written.
     pub(super) others: u64,
+}
+
+/// The decisions that a database has ever had, by their subjects and with their timestamps.
+pub(super) struct PastDecisions(BTreeMap<String, Vec<(u64, WrittenDecision)>>);
+
+/// The record of one value of a decision.
+#[derive(Deserialize)]
+struct RecordedDecision {
+    subject: String,
+    predicate: String,
+    object: ClaimObject,
+    timestamp: u64,
+    valid_from: Option<i64>,
+    valid_to: Option<i64>,
+    meta: RecordedDecisionMeta,
+}
+
+#[derive(Deserialize)]
+struct RecordedDecisionMeta {
+    decision: String,
+    period: Option<String>,
+    unit: Option<String>,
 }
 
 /// Lists the decided cells under a prefix.
@@ -73,6 +97,63 @@ pub(super) fn under(client: &NodeClient, prefix: &str) -> Result<DecidedCells, C
     }
 }
 
+impl PastDecisions {
+    pub(super) fn under(client: &NodeClient, prefix: &str) -> Result<Self, ClientError> {
+        let filters = [
+            ("kind", "assertion"),
+            ("lifecycle", "approved"),
+            ("prefix", prefix),
+        ];
+        let mut all = Self(BTreeMap::new());
+        for found in past::records::<RecordedDecision>(client, &filters)? {
+            let claim = found.record;
+            let time = claim.timestamp;
+            let part = WrittenDecision {
+                subject: claim.subject,
+                predicate: claim.predicate,
+                period: claim.meta.period,
+                valid_from: claim.valid_from,
+                valid_to: claim.valid_to,
+                values: Vec::from_iter(WrittenValue::of(claim.object)),
+                unit: claim.meta.unit,
+                reason: claim.meta.decision,
+            };
+            // The values of one decision share a timestamp.
+            let own = all.0.entry(part.subject.clone()).or_default();
+            match own
+                .iter_mut()
+                .find(|it| it.0 == time && it.1.cell() == part.cell())
+            {
+                Some((_, whole)) => {
+                    whole.values.extend(part.values);
+                    whole.unit = whole.unit.take().or(part.unit);
+                }
+                None => own.push((time, part)),
+            }
+        }
+        Ok(all)
+    }
+
+    /// Whether the decision was made, under any name that `aliases` have given its row.
+    pub(super) fn has(&self, entry: &WrittenDecision, aliases: &PastPairs) -> bool {
+        let names = aliases.connected(&entry.subject).into_iter();
+        let mut made = names.filter_map(|name| self.0.get(name)).flatten();
+        made.any(|(_, old)| entry.repeats(old))
+    }
+}
+
+impl WrittenValue {
+    fn of(object: ClaimObject) -> Option<Self> {
+        match object {
+            ClaimObject::Text(text) => Some(Self::Text(text)),
+            ClaimObject::Number(number) => Some(Self::Number(number.get())),
+            ClaimObject::Boolean(truth) => Some(Self::Boolean(truth)),
+            ClaimObject::Reference(reference) => Some(Self::Reference { reference }),
+            ClaimObject::Unknown { .. } => None,
+        }
+    }
+}
+
 impl WrittenDecision {
     fn of(listed: ListedDecision) -> Option<Self> {
         let holds = listed.holds;
@@ -80,13 +161,6 @@ impl WrittenDecision {
         if &*listed.decision.kind != "decision" || !is_whole || holds.values.is_empty() {
             return None;
         }
-        let value = |object| match object {
-            ClaimObject::Text(text) => Some(WrittenValue::Text(text)),
-            ClaimObject::Number(number) => Some(WrittenValue::Number(number.get())),
-            ClaimObject::Boolean(truth) => Some(WrittenValue::Boolean(truth)),
-            ClaimObject::Reference(reference) => Some(WrittenValue::Reference { reference }),
-            ClaimObject::Unknown { .. } => None,
-        };
         let period = listed.period.as_ref();
         Some(Self {
             subject: listed.subject,
@@ -94,7 +168,11 @@ impl WrittenDecision {
             period: period.map(|it| it.label.clone()),
             valid_from: period.and_then(|it| it.valid_from),
             valid_to: period.and_then(|it| it.valid_to),
-            values: holds.values.into_iter().map(value).collect::<Option<_>>()?,
+            values: holds
+                .values
+                .into_iter()
+                .map(WrittenValue::of)
+                .collect::<Option<_>>()?,
             unit: holds.unit,
             reason: listed.decision.reason,
         })
@@ -129,6 +207,20 @@ impl WrittenDecision {
             }) if code == "not_curator" => Err(no_curator("nothing is decided", &writer.key)),
             done => Ok(done.map(drop)?),
         }
+    }
+
+    /// Whether both say the same, apart from their subjects and the order of their values.
+    fn repeats(&self, old: &Self) -> bool {
+        let has_period = match (self.valid_from, self.valid_to) {
+            (None, None) if self.period.is_some() => self.period == old.period,
+            bounds => bounds == (old.valid_from, old.valid_to),
+        };
+        has_period
+            && self.predicate == old.predicate
+            && self.unit == old.unit
+            && self.reason == old.reason
+            && self.values.iter().all(|it| old.values.contains(it))
+            && old.values.iter().all(|it| self.values.contains(it))
     }
 
     fn cell(&self) -> (&str, &str, [Option<i64>; 2]) {

@@ -3,6 +3,7 @@
 mod corrections;
 mod decisions;
 mod output;
+mod past;
 mod summary;
 
 use crate::alias::propose::warn_of_suspects;
@@ -119,7 +120,6 @@ impl MergeCommand {
             kept.warn_of_additions(&corrections, &plan.corrections());
         }
         matched.outcome.basis = kept.save(&corrections, &plan.corrections())?;
-        correcting.note_written(&kept, &matched.outcome.basis);
         let refused = published.refused();
         history.finish(&plan, &matched, &published)?;
         MergeSummary {

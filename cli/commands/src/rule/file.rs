@@ -38,6 +38,19 @@ pub(crate) struct WrittenRule {
     pub(super) together: Vec<String>,
 }
 
+/// A rule as the JSON of its record has it.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct RecordedRule {
+    predicate: String,
+    prefix: Option<String>,
+    sources: Vec<String>,
+    fallback: Option<String>,
+    order: Option<String>,
+    synonyms: Vec<Vec<String>>,
+    together: Vec<String>,
+}
+
 impl RuleFile {
     /// Reads the rules in a file. Fails if two have the same predicate and prefix.
     pub(super) fn read(path: &Path) -> Result<Vec<WrittenRule>, CommandFailure> {
@@ -158,6 +171,20 @@ impl WrittenRule {
             synonyms: self.synonyms.iter().map(briefs).collect::<Result<_, _>>()?,
             together: together.collect::<Result<_, _>>()?,
         })
+    }
+}
+
+impl From<RecordedRule> for WrittenRule {
+    fn from(rule: RecordedRule) -> Self {
+        Self {
+            predicate: rule.predicate,
+            prefix: rule.prefix,
+            prefer: rule.sources,
+            fallback: rule.fallback,
+            strict: rule.order.is_some(),
+            synonyms: rule.synonyms,
+            together: rule.together,
+        }
     }
 }
 

@@ -6,7 +6,7 @@ mod sources;
 
 use api_types::answer::{Receipt, RuleList, ShownRule};
 use file::RuleFile;
-pub(crate) use file::WrittenRule;
+pub(crate) use file::{RecordedRule, WrittenRule};
 use host::text_input::composed;
 use merging::aliases::AliasWriter;
 use model::record::{OpaqueKind as _, PredicateRule};
@@ -192,7 +192,15 @@ pub(crate) fn written_rules(
         return Ok(Vec::new());
     }
     let RuleList { rules } = reply.parsed()?;
-    let mut rules = Vec::from_iter(rules.iter().map(WrittenRule::from));
+    with_source_names(rules.iter().map(WrittenRule::from).collect(), client, keys)
+}
+
+/// Replaces the keys of the rules' sources with their names.
+pub(crate) fn with_source_names(
+    mut rules: Vec<WrittenRule>,
+    client: &NodeClient,
+    keys: &Path,
+) -> Result<Vec<WrittenRule>, CommandFailure> {
     let mut names = SourceNames::new(client, keys);
     for source in rules.iter_mut().flat_map(|rule| &mut rule.prefer) {
         *source = names.name_of(source)?;

@@ -1,0 +1,110 @@
+//! Reads the corrections that a database has ever had, in force or not, from its feed.
+//!
+//! Each reading makes the node scan its records, so it is only for entries that are not in force.
+
+use merging::aliases::NamePair;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use std::collections::{BTreeMap, BTreeSet};
+use stemedb_client::feed_stream::{FeedEvent, FeedStream};
+use stemedb_client::{ClientError, NodeClient};
+use terminal::waiting::tell_of_wait;
+
+/// A record in the feed.
+#[derive(Deserialize)]
+pub(super) struct PastRecord<Body> {
+    id: String,
+    pub(super) record: Body,
+}
+
+/// Aliases or refusals. Each subject maps to its partners, with the ids of the records.
+#[derive(Default)]
+pub(super) struct PastPairs(BTreeMap<String, Vec<(String, String)>>);
+
+#[derive(Deserialize)]
+struct PastPair {
+    from: String,
+    to: String,
+}
+
+#[derive(Deserialize)]
+struct PastAliasList {
+    aliases: Vec<String>,
+}
+
+/// Reads the records that pass the feed's `filters` and have the fields of `Body`.
+pub(super) fn records<Body: DeserializeOwned>(
+    client: &NodeClient,
+    filters: &[(&'static str, &str)],
+) -> Result<Vec<PastRecord<Body>>, ClientError> {
+    let filters = filters.iter().map(|&(name, it)| (name, it.to_owned()));
+    let mut feed = FeedStream::of(client, filters.collect(), "start".to_owned(), false);
+    let mut found = Vec::<PastRecord<Body>>::new();
+    let read = feed.read::<ClientError>(|event| {
+        match event {
+            FeedEvent::Line(line, _) => {
+                found.extend(serde_json::from_str::<PastRecord<Body>>(line).ok());
+            }
+            FeedEvent::Silence => tell_of_wait("the history of the corrections"),
+        }
+        Ok(())
+    });
+    match read {
+        // An earlier release may not know this kind of record.
+        Err(ClientError::Problem {
+            code: Some(code), ..
+        }) if code == "unknown_value" => Ok(Vec::new()),
+        done => done.map(|()| found),
+    }
+}
+
+impl PastPairs {
+    pub(super) fn aliases(client: &NodeClient, prefix: &str) -> Result<Self, ClientError> {
+        records(client, &[("kind", "alias"), ("prefix", prefix)]).map(Self::of)
+    }
+
+    pub(super) fn refusals(client: &NodeClient) -> Result<Self, ClientError> {
+        // A feed with a prefix has no refusals.
+        records(client, &[("kind", "distinct_subjects")]).map(Self::of)
+    }
+
+    /// Forgets the aliases that merges made, since those were nobody's corrections.
+    pub(super) fn forget_matches(&mut self, client: &NodeClient) -> Result<(), ClientError> {
+        let lists = records::<PastAliasList>(client, &[("kind", "merge_aliases")])?;
+        let made = BTreeSet::from_iter(lists.into_iter().flat_map(|it| it.record.aliases));
+        for partners in self.0.values_mut() {
+            partners.retain(|(_, id)| !made.contains(id));
+        }
+        Ok(())
+    }
+
+    /// Whether a record names both subjects, in either order.
+    pub(super) fn has(&self, pair: &NamePair) -> bool {
+        let partners = self.0.get(&pair.from);
+        partners.is_some_and(|all| all.iter().any(|(name, _)| *name == pair.to))
+    }
+
+    /// The subject, and all that a chain of pairs connects with it.
+    pub(super) fn connected<'a>(&'a self, subject: &'a str) -> BTreeSet<&'a str> {
+        let mut found = BTreeSet::new();
+        let mut open = vec![subject];
+        while let Some(next) = open.pop() {
+            if found.insert(next) {
+                let partners = self.0.get(next).into_iter().flatten();
+                open.extend(partners.map(|(name, _)| name.as_str()));
+            }
+        }
+        found
+    }
+
+    fn of(found: Vec<PastRecord<PastPair>>) -> Self {
+        let mut pairs = Self::default();
+        for PastRecord { id, record } in found {
+            for (one, other) in [(&record.from, &record.to), (&record.to, &record.from)] {
+                let partners = pairs.0.entry(one.clone()).or_default();
+                partners.push((other.clone(), id.clone()));
+            }
+        }
+        pairs
+    }
+}
