@@ -12,12 +12,15 @@ use crate::table::is_empty;
 use crate::template::plain;
 use crate::value::{CellStyle, any_number, holds_names, is_digits, lenient_number, sole_number};
 use serde_json::Value;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Additional words in column names that indicate codes rather than amounts.
 const CODE_WORDS: [&str; 7] = ["zip", "postal", "plz", "fips", "ean", "upc", "ssn"];
 /// Maximum length of a text that is checked for being a number or a date, and of a stored example.
 const SPELLING_BYTES_MAX: usize = 40;
+/// Maximum whole parts, like the 1 of 1.10, whose spellings a column tracks. Versions have few.
+const WHOLE_PARTS_MAX: usize = 128;
 const MONTHS: [&str; 12] = [
     "jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec",
 ];
@@ -74,6 +77,44 @@ impl SeenCells {
     }
 }
 
+/// The numbers that would lose their meaning if they were versions.
+#[derive(Clone, Debug, Default)]
+struct TrailingZeros {
+    /// Numbers like 1.10.
+    padded: SeenCells,
+    /// For each whole part, a bit for each digit seen as in 1.1, and for each seen as in 1.10.
+    tenths: BTreeMap<u16, (u16, u16)>,
+    /// The short spelling of the first number that has both.
+    twin: Option<String>,
+}
+
+impl TrailingZeros {
+    fn note(&mut self, text: &str) {
+        let Some((whole, fraction)) = text.split_once('.') else {
+            return;
+        };
+        let is_padded = fraction.ends_with('0');
+        if is_padded {
+            self.padded.note(text);
+        }
+        if self.twin.is_none()
+            && self.tenths.len() < WHOLE_PARTS_MAX
+            && let [digit @ b'1'..=b'9'] | [digit @ b'1'..=b'9', b'0'] = fraction.as_bytes()
+            && let Ok(whole) = whole.parse::<u16>()
+        {
+            let bit = 1_u16 << (*digit - b'0');
+            let (short, long) = self.tenths.entry(whole).or_default();
+            match is_padded {
+                true => *long |= bit,
+                false => *short |= bit,
+            }
+            if (*short & *long) != 0 {
+                self.twin = Some(text.trim_end_matches('0').to_owned());
+            }
+        }
+    }
+}
+
 /// Statistics for inferring a predicate's type, from the rows that pass the filter.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TypeEvidence {
@@ -97,6 +138,7 @@ pub(super) struct TypeEvidence {
     with_digits: SeenCells,
     /// Texts like 1.2.3, beside which 1.10 is no number.
     versions: SeenCells,
+    zeros: TrailingZeros,
     /// Number of texts that are plain whole numbers, as in JSON's `"12"`.
     numerals: u64,
     /// Number of texts that are other numbers, like `"1.10"` and `"1,200"`.
@@ -188,6 +230,7 @@ impl TypeEvidence {
 
     fn note_number(&mut self, text: &str) {
         self.numbers.note(text);
+        self.zeros.note(text);
         self.has_fractions |= !is_digits(text);
         self.note_width(text);
     }
@@ -233,6 +276,16 @@ impl TypeEvidence {
     /// Whether more than 1 % of the values with digits are like 1.2.3.
     fn has_versions(&self) -> bool {
         100 * self.versions.count > self.numbers.count + self.with_digits.count
+    }
+
+    /// A number that loses a zero, and a cell which suggests that it is a version.
+    fn possible_version(&self) -> Option<(String, &str)> {
+        if let Some(short) = &self.zeros.twin {
+            return Some((format!("{short}0"), short.as_str()));
+        }
+        let padded = &self.zeros.padded;
+        (padded.count > 0 && self.versions.count > 0)
+            .then(|| (padded.example.clone(), self.versions.example.as_str()))
     }
 
     /// Whether a column without numbers has digits that must not become numbers.
@@ -285,11 +338,23 @@ impl PropertyKinds {
         })
     }
 
-    /// Warns if numbers or dates stay text because of their format. Texts among numbers are
-    /// reported at the end of the import.
+    /// Warns if numbers may be versions, or if numbers or dates stay text because of their format.
+    /// Texts among numbers are reported at the end of the import.
     pub(super) fn odd_spelling(&self, predicate: &str) -> Option<String> {
         let seen = &self.evidence;
-        let (_, name, is_code) = seen.undecided(predicate)?;
+        let (column, name, is_code) = seen.undecided(predicate)?;
+        if let Some((number, other)) = seen.possible_version()
+            && !column.has_unit
+            && self
+                .text_proposal(predicate)
+                .is_none_or(|it| !it.reason.is_evident())
+        {
+            return Some(format!(
+                "`{name}` has {other:?} and {number:?}, which is read as a number and loses its \
+                 last zero; --type '{name}=text' keeps versions as they are written, and \
+                 '{name}=mixed' confirms the numbers"
+            ));
+        }
         let are_most = |odd: &SeenCells| !is_code && odd.count * 2 > seen.texts;
         if are_most(&seen.odd_dates) {
             return Some(format!(

@@ -123,6 +123,28 @@ fn numbers_and_dates_that_stay_text_are_warned_of() {
 }
 
 #[test]
+fn numbers_that_may_be_versions_are_warned_of_and_prices_are_not() {
+    for (first, other, is_warned, expected) in [
+        ("1.10", "1.2.3", true, r#"1.1|"1.2.3""#),
+        ("1.10", "1.1", true, "1.1|1.1"),
+        ("1.1", "1.10", true, "1.1|1.1"),
+        ("1.10", "2.1", false, "1.1|2.1"),
+        ("1.25", "1.2.3", false, r#"1.25|"1.2.3""#),
+    ] {
+        let table = column("needs", first, &[other]);
+        let mapping = guess(&table);
+        let mapper = RowMapper::new(&mapping, &table, |_| false).unwrap();
+        let said = mapper.doubts(&table).concat();
+        assert_eq!(
+            said.contains("keeps versions"),
+            is_warned,
+            "{first} {other}"
+        );
+        assert_eq!(values(table, &mapping), expected);
+    }
+}
+
+#[test]
 fn an_id_is_the_subject_where_names_would_merge_rows() {
     let many: String = (0..150)
         .map(|at| format!("k{at},n{at},2026-01-01\n"))
