@@ -25,7 +25,7 @@ const QUESTIONS_WATCHED_MAX: usize = 100_000;
 /// Minimum shared questions for suggesting `stemedb learn`. Fewer say little about reliability.
 const SHARED_QUESTIONS_MIN: usize = 20;
 /// Minimum sources for suggesting `stemedb learn`. Fewer cannot be ranked by their agreement.
-const SHARING_SOURCES_MIN: usize = model::learning::CROWD_AUTHORS_MIN;
+const SHARING_SOURCES_MIN: usize = 4;
 
 /// Finds out whether sources answer the same questions, so that learning can compare them.
 #[derive(Debug, Default)]
@@ -183,7 +183,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn learning_is_proposed_if_six_sources_share_enough_questions() {
+    fn learning_is_proposed_if_four_sources_share_enough_questions() {
         let is_proposed = |sources: u8, questions: u8, are_shared: bool| {
             let mut shared = SharedQuestions::default();
             for source in 0..sources {
@@ -194,8 +194,8 @@ mod tests {
             }
             shared.hint().is_some()
         };
-        assert!(is_proposed(6, 20, true));
-        assert!(!is_proposed(6, 19, true) && !is_proposed(5, 99, true));
+        assert!(is_proposed(4, 20, true));
+        assert!(!is_proposed(4, 19, true) && !is_proposed(3, 99, true));
         assert!(!is_proposed(9, 99, false));
     }
 
