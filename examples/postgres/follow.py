@@ -40,7 +40,7 @@ def as_jsonb(rows: list[Any]) -> str:
 
 
 class TableCopy:
-    """The table `answers`. In a reset or a merge, readers see the old rows until it is over."""
+    """The table `answers`. Readers never see a part of a reload or of a merge."""
 
     def __init__(self, database: psycopg.Connection[Any], query: str) -> None:
         database.execute(SCHEMA)
@@ -50,21 +50,26 @@ class TableCopy:
         self.cursor: str | None = stored[0] if stored else None
         self.is_query_new = stored is not None and stored[1] not in (None, query)
         self.is_reloading = self.is_merging = False
+        self.is_catching_up = True
         self.warnings: set[str] = set()
 
     def apply(self, batch: dict[str, Any]) -> None:
         """Store the changes and their cursor, or neither."""
         execute = self.database.execute
+        self.is_merging |= "unfinished_merge" in batch.get("gaps", ())
         if batch.get("reset"):
             self.is_reloading = True
             execute("delete from answers")
+            if "unfinished_merge" in batch.get("gaps", ()) and not self.is_query_new:
+                # An erasure cannot wait for a merge that may never finish.
+                execute("delete from answers_cursor")
+                self.database.commit()
         latest = {change["subject"]: change["rows"] for change in batch["changes"]}
         execute("delete from answers where subject = any(%s)", [list(latest)])
         execute(INSERT, [as_jsonb([row for rows in latest.values() for row in rows])])
         self.cursor = batch["cursor"]
         self.warn(batch)
-        self.is_merging |= "unfinished_merge" in batch.get("gaps", ())
-        if (self.is_reloading or self.is_merging) and not batch["current"]:
+        if (self.is_reloading or self.is_merging or self.is_catching_up) and not batch["current"]:
             return
         # With an unchanged query, a reset may follow an erasure, and must reach the copy.
         if self.is_reloading and self.is_query_new and (batch.get("absent") or self.is_empty()):
@@ -72,7 +77,7 @@ class TableCopy:
         execute("delete from answers_cursor")
         execute("insert into answers_cursor values (%s, %s)", [self.cursor, self.query])
         self.database.commit()
-        self.is_reloading = self.is_merging = self.is_query_new = False
+        self.is_reloading = self.is_merging = self.is_catching_up = self.is_query_new = False
 
     def is_empty(self) -> bool:
         return self.database.execute("select 1 from answers limit 1").fetchone() is None
@@ -92,6 +97,8 @@ def follow(copy: TableCopy, url: str) -> None:
         request.add_unredirected_header("Authorization", f"Bearer {key}")
     if copy.cursor:
         request.add_header("Last-Event-ID", copy.cursor)
+    # The missed changes may include a whole merge, which no gap marks any more.
+    copy.is_catching_up = True
     with urlopen(request, timeout=30) as lines:
         for batch in map(json.loads, filter(bytes.strip, lines)):
             copy.apply(batch)
