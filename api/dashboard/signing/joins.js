@@ -20,6 +20,7 @@ export async function separate(visit, subject, names) {
     aliases.some(({ from, to }) => name === from || name === to);
   const [first, ...rest] = others.filter(isLinked);
   for (const name of rest) await alias(name, first);
-  await undo(aliases.map(({ id }) => ({ id })), "the rows are different things");
+  // The refusals precede the retractions, or a failure in between would let a merge join it again.
   for (const other of others) await refuseAlias(subject, other);
+  await undo(aliases.map(({ id }) => ({ id })), "the rows are different things");
 }
