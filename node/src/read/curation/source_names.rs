@@ -7,7 +7,7 @@ use crate::read::curation::curated::withdrawals;
 use model::lens::AuthorStanding;
 use model::{AgentId, Stamp};
 use storage::reference::{ReferenceAnchor, ReferenceKind};
-use storage::store::{PostingsEnd, ReadError, StoreReader};
+use storage::store::{PostedRecords, PostingsEnd, ReadError, StoreReader};
 use storage::stored::StoredRecord;
 
 /// Number of source records of one title that are read at a time, the oldest first.
@@ -23,15 +23,15 @@ pub(crate) struct NameView<'a> {
 
 impl NameView<'_> {
     /// Reads up to `limit` source records under `anchor`, from one `end`, in force or not.
+    /// Damaged records count towards the limit.
     pub(crate) fn sources(
         self,
         anchor: ReferenceAnchor,
         end: PostingsEnd,
         limit: usize,
-    ) -> Result<Vec<StoredRecord>, ReadError> {
+    ) -> Result<PostedRecords, ReadError> {
         let relation = ReferenceKind::Title;
-        let found = (self.reader).some_referring(anchor, relation, end, self.as_of, limit)?;
-        Ok(found.records)
+        (self.reader).some_referring(anchor, relation, end, self.as_of, limit)
     }
 
     /// Whether a source record is in force: its signers are not barred, and it is not withdrawn.
@@ -51,10 +51,10 @@ impl NameView<'_> {
     pub(crate) fn has_namesakes(self, title: &str, authors: &[AgentId]) -> Result<bool, ReadError> {
         let oldest = PostingsEnd::OldestAfter(Stamp::ZERO);
         let sources = self.sources(ReferenceAnchor::title(title), oldest, TITLED_MAX)?;
-        if sources.len() >= TITLED_MAX {
+        if sources.records.len() + sources.damaged.len() >= TITLED_MAX {
             return Ok(true);
         }
-        for source in sources {
+        for source in sources.records {
             let identities = &self.standing.identities;
             let is_own = identities.share::<AgentId, AgentId>(&source.agents(), authors);
             if !is_own && self.counts(&source)? {

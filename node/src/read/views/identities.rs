@@ -60,15 +60,17 @@ fn page(
     if titled.is_some() || plan.key.is_none() {
         let limit = titled.map_or(ALL_SOURCES_MAX, |_| TITLED_MAX);
         let from = PostingsEnd::OldestAfter(plan.after.unwrap_or(Stamp::ZERO));
-        sources = view.sources(anchor, from, limit)?;
-        page.is_cut = sources.len() >= limit;
+        let read = view.sources(anchor, from, limit)?;
+        page.is_cut = read.records.len() + read.damaged.len() >= limit;
+        sources = read.records;
         let last = sources.iter().map(StoredRecord::stamp).max();
         page.cursor = last.filter(|_| page.is_cut);
     }
     if let Some(key) = plan.key {
         for key in identities.keys(key) {
             let own = anchor.by_agent(&key);
-            sources.extend(view.sources(own, PostingsEnd::Newest, SOURCES_PER_KEY_MAX)?);
+            let read = view.sources(own, PostingsEnd::Newest, SOURCES_PER_KEY_MAX)?;
+            sources.extend(read.records);
         }
         found.insert(identities.identity(key), Vec::new());
         page.requests = identities.requests(key).take(LINKS_MAX).collect();
