@@ -4,6 +4,7 @@
 //! the work grows in proportion to the number of rows.
 
 use crate::comparison::RowComparer;
+use crate::kinds::ValueShape;
 use crate::names::blocking_keys;
 use crate::parallel::in_parts;
 use crate::table::{SourceSet, TableRow};
@@ -203,6 +204,9 @@ fn keys(comparer: &RowComparer, row: usize) -> (Vec<u32>, Vec<u32>) {
         // Skip the many numbers of a time series, which would outweigh the row's name.
         let is_of_series = has_text && Some(cell.period) != table.all_time;
         let has_triples = (cell.number).is_none_or(|it| it.fract() == 0.0 && !is_of_series);
+        if cell.shape == ValueShape::Day {
+            add(cell.value);
+        }
         let mut before = "";
         for word in cell.words.iter().map(|it| vocabulary.text(it)) {
             add(hash(word.bytes()));

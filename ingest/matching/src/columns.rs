@@ -4,6 +4,7 @@
 use crate::column_evidence::{ColumnEvidence, SampledColumns};
 use crate::comparison::RowComparer;
 use crate::groups::NameGroups;
+use crate::headers::HeaderMeaning;
 use crate::layout::{ColumnLayout, ColumnPair};
 use crate::names;
 use crate::weights::chance;
@@ -16,6 +17,8 @@ const BLOCK_MAX: usize = 200;
 pub const JOINED_SCORE: f64 = 0.5;
 /// Minimum score at which columns with different names are grouped automatically.
 const RENAMED_SCORE: f64 = 0.8;
+/// The similarity of the header `name` to one like `airport`, which says whose names it has.
+const IMPLIED_NAME_SIMILARITY: f32 = 0.4;
 
 /// One source's column in a group of equivalent columns.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,7 +68,9 @@ impl<'c> ColumnScores<'c> {
             .map(|(pair, (evidence, may_be_refuted))| {
                 let words = pair.map(|it| &*comparer.column_names[it as usize]);
                 let names = names::compare(&comparer.table.vocabulary, words);
-                let log_odds = evidence.log_odds(names.similarity());
+                let implied =
+                    IMPLIED_NAME_SIMILARITY * f32::from(may_both_name_rows(comparer, pair));
+                let log_odds = evidence.log_odds(names.similarity().max(implied));
                 let scored = ScoredColumns {
                     pair,
                     score: hundredths(chance(log_odds)),
@@ -204,7 +209,10 @@ impl<'c> ColumnScores<'c> {
         {
             return false;
         }
-        let score_min = match one == other {
+        let is_one_axis = [HeaderMeaning::Latitude, HeaderMeaning::Longitude]
+            .iter()
+            .any(|axis| profiles.len() == 2 && profiles.iter().all(|it| it.meaning == *axis));
+        let score_min = match one == other || is_one_axis {
             true if have_one_type && !columns.may_be_refuted => return true,
             true => JOINED_SCORE,
             false => RENAMED_SCORE,
@@ -219,6 +227,13 @@ impl<'c> ColumnScores<'c> {
     }
 }
 
+/// Whether two columns have a text for each row, and one of them is just called `name`.
+fn may_both_name_rows(comparer: &RowComparer, pair: [u32; 2]) -> bool {
+    let profiles = || pair.iter().flat_map(|it| comparer.profiles.of_column(*it));
+    profiles().all(|(_, it)| it.has_unique_texts())
+        && profiles().any(|(_, it)| it.meaning == HeaderMeaning::FullName)
+}
+
 /// Finds the pairs of columns whose names share a rare part, lower index first.
 fn named_alike(comparer: &RowComparer) -> Vec<[u32; 2]> {
     let mut blocks = BTreeMap::<_, Vec<u32>>::new();
@@ -227,6 +242,11 @@ fn named_alike(comparer: &RowComparer) -> Vec<[u32; 2]> {
             blocks.entry(key).or_default().push(column);
         }
     }
+    // This abbreviation shares no blocking key with `lon` and `longitude`.
+    let abbreviated = blocks.get("lng").cloned().unwrap_or_default();
+    let longitudes = blocks.entry("lon".to_owned()).or_default();
+    longitudes.extend(abbreviated);
+    longitudes.sort_unstable();
     let mut pairs = Vec::new();
     for block in blocks.values().filter(|it| it.len() <= BLOCK_MAX) {
         for (place, other) in block.iter().enumerate() {

@@ -1,6 +1,7 @@
 //! Compares two rows: by their subjects, and column by column.
 
-use crate::kinds::{ColumnKind, ColumnProfiles};
+use crate::days;
+use crate::kinds::{ColumnKind, ColumnProfiles, ValueShape};
 use crate::layout::ColumnLayout;
 use crate::names::{self, WordCoverage, WordCredits};
 use crate::numbers::{NumberColumn, UnitConversions};
@@ -13,7 +14,7 @@ const SERIES_PERIODS_MIN: usize = 3;
 /// Minimum length of a code that may have a typing mistake.
 const MISTYPED_BYTES_MIN: usize = 5;
 /// The similarity of two codes that differ by one typing mistake.
-const MISTYPED_SIMILARITY: f32 = 0.55;
+pub(crate) const MISTYPED_SIMILARITY: f32 = 0.55;
 
 /// Data precomputed from a table to measure how similar any two of its rows are.
 pub(crate) struct RowComparer {
@@ -62,7 +63,7 @@ impl RowComparer {
             numbers[cell.column as usize].extend(cell.number);
         }
         Self {
-            profiles: ColumnProfiles::of(&table, &column_names),
+            profiles: ColumnProfiles::of(&table, &column_names, &subjects),
             row_words: row_words.collect(),
             numbers: numbers.into_iter().map(NumberColumn::of).collect(),
             units: UnitConversions::between(&table.units),
@@ -152,6 +153,11 @@ impl RowComparer {
                 Some(self.numbers[one.column as usize].similarity(a, b))
             }
             _ if one.value == other.value => Some(1.0),
+            _ if [one.shape, other.shape] == [ValueShape::Day; 2] => {
+                // Among such dates, one with another digit is just another row's date.
+                let is_exact = kind == ColumnKind::Code || self.profiles.of_cell(one).is_category();
+                Some(f32::from(!is_exact) * days::similarity([&one.quoted, &other.quoted]))
+            }
             _ if kind == ColumnKind::Code => Some(self.code_similarity([one, other])),
             _ => None,
         }

@@ -10,8 +10,10 @@
 
 use crate::MatchTerms;
 use crate::comparison::{Feature, RowComparer};
+use crate::copies::{self, COPY_LOG_RATIO, EqualColumns};
 use crate::kinds::ColumnKind;
 use crate::layout::ColumnLayout;
+use crate::objections::{OBJECTED_CHANCE_MAX, ObjectionRules, PairObjection};
 use crate::parallel::in_parts;
 use crate::source_pairs::SourcePair;
 use crate::weights::{FeaturePrior, FeatureWeight, LevelCounts, LevelShares, chance, combined};
@@ -50,11 +52,13 @@ pub(crate) struct ScoredPair {
     pub(crate) chance: f32,
     /// Another row that is nearly as likely to match one of the pair's rows.
     pub(crate) rival: Option<u32>,
+    pub(crate) objection: Option<PairObjection>,
 }
 
 /// What was learned about two sources.
 pub(crate) struct SourceFit {
     weights: BTreeMap<Feature, FeatureWeight>,
+    objections: ObjectionRules,
     /// The groups of columns that are keys of both sources.
     pub(crate) keys: Vec<u32>,
     /// The source that has several rows for one row of the other, if one has.
@@ -77,6 +81,8 @@ struct FitRounds<'a> {
     /// Whether each feature is a code that is unique in one of the sources.
     may_be_key: Vec<bool>,
     similarities: Vec<Box<[PairFeature]>>,
+    /// The indexes of the pairs whose rows are copies of each other.
+    copies: Vec<usize>,
     weights: Vec<FeatureWeight>,
     /// Whether a row of each side matches at most one row.
     is_exclusive: [bool; 2],
@@ -97,13 +103,24 @@ impl SourceFit {
             [0, 1].map(|side| !terms.within_sources && repeating != Some(1 - side));
         let chances = rounds.run(terms.prior_odds);
         let rivals = (candidates.rivals).best_rivals(&chances, rounds.is_exclusive);
-        let pairs = candidates.pairs.iter().zip(&chances).zip(rivals);
-        let pairs = pairs.map(|((&rows, &chance), rival)| {
+        let pairs = candidates.pairs.iter().zip(&chances);
+        let matches = pairs.clone().filter(|(_, chance)| **chance >= 0.5);
+        let matches = Vec::from_iter(matches.map(|(rows, _)| *rows));
+        let objections = match terms.prior_odds {
+            Some(_) => ObjectionRules::default(),
+            None => ObjectionRules::of(comparer, layout, candidates, &matches),
+        };
+        let pairs = pairs.zip(rivals).enumerate();
+        let pairs = pairs.map(|(place, ((&rows, &chance), rival))| {
+            let objection = (chance > OBJECTED_CHANCE_MAX)
+                .then(|| objections.against(comparer, rows, &rounds.similarities_of(place)))
+                .flatten();
             let rival = rival.filter(|it| chances[*it] >= NAMED_RIVAL_SHARE * chance);
             let mut rival = rival.into_iter().flat_map(|it| candidates.pairs[it]);
             ScoredPair {
                 rows,
-                chance,
+                chance: objection.map_or(chance, |_| OBJECTED_CHANCE_MAX * chance),
+                objection,
                 rival: rival.find(|it| !rows.contains(it)),
             }
         });
@@ -112,6 +129,7 @@ impl SourceFit {
         let keys = keys.filter_map(|(feature, _)| feature.column());
         Self {
             pairs: pairs.filter(|it| it.chance > 0.001).collect(),
+            objections,
             keys: keys.collect(),
             repeating_source: repeating.map(|side| candidates.sources[side]),
             weights: rounds.features.into_iter().zip(rounds.weights).collect(),
@@ -128,7 +146,9 @@ impl SourceFit {
     ) -> Option<f32> {
         let mut ratios = Vec::new();
         let mut has_equal_key = None;
+        let mut similarities = Vec::new();
         comparer.compare(layout, rows, |feature, similarity| {
+            similarities.push((feature, similarity));
             ratios.extend(
                 self.weights
                     .get(&feature)
@@ -140,7 +160,13 @@ impl SourceFit {
         });
         ratios.sort_unstable_by(|a, b| b.total_cmp(a));
         let evidence = (!ratios.is_empty()).then(|| combined(ratios.into_iter()))?;
-        Some(if has_equal_key == Some(false) {
+        // A third row may identify two rows, but it cannot undo their differences.
+        let objection = self.objections.against(comparer, rows, &similarities);
+        let is_contradicted = matches!(
+            objection,
+            Some(PairObjection::Divided(_) | PairObjection::OtherPerson)
+        );
+        Some(if has_equal_key == Some(false) || is_contradicted {
             f32::MIN
         } else {
             evidence
@@ -158,6 +184,7 @@ impl<'a> FitRounds<'a> {
             };
             candidates.pairs[part].iter().map(compare).collect()
         });
+        let equal = Vec::from_iter(compared.iter().map(|it| EqualColumns::of(layout, it)));
         let mut places = BTreeMap::new();
         let mut features = Vec::new();
         let mut numbered = |&(feature, similarity): &(Feature, f32)| PairFeature {
@@ -193,6 +220,7 @@ impl<'a> FitRounds<'a> {
             features,
             priors,
             may_be_key,
+            copies: copies::find(&equal, &candidates.rivals),
             similarities,
             is_exclusive: [true; 2],
         }
@@ -333,7 +361,7 @@ impl<'a> FitRounds<'a> {
     }
 
     fn all_evidence(&self) -> Vec<f32> {
-        in_parts(self.similarities.len(), |part| {
+        let mut all = in_parts(self.similarities.len(), |part| {
             let mut ratios = Vec::new();
             let evidence = |features: &[PairFeature]| {
                 self.sorted_ratios(features, &mut ratios);
@@ -347,7 +375,16 @@ impl<'a> FitRounds<'a> {
                 .map(|it| &**it)
                 .map(evidence)
                 .collect()
-        })
+        });
+        for pair in &self.copies {
+            all[*pair] += COPY_LOG_RATIO;
+        }
+        all
+    }
+
+    fn similarities_of(&self, pair: usize) -> Vec<(Feature, f32)> {
+        let named = |it: &PairFeature| (self.features[it.place as usize], it.similarity);
+        self.similarities[pair].iter().map(named).collect()
     }
 
     /// Fills `ratios` with the log-likelihood ratio and the place of each feature, the highest

@@ -3,6 +3,7 @@
 //! These pairs are candidates however little else they share, and show which columns are keys.
 
 use crate::comparison::RowComparer;
+use crate::kinds::ValueShape;
 use crate::table::TableCell;
 
 /// Maximum sources in which a value is looked up.
@@ -60,7 +61,8 @@ fn key_value(comparer: &RowComparer, cell: &TableCell, row: u32) -> Option<KeyVa
         source: cell.source,
         column: cell.column,
         row,
-        is_of_unique_column: profile.is_unique(),
+        is_of_unique_column: profile.is_unique()
+            && (profile.is_calendar || cell.shape != ValueShape::Day),
         may_be_own_id: profile.may_be_own_ids,
     })
 }

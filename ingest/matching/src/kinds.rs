@@ -1,8 +1,10 @@
 //! Profiles the columns: which kind of value each holds, and how often its values repeat.
 
+use crate::headers::HeaderMeaning;
+use crate::subjects::RowSubject;
 use crate::table::{FinishedTable, StatedValue, TableCell};
 use crate::words::TextWord;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Minimum share of a column's values that must have a shape for the column to have it.
 const SHAPE_SHARE_MIN: f32 = 0.8;
@@ -16,7 +18,11 @@ const PROSE_WORDS_MIN: f32 = 14.0;
 /// Minimum share of repeated values for texts to count as categories.
 const CATEGORY_REPEATS_MIN: f32 = 0.75;
 /// Maximum share of repeated values in a key.
-const KEY_REPEATS_MAX: f32 = 0.1;
+pub(crate) const KEY_REPEATS_MAX: f32 = 0.1;
+/// Minimum rows with one value for a column to count as constant.
+const CONSTANT_ROWS_MIN: f32 = 3.0;
+/// A column with this many different values helps to identify a row, even if all of them repeat.
+const VARIED_VALUES_MIN: usize = 60;
 /// Whole numbers number their rows if they take at least this share of the numbers in their range.
 const COUNTER_DENSITY_MIN: f64 = 0.3;
 /// Column names that say nothing about whose ids they hold.
@@ -45,7 +51,7 @@ pub(crate) enum ValueShape {
 /// weighs before anything is learned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ColumnKind {
-    /// Codes, which are equal, mistyped or different.
+    /// Codes, which are equal, mistyped or different, and the dates of a calendar.
     Code,
     /// Latitudes or longitudes.
     Coordinate,
@@ -71,6 +77,12 @@ pub(crate) struct ColumnProfile {
     /// The number of whole numbers that are codes, by their length or their column's name.
     numeric_codes: f32,
     is_coordinate: bool,
+    /// The number of different values.
+    distinct: usize,
+    pub(crate) meaning: HeaderMeaning,
+    /// Whether the values are dates that identify the rows, alone or with a category, in a source
+    /// where no name or code does.
+    pub(crate) is_calendar: bool,
     /// The share of the values that another row has too.
     pub(crate) repeats: f32,
     /// Whether the values may be the source's own numbering, which other sources have by chance.
@@ -103,7 +115,11 @@ impl ValueShape {
 
 impl ColumnProfiles {
     /// Profiles a table. `names` has the words of each column's name.
-    pub(crate) fn of(table: &FinishedTable, names: &[Box<[TextWord]>]) -> Self {
+    pub(crate) fn of(
+        table: &FinishedTable,
+        names: &[Box<[TextWord]>],
+        subjects: &[RowSubject],
+    ) -> Self {
         let mut columns = BTreeMap::<_, Vec<_>>::new();
         for cell in table.rows.iter().flat_map(|row| &row.cells) {
             let cells = columns.entry([cell.column, cell.source]).or_default();
@@ -121,7 +137,25 @@ impl ColumnProfiles {
             }
             (place, ColumnProfile::of(&cells, &name))
         };
-        Self(columns.into_iter().map(profile).collect())
+        let mut profiles = BTreeMap::from_iter(columns.into_iter().map(profile));
+        let sizes = table.source_sizes();
+        let naming =
+            (profiles.iter()).filter(|([_, source], it)| it.names_rows(sizes[*source as usize]));
+        let named_sources = BTreeSet::from_iter(naming.map(|([_, source], _)| *source));
+        let named_rows = table
+            .rows
+            .iter()
+            .zip(subjects)
+            .filter(|(_, it)| !it.name.is_empty());
+        let named_sources =
+            &named_sources | &named_rows.map(|(row, _)| row.sources.first()).collect();
+        for ([_, source], profile) in &mut profiles {
+            profile.is_calendar = !named_sources.contains(source)
+                && (profile.is_unique() || profile.is_category() && profile.distinct > 1)
+                && profile.meaning == HeaderMeaning::Unknown
+                && profile.shapes[ValueShape::Day as usize] >= SHAPE_SHARE_MIN * profile.count;
+        }
+        Self(profiles)
     }
 
     pub(crate) fn of_cell(&self, cell: &TableCell) -> &ColumnProfile {
@@ -149,13 +183,17 @@ impl ColumnProfiles {
             true if numbers >= SHAPE_SHARE_MIN => shaped(WholeNumber),
             _ => 0.0,
         };
+        let is_calendar = profiles.iter().all(|it| it.is_calendar)
+            || profiles.iter().any(|it| it.is_calendar && it.is_unique());
         if numbers >= SHAPE_SHARE_MIN && profiles.iter().any(|it| it.is_coordinate) {
             ColumnKind::Coordinate
-        } else if shaped(Code) + whole_codes >= SHAPE_SHARE_MIN {
+        } else if shaped(Code) + whole_codes >= SHAPE_SHARE_MIN
+            || shaped(Day) >= SHAPE_SHARE_MIN && is_calendar
+        {
             ColumnKind::Code
         } else if numbers + shaped(Day) >= SHAPE_SHARE_MIN {
             ColumnKind::Measure
-        } else if profiles.iter().all(|it| it.repeats >= CATEGORY_REPEATS_MIN) {
+        } else if profiles.iter().all(|it| it.is_category()) {
             ColumnKind::Category
         } else if profiles
             .iter()
@@ -179,6 +217,7 @@ impl ColumnProfile {
             count: cells.len() as f32,
             is_coordinate: name.iter().any(|it| COORDINATE_WORDS.contains(it)),
             has_bare_id_name: matches!(name, [only] if BARE_ID_NAMES.contains(only)),
+            meaning: HeaderMeaning::of(name),
             ..Self::default()
         };
         let mut lengths = BTreeMap::<u32, f32>::new();
@@ -196,7 +235,8 @@ impl ColumnProfile {
         let mut values = Vec::from_iter(cells.iter().map(|it| (it.period, it.value)));
         values.sort_unstable();
         let equal = values.chunk_by(|one, next| one == next).map(<[_]>::len);
-        let distinct = equal.clone().count() as f64;
+        profile.distinct = equal.clone().count();
+        let distinct = profile.distinct as f64;
         profile.repeats = equal.filter(|it| *it > 1).sum::<usize>() as f32 / profile.count;
 
         let whole = profile.shapes[ValueShape::WholeNumber as usize];
@@ -218,6 +258,32 @@ impl ColumnProfile {
         self.repeats <= KEY_REPEATS_MAX
     }
 
+    /// Whether most rows share their value with others.
+    pub(crate) fn is_category(&self) -> bool {
+        self.repeats >= CATEGORY_REPEATS_MIN
+    }
+
+    pub(crate) fn is_constant(&self) -> bool {
+        self.distinct == 1 && self.count >= CONSTANT_ROWS_MIN
+    }
+
+    /// Whether a value narrows the rows down to a small share.
+    pub(crate) fn is_varied(&self) -> bool {
+        !self.is_category() || self.distinct >= VARIED_VALUES_MIN
+    }
+
+    /// Whether the column has a name or a code for most of a source's `rows`.
+    fn names_rows(&self, rows: u32) -> bool {
+        let [.., codes, texts] = self.shapes;
+        let is_id = self.meaning == HeaderMeaning::Id && !self.has_bare_id_name;
+        (is_id || 2.0 * (codes + texts) > self.count) && 2 * self.distinct > rows as usize
+    }
+
+    /// Whether nearly every row has a text of its own that is no code.
+    pub(crate) fn has_unique_texts(&self) -> bool {
+        self.is_unique() && self.shapes[ValueShape::Text as usize] >= SHAPE_SHARE_MIN * self.count
+    }
+
     /// Whether most values are numbers.
     pub(crate) fn has_numbers(&self) -> bool {
         let [whole, fractions, ..] = self.shapes;
@@ -229,7 +295,8 @@ impl ColumnProfile {
         match cell.shape {
             ValueShape::WholeNumber => self.numeric_codes > 0.0 || self.may_be_own_ids,
             ValueShape::Code | ValueShape::Text => cell.quoted.len() > 1,
-            ValueShape::Fraction | ValueShape::Day => false,
+            ValueShape::Day => true,
+            ValueShape::Fraction => false,
         }
     }
 }

@@ -11,6 +11,8 @@ pub(crate) struct ColumnLayout {
     /// The columns of each group.
     members: Vec<Vec<u32>>,
     kinds: Vec<ColumnKind>,
+    /// Whether each group has dates that identify the rows of all its sources.
+    calendars: Vec<bool>,
     /// The columns in which two sources each have ids of their own.
     own_ids: BTreeSet<ColumnPair>,
 }
@@ -47,7 +49,12 @@ impl ColumnLayout {
         for (group, column) in groups.iter().zip(0..) {
             members[*group as usize].push(column);
         }
+        let is_calendar = |columns: &Vec<u32>| {
+            let mut all = columns.iter().flat_map(|it| profiles.of_column(*it));
+            all.all(|(_, it)| it.is_calendar)
+        };
         Self {
+            calendars: members.iter().map(is_calendar).collect(),
             kinds: members.iter().map(|it| profiles.kind(it)).collect(),
             groups,
             members,
@@ -61,6 +68,10 @@ impl ColumnLayout {
 
     pub(crate) fn kind(&self, group: u32) -> ColumnKind {
         self.kinds[group as usize]
+    }
+
+    pub(crate) fn is_calendar(&self, group: u32) -> bool {
+        self.calendars[group as usize]
     }
 
     /// The cell of `row` with which `cell` is compared.

@@ -4,13 +4,14 @@
 //! | module | job |
 //! |---|---|
 //! | `table`, `known` | take in cells, and aliases and refusals |
-//! | `words`, `names`, `numbers` | how alike two values are |
-//! | `subjects`, `kinds` | whether a subject is a name; the kind of a column |
+//! | `words`, `names`, `numbers`, `days` | how alike two values are |
+//! | `subjects`, `kinds`, `headers` | whether a subject is a name; the kind of a column |
 //! | `candidates`, `triples`, `keys`, `source_pairs` | the rows that each row is compared with |
 //! | `column_evidence`, `columns`, `layout` | which columns are equivalent |
 //! | `comparison` | a similarity for each column of two rows |
-//! | `weights`, `fit`, `scores` | what each similarity weighs, and how many rows match |
+//! | `weights`, `copies`, `fit`, `scores` | what each similarity weighs, and how many rows match |
 //! | `assignment` | the probability of each pair, given competing pairs |
+//! | `objections`, `divisions` | which pairs stay doubtful, whatever the weights say |
 //! | `clusters`, `groups` | joins the pairs, without chaining different things |
 //! | `reasons` | explains each proposal |
 //! | `namesakes` | subjects under which sources describe different things |
@@ -32,8 +33,12 @@ mod clusters;
 mod column_evidence;
 mod columns;
 mod comparison;
+mod copies;
+mod days;
+mod divisions;
 mod fit;
 mod groups;
+mod headers;
 mod keys;
 mod kinds;
 mod known;
@@ -41,6 +46,7 @@ mod layout;
 mod names;
 mod namesakes;
 mod numbers;
+mod objections;
 mod parallel;
 mod reasons;
 mod scores;
@@ -78,7 +84,8 @@ pub struct MatchTerms {
     /// customer. Such pairs are listed as look-ups.
     pub looks_up: bool,
     /// The odds that a row has a match before it is compared, if they are known. Otherwise they
-    /// follow from the estimated overlap of the sources.
+    /// follow from the estimated overlap of the sources. If they are given, the sources are taken
+    /// for editions of one table, in which any column may have changed.
     pub prior_odds: Option<f32>,
     /// Known aliases and rejections of subjects. Rejected pairs are never joined, even indirectly.
     pub rows: KnownNames,

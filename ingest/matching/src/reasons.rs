@@ -2,6 +2,7 @@
 
 use crate::comparison::Feature;
 use crate::fit::ScoredPair;
+use crate::objections::PairObjection;
 use crate::scores::RowScores;
 use crate::table::TableCell;
 
@@ -41,6 +42,15 @@ pub(crate) fn pair_reason(scores: &RowScores<'_>, pair: &ScoredPair, shown: [u32
         parts.push("no column to compare".to_owned());
     }
     parts.extend((columns.iter()).map(|(level, names)| format!("{level}: {}", listed(names))));
+    parts.extend(pair.objection.map(|objection| match objection {
+        PairObjection::Divided(column) => {
+            let column = comparer.table.column_name(column);
+            format!("{column} suggests that the sources list different things")
+        }
+        PairObjection::OtherPerson => "they may be two persons of one household".to_owned(),
+        PairObjection::OtherName => "no key or figure makes up for the names".to_owned(),
+        PairObjection::Unidentified => "that does not identify a row".to_owned(),
+    }));
     parts.extend((pair.rival).map(|it| format!("{} is nearly as likely", row(it).subject)));
     parts.join("; ")
 }

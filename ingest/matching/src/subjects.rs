@@ -1,5 +1,7 @@
 //! Classifies each row's subject as a name, an id, or a repeat of the row's cells.
 
+use crate::days;
+use crate::kinds::ValueShape;
 use crate::table::{FinishedTable, SourceSet, TableRow};
 use crate::words::{self, TextWord};
 use std::collections::BTreeMap;
@@ -27,7 +29,7 @@ pub(crate) fn subjects_of(table: &mut FinishedTable) -> Vec<RowSubject> {
     let mut counts = BTreeMap::<&SourceSet, [f32; 2]>::new();
     let mut siblings = BTreeMap::<&str, f32>::new();
     for row in rows.iter().filter(|row| !last_segment(row).is_empty()) {
-        let [whole, last] = [&row.subject, last_segment(row)].map(|text| {
+        let [whole, last] = [unnumbered(row), last_segment(row)].map(|text| {
             let words = vocabulary.split(text);
             Vec::from_iter(vocabulary.letters(&words))
         });
@@ -35,6 +37,7 @@ pub(crate) fn subjects_of(table: &mut FinishedTable) -> Vec<RowSubject> {
         let is_repeated = row.cells.iter().any(|cell| {
             let letters = Vec::from_iter(vocabulary.letters(&cell.words));
             letters.ends_with(&last) && whole.ends_with(&letters)
+                || cell.shape == ValueShape::Day && days::may_spell(last_segment(row), &cell.quoted)
         });
         let [repeated, all] = counts.entry(&row.sources).or_default();
         *repeated += f32::from(is_repeated);
@@ -72,7 +75,14 @@ fn parent(row: &TableRow) -> &str {
 }
 
 fn last_segment(row: &TableRow) -> &str {
-    row.subject.rsplit('/').next().unwrap_or_default()
+    unnumbered(row).rsplit('/').next().unwrap_or_default()
+}
+
+/// The subject without an ending like `~2`, which only numbers the rows that have one key.
+fn unnumbered(row: &TableRow) -> &str {
+    let parts = row.subject.rsplit_once('~');
+    let parts = parts.filter(|(_, number)| number.parse::<u64>().is_ok());
+    parts.map_or(&row.subject, |(key, _)| key)
 }
 
 fn is_name(text: &str) -> bool {

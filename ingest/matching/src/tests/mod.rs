@@ -1,3 +1,5 @@
+mod look_alikes;
+
 use super::*;
 use std::collections::BTreeSet;
 use std::ops::Range;
