@@ -45,6 +45,11 @@ const PARTIAL: [&str; 13] = [
     "million",
     "millions",
 ];
+/// Words for things that are counted. After them `ft` means full time or free throws.
+const COUNTED: [&str; 16] = [
+    "goal", "score", "result", "pt", "home", "away", "count", "num", "employee", "employed",
+    "staff", "worker", "job", "student", "teacher", "faculty",
+];
 
 /// A column of numbers whose name ends in a unit.
 #[derive(Debug)]
@@ -96,7 +101,9 @@ fn suffix(name: &str) -> Option<&'static str> {
     let fitting = fitting.filter(|(_, names)| words().any(|word| names.contains(&word)));
     let mut units = SUFFIXES.iter().chain(fitting.flat_map(|(units, _)| *units));
     let unit = units.find(|unit| unit.eq_ignore_ascii_case(last));
-    unit.copied().filter(|_| !is_partial)
+    let counted = words().next_back().map(|it| it.trim_end_matches('s'));
+    let is_count = last == "ft" && counted.is_some_and(|it| COUNTED.contains(&it));
+    unit.copied().filter(|_| !is_partial && !is_count)
 }
 
 #[test]
@@ -106,6 +113,8 @@ fn only_a_suffix_with_one_meaning_is_a_unit() {
     for name in [
         "ft",
         "pop_m",
+        "goals_ft",
+        "employees_ft",
         "price_kg",
         "people_per_km2",
         "dose_mg_kg",
