@@ -21,6 +21,7 @@ mod journals;
 mod known_claims;
 mod merging;
 mod places;
+mod plan_advice;
 mod preview;
 mod progress;
 mod renamed;
@@ -52,6 +53,7 @@ use model::Timestamp;
 use model::editions::ContentDigest;
 pub use places::is_address;
 use places::{ImportFile, ImportFiles};
+pub use plan_advice::in_plan_terms;
 use progress::ImportProgress;
 use report::{ImportReport, ImportSummary};
 use rulings::{ClusterAdmin, ExportedRulings, RulingChanges};
@@ -360,6 +362,7 @@ impl ImportCommand {
         };
         let mut run = ImportRun {
             file: None,
+            is_merged: !is_alone,
             signer,
             progress: &progress,
             sender: &sender,

@@ -3,6 +3,7 @@
 
 use crate::input::ImportInput;
 use crate::places::{ImportFile, ImportFiles};
+use crate::plan_advice::in_plan_terms;
 use crate::report::{ImportReport, ImportSummary};
 use crate::table::{HeaderLine, ReadTable, TableOptions, unfit};
 use crate::units::is_unit;
@@ -132,6 +133,11 @@ impl SourceTables {
         self.files.iter().map(|it| it.name.as_path())
     }
 
+    /// The table from which the source's mapping is guessed.
+    pub fn first_table(&self) -> &Table {
+        self.first().1
+    }
+
     /// Maps the rows by the `planned` mapping, or else by a guessed one, and passes them to `take`
     /// until that returns false.
     ///
@@ -149,6 +155,9 @@ impl SourceTables {
             let mut failure = unfit(fault, table, &file.name);
             if let (CommandFailure::Refused(why), Some(_)) = (&mut failure, planned) {
                 why.push_str("\nIf the column is gone or renamed, change its line in the plan.");
+            }
+            if let CommandFailure::Usage(why) = &mut failure {
+                *why = in_plan_terms(why);
             }
             failure
         };
@@ -289,7 +298,8 @@ fn decide_evident_types(mapper: &mut RowMapper) {
 /// Reads a file as a table; `None` if it is empty, or holds claims or an RDF graph.
 fn read_table(file: &ImportFile, layout: &TableLayout) -> Result<Option<Table>, CommandFailure> {
     let name = file.name.display();
-    let refused = |error: TableError| CommandFailure::Refused(format!("{name}: {error}"));
+    let refused =
+        |error: TableError| CommandFailure::Refused(in_plan_terms(&format!("{name}: {error}")));
     let mut input = ImportInput::open(&file.path)?;
     let is_table = input.is_table(true);
     if !is_table.map_err(|error| CommandFailure::of(format!("cannot read {name}"), &error))? {

@@ -35,6 +35,8 @@ const EDITIONS_MAX: usize = 10_000;
 pub(super) struct ImportRun<'a, 'c> {
     /// The file that is being read, if there are several.
     pub(super) file: Option<String>,
+    /// Whether the import is part of a merge.
+    pub(super) is_merged: bool,
     pub(super) signer: LineSigner,
     pub(super) progress: &'a ImportProgress,
     pub(super) sender: &'a BatchSender<'a>,
@@ -432,7 +434,10 @@ impl ImportRun<'_, '_> {
     }
 
     pub(super) fn print_refused(&mut self) -> Result<(), CommandFailure> {
-        let refused = lock(self.sender.report).take_refused();
+        let mut refused = lock(self.sender.report).take_refused();
+        for line in refused.iter_mut().filter(|_| self.is_merged) {
+            line.expected = super::in_plan_terms(&line.expected);
+        }
         if refused.is_empty() {
             return Ok(());
         }

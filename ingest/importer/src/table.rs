@@ -4,6 +4,7 @@ use super::guesses::TableGuesses;
 use super::input::{ImportInput, InputLine, InputProgress};
 use super::lock;
 use super::merging::RowSubjects;
+use super::plan_advice::in_plan_terms;
 use super::preview::{self, FirstRows};
 use super::units::is_unit;
 use host::text_input;
@@ -270,6 +271,11 @@ impl TableOptions {
         } = read;
         let file = path.display();
         let saved = self.saved_mapping()?;
+        let is_planned = self.planned.is_some();
+        let tell = move |path: &Path, note: &str| match is_planned {
+            true => tell(path, &in_plan_terms(note)),
+            false => tell(path, note),
+        };
         let renamed = std::mem::take(&mut table.renamed);
         table.left_out.iter().for_each(|note| tell(path, note));
         let name = path

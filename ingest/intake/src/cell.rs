@@ -54,15 +54,25 @@ impl CellContext<'_> {
         if let Some(mark) = self.named_mark(cell) {
             return Ok(CellReading::Missing(mark.to_owned()));
         }
-        match self.column_type {
-            Some(ColumnType::Text) => Ok(self.read_text(cell, kinds)),
-            Some(ColumnType::Number) => self.read_number(cell),
-            Some(ColumnType::Boolean) => match spelled_boolean(&plain(cell)) {
-                Some(truth) => self.read_any(&truth.into(), kinds),
-                None => self.read_any(cell, kinds),
-            },
-            Some(ColumnType::Mixed | ColumnType::Parsed) | None => self.read_any(cell, kinds),
+        if let Some(value) = self.column_type.and_then(|it| it.standard_form(cell)) {
+            return Ok(CellReading::Value(value, None));
         }
+        match self.column_type {
+            Some(ColumnType::Text | ColumnType::Phone) => Ok(self.read_text(cell, kinds)),
+            Some(ColumnType::Number) => self.read_number(cell),
+            Some(
+                ColumnType::Mixed | ColumnType::Parsed | ColumnType::Boolean | ColumnType::Date,
+            )
+            | None => self.read_any(cell, kinds),
+        }
+    }
+
+    /// Whether the column's type says that its values are stored as texts.
+    pub(crate) fn expects_texts(self) -> bool {
+        matches!(
+            self.column_type,
+            Some(ColumnType::Text | ColumnType::Date | ColumnType::Phone)
+        )
     }
 
     fn read_text(self, cell: &Value, kinds: &ValueKinds) -> CellReading {
@@ -204,14 +214,5 @@ pub(crate) fn parts<'c>(cell: &'c Value, separator: Option<&str>) -> Cow<'c, [Va
             text.split(separator).map(Value::from).collect()
         }
         _ => Cow::Borrowed(std::slice::from_ref(cell)),
-    }
-}
-
-/// The boolean that a text means in a column of booleans, if any.
-pub fn spelled_boolean(text: &str) -> Option<bool> {
-    let is_among = |words: [&str; 5]| words.iter().any(|it| it.eq_ignore_ascii_case(text.trim()));
-    match is_among(["true", "t", "yes", "y", "1"]) {
-        true => Some(true),
-        false => is_among(["false", "f", "no", "n", "0"]).then_some(false),
     }
 }

@@ -86,6 +86,7 @@ impl Mapping {
             date: column(&DATES).filter(|date| !names_periods(table, date, &subject)),
             subject,
             partial_subject: false,
+            strict_key: false,
             predicate,
             value: value.map(str::to_owned),
             source: column(&SOURCES).unwrap_or_else(|| constant(file)),

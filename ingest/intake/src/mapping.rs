@@ -20,6 +20,10 @@ pub struct Mapping {
     /// Whether cells used by the subject template may be empty.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub partial_subject: bool,
+    /// Whether only equal keys give equal subjects. Slashes in the parts of a key are escaped, and
+    /// a row that lacks a part gets the [`Self::keyless_subject`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub strict_key: bool,
     /// The predicate, in a table with a row for each claim or a column for each period.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub predicate: Option<Template>,
@@ -157,6 +161,10 @@ pub enum ColumnType {
     Parsed,
     /// Like `Parsed`, but words like `yes` and `N`, and the digits 1 and 0, are booleans too.
     Boolean,
+    /// Like `Parsed`, but eight digits like 19800314 are a date too.
+    Date,
+    /// Like `Text`, but phone numbers lose the spaces and marks between their digits.
+    Phone,
 }
 
 /// A claim as `stemedb import` takes it: one JSON object.
@@ -324,8 +332,15 @@ impl Mapping {
     pub(crate) fn fill_subject(&self, subject: &Template, row: &Row) -> Option<String> {
         match self.partial_subject {
             true => subject.fill_partly(row),
+            false if self.strict_key && subject.columns().count() > 1 => subject.fill_escaped(row),
             false => subject.fill(row),
         }
+    }
+
+    /// The subject of the rows that lack their key; `None` if such rows get none.
+    pub fn keyless_subject(&self) -> Option<String> {
+        (self.strict_key && !self.partial_subject)
+            .then(|| format!("{}{}/no-key", self.subject.prefix(), self.source.as_str()))
     }
 
     /// The template that gives each row its period, if there is one.

@@ -4,12 +4,12 @@
 use crate::column_survey::{ClaimedColumn, PREDICATES_SURVEYED_MAX, PredicateOrigin};
 use crate::guess::constant;
 use crate::heading::snake_case;
-use crate::mapping::{ColumnRule, Mapping, MappingFault};
+use crate::mapping::{ColumnRule, Mapping, MappingFault, PeriodRule};
 use crate::pattern::matches;
 use crate::plan::{ColumnRole, TablePlan};
 use crate::table::{Table, is_same_name};
-use crate::template::{Template, cell};
-use crate::unique_key::unique_key;
+use crate::template::{Template, cell, plain};
+use crate::unique_key::{series_dimensions, unique_key};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -28,6 +28,10 @@ pub struct RowNaming<'a> {
     pub shared_key: &'a [String],
     /// The columns of the shared key in each earlier table that has it.
     pub earlier_keys: &'a [Vec<&'a str>],
+    /// Whether a shared key is a [strict](Mapping::strict_key) one.
+    pub is_key_strict: bool,
+    /// The name by which another table refers to this table's column `id`, like `customer_id`.
+    pub id_name: Option<&'a str>,
 }
 
 impl Table {
@@ -40,6 +44,11 @@ impl Table {
         let late = names.filter(|name| known.insert(Arc::clone(name)));
         let late = Vec::from_iter(late.take(PREDICATES_SURVEYED_MAX));
         self.columns.extend(late);
+    }
+
+    /// The texts of a column's cells that are not empty, in the rows that were read ahead.
+    pub fn texts(&self, column: &str) -> impl Iterator<Item = String> {
+        self.scan().filter_map(|row| cell(&row, column).map(plain))
     }
 
     /// Whether a name or a pattern matches one of the table's columns.
@@ -61,6 +70,8 @@ impl Mapping {
             source,
             shared_key,
             earlier_keys,
+            is_key_strict,
+            id_name,
         } = naming;
         let mut mapping = Self::guess_with_period(table, source);
         mapping.guess_measure(table, source);
@@ -73,19 +84,30 @@ impl Mapping {
         for named in mapping.named_units(table) {
             mapping.columns.entry(named.column).or_default().unit = Some(named.unit);
         }
-        let is_series = mapping.predicate.is_some() || mapping.row_period().is_some();
-        let column = |name: &String| table.columns.iter().find(|it| is_same_name(it, name));
+        let column = |name: &str| table.columns.iter().find(|it| is_same_name(it, name));
         let mut shared = Vec::new();
-        for column in shared_key.iter().filter_map(column) {
+        for column in shared_key.iter().filter_map(|it| column(it)) {
             shared.extend((!shared.contains(&&**column)).then_some(&**column));
         }
         let is_shared = !shared.is_empty();
         let guessed = mapping.subject.clone();
-        let key = match is_shared {
+        let mut key = match is_shared {
             true => aligned(shared, earlier_keys),
-            false if is_series => guessed.columns().collect(),
-            false => unique_key(&mapping, table),
+            false => guessed.columns().collect(),
         };
+        if mapping.period.is_some() && !mapping.has_row_for_each_thing() {
+            match series_dimensions(&mapping, table, &key) {
+                Some(more) if more.is_empty() || !is_shared => key.extend(more),
+                // The rows are events, such as orders, and their year is a column like the others.
+                _ if mapping.predicate.is_none() => mapping.period = Some(PeriodRule::None),
+                _ => {}
+            }
+        }
+        let is_series = !mapping.has_row_for_each_thing();
+        if !is_shared && !is_series {
+            key = unique_key(&mapping, table);
+        }
+        mapping.strict_key = is_shared && is_key_strict;
         let own = match is_shared {
             true => String::new(),
             false => format!("{source}/"),
@@ -108,6 +130,9 @@ impl Mapping {
             let rule = mapping.columns.entry(column.to_owned()).or_default();
             rule.predicate = name.or(is_series.then_some(column)).map(snake_case);
             rule.undated = is_dated;
+        }
+        if let Some((id, name)) = column("id").zip(id_name).filter(|_| !is_series) {
+            mapping.columns.entry(id.to_string()).or_default().predicate = Some(snake_case(name));
         }
         mapping.name_columns(table);
         // In a table with a column per year, the other columns describe the subject if it has only

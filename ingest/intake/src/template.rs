@@ -85,11 +85,20 @@ impl Template {
 
     /// Fills the template from a row; `None` if any cell that it refers to is empty.
     pub fn fill(&self, row: &Row) -> Option<String> {
+        self.fill_with(row, plain)
+    }
+
+    /// Like [`Self::fill`], but escapes slashes in cells as a URL does.
+    pub(crate) fn fill_escaped(&self, row: &Row) -> Option<String> {
+        self.fill_with(row, |it| plain(it).replace('%', "%25").replace('/', "%2F"))
+    }
+
+    fn fill_with(&self, row: &Row, written: impl Fn(&Value) -> String) -> Option<String> {
         let mut text = String::new();
         for part in &self.parts {
             match part {
                 TemplatePart::Text(part) => text.push_str(part),
-                TemplatePart::Column(name) => text.push_str(&plain(cell(row, name)?)),
+                TemplatePart::Column(name) => text.push_str(&written(cell(row, name)?)),
             }
         }
         Some(text)

@@ -4,8 +4,9 @@
 use crate::guess::{has_numbers, is_one_of};
 use crate::mapping::Mapping;
 use crate::row_key::is_id;
-use crate::table::Table;
+use crate::table::{Row, Table};
 use crate::template::{Template, cell, plain};
+use std::borrow::Cow;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 
 /// Maximum columns tried as part of a key. Each cell tried takes 8 bytes.
@@ -14,6 +15,8 @@ const ROWS_TRIED_MAX: usize = 1_000_000;
 /// Maximum columns in a key. This many cells of `CELL_BYTES_MAX` fit in a subject.
 const KEY_COLUMNS_MAX: usize = 4;
 const CELL_BYTES_MAX: usize = 220;
+/// A series may repeat its key and period once in this many rows, as namesakes and slips do.
+const ROWS_PER_REPEAT_MIN: usize = 20;
 
 /// A column that may be part of a key.
 struct KeyCandidate<'t> {
@@ -50,16 +53,66 @@ pub(crate) fn unique_key<'t>(mapping: &Mapping, table: &'t Table) -> Vec<&'t str
     while let Some(column) = next.filter(|_| names.len() < KEY_COLUMNS_MAX) {
         key = extended(&key, column);
         names.push(column.name);
-        let reached = distinct(key.clone());
-        let lasting = fitting().rev();
-        let lasting = lasting.filter(|it| is_id(it.name) || !has_numbers(table, it.name));
-        let gains = lasting.map(|it| (distinct(extended(&key, it)).saturating_sub(reached), it));
-        let best = gains
-            .filter(|(gain, _)| *gain > 0)
-            .max_by_key(|(gain, _)| *gain);
-        next = best.map(|(_, column)| column);
+        next = best_extension(&key, &candidates, table);
     }
     names
+}
+
+/// Finds the further columns that `key` needs to tell nearly all rows of one period apart. `None`
+/// if no columns do, as in a list of events.
+pub(crate) fn series_dimensions<'t>(
+    mapping: &Mapping,
+    table: &'t Table,
+    key: &[&str],
+) -> Option<Vec<&'t str>> {
+    let templates = [mapping.row_period(), mapping.predicate.as_ref()];
+    let mut hashes = Vec::from_iter(tried_rows(table).map(|row| {
+        let cells = key.iter().map(|name| cell(&row, name).map(plain));
+        match cells.collect::<Option<Vec<_>>>() {
+            Some(cells) => hashed((cells, templates.map(|it| it?.fill(&row)))),
+            None => hashed(row.place),
+        }
+    }));
+    let wanted = hashes.len() - hashes.len() / ROWS_PER_REPEAT_MIN;
+    let mut names = Vec::new();
+    let mut spare = None;
+    while distinct(hashes.clone()) < wanted {
+        let spare = spare.get_or_insert_with(|| {
+            let mut all = candidates(mapping, table);
+            all.retain(|it| {
+                !it.has_gaps
+                    && mapping.is_spare(it.name)
+                    && mapping.heading(it.name).period.is_none()
+            });
+            all
+        });
+        let has_room = key.len() + names.len() < KEY_COLUMNS_MAX;
+        let column = best_extension(&hashes, spare, table).filter(|_| has_room)?;
+        hashes = extended(&hashes, column);
+        names.push(column.name);
+    }
+    Some(names)
+}
+
+/// The column without figures that separates the most rows which have the same `key`.
+fn best_extension<'c, 't>(
+    key: &[u64],
+    candidates: &'c [KeyCandidate<'t>],
+    table: &Table,
+) -> Option<&'c KeyCandidate<'t>> {
+    let reached = distinct(key.to_vec());
+    let fitting = candidates.iter().rev().filter(|it| it.fits);
+    let lasting = fitting.filter(|it| is_id(it.name) || !has_numbers(table, it.name));
+    let gains = lasting.map(|it| (distinct(extended(key, it)).saturating_sub(reached), it));
+    let best = gains
+        .filter(|(gain, _)| *gain > 0)
+        .max_by_key(|(gain, _)| *gain);
+    best.map(|(_, column)| column)
+}
+
+fn tried_rows(table: &Table) -> impl Iterator<Item = Cow<'_, Row>> {
+    let rows = table.scan().filter(|row| !row.cells.is_empty());
+    rows.take(ROWS_TRIED_MAX)
 }
 
 /// Hashes the candidate key columns, and returns them in order of preference.
@@ -78,8 +131,7 @@ fn candidates<'t>(mapping: &Mapping, table: &'t Table) -> Vec<KeyCandidate<'t>> 
         fits: true,
     };
     let mut candidates = Vec::from_iter(names.into_iter().take(COLUMNS_TRIED_MAX).map(unread));
-    let rows = table.scan().filter(|row| !row.cells.is_empty());
-    for row in rows.take(ROWS_TRIED_MAX) {
+    for row in tried_rows(table) {
         for column in &mut candidates {
             let text = cell(&row, column.name).map(plain).unwrap_or_default();
             column.has_gaps |= text.is_empty();

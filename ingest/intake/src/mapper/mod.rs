@@ -80,6 +80,8 @@ struct RowReading {
     statements: Vec<CellStatement>,
     notes: Map<String, Value>,
     counts: CellCounts,
+    /// Whether a cell of a strict key marks a missing value.
+    lacks_key: bool,
 }
 
 impl RowMapper {
@@ -190,6 +192,7 @@ impl RowMapper {
         reading.counts.empty = self.plan.width().saturating_sub(row.cells.len()) as u64;
         for (name, cell) in &row.cells {
             let role = self.plan.role_in_row(name, &of_row);
+            reading.lacks_key |= self.is_missing_key(name, &role, cell);
             match &*role {
                 ColumnRole::Skipped => reading.counts.skipped += 1,
                 _ if is_empty(cell) => reading.counts.empty += 1,
@@ -205,6 +208,30 @@ impl RowMapper {
             }
         }
         Ok(reading)
+    }
+
+    /// Whether a cell is part of a strict key, and marks a missing value.
+    fn is_missing_key(&self, name: &str, role: &ColumnRole, cell: &Value) -> bool {
+        let mapping = &self.plan.mapping;
+        if !mapping.strict_key || mapping.subject.columns().all(|it| it != name) {
+            return false;
+        }
+        let unsurveyed = ValueKinds {
+            has_signs: holds_signs(name),
+            ..ValueKinds::default()
+        };
+        let predicate = match role {
+            ColumnRole::Values(column) => column.predicate.as_ref(),
+            ColumnRole::Used | ColumnRole::Skipped | ColumnRole::Note(_) => None,
+        };
+        let kinds = predicate.and_then(|it| self.kinds.get(it));
+        let kinds = kinds.map_or(&unsurveyed, |it| &it.known);
+        let text = plain(cell);
+        let is_mark = mapping.missing.contains(&text)
+            || ["NULL", "null"].contains(&&*text)
+            || kinds.is_missing_text(&text)
+            || kinds.is_missing(&text, true);
+        is_mark && !mapping.keep.contains(&text)
     }
 
     /// Parses a non-empty cell, and adds its values to `reading`.
@@ -241,7 +268,7 @@ impl RowMapper {
             let known = (!self.is_settled).then_some(&mut kinds.known);
             for kinds in known.into_iter().chain([&mut kinds.claimed]) {
                 match value.as_str() {
-                    _ if context.column_type == Some(ColumnType::Text) => {}
+                    _ if context.expects_texts() => {}
                     Some(text) if context.is_kept(text) => {}
                     Some(text) => kinds.note_text(text, row.place),
                     None => kinds.numbers += u64::from(value.is_number()),
@@ -305,12 +332,19 @@ impl RowMapper {
         let filled = |template: &Template, expected| {
             template.fill(row).ok_or_else(|| empty(template, expected))
         };
-        let subject = mapping.fill_subject(&mapping.subject, row).ok_or_else(|| {
-            empty(
-                &mapping.subject,
-                "a non-empty cell (--subject names another column)",
-            )
-        })?;
+        let keyless = reading
+            .lacks_key
+            .then(|| mapping.keyless_subject())
+            .flatten();
+        let subject = keyless.or_else(|| mapping.fill_subject(&mapping.subject, row));
+        let subject = subject
+            .or_else(|| mapping.keyless_subject())
+            .ok_or_else(|| {
+                empty(
+                    &mapping.subject,
+                    "a non-empty cell (--subject names another column)",
+                )
+            })?;
         let source = filled(
             &mapping.source,
             "a non-empty cell (--source sets one source for all rows)",
@@ -411,7 +445,7 @@ fn context<'m>(
     let is_parsed = column.rule.scale.is_some()
         || matches!(
             column_type,
-            Some(ColumnType::Number | ColumnType::Parsed | ColumnType::Boolean)
+            Some(ColumnType::Number | ColumnType::Parsed | ColumnType::Boolean | ColumnType::Date)
         );
     let is_name = column.is_name || column.predicate.is_none() && holds_names(predicate);
     let has_period = column.heading.period.is_some() || mapping.row_period().is_some();

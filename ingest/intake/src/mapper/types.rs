@@ -419,6 +419,8 @@ impl RowMapper {
             Some(ColumnType::Text) => Some("text"),
             Some(ColumnType::Number) => Some("number"),
             Some(ColumnType::Boolean) => Some("boolean"),
+            Some(ColumnType::Date) => Some("date"),
+            Some(ColumnType::Phone) => Some("phone"),
             Some(ColumnType::Mixed | ColumnType::Parsed) | None => {
                 let (first, _) = names.next()?;
                 Some(names.next().map_or(first, |_| "mixed"))

@@ -4,6 +4,7 @@
 //! contain a list or a leading zero. Existing entries of the plan are never changed.
 
 use super::drafting::DraftedFile;
+use super::formats::common_format;
 use super::{MergePlan, MergeSettings, PlanAddition, PlannedFile, inline_rule};
 use crate::profile::column_values::ColumnValues;
 use intake::{ClaimedColumn, ColumnProfile, ColumnRule, ColumnType, DUMPED_NULL};
@@ -49,11 +50,33 @@ pub(super) fn cell_formats(files: &[DraftedFile]) -> Vec<PlanAddition> {
         .collect()
 }
 
+/// Sets the types that give booleans, dates and phone numbers one format in all files, for this run
+/// only. Returns whether it set any.
+pub(super) fn set_formats(files: &[DraftedFile], plan: &mut MergePlan) -> bool {
+    let mut has_any = false;
+    for group in by_predicate(files) {
+        let Some(format) = group.format(&plan.settings) else {
+            continue;
+        };
+        for FileValues { file, .. } in group.untyped() {
+            if let Some(PlannedFile { mapping, .. }) = plan.files.get_mut(file.number) {
+                let types = mapping.types.get_or_insert_default();
+                types.insert(group.predicate.to_owned(), format);
+                has_any = true;
+            }
+        }
+    }
+    has_any
+}
+
 /// Finds the columns that must be read as text. Text loses no information, so this choice is saved
 /// in the plan.
-pub(super) fn text_types(files: &[DraftedFile]) -> Vec<PlanAddition> {
+pub(super) fn text_types(files: &[DraftedFile], settings: &MergeSettings) -> Vec<PlanAddition> {
     let mut additions = Vec::new();
-    for group in by_predicate(files).iter().filter(|it| it.is_text()) {
+    for group in by_predicate(files)
+        .iter()
+        .filter(|it| it.is_text() && it.format(settings).is_none())
+    {
         let predicate = group.predicate;
         let entries = group
             .untyped()
@@ -76,7 +99,7 @@ pub(super) fn set_value_types(files: &[DraftedFile], plan: &mut MergePlan) -> Ve
     for group in by_predicate(files).iter().filter(|it| !it.is_text()) {
         let predicate = group.predicate;
         for FileValues { file, values, .. } in group.untyped() {
-            let Some(column_type) = group.value_type(values, &plan.settings) else {
+            let Some(column_type) = group.value_type(values) else {
                 continue;
             };
             if let Some(PlannedFile { mapping, .. }) = plan.files.get_mut(file.number) {
@@ -165,6 +188,9 @@ impl PredicateFiles<'_> {
         if let Some(planned) = self.planned_type() {
             return planned == ColumnType::Text;
         }
+        if self.any(|it| it.file.has_versions_in_key(it.column)) {
+            return true;
+        }
         let profiles = self
             .files
             .iter()
@@ -172,17 +198,20 @@ impl PredicateFiles<'_> {
         ColumnProfile::is_text(self.predicate, &Vec::from_iter(profiles.flatten()))
     }
 
-    /// Chooses the type for a column that has none in the plan. Not used for text predicates.
-    fn value_type(&self, values: &ColumnValues, settings: &MergeSettings) -> Option<ColumnType> {
-        let has_booleans = settings.booleans_by_value
-            && self.any(|it| it.values.has_booleans)
-            && !self.any(|it| !it.values.may_be_booleans());
-        if self
-            .planned_type()
-            .map_or(has_booleans, |it| it == ColumnType::Boolean)
-        {
-            return Some(ColumnType::Boolean);
+    /// The type that gives the predicate one format in all files, if it needs one.
+    fn format(&self, settings: &MergeSettings) -> Option<ColumnType> {
+        match self.planned_type() {
+            planned @ Some(ColumnType::Boolean | ColumnType::Date | ColumnType::Phone) => planned,
+            None if settings.formats_by_value => {
+                let columns = Vec::from_iter(self.files.iter().map(|it| it.values));
+                common_format(self.predicate, &columns)
+            }
+            Some(_) | None => None,
         }
+    }
+
+    /// Chooses the type for a column that has none in the plan. Not used for text predicates.
+    fn value_type(&self, values: &ColumnValues) -> Option<ColumnType> {
         let has_numbers = self.any(|it| it.values.has_numbers);
         let converts = (values.has_numerals || values.has_mostly_quantities()) && has_numbers
             || values.has_spelled_booleans && self.any(|it| it.values.has_booleans)

@@ -5,12 +5,16 @@
 
 use super::columns::{MergedColumn, name_columns};
 use super::file::{PlanFile, stem};
-use super::{PlanEntry, PlannedFile, RepeatedKeys, TablePlace, fields};
+use super::foreign_keys::{
+    KeyNames, NamedTable, PossibleReference, key_names, possible_references, split_by_role,
+};
+use super::formats::standardise;
+use super::{MergeSettings, PlanEntry, PlannedFile, RepeatedKeys, TablePlace, fields};
 use crate::profile::column_values::ColumnValues;
 use crate::profile::{InputRow, SourceProfile, SourceProfiler};
 use crate::rows::source::{SourceRows, SourceThing};
 use crate::rows::{KnownRows, fill, name_rows};
-use intake::{ClaimedColumn, ColumnProfile, PredicateOrigin, RowNaming, is_id};
+use intake::{ClaimedColumn, ColumnProfile, PeriodRule, PredicateOrigin, RowNaming, is_id};
 use matching::{JoinedNames, RowTable};
 use signing::key_folder::as_read;
 use std::collections::BTreeMap;
@@ -45,11 +49,11 @@ pub(super) struct DraftedFile {
 }
 
 /// Profiles the files of a plan by its mappings, and then the `new` ones by guessed mappings.
-/// `shared_key` has the names that files may have for the columns of a shared key.
+/// `key_names` has an entry for each file, and matters only for the new ones.
 pub(super) fn survey_files(
     plan: &PlanFile,
     new: Vec<TablePlace>,
-    shared_key: &[String],
+    key_names: &[KeyNames],
 ) -> Result<Vec<DraftedFile>, CommandFailure> {
     let planned = plan.plan.files.iter();
     let planned = planned.map(|it| (it.place.clone(), Some(&it.mapping)));
@@ -60,11 +64,14 @@ pub(super) fn survey_files(
         let prefix = &plan.plan.settings.prefix;
         let keys = files.iter().map(|it| it.file.shared_key(prefix));
         let earlier_keys = Vec::from_iter(keys.filter(|it| !it.is_empty()));
+        let names = key_names.get(files.len());
         let naming = RowNaming {
             prefix,
             source: &free_source_name(&place, &files),
-            shared_key,
+            shared_key: names.map_or(&[], |it| &it.shared),
             earlier_keys: &earlier_keys,
+            is_key_strict: plan.plan.settings.keys_by_value,
+            id_name: names.and_then(|it| it.of_id.as_deref()),
         };
         let SourceProfile {
             draft,
@@ -72,7 +79,7 @@ pub(super) fn survey_files(
             rows,
         } = profiler.profile(tables, mapping, naming)?;
         place.header = place.header.or((!draft.has_header).then_some(0));
-        if mapping.is_none() && draft.mapping.has_row_for_each_thing() {
+        if mapping.is_none() && draft.mapping.predicate.is_none() {
             place.repeated_keys = Some(RepeatedKeys::Apart);
         }
         files.push(DraftedFile {
@@ -105,14 +112,32 @@ fn free_source_name(place: &TablePlace, files: &[DraftedFile]) -> String {
 }
 
 impl DraftedFile {
-    /// Takes the file's rows. `prefix` is that of the merge.
-    pub(super) fn take_rows(&mut self, prefix: &str) -> SourceRows {
-        let mut rows = SourceRows::of(&self.file, prefix, std::mem::take(&mut self.rows));
+    /// Takes the file's rows.
+    pub(super) fn take_rows(&mut self, settings: &MergeSettings) -> SourceRows {
+        let mut rows = SourceRows::of(&self.file, settings, std::mem::take(&mut self.rows));
         let key = Vec::from_iter(self.file.mapping.subject.columns());
         let is_of_key = |it: &&ClaimedColumn| it.names.iter().any(|name| key.contains(&&**name));
         let predicates = self.columns.iter().filter(is_of_key);
         rows.key_predicates = predicates.map(|it| it.predicate.clone()).collect();
         rows
+    }
+
+    /// Whether `column` is part of a strict key and has a cell like `1.10`, which is another key
+    /// than `1.1`.
+    pub(super) fn has_versions_in_key(&self, column: &ClaimedColumn) -> bool {
+        let mapping = &self.file.mapping;
+        let mut key = mapping.subject.columns().filter(|_| mapping.strict_key);
+        let Some(place) = key.position(|it| column.names.iter().any(|name| name == it)) else {
+            return false;
+        };
+        let mut cells = self.rows.iter().filter_map(|row| {
+            let subject = &row.content.as_ref().ok()?.key;
+            subject
+                .strip_prefix(mapping.subject.prefix())?
+                .split('/')
+                .nth(place)
+        });
+        cells.any(|it| it.ends_with('0') && it.parse::<f64>().is_ok_and(|it| it.fract() > 0.0))
     }
 
     pub(super) fn entry(&self, keys: &[&str], value: impl Into<toml_edit::Value>) -> PlanEntry {
@@ -186,15 +211,33 @@ impl PlanDraft {
             .iter()
             .cloned()
             .chain(planned_key.map(str::to_owned));
-        let mut files = survey_files(plan, new, &Vec::from_iter(shared_key))?;
+        let shared_key = Vec::from_iter(shared_key);
+        let places = plan.plan.files.iter().map(|it| &it.place).chain(&new);
+        let tables = Vec::from_iter(places.zip(&plan.sources).map(|(place, tables)| NamedTable {
+            name: stem(Path::new(place.sheet.as_ref().unwrap_or(&place.path))),
+            table: tables.first_table(),
+        }));
+        let references = match shared_key.is_empty() && settings.look_ups {
+            true => possible_references(&tables),
+            false => Vec::new(),
+        };
+        plan.key_advice = references.first().map(PossibleReference::advice);
+        let names = key_names(&tables, &shared_key, &references);
+        let mut files = survey_files(plan, new, &names)?;
         must_share_a_key(&files, prefix, named_key)?;
-        let mut rows = Vec::from_iter(files.iter_mut().map(|it| it.take_rows(prefix)));
+        let mut rows = Vec::from_iter(files.iter_mut().map(|it| it.take_rows(settings)));
         let has_shared_ids = has_shared_ids(&files, &rows);
+        if settings.formats_by_value {
+            standardise(&files, &mut rows);
+        }
         name_rows(&mut rows, settings, &KnownRows::default());
         let mut table = RowTable::with_columns_apart();
         fill(&mut table, &mut rows, &JoinedNames::default());
-        drop(rows);
-        let merged = name_columns(&mut files, table.group_columns(&mut plan.candidates));
+        // Grouping needs the memory.
+        rows.iter_mut().for_each(|it| it.things = Vec::new());
+        let groups = table.group_columns(&mut plan.candidates).into_iter();
+        let groups = groups.flat_map(|it| split_by_role(it, &rows, &names));
+        let merged = name_columns(&mut files, groups.collect());
         files.retain(|it| it.is_new);
         let columns = merged.iter().map(|it| it.predicate.clone()).collect();
         Ok(Self {
@@ -251,6 +294,7 @@ impl PlanDraft {
                 .mapping
                 .period
                 .as_ref()
+                .filter(|it| **it != PeriodRule::None)
                 .map_or("", |_| "; values have periods");
             let shared = file.shared_key(prefix).first().map_or("", |_| "shared ");
             format!(

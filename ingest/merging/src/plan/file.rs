@@ -1,6 +1,6 @@
 //! Brings the plan on disk in line with the files that the command line names.
 
-use super::agreement::{cell_formats, new_periods, set_value_types, text_types};
+use super::agreement::{cell_formats, new_periods, set_formats, set_value_types, text_types};
 use super::drafting::{DraftedFile, PlanDraft, survey_files};
 use super::{
     MergePlan, PlanAddition, PlanEntry, PlannedFile, TablePlace, head, short_digest, with_entries,
@@ -46,6 +46,8 @@ pub struct PlanFile {
     /// One line for each guess that this merge made about how to read its files, for the user to
     /// check.
     pub guesses: Vec<String>,
+    /// Advice on a column that may join the files, in case no rows are matched.
+    pub key_advice: Option<String>,
     /// The path of the merged table.
     pub out: PathBuf,
     /// The tables of each file.
@@ -105,6 +107,7 @@ impl PlanFile {
             path,
             text,
             guesses: Vec::new(),
+            key_advice: None,
             out: PathBuf::new(),
             sources: Vec::new(),
             surveyed: Vec::new(),
@@ -197,7 +200,7 @@ impl PlanFile {
 
     pub(crate) fn take_rows(&mut self) -> Vec<SourceRows> {
         let files = self.surveyed.iter_mut();
-        Vec::from_iter(files.map(|it| it.take_rows(&self.plan.settings.prefix)))
+        Vec::from_iter(files.map(|it| it.take_rows(&self.plan.settings)))
     }
 
     /// The predicates for which the files have values.
@@ -316,7 +319,10 @@ impl PlanFile {
             self.survey()?;
         }
         // The rows are matched as the next run will read them.
-        if self.add(text_types(&self.surveyed))? {
+        if self.add(text_types(&self.surveyed, &self.plan.settings))? {
+            self.survey()?;
+        }
+        if set_formats(&self.surveyed, &mut self.plan) {
             self.survey()?;
         }
         let guesses = set_value_types(&self.surveyed, &mut self.plan);

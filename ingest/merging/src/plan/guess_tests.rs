@@ -24,6 +24,8 @@ fn claimed_in(folder: &PlanFolder, csv: &str, records: &Value, predicate: &str) 
                 source: file.source(),
                 shared_key: &[],
                 earlier_keys: &[],
+                is_key_strict: true,
+                id_name: None,
             };
             let mut values = Vec::new();
             let drafted = tables.draft(Some(&file.mapping), naming, |row| {
@@ -109,6 +111,39 @@ fn an_older_plan_keeps_its_words_beside_booleans() {
     let records = json!([{"id": "a", "is": true}, {"id": "b", "is": false}]);
     let values = || claimed_in(&folder, "id,is\na,yes\nb,no\n", &records, "is");
     assert_eq!(values(), json!([[true, false], [true, false]]));
-    folder.edit_plan("booleans_by_value = true\n", "");
+    folder.edit_plan("formats_by_value = true\n", "");
     assert_eq!(values(), json!([["yes", "no"], [true, false]]));
+}
+
+#[test]
+fn keys_that_differ_by_a_last_zero_are_written_as_they_are() {
+    let records = json!([{"id": "1.10", "y": "p"}]);
+    let ids = claimed("id,x\n1.1,a\n1.10,b\n2.0,c\n", &records, "id");
+    assert_eq!(ids, json!([["1.1", "1.10", "2.0"], ["1.10"]]));
+}
+
+#[test]
+fn phone_numbers_dates_and_booleans_get_one_column_and_one_format() {
+    let rows = (10..25).map(|it| {
+        format!(
+            "n{it},020 7946 00{it},19{it}03{it},{}\n",
+            ["Y", "N"][it % 2]
+        )
+    });
+    let csv = format!("id,phone,born,active\n{}", String::from_iter(rows));
+    let records = Vec::from_iter((10..25).map(|it| {
+        json!({
+            "id": format!("n{it}"),
+            "phone": format!("020794600{it}"),
+            "born": format!("19{it}-03-{it}"),
+            "active": it % 2 == 0,
+        })
+    }));
+    for predicate in ["phone", "born", "active"] {
+        let values = Vec::from_iter(records.iter().map(|it| &it[predicate]));
+        assert_eq!(
+            claimed(&csv, &json!(records), predicate),
+            json!([values, values])
+        );
+    }
 }

@@ -6,6 +6,8 @@ mod agreement;
 mod columns;
 mod drafting;
 pub(crate) mod file;
+mod foreign_keys;
+mod formats;
 #[cfg(test)]
 mod guess_tests;
 
@@ -45,10 +47,10 @@ pub struct MergeSettings {
     /// Whether one row may be matched with many rows of another file. Older plans match one to one.
     #[serde(default)]
     pub(crate) look_ups: bool,
-    /// Whether `yes`, 0 and the like become booleans beside a file with booleans. Older plans keep
-    /// them as they are written.
+    /// Whether booleans, dates and phone numbers get one format in all files. Older plans keep them
+    /// as they are written.
     #[serde(default)]
-    pub(crate) booleans_by_value: bool,
+    pub(crate) formats_by_value: bool,
     /// The predicates with which the table begins.
     #[serde(default)]
     pub first_columns: Vec<String>,
@@ -70,7 +72,7 @@ pub struct PlannedFile {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum RepeatedKeys {
-    /// Rows that differ get subjects of their own.
+    /// The rows get subjects of their own, unless they are about different periods.
     Apart,
     /// The rows become one, whose cells list their values.
     Lists,
@@ -152,11 +154,11 @@ impl MergePlan {
             within_sources,
             keys_by_value,
             look_ups,
-            booleans_by_value,
+            formats_by_value,
             ..
         } = &self.settings;
         let mut hasher = blake3::Hasher::new();
-        let switches = [within_sources, keys_by_value, look_ups, booleans_by_value];
+        let switches = [within_sources, keys_by_value, look_ups, formats_by_value];
         hasher.update(format!("{prefix:?} {accept_above} {switches:?}").as_bytes());
         for PlannedFile { place, mapping } in &self.files {
             let layout = TablePlace {
@@ -192,8 +194,8 @@ pub(crate) fn head(out: &str, prefix: &str, accept_above: f64, columns: &[String
          keys_by_value = true\n\
          # Whether a row may match many rows of another file, as a customer does its orders.\n\
          look_ups = true\n\
-         # Whether yes, no, 1 and 0 are booleans beside a file that has booleans.\n\
-         booleans_by_value = true\n\
+         # Whether booleans, dates and phone numbers get one format in all files.\n\
+         formats_by_value = true\n\
          first_columns = {columns}\n\n\
          # Columns with the same `predicate` are merged. A column may have a `unit`, a `type`\n\
          # (text, number or mixed), the `separator` of a list (\"\" for none), or `skip = true`.\n"

@@ -5,7 +5,8 @@
 use super::cells::HeldCell;
 use importer::units::is_unit;
 use intake::{
-    DUMPED_NULL, ReadDay, may_be_missing, parsed_text, read_day, spelled_boolean, split_unit,
+    DUMPED_NULL, ReadDay, bare_phone_number, compact_day, may_be_missing, parsed_text, read_day,
+    spelled_boolean, split_unit,
 };
 use matching::StatedValue;
 use serde_json::Value;
@@ -150,6 +151,22 @@ impl ColumnValues {
     pub(crate) fn may_be_booleans(&self) -> bool {
         let is_boolean = |it: &String| spelled_boolean(it).is_some() || may_be_missing(it);
         self.sample.iter().all(is_boolean)
+    }
+
+    /// Whether all values are dates like 19800314.
+    pub(crate) fn may_be_compact_days(&self) -> bool {
+        let is_day = |it: &String| compact_day(it).is_some() || may_be_missing(it);
+        self.has_digits() && self.sample.iter().all(is_day)
+    }
+
+    /// The phone numbers in the sample, each with its spelling. They need a plus sign, unless the
+    /// column `is_named` for phone numbers.
+    pub(crate) fn phone_numbers(&self, is_named: bool) -> impl Iterator<Item = (String, &String)> {
+        let texts = self
+            .sample
+            .iter()
+            .filter(move |it| is_named || it.starts_with('+'));
+        texts.filter_map(|it| Some((bare_phone_number(it)?, it)))
     }
 
     /// Guesses the list separator of this column by comparing it with `lists`, the matching columns

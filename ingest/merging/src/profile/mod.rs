@@ -7,7 +7,7 @@ pub(crate) mod column_values;
 use cells::{HeldCell, SharedNames, claimed_value};
 use column_values::ColumnValues;
 use host::text_input::composed;
-use importer::{MappedRow, SourceTables, TableDraft};
+use importer::{MappedRow, SourceTables, TableDraft, in_plan_terms};
 use intake::{Mapping, PREDICATES_SURVEYED_MAX, RowNaming};
 use matching::{CELLS_MAX, SUBJECTS_MAX};
 use model::lens::POSITION_META_KEY;
@@ -112,7 +112,8 @@ impl SourceProfiler {
         values: &mut BTreeMap<String, ColumnValues>,
     ) -> Result<RowContent, RowOmission> {
         let claims = row.claims.as_ref().map_err(|refusal| {
-            RowOmission::Refused(format!("{}: expected {}", refusal.field, refusal.expected))
+            let expected = in_plan_terms(refusal.expected);
+            RowOmission::Refused(format!("{}: expected {expected}", refusal.field))
         })?;
         let Some(key) = claims.first().and_then(|it| it.get("subject")?.as_str()) else {
             return Err(match row.is_kept {

@@ -26,6 +26,8 @@ pub struct FileRowCounts {
     pub read: u64,
     /// Rows that are one with an earlier row of the file.
     pub repeated: u64,
+    /// Rows that are in the table, but lack the shared key.
+    pub without_key: u64,
     /// Rows that the plan's `where` leaves out.
     pub filtered: u64,
     /// Rows that have no value.
@@ -89,6 +91,7 @@ impl MatchedRows {
                 let first = *first_rows.entry(&thing.subject).or_insert(row.line);
                 let is_repeated = first != row.line && file.has_row_for_each_thing;
                 counts.repeated += u64::from(is_repeated);
+                counts.without_key += u64::from(file.lacks_key(thing));
                 let hosts = thing.stored_under().iter();
                 let hosts = Vec::from_iter(hosts.filter_map(|it| Some((it, reasons.id(it)?))));
                 if hosts.is_empty() {
@@ -181,6 +184,7 @@ impl<'a> RowReasons<'a> {
             .or(self.joins.get(subject))
             .or(self.looking_up.get(host));
         let (score, reason) = match pair {
+            _ if !is_joined && file.lacks_key(thing) => return (None, "has no key".to_owned()),
             _ if !is_joined => return (None, doubt.unwrap_or_else(|| "no match".to_owned())),
             Some(pair) if host != subject => (pair.score, format!("looked up: {}", pair.reason)),
             Some(pair) => (pair.score, pair.reason.clone()),

@@ -31,7 +31,7 @@ pub(crate) struct EarlierRows(pub(crate) BTreeMap<String, Vec<HeldCell>>);
 
 /// Chooses subjects for rows, and gives none of them twice.
 pub(super) struct SubjectChooser<'a> {
-    pub(super) earlier: &'a EarlierRows,
+    earlier: &'a EarlierRows,
     /// The subjects that the last run chose in place of the first ones.
     kept: &'a BTreeMap<String, String>,
     taken: BTreeSet<String>,
@@ -67,6 +67,24 @@ impl<'a> SubjectChooser<'a> {
             taken: BTreeSet::new(),
             numbers: KeyNumbers::default(),
         }
+    }
+
+    /// The subjects of the last run, from the database and from the corrections.
+    pub(super) fn former_subjects(&self) -> impl Iterator<Item = &str> {
+        let kept = self.kept.values().map(String::as_str);
+        self.earlier.subjects().chain(kept)
+    }
+
+    /// Whether the earlier rows of a key differed in any of these predicates.
+    pub(super) fn differed_in(&self, key: &str, predicates: &BTreeSet<&str>) -> bool {
+        let rows = self.earlier.of_key(key).into_iter().map(|(_, cells)| {
+            BTreeSet::from_iter(
+                cells
+                    .iter()
+                    .filter(|it| predicates.contains(&*it.predicate)),
+            )
+        });
+        BTreeSet::from_iter(rows).len() > 1
     }
 
     pub(super) fn reserve<'s>(&mut self, subjects: impl Iterator<Item = &'s String>) {

@@ -3,6 +3,7 @@
 //! Matching ignores the aliases that earlier runs made. So a row that now describes something else
 //! loses its alias, while a person's alias or refusal always holds.
 
+mod copies;
 mod crosswalk;
 pub(crate) mod identity;
 mod joins;
@@ -14,10 +15,10 @@ mod tests;
 
 pub use crosswalk::FileRowCounts;
 
+use crate::SCORE_DOUBTFUL;
 use crate::aliases::{AliasKind, NamePair, names};
 use crate::plan::MergeSettings;
 use crate::profile::cells::add_parsed;
-use crate::{SCORE_DOUBTFUL, SCORE_SURE};
 use identity::{EarlierRows, SubjectChooser};
 use joins::{FormerIds, RowGroups};
 use matching::{
@@ -111,10 +112,12 @@ pub(crate) fn name_rows(
         true => shared_key::unify_spellings(files, &settings.prefix, known),
         false => BTreeMap::new(),
     };
+    copies::set_aside(files);
     let mut chooser = SubjectChooser::new(&known.earlier, &known.kept.subjects);
     let unpaired = shared_key::look_up(files, &mut chooser);
     for file in files.iter_mut().filter(|it| !it.shares_subjects) {
         chooser.choose(file);
+        copies::hide(file);
     }
     (unpaired, spellings)
 }
@@ -156,12 +159,11 @@ impl MatchedRows {
             matches.rows.into_iter().partition(is_accepted);
         let (mut look_ups, open): (Vec<_>, Vec<_>) =
             matches.look_ups.into_iter().partition(is_accepted);
+        copies::follow_originals(&files, known, &mut joins, &mut look_ups);
         let groups = RowGroups::of(&files, &terms.rows.same, &mut joins);
         doubtful.extend(open);
         doubtful.sort_by(|one, other| other.score.total_cmp(&one.score));
-        doubtful.retain(|it| {
-            it.score < SCORE_SURE && !(groups.is_keyed(&it.from) && groups.is_keyed(&it.to))
-        });
+        doubtful.retain(|it| !(groups.is_keyed(&it.from) && groups.is_keyed(&it.to)));
         let hosts = groups.hosts(&mut look_ups);
         let is_stored = |it: &str| {
             hosts

@@ -2,7 +2,7 @@
 //! the rows that repeat its key in another file.
 
 use super::KnownRows;
-use super::identity::{EarlierRows, SubjectChooser};
+use super::identity::SubjectChooser;
 use super::source::{KeyNumbers, SourceRows, without_number};
 use intake::parsed_text;
 use serde_json::Value;
@@ -65,7 +65,7 @@ pub(super) fn unify_spellings(
 /// key under each of these subjects. Returns the number of keys that repeat in several files, whose
 /// rows cannot be paired.
 pub(super) fn look_up(files: &mut [SourceRows], chooser: &mut SubjectChooser<'_>) -> u64 {
-    let repeating = repeating_files(files, chooser.earlier);
+    let repeating = repeating_files(files, chooser);
     let keyed = files.iter().filter(|it| it.shares_subjects);
     let keys = keyed.flat_map(|it| &it.things).map(|it| it.key.clone());
     let keys = BTreeSet::from_iter(keys);
@@ -105,7 +105,10 @@ pub(super) fn look_up(files: &mut [SourceRows], chooser: &mut SubjectChooser<'_>
 
 /// For each key that repeats, the indexes of the files that repeat it. If a key repeated only in
 /// the earlier edition, its last row still has a subject of its own to keep.
-fn repeating_files(files: &[SourceRows], earlier: &EarlierRows) -> BTreeMap<String, Vec<usize>> {
+fn repeating_files(
+    files: &[SourceRows],
+    chooser: &SubjectChooser<'_>,
+) -> BTreeMap<String, Vec<usize>> {
     let keyed = files
         .iter()
         .enumerate()
@@ -119,13 +122,29 @@ fn repeating_files(files: &[SourceRows], earlier: &EarlierRows) -> BTreeMap<Stri
     }
     counts.sort_by_cached_key(|(_, of_file)| of_file.values().all(|it| *it == 1));
     let is_key = |text: &str| counts.iter().any(|(_, of_file)| of_file.contains_key(text));
-    for key in earlier
-        .subjects()
+    let mut predicates = BTreeMap::new();
+    for key in chooser
+        .former_subjects()
         .filter(|it| !is_key(it))
         .filter_map(|subject| Some(without_number(subject)).filter(|key| *key != subject))
     {
-        if let Some((index, _)) = counts.iter().find(|(_, it)| it.contains_key(key)) {
-            repeating.entry(key.to_owned()).or_insert(vec![*index]);
+        if repeating.contains_key(key) {
+            continue;
+        }
+        // The file that repeated the key is the one in whose columns the earlier rows differed.
+        let with_key = counts.iter().filter(|(_, it)| it.contains_key(key));
+        let index = with_key.map(|(index, _)| *index).min_by_key(|index| {
+            let own = predicates.entry(*index).or_insert_with(|| {
+                let things = files.get(*index).into_iter().flat_map(|it| &it.things);
+                things
+                    .flat_map(|it| &it.cells)
+                    .map(|it| &*it.predicate)
+                    .collect()
+            });
+            !chooser.differed_in(key, own)
+        });
+        if let Some(index) = index {
+            repeating.insert(key.to_owned(), vec![index]);
         }
     }
     repeating
@@ -147,7 +166,7 @@ fn key_value(key: &str) -> String {
             && fraction.bytes().all(|it| it == b'0');
         match is_whole_number {
             true => format!("0{}", whole.trim_start_matches('0')),
-            false => day(part).unwrap_or_else(|| {
+            false => day(&part.replace("%2F", "/")).unwrap_or_else(|| {
                 Vec::from_iter(part.split_whitespace())
                     .join(" ")
                     .to_lowercase()

@@ -1,6 +1,6 @@
 //! The rows of one source: which input rows describe one thing, and under which subject.
 
-use crate::plan::{PlannedFile, RepeatedKeys};
+use crate::plan::{MergeSettings, PlannedFile, RepeatedKeys};
 use crate::profile::cells::HeldCell;
 use crate::profile::{InputRow, RowContent, RowOmission};
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,10 +21,15 @@ pub(crate) struct SourceRows {
     pub(crate) shares_subjects: bool,
     /// The predicates of the columns from which the subjects are built.
     pub(crate) key_predicates: BTreeSet<String>,
+    /// The key that stands in for a missing one. No other file has it.
+    pub(crate) keyless_subject: Option<String>,
     /// Whether each input row describes a thing of its own.
     pub(crate) has_row_for_each_thing: bool,
     pub(crate) inputs: Vec<PlacedRow>,
     pub(crate) things: Vec<SourceThing>,
+    /// Maps the index of a thing to those of its exact copies. It is empty if any key has different
+    /// things: that file lists events, which are equal only by chance.
+    pub(crate) copies: BTreeMap<usize, Vec<usize>>,
 }
 
 /// An input row, with the index of the thing that it describes.
@@ -53,11 +58,11 @@ pub(crate) struct SourceThing {
 }
 
 impl SourceRows {
-    /// Sorts the input rows into things. `prefix` is that of the whole merge.
-    pub(crate) fn of(file: &PlannedFile, prefix: &str, rows: Vec<InputRow>) -> Self {
+    /// Sorts the input rows into things.
+    pub(crate) fn of(file: &PlannedFile, settings: &MergeSettings, rows: Vec<InputRow>) -> Self {
         let mapping = &file.mapping;
-        let is_keyed = mapping.subject.prefix() == prefix;
-        let indexes = thing_indexes(file, &rows);
+        let is_keyed = mapping.subject.prefix() == settings.prefix;
+        let indexes = thing_indexes(file, settings, &rows);
         let mut things = Vec::<SourceThing>::new();
         let inputs = rows.into_iter().zip(indexes).map(|(row, index)| PlacedRow {
             table: row.table,
@@ -78,10 +83,16 @@ impl SourceRows {
             is_keyed,
             shares_subjects: is_keyed,
             key_predicates: BTreeSet::new(),
+            keyless_subject: mapping.keyless_subject(),
             has_row_for_each_thing: mapping.has_row_for_each_thing(),
             inputs,
+            copies: copies(&things, mapping.keyless_subject().as_ref()),
             things,
         }
+    }
+
+    pub(crate) fn lacks_key(&self, thing: &SourceThing) -> bool {
+        self.keyless_subject.as_ref() == Some(&thing.written_key)
     }
 
     /// The number of things that have each key.
@@ -117,30 +128,67 @@ impl SourceThing {
 
 /// Numbers the things in the order of their first rows, and returns the thing of each row.
 ///
-/// Rows that the plan keeps apart are one thing only if they are equal in every cell. Even those
-/// stay apart in a file that has different rows for one key: two orders may be for one amount.
-fn thing_indexes(file: &PlannedFile, rows: &[InputRow]) -> Vec<usize> {
-    let are_apart = file.place.repeated_keys == Some(RepeatedKeys::Apart)
-        && file.mapping.has_row_for_each_thing();
+/// Where the plan keeps rows apart, a thing has one row for each period. Equal rows stay apart too,
+/// as two orders may be for one amount. They are one thing only if the plan joins duplicates, and
+/// no key has different rows.
+fn thing_indexes(file: &PlannedFile, settings: &MergeSettings, rows: &[InputRow]) -> Vec<usize> {
+    let mapping = &file.mapping;
+    let keyless = mapping.keyless_subject();
+    let is_keyless = |row: &RowContent| keyless.as_ref() == Some(&row.key);
+    // A row of a series that has nothing but undated cells takes up no period.
+    let period = |row: &RowContent| match mapping.row_period() {
+        Some(_) => row
+            .cells
+            .iter()
+            .map(|it| it.period)
+            .find(|it| *it != [None; 2]),
+        None => Some([None; 2]),
+    };
     let contents = || rows.iter().map(|row| row.content.as_ref().ok());
     let mut firsts = BTreeMap::new();
-    let is_looking_up = are_apart
-        && (contents().flatten())
-            .any(|it| *firsts.entry(&it.key).or_insert(&it.cells) != &it.cells);
+    let has_only_duplicates = settings.within_sources
+        && (contents().flatten().filter(|it| !is_keyless(it)))
+            .all(|it| *firsts.entry((&it.key, period(it))).or_insert(&it.cells) == &it.cells);
+    let are_apart = file.place.repeated_keys == Some(RepeatedKeys::Apart)
+        && mapping.predicate.is_none()
+        && !has_only_duplicates;
+    let mut repeats = BTreeMap::<_, usize>::new();
     let mut things = BTreeMap::new();
-    let mut indexes = Vec::with_capacity(rows.len());
-    for (row, content) in contents().enumerate() {
-        let next = things.len();
-        let identity = content.map(|RowContent { key, cells }| {
-            (
-                key,
-                are_apart.then_some(cells),
-                is_looking_up.then_some(row),
-            )
+    let indexes = contents().map(|content| {
+        let row = content?;
+        let period = match is_keyless(row) {
+            true => Some([None; 2]),
+            false => period(row).filter(|_| are_apart),
+        };
+        let repeat = period.map_or(0, |period| {
+            *repeats
+                .entry((&row.key, period))
+                .and_modify(|it| *it += 1)
+                .or_default()
         });
-        indexes.push(identity.map_or(0, |it| *things.entry(it).or_insert(next)));
+        let next = things.len();
+        Some(*things.entry((&row.key, repeat)).or_insert(next))
+    });
+    indexes.map(Option::unwrap_or_default).collect()
+}
+
+fn copies(things: &[SourceThing], keyless: Option<&String>) -> BTreeMap<usize, Vec<usize>> {
+    let mut originals = BTreeMap::new();
+    let mut copies = BTreeMap::<_, Vec<_>>::new();
+    for (index, thing) in things
+        .iter()
+        .enumerate()
+        .filter(|(_, it)| Some(&it.key) != keyless)
+    {
+        match *originals.entry(&thing.key).or_insert((index, &thing.cells)) {
+            (original, _) if original == index => {}
+            (original, cells) if *cells == thing.cells => {
+                copies.entry(original).or_default().push(index)
+            }
+            _ => return BTreeMap::new(),
+        }
     }
-    indexes
+    copies
 }
 
 /// Hands out subjects for things whose keys are taken.

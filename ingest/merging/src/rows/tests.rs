@@ -71,7 +71,7 @@ fn every_input_row_has_a_line_that_says_what_became_of_it() {
     expect![[r#"
         a | 1 | 2 | a/Alder Tools | “Alder Tools”; same: name, size
         a | 2 | 3 | a/Birch Foods | no match
-        a | 3 | 4 | a/Birch Foods | repeats line 3; no match
+        a | 3 | 4 | a/Birch Foods~2 | no match
         a | 4 | 5 |  | has no value
         a | 5 | 6 |  | left out by `where`
         a | 6 | 7 |  | refused: row: expected nothing after the last column
@@ -433,7 +433,166 @@ fn duplicates_within_a_file_are_joined_only_if_the_plan_says_so() {
         let matched = folder.merge(&[("a.csv", &table)], &mut KnownRows::default());
         [11, 2].map(|row| id(&matched, "a", row) == id(&matched, "a", 1))
     };
+    folder.plan(&[("a.csv", &table)]).unwrap();
+    // So few rows give no sure pair.
+    folder.edit_plan("accept_above = 0.8", "accept_above = 0.5");
     assert_eq!(are_joined(), [false, false]);
     folder.edit_plan("within_sources = false", "within_sources = true");
     assert_eq!(are_joined(), [true, false]);
+}
+
+/// The ids of the merged rows, in the order of the crosswalk.
+fn ids(on: &str, files: &[(&str, &str)]) -> String {
+    let matched = PlanFolder::on(on).merge(files, &mut KnownRows::default());
+    crosswalk(&matched, &[2]).trim_end().replace('\n', " ")
+}
+
+#[test]
+fn orders_of_one_year_keep_their_rows() {
+    let orders = "customer,year,amount\nC1,2024,50\nC1,2024,20\nC1,2024,20\nC1,2025,7\n";
+    assert_eq!(ids("", &[("a.csv", orders)]), "a/C1 a/C1~2 a/C1~3 a/C1~4");
+    assert_eq!(ids("customer", &[("a.csv", orders)]), "C1 C1~2 C1~3 C1~4");
+}
+
+#[test]
+fn the_key_of_a_series_has_all_its_dimensions() {
+    let rows = (0..8).map(|it| {
+        let [variety, site] = [["Oat", "Rye"][it / 2 % 2], ["Hill", "Vale"][it % 2]];
+        format!("{variety},{},{site},{it}.5\n", 1931 + it / 4)
+    });
+    let table = format!("variety,year,site,yield\n{}", String::from_iter(rows));
+    let plots = "a/Oat/Hill a/Oat/Vale a/Rye/Hill a/Rye/Vale";
+    assert_eq!(ids("", &[("a.csv", &table)]), [plots; 2].join(" "));
+}
+
+#[test]
+fn a_stray_second_row_for_a_period_stays_apart_from_its_series() {
+    let rows = String::from_iter((2000..2020).map(|year| format!("Peru,{year},5\n")));
+    let table = format!("country,year,rain\n{rows}Peru,2019,6\n");
+    assert_eq!(
+        ids("", &[("a.csv", &table)]),
+        "a/Peru ".repeat(20) + "a/Peru~2"
+    );
+}
+
+#[test]
+fn a_new_database_learns_the_subject_of_the_last_order_of_a_customer() {
+    let folder = PlanFolder::on("customer");
+    let known = &mut KnownRows::default();
+    let customers = ("a.csv", "customer,name\n1,Alder\n");
+    folder.merge(
+        &[customers, ("b.csv", "order,customer\nA1,1\nA2,1\n")],
+        known,
+    );
+    let next = [customers, ("b.csv", "order,customer\nA2,1\n")];
+    let matched = folder.merge(&next, known);
+    let mut elsewhere = KnownRows {
+        kept: matched.kept.clone(),
+        ..KnownRows::default()
+    };
+    let cloned = folder.merge(&next, &mut elsewhere);
+    assert_eq!([id(&matched, "b", 1), id(&cloned, "b", 1)], ["1~2"; 2]);
+}
+
+#[test]
+fn rows_without_a_key_stay_unjoined() {
+    let codes = "k,x\nPE,a\nNA,b\n,c\nN/A,d\n-,e\n";
+    assert_eq!(
+        ids("k", &[("a.csv", codes), ("b.csv", codes)]),
+        "PE NA a/no-key a/no-key~2 a/no-key~3 PE NA b/no-key b/no-key~2 b/no-key~3"
+    );
+    let numbers = "k,x\n1,a\nNA,b\n";
+    assert_eq!(
+        ids("k", &[("a.csv", numbers), ("b.csv", numbers)]),
+        "1 a/no-key 1 b/no-key"
+    );
+}
+
+#[test]
+fn a_slash_in_a_part_of_a_key_separates_nothing() {
+    let files = [
+        ("a.csv", "p,q,x\na/b,c,1\nd,,2\n"),
+        ("b.csv", "p,q,y\na,b/c,3\na/b,c,4\n"),
+    ];
+    assert_eq!(ids("p,q", &files), "a%2Fb/c a/no-key a/b%2Fc a%2Fb/c");
+}
+
+#[test]
+fn orders_with_ids_of_their_own_look_up_the_id_of_their_customer() {
+    let orders = (
+        "orders.csv",
+        "id,customer_id,amount\n1,2,50\n2,2,20\n3,2,20\n4,1,7\n",
+    );
+    let names = "id,name\n1,Alder Tools\n2,Birch Foods\n3,Cedar Press\n";
+    let unnamed = [orders, ("list.csv", names)];
+    assert_eq!(ids("id,customer_id", &unnamed), "2 2~2 2~3 1 1 2 2~2 2~3 3");
+    assert!(PlanFolder::on("id,amount").plan(&unnamed).is_err());
+    let found = ids("", &[orders, ("customers.csv", names)]).replace("orders/", "");
+    assert_eq!(found, "1 2 3 4 4 1 2 3 customers/3");
+    // The list may as well be one of suppliers.
+    assert!(ids("", &unnamed).ends_with("list/1 list/2 list/3"));
+    let advice = PlanFolder::on("").plan(&unnamed).unwrap().key_advice;
+    assert!(advice.unwrap().contains("--on id,customer_id"));
+}
+
+#[test]
+fn identical_rows_are_one_only_if_the_plan_joins_duplicates() {
+    let folder = PlanFolder::on("");
+    let files = [("a.csv", "name,amount\nAnn,20\nAnn,20\n")];
+    let rows = || crosswalk(&folder.merge(&files, &mut KnownRows::default()), &[2, 4]);
+    assert_eq!(rows(), "a/Ann | no match\na/Ann~2 | no match\n");
+    folder.edit_plan("within_sources = false", "within_sources = true");
+    assert_eq!(
+        rows(),
+        "a/Ann | no match\na/Ann | repeats line 2; no match\n"
+    );
+}
+
+#[test]
+fn a_pair_below_a_raised_minimum_score_becomes_doubtful() {
+    let folder = PlanFolder::on("");
+    let files = [
+        (
+            "a.csv",
+            "name,size\nAlder Tools,5\nBirch Foods,7\nCedar Press,9\n",
+        ),
+        ("b.csv", "name,size\nAlder Tools,5\nElm Bank,4\n"),
+    ];
+    let counts = || {
+        let outcome = folder.merge(&files, &mut KnownRows::default()).outcome;
+        [outcome.joined[0], outcome.doubtful]
+    };
+    assert_eq!(counts(), [1, 0]);
+    folder.edit_plan("accept_above = 0.8", "accept_above = 1.0");
+    assert_eq!(counts(), [0, 1]);
+}
+
+#[test]
+fn a_copy_of_a_row_costs_it_no_partner() {
+    let [once, twice] = [1, 2].map(|it| census("town,people", 0, &"Lund,777\n".repeat(it)));
+    for (other, lunds) in [(&once, "a/Lund~2 a/Lund"), (&twice, "a/Lund a/Lund~2")] {
+        let found = ids("", &[("a.csv", &twice), ("b.csv", other)]);
+        assert!(found.ends_with(lunds), "{found}");
+    }
+    let orders = ("a.csv", "k,amount\n1,50\n1,20\n");
+    let customers = ("b.csv", "k,name\n1,Alder\n1,Alder\n");
+    assert_eq!(ids("k", &[orders, customers]), "1 1~2 1 1~2 1~copy1");
+}
+
+#[test]
+fn an_order_and_its_customer_each_keep_their_column_of_one_name() {
+    let orders =
+        (0..30).map(|it| format!("{},{},2026-03-{}\n", it + 1, it * 7 % 10 + 1, 10 + it % 17));
+    let orders = format!("id,customer_id,created\n{}", String::from_iter(orders));
+    let names =
+        (TOWNS.iter().zip(1..)).map(|(name, id)| format!("{id},{name},2026-03-{}\n", 9 + id));
+    let names = format!("id,name,created\n{}", String::from_iter(names));
+    let files = [("orders.csv", &*orders), ("customers.csv", &*names)];
+    for on in ["id,customer_id", ""] {
+        let mut plan = PlanFolder::on(on).plan(&files).unwrap();
+        assert!(plan.predicates().any(|it| it == "orders_created"), "{on}");
+        let matched = plan.match_rows(&mut KnownRows::default());
+        assert_eq!(id(&matched, "customers", 1), id(&matched, "orders", 1));
+        assert!(matched.files[1].things.iter().all(|it| it.hosts.len() == 3));
+    }
 }

@@ -1,0 +1,212 @@
+//! Finds the columns that refer to the rows of another file, as the `customer_id` of an order
+//! refers to the `id` of a customer. No I/O.
+//!
+//! Values alone never prove a reference, since any two files may number their rows from 1.
+
+use crate::rows::source::SourceRows;
+use intake::{Table, is_id, is_same_name};
+use matching::SourceColumn;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// One file of a merge, before its key is chosen.
+pub(super) struct NamedTable<'a> {
+    /// The name of the file without its extension, or of its sheet.
+    pub(super) name: String,
+    pub(super) table: &'a Table,
+}
+
+/// The names that one file uses for keys.
+#[derive(Debug, Default)]
+pub(super) struct KeyNames {
+    /// The names that the columns of the shared key may have in this file.
+    pub(super) shared: Vec<String>,
+    /// The name by which another file refers to this file's `id`.
+    pub(super) of_id: Option<String>,
+    role: Option<ReferenceRole>,
+}
+
+/// The side that a file has where many rows refer to one. Files with different roles describe
+/// different kinds of things.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum ReferenceRole {
+    Referring,
+    /// Holds the name of the referring column.
+    ReferredToBy(String),
+}
+
+/// A column that has the `id`s of another file, or the same numbers by chance.
+pub(super) struct PossibleReference<'a> {
+    column: &'a str,
+    from: &'a str,
+    to: &'a str,
+    /// Whether the column is named after the file that it refers to.
+    is_named: bool,
+    repeats: bool,
+}
+
+impl PossibleReference<'_> {
+    /// Says how to join the files by this column.
+    pub(super) fn advice(&self) -> String {
+        let Self {
+            column, from, to, ..
+        } = self;
+        format!("if {column} in {from} is the id in {to}, use --on id,{column} and a new plan")
+    }
+}
+
+/// Lists the columns like `customer_id` whose values are mostly in another file's `id`. Those that
+/// are named after that file come first.
+pub(super) fn possible_references<'a>(files: &'a [NamedTable<'a>]) -> Vec<PossibleReference<'a>> {
+    let mut found = Vec::new();
+    for to in files.iter().filter(|it| it.column("id").is_some()) {
+        for from in files {
+            let columns = from.table.columns.iter();
+            for column in columns.filter(|it| is_id(it) && to.column(it).is_none()) {
+                if let Some(thing) = letters(column).strip_suffix("id")
+                    && to
+                        .unique_values("id")
+                        .is_some_and(|it| from.is_mostly_in(column, &it))
+                {
+                    found.push(PossibleReference {
+                        column,
+                        from: &from.name,
+                        to: &to.name,
+                        is_named: to.is_named_after(thing),
+                        repeats: from.unique_values(column).is_none(),
+                    });
+                }
+            }
+        }
+    }
+    found.sort_by_key(|it| !it.is_named);
+    found
+}
+
+/// Chooses the key names of each file. `shared` has all names of the shared key's columns.
+pub(super) fn key_names(
+    files: &[NamedTable<'_>],
+    shared: &[String],
+    references: &[PossibleReference<'_>],
+) -> Vec<KeyNames> {
+    let foreign = Vec::from_iter(files.iter().map(|it| it.foreign_key(files, shared)));
+    // The first name becomes the key's predicate, and `customer_id` says more than `id`.
+    let all = foreign.iter().flatten().map(|it| (*it).to_owned());
+    let all = Vec::from_iter(all.chain(shared.iter().cloned()));
+    let repeated_key = (files.iter().zip(&foreign))
+        .find_map(|(file, foreign)| foreign.filter(|it| file.unique_values(it).is_none()));
+    let repeated = || references.iter().filter(|it| it.is_named && it.repeats);
+    let names = files.iter().zip(&foreign).map(|(file, foreign)| {
+        let is_referring = foreign.is_some() || repeated().any(|it| it.from == file.name);
+        let referred_by = repeated().find(|it| it.to == file.name).map(|it| it.column);
+        let role = match referred_by.or(repeated_key.filter(|_| !is_referring)) {
+            Some(column) => Some(ReferenceRole::ReferredToBy(column.to_owned())),
+            None => is_referring.then_some(ReferenceRole::Referring),
+        };
+        let reference = references
+            .iter()
+            .find(|it| it.is_named && it.to == file.name);
+        KeyNames {
+            shared: foreign.map_or_else(|| all.clone(), |it| vec![it.to_owned()]),
+            of_id: reference.map(|it| it.column.to_owned()),
+            role,
+        }
+    });
+    names.collect()
+}
+
+/// Splits a group of matched columns by the roles of their files, unless it is the key that links
+/// them. The `created_at` of an order is not that of its customer.
+pub(super) fn split_by_role(
+    group: Vec<SourceColumn>,
+    files: &[SourceRows],
+    names: &[KeyNames],
+) -> Vec<Vec<SourceColumn>> {
+    let file_of = |column: &SourceColumn| {
+        files
+            .iter()
+            .zip(names)
+            .find(|(file, _)| file.source == column.source)
+    };
+    let is_link = |column: &SourceColumn| {
+        file_of(column).is_some_and(|(file, names)| {
+            (file.is_keyed || names.of_id.is_some()) && file.key_predicates.contains(&column.name)
+        })
+    };
+    if group.iter().any(is_link) {
+        return vec![group];
+    }
+    let role = |column: &SourceColumn| file_of(column)?.1.role.as_ref();
+    let default = group.iter().filter_map(role).max();
+    let mut parts = BTreeMap::<_, Vec<_>>::new();
+    for column in group {
+        parts
+            .entry(role(&column).or(default))
+            .or_default()
+            .push(column);
+    }
+    parts.into_values().collect()
+}
+
+impl NamedTable<'_> {
+    /// If this file has two of the `names`, and one is its own id while the other refers to a file
+    /// that has only the former, returns the latter.
+    fn foreign_key(&self, files: &[Self], names: &[String]) -> Option<&str> {
+        let [one, other] = self.columns_among(names).try_into().ok()?;
+        files.iter().find_map(|target| {
+            let [id] = target.columns_among(names).try_into().ok()?;
+            let own = self.column(id)?;
+            let foreign = if own == one { other } else { one };
+            self.unique_values(own)?;
+            let refers = letters(foreign).ends_with(&letters(id)) && is_id(foreign)
+                || self.is_mostly_in(foreign, &target.values(id).collect());
+            refers.then_some(foreign)
+        })
+    }
+
+    fn column(&self, name: &str) -> Option<&str> {
+        let mut columns = self.table.columns.iter().map(|it| &**it);
+        columns.find(|it| is_same_name(it, name))
+    }
+
+    fn columns_among(&self, names: &[String]) -> Vec<&str> {
+        let columns = self.table.columns.iter().map(|it| &**it);
+        columns
+            .filter(|it| names.iter().any(|name| is_same_name(it, name)))
+            .collect()
+    }
+
+    fn values(&self, name: &str) -> impl Iterator<Item = String> {
+        let texts = self
+            .column(name)
+            .into_iter()
+            .flat_map(|it| self.table.texts(it));
+        texts.map(|it| it.trim_start_matches('0').to_lowercase())
+    }
+
+    /// The values of a column; `None` if one of them repeats.
+    fn unique_values(&self, name: &str) -> Option<BTreeSet<String>> {
+        let mut seen = BTreeSet::new();
+        self.values(name).all(|it| seen.insert(it)).then_some(seen)
+    }
+
+    fn is_mostly_in(&self, name: &str, ids: &BTreeSet<String>) -> bool {
+        let votes = self
+            .values(name)
+            .map(|it| if ids.contains(&it) { 1 } else { -1 });
+        votes.sum::<i64>() > 0
+    }
+
+    /// Whether the file's name is `thing` or its plural.
+    fn is_named_after(&self, thing: &str) -> bool {
+        let name = letters(&self.name);
+        matches!(name.strip_prefix(thing), Some("" | "s" | "es"))
+            || thing
+                .strip_suffix('y')
+                .is_some_and(|it| name == format!("{it}ies"))
+    }
+}
+
+fn letters(name: &str) -> String {
+    name.to_lowercase()
+        .replace(|it: char| !it.is_alphabetic(), "")
+}
