@@ -8,7 +8,8 @@ use crate::support::program;
 use expect_test::expect;
 use serde_json::{Value, json};
 use std::fs;
-use std::process::Command;
+use std::io::{BufRead as _, BufReader};
+use std::process::{Command, Stdio};
 
 /// The files to merge. Two peaks share a name, and the ids in the first two files look alike but
 /// are unrelated.
@@ -398,4 +399,36 @@ fn the_summary_counts_the_rows_and_cells_that_the_table_lacks() {
     let said = node.prints("merge");
     let dropped = "Dropped   a: 1 row by `where`, 1 cell marked as missing\n";
     assert!(said.contains(dropped), "{said}");
+}
+
+#[test]
+fn the_summary_counts_rows_without_a_key_and_cells_with_an_apostrophe() {
+    let node = with_files();
+    node.write("a.csv", "id,phone\n1,+44 20 7946 0001\n,+44 20 7946 0002\n");
+    node.write("b.csv", "id,size\n1,5\nN/A,7\n");
+    let said = node.prints("merge a.csv b.csv --on id");
+    for line in ["b: 1 row without a key", "' before 2 cells"] {
+        assert!(said.contains(line), "{said}");
+    }
+    assert_eq!(row(&node, "b/no-key"), ",,7");
+}
+
+#[test]
+fn a_merge_waits_for_another_in_its_folder() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("a.csv"), FILES[0].1).unwrap();
+    let other = fs::File::open(folder.path()).unwrap();
+    other.lock().unwrap();
+    let mut merge = Command::new(program())
+        .args(["merge", "a.csv", "--dry-run", "--key-dir", "keys"])
+        .current_dir(folder.path())
+        .stdout(Stdio::null())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut said = BufReader::new(merge.stderr.take().unwrap()).lines();
+    assert!(said.next().unwrap().unwrap().contains("another merge"));
+    assert!(!folder.path().join("merged.toml").exists());
+    other.unlock().unwrap();
+    assert!(merge.wait().unwrap().success());
 }

@@ -5,6 +5,7 @@ mod decisions;
 mod output;
 mod past;
 mod summary;
+mod turn;
 
 use crate::alias::propose::warn_of_suspects;
 use crate::local::target::NodeTarget;
@@ -69,6 +70,7 @@ impl MergeCommand {
     ) -> Result<(), CommandFailure> {
         let request = self.request();
         RowFormat::of(request.out_or_default(), false)?;
+        let _turn = turn::wait_for_turn(&request.plan_path());
         let mut consent = PlanConsent::of(&request.plan_path(), &target.user_keys, self.trust);
         // The plan's own folder may have come with it.
         let has_own_folder = target.url() == self.own_folder();

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use stemedb_client::NodeClient;
 use tabular::{CellDetails, RowCell};
 use terminal::console::{CommandConsole, SPINNER_TICK, tell, warn};
+use terminal::escaping::csv_cell;
 use terminal::failure::CommandFailure;
 use terminal::file::OutputFile;
 use terminal::row_writer::{RowFormat, RowWriter};
@@ -22,6 +23,8 @@ pub(super) struct WrittenTable {
     /// Number of contested cells for each predicate.
     pub(super) contested: BTreeMap<String, u64>,
     pub(super) ties: u64,
+    /// Number of cells that got an apostrophe, because a spreadsheet would run them as formulas.
+    pub(super) escaped_cells: u64,
     #[serde(skip)]
     pub(super) has_decisions: bool,
     #[serde(skip)]
@@ -64,6 +67,7 @@ pub(super) fn write_table(
         columns: 0,
         contested: spool.contested.clone(),
         ties: spool.ties.count,
+        escaped_cells: 0,
         has_decisions: spool.has_decisions,
         subjects: BTreeSet::new(),
     };
@@ -72,16 +76,31 @@ pub(super) fn write_table(
     let prefixes = prefixes.map(str::to_owned).collect();
     let TypedRows { columns, rows } = spool.finish(&order, prefixes, CellDetails::default());
     written.columns = columns.len() as u64;
-    let mut out = RowWriter::file(path, RowFormat::of(path, false)?, columns)?;
+    let format = RowFormat::of(path, false)?;
+    let is_csv = matches!(format, RowFormat::Csv { .. });
+    let mut out = RowWriter::file(path, format, columns)?;
     for row in rows {
         let row = row?;
         if let Some(RowCell::Text(subject)) = row.first() {
             written.subjects.insert(subject.clone());
         }
+        written.escaped_cells += row.iter().filter(|it| is_csv && is_escaped(it)).count() as u64;
         out.write(row)?;
     }
     out.finish()?;
     Ok(written)
+}
+
+fn is_escaped(cell: &RowCell) -> bool {
+    let is_formula = |text: &str| {
+        !text.starts_with(|it: char| it.is_alphanumeric() || it == '\'')
+            && csv_cell(text).starts_with('\'')
+    };
+    match cell {
+        RowCell::Text(text) => is_formula(text),
+        RowCell::List(_) => is_formula(&cell.text()),
+        RowCell::Numeral(_) | RowCell::Number(_) | RowCell::Boolean(_) => false,
+    }
 }
 
 /// Writes the crosswalk, and returns what became of each file's rows.

@@ -43,7 +43,11 @@ impl MergeSummary<'_> {
             console,
         )?;
         section("Dropped", self.by_file(dropped), console)?;
-        section("Changed", self.by_file(changed), console)?;
+        section(
+            "Changed",
+            self.by_file(changed).into_iter().chain(self.escaped()),
+            console,
+        )?;
         let applied = (self.applied > 0).then(|| {
             let path = self.plan.corrections();
             format!(
@@ -55,7 +59,10 @@ impl MergeSummary<'_> {
         section("Signed", applied, console)?;
         section(
             "Matched",
-            [self.matches()].into_iter().chain(self.unpaired()),
+            [self.matches()]
+                .into_iter()
+                .chain(self.unpaired())
+                .chain(self.by_file(keyless)),
             console,
         )?;
         section("Disputed", [self.disputes()], console)?;
@@ -90,6 +97,16 @@ impl MergeSummary<'_> {
         let lines = files.map(|((file, import), rows)| (file.source(), describe(import, rows)));
         let lines = lines.filter(|(_, line)| !line.is_empty());
         Vec::from_iter(lines.map(|(source, line)| format!("{source}: {line}")))
+    }
+
+    fn escaped(&self) -> Option<String> {
+        (self.table.escaped_cells > 0).then(|| {
+            format!(
+                "{}: ' before {} that would run as a formula; .parquet and .jsonl need none",
+                self.table.path,
+                counted(self.table.escaped_cells, "cell")
+            )
+        })
     }
 
     fn unpaired(&self) -> Option<String> {
@@ -154,7 +171,8 @@ impl MergeSummary<'_> {
         parts.extend(is_keyed.then(|| format!("{} by their key", counted(*keyed, "row"))));
         let rest = match doubtful {
             0 if !is_keyed && joined.len() > 1 && joined.iter().all(|it| *it == 0) => {
-                "; for a key that the files share, use --on and a new plan".to_owned()
+                let general = "for a key that the files share, use --on and a new plan";
+                format!("; {}", self.plan.key_advice.as_deref().unwrap_or(general))
             }
             0 => String::new(),
             pairs => format!("; {}", counted(*pairs, "doubtful pair")),
@@ -274,6 +292,10 @@ fn changed(import: &SourceImport, rows: &FileRowCounts) -> String {
         (import.cells.rewritten, "cell", "in a standard format"),
         (import.converted, "cell", "in another unit"),
     ])
+}
+
+fn keyless(_: &SourceImport, rows: &FileRowCounts) -> String {
+    listed([(rows.without_key, "row", "without a key")])
 }
 
 /// Lists the counts that are not zero, each with its noun and the words that follow.
