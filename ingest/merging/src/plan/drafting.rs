@@ -14,7 +14,9 @@ use crate::profile::column_values::ColumnValues;
 use crate::profile::{InputRow, SourceProfile, SourceProfiler};
 use crate::rows::source::{SourceRows, SourceThing};
 use crate::rows::{KnownRows, fill, name_rows};
-use intake::{ClaimedColumn, ColumnProfile, PeriodRule, PredicateOrigin, RowNaming, is_id};
+use intake::{
+    ClaimedColumn, ColumnProfile, PeriodRule, PredicateOrigin, RowNaming, is_id, is_same_name,
+};
 use matching::{JoinedNames, RowTable};
 use signing::key_folder::as_read;
 use std::collections::BTreeMap;
@@ -238,6 +240,21 @@ impl PlanDraft {
         let groups = table.group_columns(&mut plan.candidates).into_iter();
         let groups = groups.flat_map(|it| split_by_role(it, &rows, &names));
         let merged = name_columns(&mut files, groups.collect());
+        for (drafted, _) in files
+            .iter_mut()
+            .zip(&names)
+            .filter(|(_, it)| it.is_looked_up())
+        {
+            let PlannedFile { place, mapping } = &mut drafted.file;
+            let id = mapping
+                .columns
+                .iter()
+                .find(|(name, _)| is_same_name(name, "id"));
+            let id = id.filter(|_| mapping.has_row_for_each_thing());
+            place.looked_up_by = id
+                .and_then(|(_, rule)| rule.predicate.clone())
+                .filter(|it| it != "id");
+        }
         files.retain(|it| it.is_new);
         let columns = merged.iter().map(|it| it.predicate.clone()).collect();
         Ok(Self {
@@ -296,9 +313,11 @@ impl PlanDraft {
                 .as_ref()
                 .filter(|it| **it != PeriodRule::None)
                 .map_or("", |_| "; values have periods");
+            let by = file.place.looked_up_by.iter();
+            let look_up = String::from_iter(by.map(|it| format!("; looked up by {it}")));
             let shared = file.shared_key(prefix).first().map_or("", |_| "shared ");
             format!(
-                "{}: {header}the {shared}key is {key}{periods}",
+                "{}: {header}the {shared}key is {key}{periods}{look_up}",
                 file.source()
             )
         });

@@ -44,6 +44,13 @@ pub(super) struct PossibleReference<'a> {
     repeats: bool,
 }
 
+impl KeyNames {
+    /// Whether many rows of another file refer to one row of this file, without a shared key.
+    pub(super) fn is_looked_up(&self) -> bool {
+        self.of_id.is_some() && matches!(self.role, Some(ReferenceRole::ReferredToBy(_)))
+    }
+}
+
 impl PossibleReference<'_> {
     /// Says how to join the files by this column.
     pub(super) fn advice(&self) -> String {

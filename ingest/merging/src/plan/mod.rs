@@ -89,6 +89,8 @@ pub struct TablePlace {
     pub(crate) separator: Option<char>,
     /// `None` in older plans, which make lists.
     pub(crate) repeated_keys: Option<RepeatedKeys>,
+    /// The predicate by which the rows of other files refer to those of this one.
+    pub(crate) looked_up_by: Option<String>,
 }
 
 /// A guess about how to read an input file: its description for the user, and the edits that record

@@ -8,6 +8,7 @@ mod crosswalk;
 pub(crate) mod identity;
 mod joins;
 mod rare_cells;
+mod references;
 mod shared_key;
 pub(crate) mod source;
 #[cfg(test)]
@@ -25,6 +26,7 @@ use matching::{
     CandidateCache, JoinedNames, KnownNames, MatchTerms, ProposedAlias, RowTable, StatedCell,
     SuspectSubject,
 };
+use references::PlannedLookUps;
 use serde::{Deserialize, Serialize};
 use source::SourceRows;
 use std::collections::{BTreeMap, BTreeSet};
@@ -149,10 +151,15 @@ impl MatchedRows {
         known.earlier.0.values_mut().for_each(|it| *it = Vec::new());
         let terms = known.terms(settings);
         let mut table = RowTable::default();
+        let mut planned = PlannedLookUps::default();
         if settings.accept_above <= 1.0 {
+            planned = PlannedLookUps::of(&files, known);
             fill(&mut table, &mut files, &terms.columns.same);
         }
-        let matches = table.find_matches(&terms, candidates);
+        let mut matches = table.find_matches(&terms, candidates);
+        matches.rows.retain(|it| !planned.overrules(it));
+        matches.look_ups.retain(|it| !planned.overrules(it));
+        matches.look_ups.extend(planned.pairs);
 
         let is_accepted = |it: &ProposedAlias| it.score >= settings.accept_above;
         let (mut joins, mut doubtful): (Vec<_>, Vec<_>) =

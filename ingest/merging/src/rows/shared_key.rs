@@ -152,7 +152,7 @@ fn repeating_files(
 
 /// The value of a key: the same for `007`, `7` and `7.0`, for two spellings of a day, and for texts
 /// that differ in case or in spaces.
-fn key_value(key: &str) -> String {
+pub(super) fn key_value(key: &str) -> String {
     let day = |text: &str| match parsed_text(text)? {
         Value::String(day) => Some(day),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => {

@@ -21,6 +21,8 @@ pub(crate) struct SourceRows {
     pub(crate) shares_subjects: bool,
     /// The predicates of the columns from which the subjects are built.
     pub(crate) key_predicates: BTreeSet<String>,
+    /// The predicate by which the rows of other files refer to these.
+    pub(crate) looked_up_by: Option<String>,
     /// The key that stands in for a missing one. No other file has it.
     pub(crate) keyless_subject: Option<String>,
     /// Whether each input row describes a thing of its own.
@@ -83,6 +85,7 @@ impl SourceRows {
             is_keyed,
             shares_subjects: is_keyed,
             key_predicates: BTreeSet::new(),
+            looked_up_by: file.place.looked_up_by.clone(),
             keyless_subject: mapping.keyless_subject(),
             has_row_for_each_thing: mapping.has_row_for_each_thing(),
             inputs,

@@ -592,6 +592,11 @@ fn an_order_and_its_customer_each_keep_their_column_of_one_name() {
         let mut plan = PlanFolder::on(on).plan(&files).unwrap();
         assert!(plan.predicates().any(|it| it == "orders_created"), "{on}");
         let matched = plan.match_rows(&mut KnownRows::default());
+        assert_eq!(matched.outcome.doubtful, 0);
+        assert_eq!(
+            plan.guesses.concat().contains("looked up by customer_id"),
+            on.is_empty()
+        );
         assert_eq!(id(&matched, "customers", 1), id(&matched, "orders", 1));
         assert!(matched.files[1].things.iter().all(|it| it.hosts.len() == 3));
     }
