@@ -44,6 +44,7 @@ fn the_example_comes_out_as_the_page_says() {
             subject: "",
             linked_signers: None,
             is_of_a_set: false,
+            marks: model::record::ClaimMarks::default(),
             confidence: millionths(row[2]),
             source_class: SourceClass::Community,
             lifecycle: Lifecycle::Approved,

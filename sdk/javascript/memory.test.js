@@ -353,7 +353,7 @@ test("a draft of something else is not signed", async (context) => {
   const send = fetch;
   let [asked, drafted] = [{}, {}];
   context.mock.method(globalThis, "fetch", async (url, options) => {
-    if (!url.endsWith("/v1/acts")) return await send(url, options);
+    if (!url.includes("/v1/acts")) return await send(url, options);
     const body = JSON.stringify({ ...JSON.parse(options.body), ...asked });
     const drafts = await (await send(url, { ...options, body })).json();
     for (const { record } of [...drafts.claims, ...drafts.retractions]) {
@@ -382,7 +382,7 @@ test("a draft of something else is not signed", async (context) => {
 
 test("an older node is named as the cause", async (context) => {
   const older = createServer(({ url }, response) => {
-    if (url === "/v1/acts") response.writeHead(404).end("{}");
+    if (url.startsWith("/v1/acts")) response.writeHead(404).end("{}");
     else response.writeHead(400).end('{"field": "statements"}');
   }).listen(0, "127.0.0.1");
   context.after(() => older.close());

@@ -279,8 +279,7 @@ export class Memory {
     return this.#state("decide", { subject, predicate, value }, more);
   }
 
-  /** Appends values to this agent's list, unless they are in it. An agent without a list of its
-   * own starts from the values that hold, and states them too.
+  /** Adds values to a list, beside those of all agents.
    * @type {Declared["add"]} */
   add(subject, predicate, value, more = {}) {
     return this.#state("add", { subject, predicate, value }, more);
@@ -416,7 +415,15 @@ export class Memory {
     const asked = { lens: "none", valid_at: "any", subject, predicate, ...terms };
     const pages = [];
     for await (const page of this.#nodes.pages("/v1/query", asked)) pages.push(historyOf(page));
-    return pages.flat().sort((one, other) => saidAt(other) - saidAt(one));
+    const claims = pages.flat().sort((one, other) => saidAt(other) - saidAt(one));
+    const hasPeriods = claims.some((one) => (one.valid_from ?? one.valid_to) !== undefined);
+    if (terms.valid_at || !hasPeriods) return claims;
+    // A claim on one period does not replace those on the others.
+    const counting = new Map();
+    for await (const page of this.#nodes.pages("/v1/query", { ...asked, valid_at: "each" })) {
+      for (const one of historyOf(page)) if (one.state === "counts") counting.set(one.id, one);
+    }
+    return claims.map((one) => counting.get(one.id) ?? one);
   }
 
   /**
@@ -559,7 +566,7 @@ export class Memory {
     const named = request.values?.map((/** @type {any} */ { object }) => canonical(object));
     let before;
     do {
-      const drafts = await this.#nodes.request("/v1/acts", canonical(request), READ_CURRENT);
+      const drafts = await this.#drafts(request);
       await checkDrafts(request, drafts);
       const retractions = drafts.retractions.map((/** @type {any} */ { record }) => record);
       const progress = JSON.stringify([drafts.cursor, retractions[0]]);
@@ -569,7 +576,8 @@ export class Memory {
         if (drafts.basis && record.meta?.decision) record.meta.basis = drafts.basis;
         claims.push(await this.#completed(record, value - (drafts.adopted?.length ?? 0), extras));
       }
-      done.stored.push(...await this.#sendAll("/v1/assert", claims));
+      const stored = await this.#sendAll("/v1/assert", claims);
+      done.stored.push(...stored.filter((_, at) => !drafts.claims[at].repeated));
       await this.#sendAll("/v1/retract", retractions);
       for (const { target } of drafts.retractions) {
         if (named?.includes(canonical(target.object)) ?? true) done.retracted += 1;
@@ -579,6 +587,18 @@ export class Memory {
       [request.cursor, before] = [drafts.cursor, progress];
     } while (request.cursor);
     return done;
+  }
+
+  /** Has a node draft an act. A `say` that cannot spare the periods is about all time.
+   * @param {any} request @returns {Promise<any>} */
+  async #drafts(request) {
+    try {
+      return await this.#nodes.request(DRAFTS_PATH, canonical(request), READ_CURRENT);
+    } catch (error) {
+      const isAmbiguous = error instanceof StemeError && error.problem?.periods;
+      if (!isAmbiguous || request.act !== "say" || request.period) throw error;
+      return await this.#drafts({ ...request, period: "all" });
+    }
   }
 
   /** A drafted claim with the caller's own fields.
@@ -676,6 +696,9 @@ export class Memory {
 
 /** @typedef {{ subject: string, predicate?: string, value?: Values }} Operands */
 
+const DRAFTS_PATH = "/v1/acts?marks=true";
+/** The keys of `meta` that do not count towards its limit. */
+const MARKS = ["stemedb.edition", "stemedb.spares", "stemedb.statement"];
 const USUAL_WEIGHT = { confidence: 0.5, source_class: "community", lifecycle: "proposed" };
 const DECISION_WEIGHT = { confidence: 1, source_class: "expert", lifecycle: "approved" };
 const ACT_TERMS = [...TIME_FIELDS, ...Object.keys(USUAL_WEIGHT), "period", "reason", "aliases"];
@@ -703,8 +726,6 @@ function requestOf(act, { subject, predicate, value }, { unit, ...fields }) {
     const { label, valid_from, valid_to } = fields.period;
     Object.assign(fields, { period: label, valid_from, valid_to });
   }
-  const dating = fields.valid_from ?? fields.valid_to ?? fields.period;
-  if (act === "say" && dating === undefined) fields.period = "all";
   const extras = withTimes(fields);
   /** @type {any} */
   const request = { act, subject, predicate, values, list: Array.isArray(value) || undefined };
@@ -769,9 +790,14 @@ function askedClaim(request, follows, draft, at) {
   const [notes, list] = [draft.meta ?? {}, act === "add" ? follows : undefined];
   const reasons = follows?.meta?.decision ? [reason, follows.meta.decision] : [];
   const decision = act === "decide" ? reason : among(notes.decision, undefined, ...reasons);
-  const isDecidedNumber = decision && request.values[at].object.type === "Number";
+  const roles = act === "add" ? /^addition$/ : /^whole [0-9a-f]{16}$/;
+  const role = notes["stemedb.statement"]?.match(roles)?.[0];
+  const isUndated = (request.period ?? request.valid_from ?? request.valid_to) === undefined;
+  const spared = isUndated ? ["past", "past_and_future"] : [];
+  const sharesUnit = (decision || role === "addition" && !list) &&
+    request.values[at].object.type === "Number";
   const listed = at < request.adopted.length ? {} : list?.meta ?? request.adopted.at(-1);
-  const implied = isDecidedNumber ? notes.unit : among(notes.unit, undefined, listed?.unit);
+  const implied = sharesUnit ? notes.unit : among(notes.unit, undefined, listed?.unit);
   const meta = {
     position: notes.position?.match(/^\d+$/)?.[0],
     added: notes.added?.match(/^\d+$/)?.[0],
@@ -779,6 +805,8 @@ function askedClaim(request, follows, draft, at) {
     order: among(notes.order, undefined, request.adopted.length ? "any" : list?.meta?.order),
     period: among(notes.period, undefined, request.period, follows?.meta?.period),
     decision,
+    "stemedb.statement": role,
+    "stemedb.spares": among(notes["stemedb.spares"], undefined, ...spared),
   };
   const soon = Math.min(Math.max(draft.timestamp, now), now + AHEAD_MS_MAX);
   /** @type {Body} */
@@ -1046,7 +1074,7 @@ class Nodes {
 /** @param {string} node @param {Response} response */
 async function refusalOf(node, response) {
   const problem = await response.json();
-  const lacksActs = response.url.endsWith("/v1/acts") && [404, 405].includes(response.status);
+  const lacksActs = response.url.endsWith(DRAFTS_PATH) && [404, 405].includes(response.status);
   if (lacksActs || problem.field === "statements") {
     return new StemeError(`this client needs a newer node: upgrade ${node}`, problem);
   }
@@ -1212,7 +1240,7 @@ function byStamp(one, other) {
   return one.localeCompare(other, "en", { numeric: true });
 }
 
-/** When a claim was made: a value joins a list under the list's timestamp.
+/** When a claim was made: an addition without a mark has the timestamp of its list.
  * @param {any} claim */
 function saidAt(claim) {
   return Number(claim.meta?.added) || claim.timestamp;
@@ -1479,7 +1507,7 @@ function checkMeta(meta, field) {
   const pairs = Object.entries(meta);
   const expected = "1 to 32 texts, each with its key at most 1,024 bytes";
   must(pairs.length > 0, "empty", field, expected);
-  must(pairs.length <= 32, "too_large", field, expected);
+  must(pairs.filter(([key]) => !MARKS.includes(key)).length <= 32, "too_large", field, expected);
   for (const [key, value] of pairs) {
     typed("string")(value, `${field}.${key}`);
     text(1024)(key + value, field);

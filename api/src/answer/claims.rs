@@ -11,6 +11,7 @@ use model::editions::{EDITION_META_KEY, EditionMark};
 use model::lens::{
     self, ClaimAppraisal, LensVersion, Rule, ValueSummary, VotePoll, WinnerSupport, clamped,
 };
+use model::record::ClaimMarks;
 use model::timeline::PERIOD_META_KEY;
 use model::{AgentId, RecordId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -406,7 +407,13 @@ impl<'a> NumberedClaims<'a> {
         if mark.is_some() {
             meta.remove(EDITION_META_KEY);
         }
+        let marks = ClaimMarks::of(assertion.meta.pairs());
+        for (key, _) in marks.entries() {
+            meta.remove(key);
+        }
         Some(Claim {
+            statement: marks.role.map(|it| it.as_str().to_owned()),
+            spares: marks.spares.map(|it| it.as_str().to_owned()),
             edition: mark.map(|it| it.edition.to_string()),
             id: view.id.to_string(),
             object: object(&assertion.object),

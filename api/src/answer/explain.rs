@@ -181,6 +181,7 @@ fn why_it_won(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
             ),
             second,
         ),
+        DecidingReason::WeakAddition => "the values that were added have too little weight".into(),
         DecidingReason::Unanimous => "all candidates agree".into(),
         DecidingReason::MostEvidence => "its sources weigh most".into(),
         DecidingReason::WeightedMedian => "it is the weighted median".into(),
@@ -192,6 +193,7 @@ fn why_it_won(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
         DecidingReason::TieNewer => "all else is equal and it is newer".into(),
         DecidingReason::TieNoOutlier
         | DecidingReason::TieFirstSource
+        | DecidingReason::TieFirstValue
         | DecidingReason::TieSmallerId => {
             let why = last_resort(decision, claims).unwrap_or_default();
             format!("all else is equal, its time too, and {why}")
@@ -216,6 +218,8 @@ fn last_resort(decision: &WinningClaim, claims: NumberedClaims<'_>) -> Option<St
             format!("{rule} passes over outliers")
         } else if decision.reason == DecidingReason::TieFirstSource {
             format!("{rule} lists its source first")
+        } else if decision.reason == DecidingReason::TieFirstValue {
+            "it sorts first".to_owned()
         } else {
             "its id is the smaller".to_owned()
         }
@@ -338,6 +342,11 @@ fn evidence(
             tier(winner, claims),
             quoted(rival, claims),
             tier(rival, claims)
+        ),
+        (None, None, Some(rival)) if decision.reason == DecidingReason::WeakAddition => format!(
+            "{value} is stated by {sources}. To be added, {} needs their tier and more than a \
+             third of their weight",
+            quoted(rival, claims)
         ),
         (None, None, _) => match outweighed(support, claims) {
             Some(outweighed) => format!("{value} is stated by {sources}. {outweighed}"),
@@ -600,6 +609,10 @@ pub(super) fn exclusion(
         ExclusionReason::NotValid => excuse(
             "not_valid",
             "It does not hold at the moment asked for.".into(),
+        ),
+        ExclusionReason::Repeated => excuse(
+            "repeated",
+            "It adds an item that its author already states.".into(),
         ),
         ExclusionReason::Outdated(by) => ExclusionExcuse {
             outdated_by: Some(by),

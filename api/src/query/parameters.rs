@@ -49,7 +49,7 @@ impl QueryParameters {
         Ok(Self(parameters))
     }
 
-    /// Decodes a query string for the audit log. Accepts any name, and skips malformed parameters.
+    /// Decodes a query string leniently: accepts any name, and skips malformed parameters.
     pub(crate) fn parse_any(query: &str) -> Self {
         let pairs = query.split('&').filter_map(|pair| pair.split_once('='));
         let pairs = pairs.filter_map(|(name, value)| decoded(name).zip(decoded(value)));

@@ -417,6 +417,7 @@ fn why_excluded(reason: ExclusionReason) -> &'static str {
         ExclusionReason::Blocked => "an operator has blocked you, or your key is revoked",
         ExclusionReason::NotAdmitted => "no operator has admitted you",
         ExclusionReason::NotValid => "the claim does not hold now; query it with `valid_at`",
+        ExclusionReason::Repeated => "your list already has that item",
         ExclusionReason::Outdated(_) => "you have said something else since",
     }
 }

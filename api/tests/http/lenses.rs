@@ -85,6 +85,7 @@ fn page(lens: Lens, mut claims: Vec<ClaimView>, context: &LensContext) -> Answer
                 subject: "",
                 linked_signers: None,
                 is_of_a_set: false,
+                marks: model::record::ClaimMarks::default(),
                 confidence: view.assertion.confidence.millionths().unsigned_abs(),
                 source_class: view.assertion.source_class,
                 lifecycle: view.assertion.lifecycle,

@@ -9,12 +9,12 @@ use super::size::{bounded, joined};
 use api_types::acts::ActRequest;
 use api_types::answer::QueryAnswer;
 use model::acts::ActKind;
-use model::record::{Object, SourceClass};
+use model::record::{ClaimMarks, Object, SourceClass};
 use stemedb_client::ActReceipt;
 use terminal::failure::CommandFailure;
 
-/// Hint for an `add` with opposing values. An agent signs only the values that it named, so two
-/// agents' lists compete instead of merging.
+/// Hint for an `add` with opposing values before format version 4, where two agents' lists compete
+/// instead of merging.
 const OWN_LIST_ONLY: &str =
     "`add` extends only your own list. If the values of others are true too, `add` them.";
 const QUOTED_LIST: &str = "The value is a single string. For a list, send an array without quotes.";
@@ -32,9 +32,14 @@ pub(super) fn remember(
     let lock = call.lock(&act.subject);
     act.now = call.now().ms();
     let mut hints = Vec::new();
+    let mut competes = false;
     let done = call
         .client
-        .act_with(&act, &call.memory.key.secret, |_, effect| {
+        .act_with(&act, &call.memory.key.secret, |drafts, effect| {
+            let mut marks = drafts
+                .iter()
+                .map(|it| ClaimMarks::of(it.claim.meta.pairs()));
+            competes = adds && marks.any(|it| !it.is_addition());
             // Compute hints before the write, while the new names are not yet in use.
             if !effect.unread && effect.kept.count == 0 && effect.ended.count == 0 {
                 hints = hints::for_write(call, &act.subject, &property);
@@ -51,7 +56,7 @@ pub(super) fn remember(
         None => vec!["Stored, but could not check whether the value wins.".to_owned()],
     };
     let is_opposed = answer.is_some_and(|(answer, _)| !ranked(answer).overruled.is_empty());
-    lines.extend((adds && is_opposed).then(|| OWN_LIST_ONLY.to_owned()));
+    lines.extend((competes && is_opposed).then(|| OWN_LIST_ONLY.to_owned()));
     lines.extend(is_quoted_list(&given.values()?).then(|| QUOTED_LIST.to_owned()));
     let is_partial = done.effect.unread || done.effect.abridged;
     lines.extend(is_partial.then_some(done.effect.explanation));

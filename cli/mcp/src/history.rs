@@ -88,6 +88,7 @@ fn with_fates(answers: &[Answer]) -> Vec<(ClaimList<'_>, String)> {
 pub(super) fn fate(excluded: &Excluded) -> String {
     let what = match &*excluded.reason {
         "outdated" | "superseded" => "replaced",
+        "repeated" => "was already in the list",
         "retracted" => "retracted",
         "dropped" => "dropped by a later edition",
         "quarantined" => "quarantined by a curator",

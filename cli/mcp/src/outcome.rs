@@ -8,7 +8,7 @@ use super::size::MENTION_BYTES_MAX;
 use super::values::values;
 use answers::survey::counting;
 use api_types::acts::AffectedClaim;
-use api_types::answer::{Answer, Claim, QueryAnswer};
+use api_types::answer::{Answer, Claim, QueryAnswer, ShownPeriod};
 use std::collections::{BTreeMap, BTreeSet};
 use stemedb_client::ActReceipt;
 
@@ -98,14 +98,28 @@ pub(super) fn outcome(
             .iter()
             .any(|it| it.object == old.object && it.unit == old.unit)
     };
-    let replaced: Vec<_> = receipt.effect.ended.claims.iter().filter(is_gone).collect();
+    let ended = receipt.effect.ended.claims.iter().filter(is_gone);
+    let period = receipt.period.as_ref();
+    let (wider, replaced): (Vec<_>, Vec<_>) =
+        ended.partition(|old| period.is_some_and(|it| reaches_beyond(old, it)));
     if is_listed && !replaced.is_empty() {
         let replaced = values(&replaced, MENTION_BYTES_MAX);
         lines.push(format!(
             "It replaces your {replaced}. If that is true too, `add` it again."
         ));
     }
+    if is_listed && !wider.is_empty() {
+        let wider = values(&wider, MENTION_BYTES_MAX);
+        lines.push(format!("Outside that period, your {wider} stays."));
+    }
     lines
+}
+
+/// Whether a claim is also valid outside `period`.
+fn reaches_beyond(claim: &AffectedClaim, period: &ShownPeriod) -> bool {
+    let end = |it: &ShownPeriod| it.valid_to.unwrap_or(i64::MAX);
+    let own = claim.period.as_ref();
+    own.is_none_or(|own| own.valid_from < period.valid_from || end(own) > end(period))
 }
 
 /// Lists the retracted values by predicate. Values that were already replaced are omitted, unless

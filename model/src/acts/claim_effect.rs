@@ -42,7 +42,8 @@ impl ActQuestion<'_> {
         let now = counting(&by_its_authors);
         let exclusion = excluded.iter().find(|it| it.claim == at);
         let statement = view.those(&now, |other| {
-            other.authors == claim.authors && other.timestamp == claim.timestamp
+            other.authors == claim.authors
+                && (other.timestamp == claim.timestamp || claim.marks.is_addition())
         });
         Some(ClaimEffect {
             exclusion: exclusion.filter(|_| !now.contains(&at)).map(|it| it.reason),

@@ -25,6 +25,8 @@ pub struct ActDraft {
     pub basis: Option<DecisionBasis>,
     /// The validity period that the act applies to.
     pub period: NamedPeriod,
+    /// Whether the cluster and the client both accept [marks](crate::record::ClaimMarks).
+    pub is_marked: bool,
     /// The changes that storing these records will cause.
     pub effect: ActEffect,
     /// Size of the retractions and their targets, which counts against the budget of one round.
@@ -41,6 +43,8 @@ pub struct DraftedClaim {
     pub value: usize,
     /// The body of the new claim, for the agent to sign.
     pub claim: Assertion,
+    /// Whether the claim adds an item that the agent's list already has.
+    pub is_repeated: bool,
 }
 
 /// An unsigned retraction drafted for an act, with the claim that it withdraws.

@@ -9,9 +9,10 @@
 //!
 //! [timeline]: crate::timeline
 
-mod adopting;
 mod claim_effect;
 mod draft;
+mod format_3;
+mod marking;
 mod matching;
 mod period;
 mod question;
@@ -29,7 +30,10 @@ pub use question::ActQuestion;
 pub use records::CONFIDENCE_DEFAULT;
 pub use verify::OtherNames;
 
-use crate::record::{Brief, Confidence, Lifecycle, Object, Predicate, SourceClass, Subject};
+use crate::record::{
+    Brief, ClaimMarks, Confidence, Lifecycle, Object, Predicate, SourceClass, SparedPeriods,
+    Subject,
+};
 use crate::{AgentId, InputRefusal, Timestamp};
 use question::AgentView;
 
@@ -42,7 +46,7 @@ pub enum ActKind {
     Correct,
     /// States a curator's decision, in place of its earlier one.
     Decide,
-    /// Appends the values that the agent's list lacks.
+    /// Adds values to the question's list.
     Add,
     /// Takes values out of the agent's list.
     Remove,
@@ -74,7 +78,11 @@ pub struct Act {
     /// Whether to state even a single value as a list.
     pub is_list: bool,
     /// Whether `Add` first restates the currently winning values if the agent has no list yet.
+    /// Ignored if additions are marked, since those contradict nobody.
     pub adopts: bool,
+    /// Whether the client accepts drafts with [marks](crate::record::ClaimMarks). Released clients
+    /// refuse them.
+    pub accepts_marks: bool,
     /// The period that the act applies to.
     pub period: ActPeriod,
     /// The reason to record in a decision or in retractions.
@@ -185,6 +193,16 @@ impl Act {
             format,
             room_bytes: 0,
         })?;
+        if draft.is_marked {
+            // The cardinality is unknown, so the claims cannot say what they replace.
+            let marks = ClaimMarks {
+                role: None,
+                spares: (self.period == ActPeriod::Unnamed).then_some(SparedPeriods::Past),
+            };
+            for DraftedClaim { claim, .. } in &mut draft.claims {
+                claim.meta.set_marks(marks);
+            }
+        }
         draft.effect = ActEffect {
             is_unread: true,
             ..ActEffect::default()

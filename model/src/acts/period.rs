@@ -10,7 +10,8 @@ use std::collections::BTreeMap;
 /// The time that an act is about.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ActPeriod {
-    /// No period was given. The act applies to all time, unless that is ambiguous.
+    /// No period was given. The act applies to all time but the question's closed periods, unless
+    /// that is ambiguous.
     Unnamed,
     /// Explicit bounds. If both are absent, the act applies to all time.
     Exact(NamedPeriod),
@@ -122,19 +123,13 @@ impl PeriodChoices {
     }
 }
 
-/// The intersection of two periods; `None` if they are disjoint.
-pub(super) fn overlap(one: Validity, other: Validity) -> Option<Validity> {
-    let to = one.to().into_iter().chain(other.to()).min();
-    Validity::new(one.from().max(other.from()), to).ok()
-}
-
 /// Whether all of `inner` lies in `outer`.
 pub(super) fn covers(outer: Validity, inner: Validity) -> bool {
-    overlap(outer, inner) == Some(inner)
+    outer.overlap(inner) == Some(inner)
 }
 
 /// The intersection of these claims' validity periods; `None` if it is empty.
 pub(super) fn shared(view: &AgentView<'_>, claims: &ClaimSet) -> Option<Validity> {
     let mut periods = view.each(claims).map(|(_, claim)| claim.validity);
-    periods.try_fold(Validity::default(), overlap)
+    periods.try_fold(Validity::default(), Validity::overlap)
 }

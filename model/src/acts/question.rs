@@ -1,6 +1,5 @@
 //! A question as an act sees it: which claims are the agent's, and which count in a period.
 
-use super::period::overlap;
 use super::{ActEffect, OwnClaim, OwnClaims};
 use crate::lens::{self, Cardinality, ExclusionReason, LensContext, LensTerms, Rule, StoredClaim};
 use crate::record::{ArchivedStoredBody, StoredBody, Validity};
@@ -96,7 +95,7 @@ impl<'a> AgentView<'a> {
     /// Sorts claims by statement, oldest first, and then by list position.
     pub(super) fn in_order(&self, set: &ClaimSet) -> Vec<usize> {
         let mut claims: Vec<_> = self.each(set).collect();
-        claims.sort_unstable_by_key(|(_, claim)| (claim.timestamp, claim.list_order(), claim.id));
+        claims.sort_unstable_by_key(|(_, claim)| (claim.list_order(), claim.id));
         claims.into_iter().map(|(at, _)| at).collect()
     }
 
@@ -145,11 +144,9 @@ impl<'a> AgentView<'a> {
     ) -> ClaimSet {
         let mut all: Vec<_> = self.each(stored).collect();
         all.extend((self.question.claims.len()..).zip(drafts));
-        let clipped = all.into_iter().filter_map(|(at, claim)| {
-            let validity = overlap(period, claim.validity)?;
-            Some((at, StoredClaim { validity, ..*claim }))
-        });
-        let (positions, claims): (Vec<_>, Vec<_>) = clipped.unzip();
+        all.retain(|(_, claim)| period.overlap(claim.validity).is_some());
+        let (positions, claims): (Vec<usize>, Vec<StoredClaim<'_>>) =
+            all.into_iter().map(|(at, it)| (at, *it)).unzip();
         let how = TimelineTerms {
             lens: Some(Rule::None.into()),
             terms: LensTerms::at(self.question.as_of),
@@ -157,7 +154,7 @@ impl<'a> AgentView<'a> {
         };
         let timeline = QuestionTimeline::new(&claims, self.question.context, how);
         let mut counting = ClaimSet::new();
-        for period in timeline.periods() {
+        for period in timeline.periods_within(period) {
             counting.extend(period.claims.iter().filter_map(|at| positions.get(*at)));
         }
         counting

@@ -9,7 +9,8 @@ use crate::lens::{
     ADDED_META_KEY, ANY_ORDER, DECISION_META_KEY, ORDER_META_KEY, POSITION_META_KEY,
 };
 use crate::record::{
-    Authors, Brief, Confidence, Lifecycle, Meta, Object, Retraction, SourceClass, Vector,
+    Authors, Brief, ClaimMarks, Confidence, Lifecycle, Meta, Object, Retraction, SourceClass,
+    Vector,
 };
 use crate::timeline::PERIOD_META_KEY;
 use crate::{Assertion, InputRefusal, RecordId, RefusalCode, Timestamp};
@@ -25,10 +26,11 @@ pub(super) struct StatementTerms<'a> {
     pub first_position: u64,
     /// The claim from which the new claims inherit fields; see [`super::ActDraft::follows`].
     pub follows: Option<&'a Assertion>,
+    pub marks: ClaimMarks,
     /// True if the claims start an unordered list.
     pub is_set: bool,
-    /// The unit shared by the competing numbers, for a curator's decision that gives no unit.
-    pub decided_unit: Option<&'a str>,
+    /// The unit that the question's numbers share, for a decision or an addition that gives none.
+    pub shared_unit: Option<&'a str>,
 }
 
 impl Act {
@@ -53,13 +55,18 @@ impl Act {
         let is_list = self.is_list || self.values.len() > 1 || self.kind == ActKind::Add;
         let position = terms.first_position.saturating_add(offset);
         let of_list = |key| joined.and_then(|last| last.meta.get(key));
+        let is_addition = terms.marks.is_addition();
+        let shares_unit = decision.is_some() || (is_addition && joined.is_none());
         let implied_unit = of_list(UNIT_META_KEY)
-            .or(decision.and(terms.decided_unit))
+            .or(terms.shared_unit.filter(|_| shares_unit))
             .filter(|_| matches!(value.object, Object::Number(_)));
         let order = of_list(ORDER_META_KEY).or(terms.is_set.then_some(ANY_ORDER));
         let meta = [
             // This time also gives a new id to a value that is removed and added again.
-            (ADDED_META_KEY, joined.map(|_| self.now.ms().to_string())),
+            (
+                ADDED_META_KEY,
+                (joined.is_some() && !is_addition).then(|| self.now.ms().to_string()),
+            ),
             (DECISION_META_KEY, decision.map(str::to_owned)),
             (ORDER_META_KEY, order.map(str::to_owned)),
             (PERIOD_META_KEY, terms.period.name.clone()),
@@ -71,8 +78,9 @@ impl Act {
         ];
         let meta = meta
             .into_iter()
-            .filter_map(|(key, text)| Some((key.to_owned(), text?)));
-        let meta: Vec<_> = meta.collect();
+            .filter_map(|(key, text)| Some((key, text?)));
+        let meta = meta.chain(terms.marks.entries());
+        let meta = Vec::from_iter(meta.map(|(key, text)| (key.to_owned(), text)));
         let missing = || InputRefusal::new(RefusalCode::MissingField, "predicate", "a string");
         Ok(Assertion {
             authors: Authors::new(vec![self.agent])?,

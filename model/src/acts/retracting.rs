@@ -1,5 +1,7 @@
 //! The acts that retract: remove, forget and retract.
 //!
+//! They retract the claims that the node has seen, so a concurrent addition of an item stays.
+//!
 //! Retracting a statement would restore the one that it replaced. So when a statement loses its
 //! last value, the agent's replaced claims for the same period are retracted too. `Remove` always
 //! does this, because a concurrent removal may empty the rest of the list.
@@ -10,7 +12,7 @@ use super::question::{AgentView, ClaimSet};
 use super::{Act, ActDraft, ActKind, ActRefusal, PeriodChoices};
 use crate::lens::StoredClaim;
 use crate::record::Validity;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefusal> {
     let named = act.period.on(view)?;
@@ -106,20 +108,25 @@ fn replaced_by(
     ending: &ClaimSet,
     counting: &ClaimSet,
 ) -> ClaimSet {
-    if view.has_many_values() || kind == ActKind::Retract {
+    if kind == ActKind::Retract {
         return ClaimSet::new();
     }
     let bounds = |claim: &StoredClaim<'_>| (claim.validity.from(), claim.validity.to());
-    let periods = |claims: &ClaimSet| {
-        view.each(claims)
-            .map(|(_, it)| bounds(it))
-            .collect::<BTreeSet<_>>()
+    let cardinality = view.question.context.cardinality;
+    let statements = |claims: &ClaimSet| {
+        let replacing = view
+            .each(claims)
+            .filter(|(_, it)| it.replaces_other_values(cardinality));
+        BTreeMap::from_iter(replacing.map(|(_, it)| (bounds(it), it.timestamp)))
     };
-    let mut emptied = periods(ending);
+    let mut emptied = statements(ending);
     if kind == ActKind::Forget {
-        emptied = &emptied - &periods(&(counting - ending));
+        let remaining = statements(&(counting - ending));
+        emptied.retain(|period, _| !remaining.contains_key(period));
     }
     view.those(&(&view.own & &view.upheld), |claim| {
-        emptied.contains(&bounds(claim))
+        // A later addition that does not count is a repeated one, and was never replaced.
+        let stated_at = emptied.get(&bounds(claim));
+        stated_at.is_some_and(|time| !claim.marks.is_addition() || claim.timestamp < *time)
     })
 }

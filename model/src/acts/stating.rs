@@ -1,25 +1,24 @@
 //! The acts that make claims: say, correct, decide and add.
 //!
-//! A new statement replaces the agent's earlier one by its later timestamp. An added value takes
-//! the timestamp of its list, so the others keep their votes and sources, and concurrent additions
-//! all stay.
+//! The new claims get a timestamp after the agent's earlier ones, and [marks](super::marking) that
+//! say whether they replace those or add to them.
 
-use super::adopting::AdoptedList;
+use super::format_3::{self, AdoptedList};
+use super::marking;
 use super::matching::ValueIndex;
 use super::period::{covers, shared};
 use super::question::{AgentView, ClaimSet};
 use super::records::{StatementTerms, claim_id};
 use super::retracting::must_lie_in;
 use super::{
-    Act, ActDraft, ActKind, ActPeriod, ActRefusal, ActValue, DraftedClaim, NamedPeriod,
-    PeriodChoices,
+    Act, ActDraft, ActKind, ActPeriod, ActRefusal, DraftedClaim, NamedPeriod, PeriodChoices,
 };
 use crate::basis::{ArchivedClaim, QuestionSources};
-use crate::comparison::{comparison_key, unit_key, unit_of_truth};
+use crate::comparison::{UNIT_META_KEY, comparison_key, unit_key, unit_of_truth};
 use crate::id::ArchivedAgentId;
 use crate::lens::{ClaimValue, StoredClaim, TIMESTAMP_LEAD_MS_MAX};
-use crate::record::{ArchivedStoredBody, Lifecycle, StoredBody, Validity};
-use crate::{Assertion, Envelope, Timestamp, ValidTime};
+use crate::record::{ArchivedStoredBody, ClaimMarks, Lifecycle, StoredBody, Validity};
+use crate::{Assertion, Envelope, InputRefusal, Timestamp, ValidTime};
 use rkyv::rancor::{Panic, ResultExt as _};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,44 +47,53 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
         | ActKind::Forget
         | ActKind::Retract => ClaimSet::new(),
     };
-    let last = view
-        .in_order(&followed)
-        .pop()
-        .and_then(|at| view.decoded(at));
+    let is_marked = act.accepts_marks && view.question.format >= ClaimMarks::SINCE;
+    let is_unmarked_addition = act.kind == ActKind::Add && !is_marked;
+    let last = match is_unmarked_addition {
+        true => format_3::joined_claim(act, view, &followed),
+        false => view.in_order(&followed).pop(),
+    };
+    let last = last.and_then(|at| view.decoded(at));
     let follows = last.as_ref().map(|signed| &signed.body);
     let decides = is_curator && act.decision(follows).is_some();
-    if named.is_none() {
+    // A new fact can spare all other periods, but a correction may be meant for one of them.
+    if named.is_none() && (!is_marked || decides || act.kind == ActKind::Correct) {
         must_be_of_one_time(view, decides.then_some(act.now.into()))?;
     }
 
     let joined = follows.filter(|_| act.kind == ActKind::Add);
-    let joins_present_list = act.period == ActPeriod::Unnamed && joined.is_some();
-    if act.kind == ActKind::Add && !joins_present_list {
-        must_be_one_list(view, &before, joined)?;
+    let mut timestamp = act.timestamp;
+    let mut adopted = AdoptedList::default();
+    if is_unmarked_addition {
+        if act.period != ActPeriod::Unnamed || joined.is_none() {
+            format_3::must_be_one_list(view, &before, joined)?;
+        }
+        if act.adopts && view.each(&before).all(|(_, it)| it.marks.is_addition()) {
+            adopted = AdoptedList::of(act, view, period.validity)?;
+        }
+        timestamp = timestamp.or(joined.map(|last| last.timestamp));
     }
-    let adopted = match act.adopts && before.is_empty() {
-        true => AdoptedList::of(act, view, period.validity)?,
-        false => AdoptedList::default(),
-    };
     let act = &act.after_adopting(&adopted.values);
-    let timestamp = act.timestamp.or(joined.map(|last| last.timestamp));
+    let timestamp = timestamp.unwrap_or_else(|| next_timestamp(act, view, decides));
+    let marks = match is_marked {
+        true => marking::marks(act, view, period.validity, timestamp),
+        false => ClaimMarks::default(),
+    };
     let terms = StatementTerms {
-        timestamp: timestamp.unwrap_or_else(|| next_timestamp(act, view, decides)),
+        timestamp,
         period: &period,
         first_position: joined.map_or(0, |_| next_position(view, &followed)),
         follows,
+        marks,
         is_set: adopted.is_set,
-        decided_unit: decides
+        shared_unit: (decides || marks.is_addition())
             .then(|| shared_unit(view, period.validity))
             .flatten(),
     };
-    let mut claims = Vec::new();
-    for (offset, (value, stated)) in (0..).zip(values(act, view, &followed, &adopted)) {
-        claims.push(DraftedClaim {
-            value,
-            claim: act.claim(stated, offset, &terms)?,
-        });
-    }
+    let claims = match act.kind == ActKind::Add {
+        true => added_claims(act, view, &followed, &adopted, &terms)?,
+        false => stated_claims(act, &terms)?,
+    };
     let follows = last
         .map(|it| Envelope::new(it.body.into(), it.signatures))
         .transpose()?;
@@ -95,6 +103,7 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
         follows,
         basis: decides.then(|| sources(view).basis(period.validity)),
         period,
+        is_marked,
         ..ActDraft::default()
     };
     replace(act, view, &before, &mut draft)?;
@@ -120,7 +129,7 @@ fn period_of_list(act: &Act, view: &AgentView<'_>) -> Option<NamedPeriod> {
 }
 
 /// The common unit of all numbers that count in `period`, unless the predicate defines a unit. A
-/// decision signs this unit, so that 5 still means 5 kg if the sources switch to grams.
+/// decision or an addition signs this unit, so that 5 still means 5 kg if the sources use grams later.
 fn shared_unit<'a>(view: &AgentView<'a>, period: Validity) -> Option<&'a str> {
     let context = view.question.context;
     let numbers = view.those(&view.counting(period, &view.upheld, &[]), |claim| {
@@ -148,23 +157,6 @@ fn must_be_of_one_time(
         true => Ok(()),
         false => Err(ActRefusal::AmbiguousPeriod(PeriodChoices::of(
             view, &counting,
-        ))),
-    }
-}
-
-/// Refuses an addition if the agent has other lists in parts of the period. The addition would
-/// replace the older lists and be missing from the newer ones.
-fn must_be_one_list(
-    view: &AgentView<'_>,
-    counting: &ClaimSet,
-    joined: Option<&Assertion>,
-) -> Result<(), ActRefusal> {
-    let timestamp = joined.map(|last| last.timestamp);
-    let others = view.those(counting, |claim| Some(claim.timestamp) != timestamp);
-    match others.is_empty() || view.has_many_values() {
-        true => Ok(()),
-        false => Err(ActRefusal::AmbiguousPeriod(PeriodChoices::of(
-            view, counting,
         ))),
     }
 }
@@ -207,31 +199,56 @@ fn next_position(view: &AgentView<'_>, list: &ClaimSet) -> u64 {
         .fold(list.len() as u64, u64::max)
 }
 
-/// Returns the values to state, with their indices. For `Add`, these are the adopted values and the
-/// distinct values that the list lacks.
-fn values<'a>(
-    act: &'a Act,
+fn stated_claims(act: &Act, terms: &StatementTerms<'_>) -> Result<Vec<DraftedClaim>, InputRefusal> {
+    let drafted = act.values.iter().enumerate().map(|(value, stated)| {
+        Ok(DraftedClaim {
+            value,
+            claim: act.claim(stated, value as u64, terms)?,
+            is_repeated: false,
+        })
+    });
+    drafted.collect()
+}
+
+/// Drafts the adopted values, and the distinct values that the agent's `list` lacks. An item that
+/// the list has is signed again, so that it survives a removal which this node has not seen yet.
+fn added_claims(
+    act: &Act,
     view: &AgentView<'_>,
     list: &ClaimSet,
     adopted: &AdoptedList,
-) -> Vec<(usize, &'a ActValue)> {
-    let mut values: Vec<_> = act.values.iter().enumerate().collect();
-    if act.kind == ActKind::Add {
-        let listed = ValueIndex::of(view, &(list | &adopted.claims));
-        let is_exact = view.question.context.policy.comparison.exact;
-        let mut seen = BTreeSet::new();
-        values.retain(|&(at, wanted)| {
-            let value = ClaimValue::from(&wanted.object);
-            let key = (
-                comparison_key(value),
-                is_exact.then(|| value.typed()),
-                &wanted.unit,
-            );
-            let is_new = seen.insert(key) && listed.same(wanted).is_empty();
-            is_new || at < adopted.values.len()
-        });
+    terms: &StatementTerms<'_>,
+) -> Result<Vec<DraftedClaim>, InputRefusal> {
+    let listed = ValueIndex::of(view, &(list | &adopted.claims));
+    let is_exact = view.question.context.policy.comparison.exact;
+    let mut seen = BTreeSet::new();
+    let mut claims = Vec::new();
+    let mut offset = 0;
+    for (at, wanted) in act.values.iter().enumerate() {
+        let value = ClaimValue::from(&wanted.object);
+        let key = (
+            comparison_key(value),
+            is_exact.then(|| value.typed()),
+            &wanted.unit,
+        );
+        let is_first = seen.insert(key);
+        let same = listed.same(wanted);
+        let claim = act.claim(wanted, offset, terms)?;
+        let unit = claim.meta.get(UNIT_META_KEY).unwrap_or_default();
+        let is_new = at < adopted.values.len() || (is_first && same.is_empty());
+        let is_repeated = is_first
+            && terms.marks.is_addition()
+            && view
+                .each(&same)
+                .any(|(_, it)| it.value == value && it.unit == unit);
+        offset += u64::from(is_new);
+        claims.extend((is_new || is_repeated).then_some(DraftedClaim {
+            value: at,
+            claim,
+            is_repeated,
+        }));
     }
-    values
+    Ok(claims)
 }
 
 /// Simulates the new claims on the timeline, drafts retractions for the claims that they should
@@ -243,7 +260,8 @@ fn replace(
     draft: &mut ActDraft,
 ) -> Result<(), ActRefusal> {
     let period = draft.period.validity;
-    let archives = draft.claims.iter().map(|DraftedClaim { claim, .. }| {
+    let new = draft.claims.iter().filter(|it| !it.is_repeated);
+    let archives = new.map(|DraftedClaim { claim, .. }| {
         let unsigned = StoredBody {
             body: claim.clone(),
             signatures: Vec::new(),

@@ -2,7 +2,7 @@
 //!
 //! It cannot tell whether the node left something out, whether two names are aliases or two keys
 //! are linked, which of the agent's claims on the question had to be retracted, in which unit a
-//! bare number is decided, or whether adopted values hold.
+//! bare number is decided or added, or whether adopted values hold.
 
 use super::period::covers;
 use super::records::StatementTerms;
@@ -10,6 +10,7 @@ use super::{Act, ActDraft, ActKind, ActPeriod, NamedPeriod};
 use crate::acceptance::accept;
 use crate::comparison::UNIT_META_KEY;
 use crate::lens::{ORDER_META_KEY, POSITION_META_KEY, TIMESTAMP_LEAD_MS_MAX};
+use crate::record::ClaimMarks;
 use crate::{AgentId, Assertion, InputRefusal, RefusalCode};
 use std::collections::BTreeSet;
 
@@ -107,7 +108,15 @@ impl Act {
         };
         let follows = followed(draft);
         let joined = follows.filter(|_| self.kind == ActKind::Add);
-        let is_timely = match self.timestamp.or(joined.map(|last| last.timestamp)) {
+        let drafted = ClaimMarks::of(first.meta.pairs());
+        let marks = ClaimMarks {
+            role: drafted.role.map(|_| self.role()),
+            spares: drafted.spares.filter(|_| self.period == ActPeriod::Unnamed),
+        };
+        let of_list = joined
+            .filter(|_| !marks.is_addition())
+            .map(|last| last.timestamp);
+        let is_timely = match self.timestamp.or(of_list) {
             Some(timestamp) => first.timestamp == timestamp,
             None => (self.now.ms()..=self.now.ms() + TIMESTAMP_LEAD_MS_MAX)
                 .contains(&first.timestamp.ms()),
@@ -127,14 +136,16 @@ impl Act {
         };
         ensure(is_in_period, "period", "the requested period")?;
         let position = joined.and_then(|_| first.meta.get(POSITION_META_KEY)?.parse().ok());
-        for (offset, drafted) in (0..).zip(&draft.claims) {
+        let mut offset = 0;
+        for drafted in &draft.claims {
             let terms = StatementTerms {
                 timestamp: first.timestamp,
                 period: &period,
                 first_position: position.unwrap_or(0),
                 follows,
                 is_set: !draft.adopted.is_empty() && first.meta.get(ORDER_META_KEY).is_some(),
-                decided_unit: drafted.claim.meta.get(UNIT_META_KEY),
+                marks,
+                shared_unit: drafted.claim.meta.get(UNIT_META_KEY),
             };
             let asked = self
                 .values
@@ -142,6 +153,7 @@ impl Act {
                 .map(|it| self.claim(it, offset, &terms));
             let is_asked = asked.transpose()?.as_ref() == Some(&drafted.claim);
             ensure(is_asked, "claims", "only the requested claims")?;
+            offset += u64::from(!(drafted.is_repeated && marks.is_addition()));
         }
         Ok(())
     }

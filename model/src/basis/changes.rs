@@ -155,8 +155,9 @@ fn have_moved(earlier: &PeriodStatements, now: &PeriodStatements, decided: Short
     )
 }
 
-fn are_one_statement(one: &StoredClaim<'_>, other: &StoredClaim<'_>) -> bool {
-    (one.validity, one.authors, one.timestamp) == (other.validity, other.authors, other.timestamp)
+fn are_one_statement(one: &StoredClaim<'_>, next: &StoredClaim<'_>) -> bool {
+    (one.validity, one.authors) == (next.validity, next.authors)
+        && (one.timestamp == next.timestamp || next.marks.is_addition())
 }
 
 /// Groups the records that were accepted after `after` by their marks, and returns when the last

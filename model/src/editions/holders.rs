@@ -272,15 +272,13 @@ impl<'s> CellState<'s> {
         let loose = cell.claims.iter().take_while(|it| it.mark.is_none());
         let between =
             (loose.enumerate()).filter(|(_, it)| it.is_adopted(until) && !it.is_adopted(after));
-        let Some(latest) = between.clone().map(|(_, it)| it.signed).max() else {
-            return false;
-        };
+        let latest = latest_statement(between.clone().map(|(_, it)| it));
         let stated = claims.iter().filter_map(|at| cell.claims.get(*at));
         let stated = stated.map(|it| it.signed).max();
-        let replaces = Some(latest) > stated;
+        let replaces = latest > stated;
         let is_held = |it: &SourceClaim<'_>| match replaces {
-            true => it.signed == latest,
-            false => Some(it.signed) == stated || it.claim.added.is_some(),
+            true => Some(it.signed) >= latest,
+            false => Some(it.signed) >= stated || it.claim.added.is_some(),
         };
         (self.held).extend(between.filter(|(_, it)| is_held(it)).map(|(at, _)| at));
         replaces
@@ -361,12 +359,12 @@ impl<'c, 's, 'a> CellClaims<'c, 's, 'a> {
         )
     }
 
-    /// The latest statement among the adopted loose claims.
+    /// The latest statement among the adopted loose claims, with the additions to it.
     pub(super) fn latest_loose(self, adopts_until: Option<Timestamp>) -> Vec<usize> {
         let loose = self.claims.iter().take_while(|it| it.mark.is_none());
         let adopted = (loose.enumerate()).filter(|(_, it)| it.is_adopted(adopts_until));
-        let latest = adopted.clone().map(|(_, it)| it.signed).max();
-        let statement = adopted.filter(|(_, it)| Some(it.signed) == latest);
+        let latest = latest_statement(adopted.clone().map(|(_, it)| it));
+        let statement = adopted.filter(|(_, it)| Some(it.signed) >= latest);
         statement.map(|(at, _)| at).collect()
     }
 
@@ -428,6 +426,14 @@ impl<'c, 's, 'a> CellClaims<'c, 's, 'a> {
         distinct.sort_unstable();
         *held = distinct;
     }
+}
+
+/// The timestamp of the latest claim that is no addition.
+fn latest_statement<'c, 'a: 'c>(
+    claims: impl Iterator<Item = &'c SourceClaim<'a>>,
+) -> Option<Timestamp> {
+    let stated = claims.filter(|it| !it.claim.marks.is_addition());
+    stated.map(|it| it.signed).max()
 }
 
 impl EditionRange {

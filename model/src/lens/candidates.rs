@@ -4,8 +4,9 @@
 //! excluded and has no effect on others. Any other claim is excluded for the first reason that
 //! applies: it is retracted, quarantined, from a withdrawn source, superseded, in a superseded
 //! epoch (if the lens is epoch-aware), dropped by an edition, a lapsed judgement, a decision
-//! without a curator, inactive (unless requested), not valid at `valid_at`, or replaced by its
-//! authors' newer statement ([`super::statements`]). Nothing here weighs a claim.
+//! without a curator, inactive (unless requested), not valid at `valid_at`, replaced by its
+//! authors' newer statement ([`super::statements`]), or a repeated addition. Nothing here weighs a
+//! claim.
 //!
 //! A claim stays superseded even if its successor is retracted, `rejected` or valid at another
 //! time; the successor only has to exist at `as_of`. Otherwise retracting a claim would bring back
@@ -17,11 +18,12 @@
 
 use super::order::{OrderedClaim, newest_first};
 use super::resolution::{ExcludedClaim, ExclusionReason};
+use super::spared_periods::take_yielding;
 use super::statements::replacements;
 use super::tie_rule::TiePlace;
 use super::{
     AuthorStanding, Cardinality, ClaimAppraisal, ClaimRetraction, LensContext, LensTerms,
-    LensVersion, StoredClaim,
+    LensVersion, StoredClaim, lists,
 };
 use crate::comparison::{unit_in_force, unit_key};
 use crate::id::{AgentId, RecordId};
@@ -32,7 +34,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The claims on one question, split into candidates and exclusions.
 #[derive(Debug)]
 pub(super) struct SiftedClaims<'c, 'a> {
-    /// The claims that may win, sorted newest first and then by id.
+    /// The claims that may win, in the [order for ties](super::order).
     pub candidates: Vec<OrderedClaim<'c, 'a>>,
     /// The excluded claims, sorted by id.
     pub excluded: Vec<ExcludedClaim>,
@@ -86,16 +88,25 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
             }
         }
         remaining.sort_unstable_by(newest_first);
+        let cardinality = self.context.cardinality;
+        if self.terms.valid_at.is_some() {
+            for claim in take_yielding(&mut remaining, cardinality) {
+                exclude(&claim, ExclusionReason::NotValid);
+            }
+        }
         let replaced = self.replacements(&remaining);
         let mut candidates = Vec::with_capacity(remaining.len());
         for (claim, replaced) in remaining.into_iter().zip(replaced) {
             match replaced.map(ExclusionReason::Outdated) {
                 _ if self.inactivity(claim.claim).is_some() => {}
                 Some(reason) => exclude(&claim, reason),
-                None if chosen(claim.claim) => candidates.push(claim),
-                None => {}
+                None => candidates.push(claim),
             }
         }
+        for claim in lists::take_repeated(&mut candidates) {
+            exclude(&claim, ExclusionReason::Repeated);
+        }
+        candidates.retain(|it| chosen(it.claim));
         if !self.context.confirmations.is_empty() {
             for candidate in &mut candidates {
                 let confirmation = self.context.confirmations.get(&candidate.claim.id);
@@ -104,6 +115,9 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
             candidates.sort_unstable_by(newest_first);
         }
         unite_extended_lists(&mut candidates);
+        if self.version >= LensVersion::V7 {
+            lists::order_ties(&mut candidates, cardinality);
+        }
         excluded.sort_unstable_by_key(|(id, _)| *id);
         SiftedClaims {
             candidates,
@@ -194,6 +208,8 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
                 voices: 0,
                 row: if has_rows { claim.subject } else { "" },
                 tie_place: TiePlace::default(),
+                ties_by_value: false,
+                holds_by_addition: false,
             })
     }
 
@@ -255,7 +271,9 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
 /// Puts all claims of an author who has added to a list into one row: the addition may name the
 /// subject differently than the list does.
 fn unite_extended_lists(candidates: &mut [OrderedClaim<'_, '_>]) {
-    let added = candidates.iter().filter(|it| it.claim.added.is_some());
+    let added = candidates
+        .iter()
+        .filter(|it| it.is_addition() || it.claim.added.is_some());
     let authors = BTreeSet::from_iter(added.map(|it| it.claim.authors));
     for candidate in candidates {
         if authors.contains(candidate.claim.authors) {

@@ -3,12 +3,13 @@
 //! A [`StoredClaim`] borrows texts and authors from the archive, and copies only fixed-size fields.
 //! It never deserialises or revalidates a record.
 
+use super::Cardinality;
 use super::lists::{ADDED_META_KEY, ANY_ORDER, ORDER_META_KEY, POSITION_META_KEY};
 use crate::comparison::{Quantity, UNIT_META_KEY};
 use crate::id::{ArchivedAgentId, RecordId};
 use crate::record::{
-    ArchivedObject, ArchivedStoredBody, Assertion, Confidence, FiniteNumber, Lifecycle, Object,
-    SourceClass, Validity,
+    ArchivedObject, ArchivedStoredBody, Assertion, ClaimMarks, Confidence, FiniteNumber, Lifecycle,
+    Object, SourceClass, StatementRole, Validity,
 };
 use crate::time::{Stamp, Timestamp};
 use crate::units::{WRITTEN_UNIT_META_KEY, WRITTEN_VALUE_META_KEY};
@@ -168,10 +169,13 @@ pub struct StoredClaim<'a> {
     pub written: Option<Quantity<'a>>,
     /// The claim's position in its list, if it has one.
     pub position: Option<u64>,
-    /// When the claim was appended to an existing list, in milliseconds.
+    /// When the claim was appended to a list whose timestamp it took, in milliseconds. Additions
+    /// were written so before format version 4.
     pub added: Option<u64>,
     /// True if the claim belongs to an unordered list.
     pub is_of_a_set: bool,
+    /// How the claim relates to its author's other claims, if it says so.
+    pub marks: ClaimMarks,
     /// The authors' confidence, from 0 to 1,000,000.
     pub confidence: u32,
     /// The tier that the claim declares for itself.
@@ -191,7 +195,7 @@ pub struct StoredClaim<'a> {
 impl<'a> StoredClaim<'a> {
     /// Creates the view of the stored claim `id`, which a node accepted at `received_at`.
     ///
-    /// Cost: a few loads, and one pass over the keys of `meta`. No allocation; the same
+    /// Cost: a few loads, and two passes over the keys of `meta`. No allocation; the same
     /// for every length of text and every number of authors.
     pub fn of(
         id: RecordId,
@@ -213,6 +217,7 @@ impl<'a> StoredClaim<'a> {
             position: None,
             added: None,
             is_of_a_set: false,
+            marks: ClaimMarks::of(assertion.meta.pairs()),
             confidence: Confidence::from(&assertion.confidence)
                 .millionths()
                 .unsigned_abs(),
@@ -262,6 +267,15 @@ impl<'a> StoredClaim<'a> {
     pub fn attribute_to(&mut self, identities: &'a [ArchivedAgentId]) {
         self.linked_signers = Some(self.signers());
         self.authors = identities;
+    }
+
+    /// Whether the claim, if it is active, replaces its authors' older claims of other values too.
+    pub fn replaces_other_values(&self, cardinality: Cardinality) -> bool {
+        match self.marks.role {
+            Some(StatementRole::Whole(_)) => true,
+            Some(StatementRole::Addition) => false,
+            None => cardinality == Cardinality::One,
+        }
     }
 
     /// The sort key for one author's list. A claim without a position comes first: it is the value

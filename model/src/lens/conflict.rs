@@ -19,6 +19,7 @@ use super::resolution::{ConflictVerdict, HeldValue, LensConflict};
 use super::voices::distinct;
 use super::{Cardinality, Millionths, WHOLE};
 use crate::id::ArchivedAgentId;
+use std::collections::BTreeSet;
 use std::num::NonZeroU64;
 
 /// The minimum conflict score of a contested question.
@@ -49,6 +50,8 @@ struct VoicedValue {
     /// The index of the value.
     value: usize,
     weight: Millionths,
+    /// Whether the voice added the value to a list, where it holds.
+    is_upheld_addition: bool,
 }
 
 /// Measures the conflict between voices. `stated` may be in any order. Cost: O(n log n), and two
@@ -69,6 +72,8 @@ pub(super) fn between(
             voice: stated.voice,
             value,
             weight: stated.weight,
+            is_upheld_addition: stated.candidate.is_addition()
+                && stated.candidate.holds_by_addition,
         }));
         if let Some(here) = voiced.get_mut(from..) {
             here.sort_unstable_by_key(|voiced| (voiced.voice, std::cmp::Reverse(voiced.weight)));
@@ -82,15 +87,25 @@ pub(super) fn between(
         }
     }
     voiced.sort_unstable_by_key(|voiced| (voiced.voice, voiced.value));
-    let voices: Vec<_> = voiced.chunk_by(|a, b| a.voice == b.voice).collect();
-    let total = voices.iter().map(|voice| heaviest(voice)).sum();
+    let total = voiced
+        .chunk_by(|a, b| a.voice == b.voice)
+        .map(heaviest)
+        .sum();
     let mut values: Vec<_> = groups
         .into_iter()
         .zip(weights)
         .map(|(group, weight)| row(group, weight, total))
         .collect();
     values.sort_by_key(|value| std::cmp::Reverse(value.weight));
-    let statements = statements(&voices, values.len());
+    let has_additions = voiced.iter().any(|it| it.is_upheld_addition);
+    if has_additions {
+        drop_additions(&mut voiced);
+    }
+    let voices: Vec<_> = voiced.chunk_by(|a, b| a.voice == b.voice).collect();
+    let statements = match !has_additions && voices.iter().all(|voice| voice.len() == 1) {
+        true => values.len(),
+        false => statements(&voices).max(1),
+    };
     let score = match cardinality {
         // An author who does not state a value does not deny it.
         Cardinality::Many => (total > 0).then_some(0),
@@ -102,6 +117,15 @@ pub(super) fn between(
         values,
         statements: Vec::new(),
     }
+}
+
+/// Removes the additions that hold, since they contradict nobody. One stays if it brings its voice's
+/// own statement closer to another statement.
+fn drop_additions(voiced: &mut Vec<VoicedValue>) {
+    let stated = voiced.iter().filter(|it| !it.is_upheld_addition);
+    let (voices, values): (BTreeSet<_>, BTreeSet<_>) =
+        stated.map(|it| (it.voice, it.value)).unzip();
+    voiced.retain(|it| voices.contains(&it.voice) && values.contains(&it.value));
 }
 
 /// The weight of a voice, which is that of its heaviest value.
@@ -130,10 +154,7 @@ pub(super) fn part(weight: u64, total: u64) -> Option<Millionths> {
 }
 
 /// How many different sets of values the voices state.
-fn statements(voices: &[&[VoicedValue]], values: usize) -> usize {
-    if voices.iter().all(|voice| voice.len() == 1) {
-        return values;
-    }
+fn statements(voices: &[&[VoicedValue]]) -> usize {
     let values = |voice: &&[VoicedValue]| voice.iter().map(|voiced| voiced.value).collect();
     let mut statements: Vec<Vec<usize>> = voices.iter().map(values).collect();
     statements.sort_unstable();

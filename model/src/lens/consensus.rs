@@ -48,9 +48,9 @@ pub(super) fn decide(
     context: &LensContext,
 ) -> Option<WinningClaim> {
     let mut members = members(candidates, context);
-    members.sort_unstable_by(|a, b| {
-        let by_value = a.candidate.group.cmp(&b.candidate.group);
-        by_value.then_with(|| (a.voices.is_empty(), a.rank).cmp(&(b.voices.is_empty(), b.rank)))
+    members.sort_unstable_by_key(|it| {
+        let counts_last = (it.candidate.is_addition(), it.voices.is_empty());
+        (it.candidate.group, counts_last, it.rank)
     });
     let same_value = |a: &SupportedCandidate<'_, '_, '_>, b: &SupportedCandidate<'_, '_, '_>| {
         a.candidate.group == b.candidate.group
@@ -61,6 +61,7 @@ pub(super) fn decide(
         .collect();
     camps.sort_unstable_by_key(|camp| {
         (
+            camp.is_only_added(),
             Reverse(camp.support),
             camp.members.first().map(|member| member.rank),
         )
@@ -134,11 +135,18 @@ fn members<'s, 'c, 'a>(
 
 impl<'m, 's, 'c, 'a> ValueCamp<'m, 's, 'c, 'a> {
     fn of(members: &'m [SupportedCandidate<'s, 'c, 'a>], support: SupportRule) -> Self {
-        let named = members.iter().flat_map(|member| &member.voices);
+        // Additions must not decide between stated values.
+        let is_stated = members.iter().any(|it| !it.candidate.is_addition());
+        let counted = || {
+            members
+                .iter()
+                .filter(|it| it.candidate.is_addition() != is_stated)
+        };
+        let named = counted().flat_map(|member| &member.voices);
         let mut voices: Vec<_> = named.copied().collect();
         voices.sort_unstable();
         voices.dedup();
-        let held = members.iter().filter(|member| !member.voices.is_empty());
+        let held = counted().filter(|member| !member.voices.is_empty());
         let support = match support {
             SupportRule::Authors => voices.len() as u64,
             SupportRule::AuthorsAndVotes => {
@@ -157,7 +165,13 @@ impl<'m, 's, 'c, 'a> ValueCamp<'m, 's, 'c, 'a> {
 
     fn stands_beside(&self, winner: &Self, cardinality: Cardinality) -> bool {
         let holds = |voice: &usize| self.voices.binary_search(voice).is_ok();
-        cardinality == Cardinality::Many || winner.voices.iter().all(holds)
+        cardinality == Cardinality::Many
+            || self.members.iter().any(|it| it.candidate.holds_by_addition)
+            || winner.voices.iter().all(holds)
+    }
+
+    fn is_only_added(&self) -> bool {
+        self.members.iter().all(|it| it.candidate.is_addition())
     }
 }
 
@@ -173,6 +187,7 @@ fn reason(
     };
     match next {
         None if is_alone => DecidingReason::OnlyCandidate,
+        Some(next) if next.is_only_added() => DecidingReason::WeakAddition,
         Some(next) if next.support == winner.support => {
             let newest = winner.members.first().zip(next.members.first());
             newest.map_or(most, |(a, b)| tie(a.candidate, b.candidate))

@@ -2,7 +2,7 @@
 //!
 //! A **decision** is a curator's claim with a reason under the meta key [`DECISION_META_KEY`], or a
 //! curator's gold standard. The newest counts, with the values that its authors state at the same
-//! moment; where a predicate has many values, all count. Nothing here weighs a claim.
+//! moment or add later; where a predicate has many values, all count. Nothing here weighs a claim.
 
 use super::order::{OrderedClaim, number_units};
 use super::summary::CuratorDecision;
@@ -54,6 +54,7 @@ struct CuratorStatement<'s> {
     authors: Vec<AgentId>,
     quantity: Quantity<'s>,
     stated_by: DecidedValue,
+    is_addition: bool,
 }
 
 /// Whether a claim is marked as a decision and was signed by a curator.
@@ -213,6 +214,7 @@ fn counting<'s>(
                     unit,
                 },
                 stated_by: DecidedValue::Claimed(rank),
+                is_addition: claim.marks.is_addition(),
             },
         );
     let gold_unit =
@@ -231,15 +233,21 @@ fn counting<'s>(
             },
         },
         stated_by: DecidedValue::Unclaimed(place),
+        is_addition: false,
     });
     let mut statements: Vec<_> = decisions.chain(gold).collect();
-    statements
-        .sort_unstable_by_key(|one| (Reverse(clamped(one.timestamp, one.received_at)), one.id));
+    let ties_by_value = candidates.iter().any(|it| it.ties_by_value);
+    statements.sort_by_key(|one| {
+        let age = Reverse(clamped(one.timestamp, one.received_at));
+        (one.is_addition, age, (!ties_by_value).then_some(one.id))
+    });
     if let Some(newest) = statements.first()
         && context.cardinality == Cardinality::One
     {
         let moment = (newest.timestamp, newest.authors.clone());
-        statements.retain(|one| one.timestamp == moment.0 && one.authors == moment.1);
+        statements.retain(|one| {
+            (one.timestamp == moment.0 || one.is_addition) && one.authors == moment.1
+        });
     }
     statements
 }

@@ -7,7 +7,8 @@
 //! predicate asks for it. Other rules break ties.
 //!
 //! A further value also holds if it has enough weight. With cardinality `many` all of its voices
-//! count; otherwise only those that state it together with the winner.
+//! count; otherwise only those that state it together with the winner. Additions are weighed
+//! [apart](super::lists), unless there are no other claims.
 
 use super::agreement::has_several_units;
 use super::conflict::part;
@@ -18,11 +19,11 @@ use super::order::{OrderedClaim, tie};
 use super::preference::{RuleRanking, variant_places};
 use super::resolution::{DecidingReason, ListedClaims, WinningClaim};
 use super::summary::{ConfidenceKind, ValueWeight};
-use super::testimony::{HeardQuestion, VoiceSpeaker, hear};
+use super::testimony::{HeardQuestion, VoiceSpeaker, hear, testimony};
 use super::voices::{HeldClaim, held_among};
 use super::{Cardinality, ClaimValue, LensContext, Millionths, RankedClaim, WHOLE};
 use crate::comparison::{CommonUnits, DatePrecision, ValueComparison, WrittenDate, unit_key};
-use crate::learning::{WeighedValues, add_at, stands, weigh};
+use crate::learning::{WeighedValues, add_at, stands, weigh, weigh_alone};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,6 +47,8 @@ pub(super) struct EvidenceScale<'s, 'c, 'a> {
     claim_weights: Vec<Millionths>,
     /// The total testimony weight of each group of values.
     value_weights: Vec<Millionths>,
+    /// The weight of each group's additions that take no part in choosing the winner.
+    added_weights: BTreeMap<usize, Millionths>,
     /// The total weight of all voices, counting each voice's heaviest testimony.
     total: Millionths,
     /// The ranks of the claims from a rule's preferred source. If there are any, tiers are ignored.
@@ -64,8 +67,14 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         decay: WeightDecay,
         context: &'a LensContext,
     ) -> Self {
-        let tier = candidates.iter().map(OrderedClaim::tier).min();
-        let decides = |it: &OrderedClaim<'_, '_>| Some(it.tier()) == tier || !preferred.is_empty();
+        let strength = |it: &OrderedClaim<'_, '_>| (it.is_addition(), it.tier());
+        let strongest = candidates.iter().map(strength).min();
+        let decides =
+            |it: &OrderedClaim<'_, '_>| Some(strength(it)) == strongest || !preferred.is_empty();
+        let additions = Vec::from_iter(held.iter().copied().filter(|it| {
+            let is_outranked = strongest.is_some_and(|(_, tier)| tier < it.candidate.tier());
+            !decides(it.candidate) && (it.candidate.holds_by_addition || !is_outranked)
+        }));
         let has_spoken_twice = || {
             let named: usize = candidates.iter().map(|one| one.claim.authors.len()).sum();
             named > held.len() || held.array_windows().any(|[a, b]| a.author == b.author)
@@ -100,6 +109,7 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
             weighed,
             claim_weights: vec![0; candidates.len()],
             value_weights: vec![0; groups],
+            added_weights: BTreeMap::new(),
             total: 0,
             preferred,
             ranking,
@@ -107,6 +117,12 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         };
         scale.add_up();
         scale.order = scale.best_first(context);
+        for held in additions.iter().filter(|it| it.candidate.is_addition()) {
+            let model = context.reliability.as_deref();
+            let weight = weigh_alone(model, &context.predicate, &testimony(held, decay, context));
+            add_at(&mut scale.claim_weights, held.rank, weight);
+            *scale.added_weights.entry(held.value()).or_default() += weight;
+        }
         scale
     }
 
@@ -181,7 +197,7 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         for (rank, (candidate, weight)) in ranked() {
             add_at(&mut variant_weights, candidate.variant, *weight);
             if let Some(known) = strongest.get_mut(candidate.group) {
-                let own = (candidate.tier(), rank);
+                let own = (candidate.is_addition(), candidate.tier(), rank);
                 *known = Some(known.map_or(own, |known| own.min(known)));
             }
         }
@@ -203,7 +219,8 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
                 Reverse(candidate.tie_place),
                 candidate.variant,
             );
-            (value, candidate.tier(), Reverse((variant, *weight)), rank)
+            let strength = (candidate.is_addition(), candidate.tier());
+            (value, strength, Reverse((variant, *weight)), rank)
         });
         let mut keyed: Vec<_> = keyed.collect();
         keyed.sort_unstable();
@@ -231,12 +248,14 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
             None if chosen.len() == self.candidates.len() => DecidingReason::OnlyCandidate,
             None => DecidingReason::Unanimous,
             Some(rival) if is_tie => tie(winner, rival),
+            Some(rival) if rival.is_addition() && ruled.is_none() => DecidingReason::WeakAddition,
             Some(rival) if self.support(rival.group).is_none() => DecidingReason::HigherTier,
             Some(_) => ruled.unwrap_or(DecidingReason::MostEvidence),
         };
         let has_lists = (self.heard.claims.array_windows())
             .any(|[a, b]| a.voice == b.voice && a.value() != b.value());
         let confidence = match self.weighed.probability {
+            _ if winner.is_addition() && rival.is_none() => (WHOLE, ConfidenceKind::Share),
             // Under a strict rule, the winner need not be the value that the evidence favours.
             _ if support < self.weighed.supports.iter().copied().max() => {
                 self.share_of(winner.group)
@@ -306,7 +325,14 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         }
         let best = at(&self.value_weights, winner);
         let is_enough = |weight| weight >= best || stands(weight, best);
-        (weights.into_iter().map(|sum| sum.is_some_and(is_enough))).collect()
+        let mut standing = Vec::from_iter(weights.iter().map(|sum| sum.is_some_and(is_enough)));
+        let added = self.candidates.iter().filter(|it| it.holds_by_addition);
+        for one in added.filter(|it| it.group != winner && !self.ranking.overrules_support()) {
+            if let Some(stands) = standing.get_mut(one.group) {
+                *stands = true;
+            }
+        }
+        standing
     }
 
     /// The claimed numbers with their weights and ranks, grouped by common unit.
@@ -392,10 +418,14 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         let others = self.order.iter().filter_map(|rank| self.ranked(*rank));
         let runners_up = others.filter(|other| shown.binary_search(&other.claim).is_err());
         let weight = |(group, weight): (usize, &Millionths)| {
-            self.support(group).map(|_| ValueWeight {
+            let stated = self.support(group).map(|_| ValueWeight {
                 weight: *weight,
                 share: part(*weight, self.total),
-            })
+            });
+            stated.or(self.added_weights.get(&group).map(|weight| ValueWeight {
+                weight: *weight,
+                share: part(*weight, self.total + weight),
+            }))
         };
         let mut chosen = chosen.into_iter();
         Some(WeighedEvidence {

@@ -11,9 +11,9 @@ use super::summary::{AppliedRule, ConfidenceKind, ValueSummary, ValueWeight, Win
 use super::testimony::{VoiceSpeaker, hear};
 use super::voices::{VoiceCounts, held};
 use super::{
-    ClaimValue, DecidingReason, LensContext, LensOutcome, LensTerms, LensVersion, Rule,
-    WinningClaim, agreement, authority, confidence, consensus, constraints, layered, lists, none,
-    recency, skeptic, tie_rule,
+    ClaimValue, ConflictVerdict, DecidingReason, LensContext, LensOutcome, LensTerms, LensVersion,
+    Rule, WinningClaim, agreement, authority, confidence, consensus, constraints, layered, lists,
+    none, recency, skeptic, tie_rule,
 };
 use crate::comparison::{ConflictKind, ValueComparison};
 use crate::id::AgentId;
@@ -126,8 +126,12 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
         kinds.max_by_key(|kind| *kind == ConflictKind::NearNumbers)
     }
 
-    /// Whether all authors state all values.
+    /// Whether all authors state all values, apart from those that hold by an addition.
     fn is_one_list(&self) -> bool {
+        if lists::has_additions(&self.candidates) {
+            let conflict = skeptic::conflict(&self.candidates, self.decay, self.context);
+            return conflict.verdict == ConflictVerdict::Unanimous;
+        }
         let Some((first, others)) = self.candidates.split_first() else {
             return false;
         };
@@ -157,6 +161,8 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
     pub(super) fn observed(&self, subject: &'a str, predicate: &'a str) -> ObservedQuestion<'a> {
         let mut held = held(&self.candidates, self.context);
         held.retain(|held| !decisions::is_decision(held.candidate, self.context));
+        // Authors who add different items do not disagree.
+        held.retain(|held| !held.candidate.is_addition());
         let heard = hear(
             held,
             self.groups,

@@ -47,6 +47,7 @@ mod resolution;
 mod rule;
 mod settings;
 mod skeptic;
+mod spared_periods;
 mod statements;
 mod summary;
 mod terms;

@@ -1,9 +1,10 @@
 //! The order of candidates, and how ties are broken.
 //!
 //! Candidates are sorted by clamped timestamp, newest first, then by a curator's [rule for
-//! ties](super::tie_rule), and then by id. Lenses that rank claims prefer the value with more
-//! voices before they fall back on the last two. Every lens receives its candidates in this order
-//! and sorts them stably, so ties end the same way everywhere.
+//! ties](super::tie_rule), and then by id, or by position and value if the question has lists.
+//! Lenses that rank claims prefer the value with more voices before they fall back on the last two.
+//! Every lens receives its candidates in this order and sorts them stably, so ties end the same way
+//! everywhere.
 
 use super::resolution::DecidingReason;
 use super::tie_rule::TiePlace;
@@ -37,6 +38,11 @@ pub(super) struct OrderedClaim<'c, 'a> {
     pub row: &'a str,
     /// The claim's place under a rule for ties. Set when the candidates are grouped.
     pub tie_place: TiePlace,
+    /// Whether the question has lists, so that positions and values order ties before ids do.
+    pub ties_by_value: bool,
+    /// Whether an addition makes the claim's value hold beside any winner. Set when the candidates
+    /// are grouped.
+    pub holds_by_addition: bool,
 }
 
 impl<'c> OrderedClaim<'c, '_> {
@@ -52,6 +58,11 @@ impl<'c> OrderedClaim<'c, '_> {
             value: self.claim.value,
             unit: self.unit,
         }
+    }
+
+    /// Whether the claim adds an item to a list.
+    pub(super) fn is_addition(&self) -> bool {
+        self.claim.marks.is_addition()
     }
 
     /// The claim's effective tier.
@@ -93,6 +104,8 @@ pub(super) fn tie(first: &OrderedClaim<'_, '_>, second: &OrderedClaim<'_, '_>) -
         DecidingReason::TieNoOutlier
     } else if first.tie_place != second.tie_place {
         DecidingReason::TieFirstSource
+    } else if first.ties_by_value {
+        DecidingReason::TieFirstValue
     } else {
         DecidingReason::TieSmallerId
     }

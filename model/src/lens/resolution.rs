@@ -121,13 +121,15 @@ pub enum ExclusionReason {
     /// The claim's authors have since stated another value, or that this one no longer holds. Holds
     /// the newer claim's id.
     Outdated(RecordId),
+    /// The claim adds an item that its authors already state. It counts if that other claim ends.
+    Repeated,
 }
 
 impl ExclusionReason {
     /// Whether a claim that is excluded for this reason when validity is ignored may still affect
     /// the answer for a particular period.
     pub(crate) fn depends_on_period(self) -> bool {
-        matches!(self, Self::Outdated(_) | Self::Inactive(_))
+        matches!(self, Self::Outdated(_) | Self::Repeated | Self::Inactive(_))
     }
 }
 
@@ -234,6 +236,8 @@ pub enum DecidingReason {
     RuleFallback,
     /// A curator's rule takes the value from the same source as related predicates.
     SameSource,
+    /// Only additions differ from the winner, and their tier or their weight is too low.
+    WeakAddition,
     /// Scores and timestamps tied, and more authors state the winning value.
     TieMoreAuthors,
     /// Scores tied, and the winner is newer.
@@ -242,6 +246,8 @@ pub enum DecidingReason {
     TieNoOutlier,
     /// Scores and timestamps tied, and the rule for ties lists the winner's source first.
     TieFirstSource,
+    /// Everything else tied between lists, and the winner comes first by position and value.
+    TieFirstValue,
     /// Everything else tied, and the winner has the smaller id.
     TieSmallerId,
 }
@@ -331,10 +337,12 @@ impl DecidingReason {
             Self::PreferredSource => "preferred_source",
             Self::SameSource => "same_source",
             Self::RuleFallback => "rule_fallback",
+            Self::WeakAddition => "weak_addition",
             Self::TieMoreAuthors => "tie_more_authors",
             Self::TieNewer => "tie_newer",
             Self::TieNoOutlier => "tie_no_outlier",
             Self::TieFirstSource => "tie_first_source",
+            Self::TieFirstValue => "tie_first_value",
             Self::TieSmallerId => "tie_smaller_id",
         }
     }
@@ -343,7 +351,7 @@ impl DecidingReason {
     pub fn is_last_resort(self) -> bool {
         matches!(
             self,
-            Self::TieNoOutlier | Self::TieFirstSource | Self::TieSmallerId
+            Self::TieNoOutlier | Self::TieFirstSource | Self::TieFirstValue | Self::TieSmallerId
         )
     }
 }

@@ -6,6 +6,10 @@
 //! replaced only by a newer one of the same value. A claim of several authors is replaced once all
 //! of them have moved on.
 //!
+//! A claim's [marks](crate::record::ClaimMarks) can say more. An addition replaces nothing. A whole
+//! statement replaces older claims whatever the cardinality, and does not mix with another whole
+//! statement of the same timestamp.
+//!
 //! Claims that are `deprecated` or `rejected` say that a value holds no longer. So they replace
 //! older claims of that value and no others, and are replaced by the same.
 //!
@@ -18,6 +22,7 @@ use super::resolution::{DecidingReason, ListedClaims, WinningClaim};
 use super::{Cardinality, LensVersion, Millionths};
 use crate::id::{ArchivedAgentId, RecordId};
 use crate::record::Lifecycle;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// One claim from each of an author's two newest statements.
 #[derive(Clone, Copy, Debug, Default)]
@@ -70,15 +75,47 @@ pub(super) fn replacements(
         return vec![None; claims.len()];
     }
     let by_author = LastWordsByAuthor::of(claims, cardinality);
-    claims
-        .iter()
-        .enumerate()
-        .map(|(rank, claim)| by_author.replacement(rank, claim))
-        .collect()
+    let ranked = claims.iter().enumerate();
+    let mut replaced = Vec::from_iter(ranked.map(|(rank, it)| by_author.replacement(rank, it)));
+    replace_simultaneous(claims, &mut replaced);
+    replaced
+}
+
+/// Of an author's whole statements with one timestamp, keeps the one whose values sort first.
+fn replace_simultaneous(claims: &[OrderedClaim<'_, '_>], replaced: &mut [Option<RecordId>]) {
+    let mut by_moment = BTreeMap::<_, BTreeMap<u64, Vec<_>>>::new();
+    for (one, replacement) in claims.iter().zip(replaced) {
+        if let Some(number) = one.claim.marks.whole_statement()
+            && replacement.is_none()
+            && is_active(one)
+        {
+            let statements = by_moment.entry((one.claim.authors, one.claim.timestamp));
+            let statement = statements.or_default().entry(number).or_default();
+            statement.push((one, replacement));
+        }
+    }
+    for statements in by_moment.into_values().filter(|it| it.len() > 1) {
+        let mut statements = Vec::from_iter(statements.into_values());
+        statements.sort_by_cached_key(|statement| {
+            BTreeSet::from_iter(
+                statement
+                    .iter()
+                    .map(|(it, _)| (it.claim.position, it.quantity())),
+            )
+        });
+        let kept = statements
+            .iter()
+            .flatten()
+            .next()
+            .map(|(it, _)| it.claim.id);
+        for (_, replacement) in statements.into_iter().skip(1).flatten() {
+            *replacement = kept;
+        }
+    }
 }
 
 /// Whether no author has two claims. May wrongly return false if two keys share a prefix.
-fn all_differ(claims: &[OrderedClaim<'_, '_>]) -> bool {
+pub(super) fn all_differ(claims: &[OrderedClaim<'_, '_>]) -> bool {
     let authors = claims.iter().flat_map(|claim| claim.claim.authors);
     let beginning =
         |author: &ArchivedAgentId| author.0.first_chunk().copied().map(u64::from_ne_bytes);
@@ -89,7 +126,7 @@ fn all_differ(claims: &[OrderedClaim<'_, '_>]) -> bool {
 
 /// Each author's newest statements, overall and per value.
 struct LastWordsByAuthor<'s, 'c, 'a> {
-    /// The newest statements overall, sorted by author. Empty with cardinality `many`.
+    /// The newest statements that replace claims of any value, sorted by author.
     of_anything: Vec<(&'a ArchivedAgentId, LastWords<'s, 'c, 'a>)>,
     /// For each claim and each of its authors, that author's newest statements of the same value.
     /// Keyed by the claim's rank and the author's index among its authors.
@@ -113,19 +150,16 @@ impl<'s, 'c, 'a> LastWordsByAuthor<'s, 'c, 'a> {
             if words.len() == 1 {
                 continue; // an author with one claim has replaced nothing
             }
-            let active = words
-                .iter()
-                .map(|(.., claim)| *claim)
-                .filter(|claim| is_active(claim));
-            if let Some((author, ..)) = words.first()
-                && cardinality == Cardinality::One
-            {
-                of_anything.push((*author, LastWords::of(active)));
-            }
+            let said = words.iter().map(|(.., claim)| *claim);
+            let last = LastWords::of(
+                said.filter(|it| is_active(it) && it.claim.replaces_other_values(cardinality)),
+            );
+            of_anything.extend(words.first().map(|(author, ..)| (*author, last)));
             words.sort_by(|(.., a), (.., b)| a.quantity().cmp(&b.quantity()));
             for same in words.chunk_by(|(.., a), (.., b)| a.quantity() == b.quantity()) {
-                let last = LastWords::of(same.iter().map(|(.., claim)| *claim));
-                if last.before.is_some() {
+                if same.len() > 1 {
+                    let said = same.iter().map(|(.., claim)| *claim);
+                    let last = LastWords::of(said.filter(|it| !it.is_addition() || !is_active(it)));
                     of_the_same.extend(
                         same.iter()
                             .map(|(_, rank, place, _)| ((*rank, *place), last)),
@@ -195,9 +229,10 @@ pub(super) struct WeighedClaims<'s, 'c, 'a> {
 impl<'s, 'c, 'a> WeighedClaims<'s, 'c, 'a> {
     /// Splits candidates into the winner, the claims that also hold, and rivals; `None` if empty.
     pub(super) fn new(
-        best_first: Vec<WeighedClaim<'s, 'c, 'a>>,
+        mut best_first: Vec<WeighedClaim<'s, 'c, 'a>>,
         (cardinality, version): PartingRules,
     ) -> Option<Self> {
+        best_first.sort_by_key(|(_, claim)| claim.is_addition());
         let mut others = best_first.into_iter();
         let winner = others.next()?;
         let others: Vec<_> = others.collect();
@@ -238,17 +273,21 @@ impl<'s, 'c, 'a> WeighedClaims<'s, 'c, 'a> {
         reason: impl Fn(&WeighedClaim<'s, 'c, 'a>) -> DecidingReason,
     ) -> WinningClaim {
         let ranked = |(weight, claim): &WeighedClaim<'_, '_, '_>| claim.ranked(*weight);
+        let reason = |rival: &WeighedClaim<'s, 'c, 'a>| match rival.1.is_addition() {
+            true => DecidingReason::WeakAddition,
+            false => reason(rival),
+        };
         WinningClaim {
             list: ListedClaims::default(),
             winner: ranked(&self.winner),
             confidence: decay.confidence(self.winner.1),
             beside: self.beside.iter().map(ranked).collect(),
             runners_up: self.rivals.iter().map(ranked).collect(),
-            reason: match self.rivals.first().map(&reason) {
+            reason: match self.rivals.first().map(reason) {
                 None => DecidingReason::OnlyCandidate,
-                // Such a tie-break between agreeing claims explains nothing, so use the first
+                // Such a reason between agreeing claims explains nothing, so use the first
                 // opponent.
-                Some(first) if first.is_last_resort() => {
+                Some(first) if first.is_last_resort() || first == DecidingReason::WeakAddition => {
                     let opponent = self.opponent.and_then(|place| self.rivals.get(place));
                     opponent.map_or(DecidingReason::Unanimous, reason)
                 }
@@ -270,5 +309,11 @@ fn is_beside(
             && other.row == winner.row
             && other.claim.authors.iter().any(shares)
     };
-    (cardinality == Cardinality::Many || is_of_the_statement()) && other.group != winner.group
+    let holds = cardinality == Cardinality::Many
+        || other.holds_by_addition
+        || match other.is_addition() {
+            true => winner.is_addition(),
+            false => is_of_the_statement(),
+        };
+    holds && other.group != winner.group
 }

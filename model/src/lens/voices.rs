@@ -1,10 +1,10 @@
 //! Groups claims into voices: one for each author, and one for all authors who repeat one source.
 //!
-//! An author counts for the values of its newest statement or, with cardinality `many`, for all
-//! values that it ever stated, each through its newest claim. A claim with several authors counts
-//! for each of them. Authors who cite the same source and state the same values share a voice,
-//! because they only repeat that source. If an author's joined rows contradict each other, each
-//! has a voice. Nothing here weighs a claim.
+//! An author counts for the values of its newest statement and its additions or, with cardinality
+//! `many`, for all values that it ever stated, each through its newest claim. A claim with several
+//! authors counts for each of them. Authors who cite the same source and state the same values
+//! share a voice, because they only repeat that source. If an author's joined rows contradict each
+//! other, each has a voice. Nothing here weighs a claim.
 
 use super::context::SourceIdentity;
 use super::order::OrderedClaim;
@@ -148,17 +148,20 @@ fn last_words<'s, 'c, 'a>(
     said: &[HeldClaim<'s, 'c, 'a>],
     cardinality: Cardinality,
 ) -> Vec<HeldClaim<'s, 'c, 'a>> {
-    let last = (said.iter().map(|word| word.candidate)).max_by_key(|it| it.moment());
+    let claims = said.iter().map(|word| word.candidate);
+    let last = (claims.filter(|it| !it.is_addition())).max_by_key(|it| it.moment());
     let is_last = |word: &&HeldClaim<'_, '_, '_>| {
         let own = word.candidate;
         cardinality == Cardinality::Many
+            || own.is_addition()
             || last.is_some_and(|last| {
                 own.claim.timestamp == last.claim.timestamp
                     || (own.row != last.row && own.clamped == last.clamped)
             })
     };
     let mut words: Vec<_> = said.iter().filter(is_last).copied().collect();
-    words.sort_by_key(HeldClaim::value); // stable: the newest claim of a value stays first
+    // The sort is stable, so the newest stated claim of a value stays first.
+    words.sort_by_key(|word| (word.value(), word.candidate.is_addition()));
     words
 }
 

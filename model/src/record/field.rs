@@ -1,5 +1,6 @@
 //! The validated field types of record bodies.
 
+use super::{ClaimMarks, SPARES_META_KEY, STATEMENT_META_KEY};
 use crate::editions::{EDITION_META_KEY, EditionMark};
 use crate::id::AgentId;
 use crate::refusal::{InputRefusal, RefusalCode};
@@ -404,7 +405,7 @@ impl Meta {
         }
         let too_long =
             |(key, value): &(String, String)| key.len() + value.len() > Self::ENTRY_BYTES_MAX;
-        let counted = pairs.iter().filter(|(key, _)| key != EDITION_META_KEY);
+        let counted = pairs.iter().filter(|(key, _)| !Self::is_mark(key));
         if counted.count() > Self::COUNT_MAX || pairs.iter().any(too_long) {
             return refuse(RefusalCode::TooLarge);
         }
@@ -413,6 +414,11 @@ impl Meta {
             return refuse(RefusalCode::DuplicateKey);
         }
         Ok(Self(pairs))
+    }
+
+    /// Whether `key` is that of a mark. Marks do not count towards [`Self::COUNT_MAX`].
+    pub fn is_mark(key: &str) -> bool {
+        [EDITION_META_KEY, SPARES_META_KEY, STATEMENT_META_KEY].contains(&key)
     }
 
     /// Sets the mark of the edition to which a claim belongs, or removes it.
@@ -425,6 +431,15 @@ impl Meta {
             self.0
                 .insert(place, (EDITION_META_KEY.to_owned(), mark.to_string()));
         }
+    }
+
+    /// Sets the marks by which a claim relates to its author's other claims, in place of any others.
+    pub fn set_marks(&mut self, marks: ClaimMarks) {
+        self.0
+            .retain(|(key, _)| key != SPARES_META_KEY && key != STATEMENT_META_KEY);
+        self.0
+            .extend(marks.entries().map(|(key, text)| (key.to_owned(), text)));
+        self.0.sort();
     }
 
     /// The pairs, sorted by key; empty if the claim has no metadata.

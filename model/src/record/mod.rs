@@ -21,6 +21,7 @@ mod imported_records;
 mod key_link;
 mod kind;
 mod learned;
+mod marks;
 mod merge;
 mod name_pair;
 mod opaque_kind;
@@ -51,6 +52,7 @@ pub use imported_records::ImportedRecords;
 pub use key_link::{KeyChange, KeyLink};
 pub use kind::RecordKind;
 pub use learned::{LearnedPart, LearnedRun};
+pub use marks::{ClaimMarks, SPARES_META_KEY, STATEMENT_META_KEY, SparedPeriods, StatementRole};
 pub use merge::{MERGES_SINCE, MergeAliases, MergeRun, MergeStart, merge_table};
 pub use opaque_kind::{KnownKind, OpaqueKind, OpaqueTopic};
 pub use outcome::{ArchivedOutcome, Outcome};
@@ -204,14 +206,17 @@ impl RecordBody {
         if matches!(self, Self::Retraction(retraction) if retraction.has_quarantine_scope()) {
             return crate::legacy::TYPED_SINCE;
         }
+        let Some(claim) = self.assertion() else {
+            return 1;
+        };
         // Earlier releases count the mark of an edition towards the limit of `meta`.
-        if self
-            .assertion()
-            .is_some_and(|it| it.meta.as_slice().len() > Meta::COUNT_MAX)
-        {
+        if claim.meta.as_slice().len() > Meta::COUNT_MAX {
             return Import::SINCE;
         }
-        self.assertion().map_or(1, |claim| claim.validity.since())
+        if ClaimMarks::of(claim.meta.pairs()) != ClaimMarks::default() {
+            return ClaimMarks::SINCE;
+        }
+        claim.validity.since()
     }
 
     /// Converts the body to the encoding of format `version`. Call this just before signing.

@@ -100,6 +100,12 @@ impl Validity {
         self.from().is_none_or(|from| from <= moment) && self.to().is_none_or(|to| moment < to)
     }
 
+    /// The time that two periods share; `None` if they are disjoint.
+    pub fn overlap(self, other: Self) -> Option<Self> {
+        let to = self.to().into_iter().chain(other.to()).min();
+        Self::new(self.from().max(other.from()), to).ok()
+    }
+
     /// The numbers `valid_from` and `valid_to` of the signed body. They may be day codes.
     pub fn signed(self) -> [Option<i64>; 2] {
         let number = |stored: i64| {

@@ -10,7 +10,6 @@ use super::{
     ArchivedVote, Authors, Brief, Confidence, Content, EpochSuccession, FiniteNumber, Meta,
     Predicate, Subject, Text, Validity, Vector, Weight,
 };
-use crate::editions::EDITION_META_KEY;
 use crate::id::AgentId;
 use crate::time::{ArchivedTimestamp, Timestamp};
 use rkyv::{Archive, Archived};
@@ -102,7 +101,7 @@ fn is_assertion(assertion: &ArchivedAssertion) -> bool {
         && validity.is_well_formed()
         && vector.elements().len() <= Vector::COUNT_MAX
         && vector.elements().all(|element| is_number(element.into()))
-        && pairs().filter(|(key, _)| *key != EDITION_META_KEY).count() <= Meta::COUNT_MAX
+        && pairs().filter(|(key, _)| !Meta::is_mark(key)).count() <= Meta::COUNT_MAX
         && pairs().all(|(key, value)| key.len() + value.len() <= Meta::ENTRY_BYTES_MAX)
         && pairs().is_sorted_by(|(a, _), (b, _)| a < b)
 }

@@ -238,8 +238,13 @@ impl<'t> AcceptanceSweep<'t> {
     }
 
     fn is_valid(&self, claim: &StoredClaim<'_>, as_of: Stamp) -> bool {
+        self.valid_at(as_of)
+            .is_none_or(|at| claim.validity.contains(at))
+    }
+
+    fn valid_at(&self, as_of: Stamp) -> Option<ValidTime> {
         let own_time = self.events.follows_clock.then(|| as_of.into());
-        (own_time.or(self.timeline.how.terms.valid_at)).is_none_or(|at| claim.validity.contains(at))
+        own_time.or(self.timeline.how.terms.valid_at)
     }
 
     /// Re-evaluates whether one claim is live at `as_of`, from its retractions and successors.
@@ -277,7 +282,7 @@ impl Iterator for AcceptanceSweep<'_> {
             as_of: last.at,
             cause: last.cause,
             about: Vec::new(),
-            claims: self.live.counting(),
+            claims: self.live.counting(self.valid_at(last.at)),
         };
         while let Some(moment) = self.moments.pop_if(|it| {
             it.at == step.begun_at

@@ -5,9 +5,8 @@
 
 use super::QuestionTimeline;
 use crate::id::ArchivedAgentId;
-use crate::lens::Cardinality;
 use crate::record::Lifecycle;
-use crate::time::Timestamp;
+use crate::time::{Timestamp, ValidTime};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The claims that are valid and not excluded at a sweep's current position, by author and age.
@@ -46,7 +45,8 @@ impl<'t> LiveClaims<'t> {
             clamped: claim.clamped_timestamp(),
             timestamp: claim.timestamp,
             at,
-            replaces_earlier: context.cardinality == Cardinality::One
+            replaces_earlier: claim.replaces_other_values(context.cardinality)
+                && claim.marks.spares.is_none()
                 && !how.terms.include_inactive
                 && !matches!(claim.lifecycle, Lifecycle::Deprecated | Lifecycle::Rejected),
         };
@@ -60,8 +60,9 @@ impl<'t> LiveClaims<'t> {
         }
     }
 
-    /// The sorted indices of the live claims that count.
-    pub(super) fn counting(&self) -> Vec<usize> {
+    /// The sorted indices of the live claims that count. They must all be valid at `moment`, unless
+    /// it is `None` because validity is ignored.
+    pub(super) fn counting(&self, moment: Option<ValidTime>) -> Vec<usize> {
         let mut recent = Vec::new();
         for own in self.by_authors.values() {
             let mut newest = None;
@@ -76,6 +77,6 @@ impl<'t> LiveClaims<'t> {
                 }
             }
         }
-        self.timeline.counting(&recent)
+        self.timeline.counting(&recent, moment)
     }
 }

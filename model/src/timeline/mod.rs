@@ -26,6 +26,7 @@ pub use rows::{HeldInPeriod, RowLayout};
 
 use crate::lens::{self, Lens, LensContext, LensOutcome, LensTerms, Resolution, Rule, StoredClaim};
 use crate::record::Validity;
+use crate::time::ValidTime;
 use std::collections::BTreeMap;
 
 /// The meta key under which a claim names its period, as its source wrote it.
@@ -83,14 +84,19 @@ impl TimelineTerms<'_> {
         named.unwrap_or(context.standing.lenses.default_lens)
     }
 
-    /// Separates candidates from excluded claims, ignoring validity and the `chosen` filter.
-    fn sift(&self, claims: &[StoredClaim<'_>], context: &LensContext) -> Resolution {
+    /// Separates candidates from excluded claims at `valid_at`, ignoring the `chosen` filter.
+    fn sift(
+        &self,
+        claims: &[StoredClaim<'_>],
+        context: &LensContext,
+        valid_at: Option<ValidTime>,
+    ) -> Resolution {
         let lens = Lens {
             rule: Rule::None,
             ..self.lens_in(context)
         };
         let terms = LensTerms {
-            valid_at: None,
+            valid_at,
             ..self.terms
         };
         lens::resolve(lens, claims, &terms, context)
@@ -98,7 +104,7 @@ impl TimelineTerms<'_> {
 
     /// The sorted indices of the claims that are not excluded for all periods.
     fn upheld(&self, claims: &[StoredClaim<'_>], context: &LensContext) -> Vec<usize> {
-        let sifted = self.sift(claims, context);
+        let sifted = self.sift(claims, context, None);
         let of_some_period = sifted
             .excluded
             .iter()
@@ -164,7 +170,7 @@ impl<'t> QuestionTimeline<'t> {
         }
         let period = |(validity, valid): (_, Vec<_>)| TimelinePeriod {
             validity,
-            claims: self.counting(&valid),
+            claims: self.counting(&valid, None),
         };
         stated.into_values().map(period).collect()
     }
@@ -173,10 +179,10 @@ impl<'t> QuestionTimeline<'t> {
         (self.upheld.iter()).filter_map(|at| Some((*at, self.claims.get(*at)?)))
     }
 
-    /// Given upheld claims that are valid at the same time, returns the sorted indices of those
-    /// that count.
-    fn counting(&self, valid: &[usize]) -> Vec<usize> {
-        let sifted = self.how.sift(&self.picked(valid), &self.context);
+    /// Given upheld claims that are valid at `moment`, returns the sorted indices of those that
+    /// count. Without a moment, their periods play no part.
+    fn counting(&self, valid: &[usize], moment: Option<ValidTime>) -> Vec<usize> {
+        let sifted = self.how.sift(&self.picked(valid), &self.context, moment);
         let mut counting = Vec::from_iter(
             candidates(&sifted)
                 .iter()

@@ -66,7 +66,7 @@ impl QuestionTimeline<'_> {
         let valid_at = self.how.terms.valid_at;
         let valid = (self.upheld_claims())
             .filter(|(_, it)| valid_at.is_none_or(|at| it.validity.contains(at)));
-        self.counting(&Vec::from_iter(valid.map(|(at, _)| at)))
+        self.counting(&Vec::from_iter(valid.map(|(at, _)| at)), valid_at)
     }
 
     /// Yields contiguous periods, including empty ones, starting with the stretch that contains
@@ -85,7 +85,7 @@ impl QuestionTimeline<'_> {
     fn undated(&self) -> Option<Vec<usize>> {
         let (dated, undated): (Vec<_>, Vec<_>) =
             (self.upheld_claims()).partition(|(_, claim)| claim.validity.is_bounded());
-        let claims = self.counting(&Vec::from_iter(undated.into_iter().map(|(at, _)| at)));
+        let claims = self.counting(&Vec::from_iter(undated.into_iter().map(|(at, _)| at)), None);
         let all_begin = dated.iter().all(|(_, it)| it.validity.from().is_some());
         let all_end = dated.iter().all(|(_, it)| it.validity.to().is_some());
         let occurs = all_begin || all_end || self.all_time_from(None).any(|it| it.claims == claims);
@@ -172,7 +172,8 @@ impl<'t> ValiditySweep<'t> {
             }
             self.stretch = passed + usize::from(is_forward);
         }
-        self.live.counting()
+        let span = Validity::new(self.beginning_of(stretch), self.beginning_of(stretch + 1));
+        self.live.counting(span.ok().and_then(Validity::moment))
     }
 
     fn into_periods(mut self, mut stretch: usize) -> impl Iterator<Item = TimelinePeriod> {

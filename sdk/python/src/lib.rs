@@ -92,11 +92,16 @@ fn check_act(py: Python<'_>, request: &str, reply: &str) -> PyResult<()> {
     checked.map_err(|refusal| refused(&refusal))
 }
 
-/// Drafts the act `say` offline, in format version 1, which every cluster accepts.
+/// Drafts the act `say` offline: with marks, or in format version 1, which every cluster accepts.
 #[pyfunction]
-fn draft_unread(request: &str) -> PyResult<String> {
+fn draft_unread(request: &str, marks: bool) -> PyResult<String> {
+    let format = if marks {
+        model::record::ClaimMarks::SINCE
+    } else {
+        1
+    };
     let drafted = ActRequest::parse(request.as_bytes()).and_then(|order| {
-        let draft = match order.act.draft_unread(1) {
+        let draft = match order.act.draft_unread(format) {
             Err(ActRefusal::Input(refusal)) => Err(refusal),
             drafted => drafted.map_err(|refusal| of_body(&refusal)),
         };

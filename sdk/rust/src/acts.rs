@@ -12,8 +12,11 @@ use serde_json::json;
 /// The claims that an act, such as a decision or a correction, created and retracted.
 #[derive(Debug, Default, Serialize)]
 pub struct ActReceipt {
-    /// The claims that the act created.
+    /// The claims that the act created, except the `repeated` ones.
     pub stated: Vec<AffectedClaim>,
+    /// The additions of items that the agent's list already had.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub repeated: Vec<AffectedClaim>,
     /// The claims that were retracted, whether they counted or not.
     pub retracted: Vec<AffectedClaim>,
     /// The period of the act; `None` if it is unbounded.
@@ -55,9 +58,13 @@ impl NodeClient {
             let mut draft = drafts.verified(&act).map_err(ClientError::WrongDrafts)?;
             amend(&mut draft.claims, &drafts.effect);
             let mut records = Vec::new();
-            for DraftedClaim { claim, .. } in draft.claims {
-                let record = sign(claim.clone(), key)?;
-                receipt.stated.push(AffectedClaim::of(record.id(), &claim));
+            for drafted in draft.claims {
+                let record = sign(drafted.claim.clone(), key)?;
+                let claims = match drafted.is_repeated {
+                    true => &mut receipt.repeated,
+                    false => &mut receipt.stated,
+                };
+                claims.push(AffectedClaim::of(record.id(), &drafted.claim));
                 records.push(record);
             }
             for it in draft.retractions {
@@ -83,8 +90,9 @@ impl NodeClient {
     fn drafts(&self, request: &ActRequest) -> Result<ActDrafts, ClientError> {
         let body = json!(request).to_string();
         let current = self.clone().reading_current();
+        let terms = [("marks", "true".to_owned())];
         let reply =
-            self.in_turn(|| current.post(ACTS_PATH, &[], "application/json", body.as_bytes()))?;
+            self.in_turn(|| current.post(ACTS_PATH, &terms, "application/json", body.as_bytes()))?;
         serde_json::from_slice(reply.accepted()?).map_err(ClientError::NotUnderstood)
     }
 }

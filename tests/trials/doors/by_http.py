@@ -22,7 +22,7 @@ class Http(Door):
         )
 
     def act(self, step: Step) -> list[str]:
-        reply = self.node.post("/v1/acts", json=request_of(step, self.key.id))
+        reply = self.node.post("/v1/acts?marks=true", json=request_of(step, self.key.id))
         if reply.status_code == 409:
             return [period["label"] for period in reply.json()["periods"]]
         drafts = taken(reply)

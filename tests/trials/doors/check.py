@@ -123,9 +123,9 @@ def given_records(case: Case, doors: list[str], http: Http) -> Iterator[str]:
             names = {"from": case.subject(door, alias=True), "to": subject}
             yield sign({"kind": "alias", "timestamp": now_ms()} | names, http.key)
         for written in case.given:
-            request = request_of(case.step(door, written | {"act": "say"}), http.key.id)
+            request = request_of(case.step(door, {"act": "say"} | written), http.key.id)
             request["confidence"] = written.get("confidence", 0.5)
-            drafts = taken(http.node.post("/v1/acts", json=request))["claims"]
+            drafts = taken(http.node.post("/v1/acts?marks=true", json=request))["claims"]
             for number in range(written.get("times", 1)):
                 key = AgentKey(hashlib.sha256(f"{written['by']} {number}".encode()).digest())
                 yield from (sign(one["record"] | {"authors": [key.id]}, key) for one in drafts)

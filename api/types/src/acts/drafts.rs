@@ -19,6 +19,10 @@ use utoipa::ToSchema;
 pub struct ActDrafts {
     /// The unsigned claims for the agent to sign and send first.
     pub claims: Vec<ClaimDraft>,
+    /// Whether claims were drafted with marks where they need any: the request asked for `marks`,
+    /// and format version 4 is active.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub marks: bool,
     /// For a decision, digests of what the sources state. Add it to each claim's `meta`, under
     /// `basis`, so that answers can tell when the sources have changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -65,6 +69,10 @@ pub struct ActDrafts {
 pub struct ClaimDraft {
     /// The zero-based index of the claim's value, counting adopted values first and then the act's.
     pub value: usize,
+    /// Whether the agent's list already has the item. Send the claim all the same: it keeps the item
+    /// if a removal is on its way.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub repeated: bool,
     /// The claim, without `signatures`.
     #[schema(value_type = Object)]
     pub record: Box<RawValue>,
@@ -94,6 +102,7 @@ impl ActDrafts {
         let moment = draft.period.validity.moment_near(now);
         let claims = draft.claims.into_iter().map(|it| ClaimDraft {
             value: it.value,
+            repeated: it.is_repeated,
             record: unsigned(it.claim),
         });
         let retractions = draft.retractions.into_iter().map(|it| RetractionDraft {
@@ -102,6 +111,7 @@ impl ActDrafts {
         });
         Self {
             claims: claims.collect(),
+            marks: draft.is_marked,
             basis: draft.basis.as_ref().map(ToString::to_string),
             adopted: draft.adopted.iter().map(RequestedValue::of).collect(),
             valid_at: (moment != now).then(|| valid_time_text(moment)),
@@ -135,10 +145,16 @@ impl ActDrafts {
             follows: follows.transpose()?,
             ..ActDraft::default()
         };
-        for ClaimDraft { value, record } in &self.claims {
+        for ClaimDraft {
+            value,
+            repeated,
+            record,
+        } in &self.claims
+        {
             draft.claims.push(DraftedClaim {
                 value: *value,
                 claim: claim(record)?,
+                is_repeated: *repeated,
             });
         }
         for RetractionDraft { record, target } in &self.retractions {

@@ -49,7 +49,7 @@ pub struct ActRequest {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub list: bool,
     /// Whether `add` first copies the currently winning values, if the agent has no list of its
-    /// own.
+    /// own. It is ignored if the drafts have `marks`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub adopt: bool,
     /// `all`, a period such as `2020`, or a period's label. With `valid_from` or `valid_to`, it is
@@ -256,6 +256,7 @@ impl RequestBody for ActRequest {
             values: self.checked_values(kind)?,
             is_list: self.list,
             adopts: self.adopt,
+            accepts_marks: true,
             period: self.checked_period()?,
             reason: optional("reason", reason, |text| Brief::new(text).ok())?,
             confidence: self.confidence.map(Confidence::new).transpose()?,

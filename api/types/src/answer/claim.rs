@@ -184,6 +184,16 @@ pub struct Claim {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub edition: Option<String>,
+    /// `addition` if the claim adds an item to a list, or `whole` if it belongs to a statement of
+    /// all values. The signed record has this in `meta`, under the key `stemedb.statement`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub statement: Option<String>,
+    /// The periods that an undated claim leaves alone: `past` or `past_and_future`. The signed
+    /// record has this in `meta`, under the key `stemedb.spares`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub spares: Option<String>,
     /// The timestamp that lenses use: never later than five minutes after `received_at`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -285,6 +295,8 @@ impl Claim {
             confirmed: None,
             signed_by: Vec::new(),
             edition: None,
+            statement: None,
+            spares: None,
             timestamp_counted: None,
             received_at: None,
             valid_from: None,

@@ -193,11 +193,9 @@ pub(super) fn vector(
 
 pub(super) fn meta(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<Meta, InputRefusal> {
     let mut pairs: Vec<(String, String)> = Vec::new();
-    let mut has_mark = false;
+    let mut count_max = Meta::COUNT_MAX;
     reader.object(path, |reader, key| {
-        // The mark of an edition does not count towards the limit.
-        has_mark |= key == model::editions::EDITION_META_KEY;
-        let count_max = Meta::COUNT_MAX + usize::from(has_mark);
+        count_max += usize::from(Meta::is_mark(key));
         check_count(pairs.len(), count_max, path, "at most 32 entries")?;
         let path = JsonPath::Member(&path, key);
         if pairs.iter().any(|(earlier, _)| earlier == key) {

@@ -2,7 +2,7 @@
 //!
 //! A lens names the best claim of each value, and these may be of different authors. One list gives
 //! the order and the repeats: a curator's decision, else the fullest of the strongest tier. The
-//! values that it lacks follow in the order of the next lists.
+//! values that it lacks follow in the order of the next lists, and added values come last.
 
 use super::{AuthorList, has_positions};
 use crate::lens::order::OrderedClaim;
@@ -31,8 +31,9 @@ pub(in crate::lens) fn held(
             .get(&one.group)
             .is_some_and(|best| one.tier() <= best.tier())
     });
-    let mut lists = by_author(supporting);
-    if !lists.iter().any(AuthorList::has_positions) {
+    let (mut added, stated): (Vec<_>, Vec<_>) = supporting.partition(|one| one.is_addition());
+    let mut lists = by_author(stated.into_iter());
+    if added.is_empty() && !lists.iter().any(AuthorList::has_positions) {
         return ListedClaims::default();
     }
     // Merge repeats that were separated only by an outvoted value.
@@ -62,10 +63,18 @@ pub(in crate::lens) fn held(
     for list in &lists {
         append(list, &mut unlisted, &mut claims);
     }
+    added.sort_by_key(|one| (one.claim.list_order(), one.quantity()));
+    claims.extend(
+        added
+            .iter()
+            .filter_map(|one| Some(unlisted.remove(&one.group)?.at)),
+    );
     // Gold standards that nobody claims.
     let numbers = decision.standing().map(|one| one.claim);
     claims.extend(numbers.filter(|number| !by_number.contains_key(number)));
-    let is_ordered = claims.len() > 1 && lists.first().is_some_and(|list| list.is_ordered(context));
+    let first = lists.into_iter().take(1).flat_map(|list| list.0);
+    let extended = AuthorList(first.chain(added).collect());
+    let is_ordered = claims.len() > 1 && extended.is_ordered(context);
     ListedClaims { claims, is_ordered }
 }
 

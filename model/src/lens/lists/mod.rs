@@ -1,24 +1,28 @@
 //! Lists: statements whose claims have positions.
 //!
-//! A list is one claim for each value, all with one timestamp. A value that is added later takes
-//! that timestamp too, so that the others keep their votes and concurrent additions all stay. The
-//! order counts unless the list says otherwise or its predicate has many values.
+//! A list has one claim for each value. It is stated as a whole, grows by [`additions`], and shrinks
+//! by retractions. The order counts unless the list says otherwise or its predicate has many values.
 
+mod additions;
 mod held;
 mod orders;
 mod rivals;
 
+pub(super) use additions::{has_additions, take_repeated, uphold_additions};
 pub(super) use held::held;
 pub(super) use orders::part_by_order;
 pub(super) use rivals::rivals;
 
 use super::order::OrderedClaim;
+use super::statements::all_differ;
 use super::{Cardinality, LensContext};
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 /// The meta key for a claim's zero-based position in its list.
 pub const POSITION_META_KEY: &str = "position";
-/// The meta key for the time at which a claim was appended to an existing list, in milliseconds.
+/// The meta key for the time at which a claim was appended to a list whose timestamp it took, in
+/// milliseconds. Additions were written so before format version 4.
 pub const ADDED_META_KEY: &str = "added";
 /// The meta key that marks a list as unordered when set to [`ANY_ORDER`].
 pub const ORDER_META_KEY: &str = "order";
@@ -30,6 +34,25 @@ pub(super) fn has_positions(candidates: &[OrderedClaim<'_, '_>]) -> bool {
     candidates.iter().any(|one| one.claim.position.is_some())
 }
 
+/// If the question has lists, sorts equally new candidates by position and value. By their ids, the
+/// same lists would merge differently on each subject.
+pub(super) fn order_ties(candidates: &mut [OrderedClaim<'_, '_>], cardinality: Cardinality) {
+    let has_set = || {
+        let rows = candidates.iter().map(|it| (it.claim.authors, it.row));
+        !all_differ(candidates) && BTreeSet::from_iter(rows).len() < candidates.len()
+    };
+    let has_ties = (candidates.array_windows()).any(|[a, b]| a.clamped == b.clamped);
+    if has_ties && (cardinality == Cardinality::Many || has_positions(candidates) || has_set()) {
+        candidates.sort_by_key(|it| {
+            let value = (it.claim.position, it.quantity());
+            (Reverse(it.clamped), value, it.claim.authors)
+        });
+        for one in candidates {
+            one.ties_by_value = true;
+        }
+    }
+}
+
 /// The claims of one author, in the order of their list.
 struct AuthorList<'s, 'c, 'a>(Vec<&'s OrderedClaim<'c, 'a>>);
 
@@ -39,7 +62,7 @@ impl<'s, 'c, 'a> AuthorList<'s, 'c, 'a> {
     fn new(mut claims: Vec<&'s OrderedClaim<'c, 'a>>) -> Self {
         let mut seen = BTreeSet::new();
         claims.retain(|one| seen.insert((one.group, one.claim.position)));
-        claims.sort_by_key(|one| one.claim.list_order());
+        claims.sort_by_key(|one| (one.is_addition(), one.claim.list_order()));
         Self(claims)
     }
 
@@ -50,8 +73,8 @@ impl<'s, 'c, 'a> AuthorList<'s, 'c, 'a> {
     fn is_ordered(&self, context: &LensContext) -> bool {
         // A table may have a column `position` of its own, which all values of a row share.
         let mut pairs = self.0.array_windows();
-        let share_one =
-            self.0.len() > 1 && pairs.all(|[a, b]| a.claim.position == b.claim.position);
+        let share_one = self.0.len() > 1
+            && pairs.all(|[a, b]| a.claim.position == b.claim.position && !b.is_addition());
         // A value appended to a set has a position, but that does not make the set ordered.
         let unplaced = self.0.iter().filter(|one| one.claim.position.is_none());
         context.cardinality == Cardinality::One

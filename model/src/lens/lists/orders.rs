@@ -69,7 +69,9 @@ fn by_values(
     context: &LensContext,
 ) -> BTreeMap<BTreeSet<usize>, Vec<SequencedStatement>> {
     let mut stated = BTreeMap::<_, Vec<_>>::new();
-    for (rank, one) in candidates.iter().enumerate() {
+    // An addition says nothing about the order, so added values agree wherever they stand.
+    let ranked = candidates.iter().enumerate();
+    for (rank, one) in ranked.filter(|(_, it)| !it.is_addition() && !it.holds_by_addition) {
         let key = (one.tier(), one.claim.timestamp, one.claim.authors);
         stated.entry(key).or_default().push(rank);
     }

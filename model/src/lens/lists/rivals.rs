@@ -33,14 +33,18 @@ pub(in crate::lens) fn rivals<'s, 'c, 'a>(
     if context.cardinality == Cardinality::Many || !has_lists {
         return Vec::new();
     }
+    let additions = candidates.iter().filter(|it| it.is_addition());
+    let adders = BTreeSet::from_iter(additions.flat_map(|it| it.claim.authors));
+    // An author's additions belong to its statement, whatever their timestamps.
+    let statement = |author: &'a ArchivedAgentId, one: &OrderedClaim<'c, 'a>| {
+        let timestamp = (!adders.contains(author)).then_some(one.claim.timestamp);
+        (author, timestamp, one.row)
+    };
     // `held` has each value once per author, so take repeats from the candidates.
     let mut stated = BTreeMap::<_, Vec<_>>::new();
     for one in candidates {
         for author in one.claim.authors {
-            stated
-                .entry((author, one.claim.timestamp, one.row))
-                .or_default()
-                .push(one);
+            stated.entry(statement(author, one)).or_default().push(one);
         }
     }
     let mut camps = BTreeMap::<Vec<usize>, StatementCamp<'_, '_, '_>>::new();
@@ -51,8 +55,7 @@ pub(in crate::lens) fn rivals<'s, 'c, 'a>(
         else {
             continue;
         };
-        let OrderedClaim { claim, row, .. } = surest.candidate;
-        let claims = stated.remove(&(surest.author, claim.timestamp, *row));
+        let claims = stated.remove(&statement(surest.author, surest.candidate));
         let camp = camps
             .entry(words.iter().map(HeldClaim::value).collect())
             .or_default();

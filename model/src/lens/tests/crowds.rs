@@ -132,6 +132,7 @@ fn claims(crowd: &[([ArchivedAgentId; 1], String)]) -> Vec<StoredClaim<'_>> {
         subject: "",
         linked_signers: None,
         is_of_a_set: false,
+        marks: crate::record::ClaimMarks::default(),
         confidence: 500_000,
         source_class: SourceClass::Expert,
         lifecycle: Lifecycle::Approved,

@@ -59,6 +59,7 @@ fn owned() -> impl Strategy<Value = OwnedClaim> {
                 written: None,
                 position: None,
                 is_of_a_set: false,
+                marks: crate::record::ClaimMarks::default(),
                 confidence,
                 source_class,
                 lifecycle,

@@ -148,6 +148,7 @@ impl OwnedClaim {
             added: None,
             linked_signers: None,
             is_of_a_set: self.is_of_a_set,
+            marks: crate::record::ClaimMarks::default(),
             confidence: self.confidence,
             source_class: self.source_class,
             lifecycle: self.lifecycle,

@@ -52,7 +52,10 @@ pub(super) fn unlisted(
             past.claims.insert(at);
         } else if matches!(
             reason,
-            ExclusionReason::Outdated(_) | ExclusionReason::Dropped | ExclusionReason::NotValid
+            ExclusionReason::Outdated(_)
+                | ExclusionReason::Repeated
+                | ExclusionReason::Dropped
+                | ExclusionReason::NotValid
         ) {
             let validity: Validity = (&claim.validity).into();
             listed.push((timestamp, validity.from(), record.id(), at));

@@ -7,7 +7,7 @@
 use crate::read::curation::curated::said_by;
 use crate::read::curation::decisions::{depends_on_sources, is_uncurated};
 use model::lens::{AuthorStanding, StoredClaim};
-use model::record::Lifecycle;
+use model::record::{Lifecycle, SparedPeriods};
 use model::{AgentId, RecordId, Stamp};
 use proto::ValidMoments;
 use std::borrow::Cow;
@@ -67,15 +67,21 @@ impl<'a> StandingClaims<'a> {
         Ok(covered)
     }
 
+    /// The requested valid times at which a claim that counts replaces its author's older ones.
     fn holds(&self, claim: &StoredClaim<'_>) -> Coverage {
+        let holds_at = |moment| match claim.marks.spares {
+            None => claim.validity.contains(moment),
+            Some(SparedPeriods::Past) => {
+                claim.validity.contains(moment) && moment >= claim.timestamp.into()
+            }
+            Some(SparedPeriods::PastAndFuture) => false,
+        };
         match self.valid {
+            _ if claim.marks.is_addition() => Coverage::NONE,
             ValidMoments::Any => Coverage::ALL,
-            ValidMoments::Between(first, last) => Coverage::of(
-                claim.validity.contains(first),
-                claim.validity.contains(last),
-            ),
+            ValidMoments::Between(first, last) => Coverage::of(holds_at(first), holds_at(last)),
             ValidMoments::Unknown => {
-                let is_open = claim.validity.from().is_none() && claim.validity.to().is_none();
+                let is_open = !claim.validity.is_bounded() && claim.marks.spares.is_none();
                 Coverage::of(is_open, is_open)
             }
         }

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from stemedb import _model
 from stemedb.answers import Period, Receipt
-from stemedb.errors import StemeError, UnavailableError
+from stemedb.errors import RefusedError, StemeError, UnavailableError
 from stemedb.signing import refusing, sign
 from stemedb.values import Value, from_object, nfc, to_ms, to_object, to_values
 from stemedb.writes import WriteQueue
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 _TIMES = ("timestamp", "valid_from", "valid_to")
 _TERMS = ("period", "reason", "confidence", "source_class", "lifecycle", "aliases", "adopt")
 _TURNS = 64
+_DRAFTS = "/v1/acts?marks=true"
 
 
 class Act:
@@ -93,6 +94,8 @@ class Actor:
         self._turns = [asyncio.Lock() for _ in range(_TURNS)]
         self.writes = WriteQueue(nodes)
         self.embedding = asyncio.Lock()
+        self._has_marks: bool | None = None
+        self._first_act = asyncio.Lock()
 
     def turn(self, subject: str, predicate: str | None) -> asyncio.Lock:
         """Acts read before they write, so those on one question take turns."""
@@ -102,7 +105,7 @@ class Actor:
         """Carry out an act. A large one takes several rounds."""
         request, done, before = act.request, Outcome(), None
         while True:
-            drafts = await self._nodes.get("/v1/acts", request, in_body=True, current=True)
+            drafts = await self._drafts(request)
             with refusing(request):
                 _model.check_act(json.dumps(request), json.dumps(drafts))
             if (progress := (drafts.get("cursor"), drafts["retractions"][:1])) == before:
@@ -114,9 +117,24 @@ class Actor:
 
     async def say_unread(self, act: Act, *, signed: bool) -> Outcome:
         """Draft with the code of the nodes, which saves a request but sees no earlier claim."""
+        async with self._first_act:
+            if self._has_marks is None:  # only a node knows whether its cluster accepts marks
+                await self._drafts(act.request)
         with refusing(act.request):
-            drafts = json.loads(_model.draft_unread(json.dumps(act.request)))
+            drafts = json.loads(_model.draft_unread(json.dumps(act.request), bool(self._has_marks)))
         return await self._send(act, drafts, Outcome(), signed=signed)
+
+    async def _drafts(self, request: dict[str, Any]) -> Any:
+        """Have a node draft an act. A `say` that cannot spare the periods is about all time."""
+        try:
+            drafts = await self._nodes.get(_DRAFTS, request, in_body=True, current=True)
+        except RefusedError as error:
+            if request["act"] != "say" or "period" in request or "periods" not in error.problem:
+                raise
+            return await self._drafts(request | {"period": "all"})
+        if drafts["claims"]:
+            self._has_marks = drafts.get("marks", False)
+        return drafts
 
     async def _send(self, act: Act, drafts: Any, done: Outcome, *, signed: bool) -> Outcome:
         adopted = len(drafts.get("adopted", ()))
@@ -126,7 +144,8 @@ class Actor:
         claims = [sign(await act.completed(one, adopted), self._key) for one in drafts["claims"]]
         retractions = [sign(one["record"], self._key) for one in drafts["retractions"]]
         write = self._write_signed if signed else self.writes.write
-        done.receipts += await asyncio.gather(*map(write, claims))
+        stored = zip(drafts["claims"], await asyncio.gather(*map(write, claims)), strict=True)
+        done.receipts += [receipt for draft, receipt in stored if not draft.get("repeated")]
         await asyncio.gather(*map(self.writes.write, retractions))
         named = [one["object"] for one in act.request.get("values", ())]
         targets = (one["target"]["object"] for one in drafts["retractions"])

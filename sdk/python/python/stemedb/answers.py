@@ -90,7 +90,7 @@ class Claim:
     position: int | None = None
     """Its place in its author's list, from 0."""
     added_at: datetime | None = None
-    """When it joined a list, if that was later than `said_at`."""
+    """When it was added to a list, if it was."""
     valid_from: datetime | None = None
     valid_to: datetime | None = None
     stated_subject: str = ""
@@ -360,6 +360,7 @@ class Reader:
         agents = tuple(claim["authors"])
         source = self._sources.get(claim.get("source_hash", ""), {})
         record = claim.get("reliability")
+        is_addition = claim.get("statement") == "addition"
         checked = record and record.get("checked")
         return Claim(
             id=claim["id"],
@@ -378,7 +379,7 @@ class Reader:
             record=(record["right"], record["of"]) if record else None,
             unit=claim.get("unit", ""),
             position=_meta_number(claim, "position"),
-            added_at=_time(_meta_number(claim, "added")),
+            added_at=_time(claim["timestamp"] if is_addition else _meta_number(claim, "added")),
             valid_from=_time(claim.get("period", claim).get("valid_from")),
             valid_to=_time(claim.get("period", claim).get("valid_to")),
             stated_subject=claim.get("stated_subject", ""),

@@ -108,9 +108,8 @@ class AsyncMemory:
         `meaning` is what `embed` makes a vector of, if that is not the claim itself; with an empty
         one there is none; a list has one for each value. With `check` the receipt says whether the
         claim holds, which costs a read. `fields` are `period`, `unit`, and others of the claim.
+        Without a period, the claims on past and future periods stay.
         """
-        if all(fields.get(name) is None for name in ("period", "valid_from", "valid_to")):
-            fields["period"] = "all"
         fields |= {"confidence": confidence, "signed": signed, "meaning": meaning, "check": check}
         return await self._state("say", subject, predicate, value, fields)
 
@@ -127,10 +126,7 @@ class AsyncMemory:
         return await self._state("decide", subject, predicate, value, fields | {"reason": reason})
 
     async def add(self, subject: str, predicate: str, value: Values, **fields: Any) -> Receipt:
-        """Append values to this agent's list, unless they are in it. `fields` are those of `say`.
-
-        An agent without a list of its own starts from the values that hold, and states them too.
-        """
+        """Add values to a list, beside those of all agents. `fields` are those of `say`."""
         return await self._state("add", subject, predicate, value, fields | {"adopt": True})
 
     async def remove(self, subject: str, predicate: str, value: Values, **terms: Any) -> int:
@@ -208,10 +204,18 @@ class AsyncMemory:
         self, subject: str, predicate: str | None = None, **terms: Any
     ) -> Answers[Claim]:
         """Return all that was ever said, the latest first, and why it counts no more."""
-        terms = {"lens": "none", "valid_at": "any", "subject": subject, **terms}
-        terms |= {"predicate": predicate} if predicate else {}
-        pages = self._reads.pages("/v1/query", **terms)
-        return Answers([claim async for reader, one in pages for claim in reader.history(one)])
+        asked = {"lens": "none", "valid_at": "any", "subject": subject, **terms}
+        asked |= {"predicate": predicate} if predicate else {}
+        pages = self._reads.pages("/v1/query", **asked)
+        claims = [claim async for reader, one in pages for claim in reader.history(one)]
+        if "valid_at" in terms or not any(it.valid_from or it.valid_to for it in claims):
+            return Answers(claims)
+        # A claim on one period does not replace those on the others.
+        periods = self._reads.pages("/v1/query", **asked | {"valid_at": "each"})
+        counting = {claim["id"] async for _, one in periods for claim in one["candidates"]}
+        return Answers(
+            replace(it, state="counts", why_not="") if it.id in counting else it for it in claims
+        )
 
     async def contested(
         self, prefix: str = "", *, limit: int = 20, **terms: Any
@@ -298,7 +302,8 @@ class AsyncMemory:
         if signed and len(values) > 1:
             raise ValueError("a signed receipt is for one value")
         actor = self._actor()
-        is_unread = kind == "say" and not check and fields.get("period") == "all"
+        dating = (fields.get(name) for name in ("period", "valid_from", "valid_to"))
+        is_unread = kind == "say" and not check and all(it in (None, "all") for it in dating)
         async with nullcontext() if is_unread else actor.turn(subject, predicate):
             act = self._act(kind, subject, predicate, value=values, **fields)
             act.request |= {"list": True} if _is_list(value) else {}

@@ -1,11 +1,14 @@
-//! When an agent adds to a list that only others have stated, it can adopt (restate) their values.
-//! Otherwise its statement, with only the new value, would contradict theirs.
+//! Additions without a mark, for released clients and for clusters before format version 4.
+//!
+//! Such a claim is an ordinary statement. It must take the timestamp of the agent's list, or it
+//! would replace that list. An agent without a list can adopt (restate) the values of others, which
+//! it would contradict otherwise.
 
 use super::question::{AgentView, ClaimSet};
 use super::{Act, ActRefusal, ActValue, PeriodChoices};
 use crate::lens::{self, LensTerms};
 use crate::record::{Object, Validity};
-use crate::{InputRefusal, RefusalCode};
+use crate::{Assertion, InputRefusal, RefusalCode};
 
 /// Maximum number of currently winning values that an agent may restate as the start of its own
 /// list.
@@ -91,5 +94,32 @@ impl Act {
             adopts: false,
             ..self.clone()
         }
+    }
+}
+
+/// The claim of the agent's `list` whose timestamp an addition takes: its last stated one. If the
+/// list has only marked additions, it is the first, since a later timestamp would replace that.
+pub(super) fn joined_claim(act: &Act, view: &AgentView<'_>, list: &ClaimSet) -> Option<usize> {
+    let stated = view.those(list, |claim| !claim.marks.is_addition());
+    let first = view.in_order(list).first().copied().filter(|_| !act.adopts);
+    view.in_order(&stated).pop().or(first)
+}
+
+/// Refuses an addition if the agent has other lists in parts of the period. The addition would
+/// replace the older lists and be missing from the newer ones.
+pub(super) fn must_be_one_list(
+    view: &AgentView<'_>,
+    counting: &ClaimSet,
+    joined: Option<&Assertion>,
+) -> Result<(), ActRefusal> {
+    let timestamp = joined.map(|last| last.timestamp);
+    let others = view.those(counting, |claim| {
+        Some(claim.timestamp) != timestamp && !claim.marks.is_addition()
+    });
+    match others.is_empty() || view.has_many_values() {
+        true => Ok(()),
+        false => Err(ActRefusal::AmbiguousPeriod(PeriodChoices::of(
+            view, counting,
+        ))),
     }
 }

@@ -1,0 +1,63 @@
+//! Finds the undated claims that give way to a claim for a certain period.
+//!
+//! "Ada works at Acme" does not correct "Ada worked at Helio from 2018 to 2021". A claim that
+//! [spares](crate::record::SparedPeriods) such periods is not valid within them. It gives way to its
+//! own author, and to the statements of other authors whose tier is at least as strong.
+
+use super::Cardinality;
+use super::order::OrderedClaim;
+use super::statements::{is_active, replacements};
+use crate::record::Validity;
+use std::collections::BTreeMap;
+
+/// Removes the claims that give way, and returns them. All `claims` must be valid at one moment,
+/// and sorted newest first. Cost: O(n log n).
+pub(super) fn take_yielding<'c, 'a>(
+    claims: &mut Vec<OrderedClaim<'c, 'a>>,
+    cardinality: Cardinality,
+) -> Vec<OrderedClaim<'c, 'a>> {
+    let spares_some = |it: &OrderedClaim<'_, '_>| it.claim.marks.spares.is_some();
+    if !claims.iter().any(spares_some) || !claims.iter().any(is_dated) {
+        return Vec::new();
+    }
+    let others = Vec::from_iter(claims.iter().filter(|it| !spares_some(it)).copied());
+    let own = shared_periods(&others, cardinality, |it| Some(it.claim.authors));
+    let mut yielding = Vec::from_iter(claims.extract_if(.., |it| {
+        (own.get(it.claim.authors)).is_some_and(|period| spares(it, *period))
+    }));
+    let by_tier = shared_periods(claims, cardinality, |it| {
+        (!it.is_addition()).then(|| it.tier())
+    });
+    yielding.extend(claims.extract_if(.., |it| {
+        (by_tier.range(..=it.tier())).any(|(_, period)| spares(it, *period))
+    }));
+    yielding
+}
+
+/// For each key, the time that all its dated claims in force share. One of their periods is spared
+/// exactly if that time is.
+fn shared_periods<'c, 'a, Key: Ord>(
+    claims: &[OrderedClaim<'c, 'a>],
+    cardinality: Cardinality,
+    key_of: impl Fn(&OrderedClaim<'c, 'a>) -> Option<Key>,
+) -> BTreeMap<Key, Validity> {
+    let mut periods = BTreeMap::<_, Validity>::new();
+    for (one, replacement) in claims.iter().zip(replacements(claims, cardinality)) {
+        if let Some(key) = key_of(one).filter(|_| is_dated(one) && replacement.is_none()) {
+            let shared = periods.entry(key).or_default();
+            *shared = shared.overlap(one.claim.validity).unwrap_or(*shared);
+        }
+    }
+    periods
+}
+
+fn is_dated(one: &OrderedClaim<'_, '_>) -> bool {
+    one.claim.validity.is_bounded() && is_active(one)
+}
+
+fn spares(one: &OrderedClaim<'_, '_>, period: Validity) -> bool {
+    let spared = one.claim.marks.spares;
+    !one.claim.validity.is_bounded()
+        && is_active(one)
+        && spared.is_some_and(|it| it.include(period, one.clamped.into()))
+}

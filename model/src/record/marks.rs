@@ -1,0 +1,151 @@
+//! The marks by which a claim says how it relates to its author's other claims.
+//!
+//! They are entries of `meta`, because released verifiers refuse a claim with an unknown field. A
+//! claim without marks has the meaning that it had before format version 4.
+
+use super::Validity;
+use crate::ValidTime;
+
+/// The meta key of a claim's [`StatementRole`].
+pub const STATEMENT_META_KEY: &str = "stemedb.statement";
+/// The meta key of a claim's [`SparedPeriods`].
+pub const SPARES_META_KEY: &str = "stemedb.spares";
+
+/// The marks of one claim. The default has none.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ClaimMarks {
+    /// Whether the claim adds an item, or belongs to a whole statement.
+    pub role: Option<StatementRole>,
+    /// The periods that an undated claim leaves alone.
+    pub spares: Option<SparedPeriods>,
+}
+
+/// The relation of a claim to the other values of its question.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StatementRole {
+    /// The claim adds an item to a list, and says nothing about other values.
+    Addition,
+    /// The claim is one of all the values that its author now states. They replace the author's
+    /// earlier claims, even if the predicate has many values. The number tells apart statements
+    /// with equal timestamps, and never orders them.
+    Whole(u64),
+}
+
+/// The periods in which an undated claim gives way to the claims for those periods.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SparedPeriods {
+    /// The periods that had ended when the claim was made.
+    Past,
+    /// The periods that had ended, and those that had not begun.
+    PastAndFuture,
+}
+
+impl ClaimMarks {
+    /// The format version that introduced the marks.
+    pub const SINCE: u16 = 4;
+
+    /// Reads the marks among the entries of `meta`. Malformed ones are ignored.
+    pub fn of<'a>(meta: impl Iterator<Item = (&'a str, &'a str)>) -> Self {
+        let mut marks = Self::default();
+        for (key, text) in meta {
+            match key {
+                STATEMENT_META_KEY => marks.role = StatementRole::parse(text),
+                SPARES_META_KEY => marks.spares = SparedPeriods::parse(text),
+                _ => {}
+            }
+        }
+        marks
+    }
+
+    /// The marks as entries of `meta`.
+    pub fn entries(self) -> impl Iterator<Item = (&'static str, String)> {
+        let role = self.role.map(|role| match role {
+            StatementRole::Addition => role.as_str().to_owned(),
+            StatementRole::Whole(number) => format!("{} {number:016x}", role.as_str()),
+        });
+        let role = role.map(|text| (STATEMENT_META_KEY, text));
+        let spares = (self.spares).map(|it| (SPARES_META_KEY, it.as_str().to_owned()));
+        role.into_iter().chain(spares)
+    }
+
+    /// Whether the claim adds an item to a list.
+    pub fn is_addition(self) -> bool {
+        self.role == Some(StatementRole::Addition)
+    }
+
+    /// The number of the whole statement to which the claim belongs, if it says so.
+    pub fn whole_statement(self) -> Option<u64> {
+        match self.role? {
+            StatementRole::Whole(number) => Some(number),
+            StatementRole::Addition => None,
+        }
+    }
+}
+
+impl StatementRole {
+    /// The role's name in records and answers.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Addition => "addition",
+            Self::Whole(_) => "whole",
+        }
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        match text.split_once(' ') {
+            Some(("whole", digits)) => u64::from_str_radix(digits, 16).ok().map(Self::Whole),
+            _ => (text == Self::Addition.as_str()).then_some(Self::Addition),
+        }
+    }
+}
+
+impl SparedPeriods {
+    /// Both choices, the narrower one first.
+    pub const ALL: [Self; 2] = [Self::Past, Self::PastAndFuture];
+
+    /// The name in records and answers.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Past => "past",
+            Self::PastAndFuture => "past_and_future",
+        }
+    }
+
+    /// Whether a claim that was made at `stated_at` leaves `period` alone.
+    pub fn include(self, period: Validity, stated_at: ValidTime) -> bool {
+        match self {
+            Self::Past => period.to().is_some_and(|end| end <= stated_at),
+            Self::PastAndFuture => !period.contains(stated_at),
+        }
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|it| it.as_str() == text)
+    }
+}
+
+#[test]
+fn marks_have_these_texts() {
+    let whole = ClaimMarks {
+        role: Some(StatementRole::Whole(0xab)),
+        spares: Some(SparedPeriods::PastAndFuture),
+    };
+    let addition = ClaimMarks {
+        role: Some(StatementRole::Addition),
+        spares: Some(SparedPeriods::Past),
+    };
+    for (marks, role, spares) in [
+        (whole, "whole 00000000000000ab", "past_and_future"),
+        (addition, "addition", "past"),
+    ] {
+        let meta = [("stemedb.statement", role), ("stemedb.spares", spares)];
+        assert_eq!(ClaimMarks::of(meta.into_iter()), marks);
+        assert!(
+            marks
+                .entries()
+                .eq(meta.map(|(key, text)| (key, text.to_owned())))
+        );
+    }
+    let malformed = [(STATEMENT_META_KEY, "whole"), (SPARES_META_KEY, "all")];
+    assert_eq!(ClaimMarks::of(malformed.into_iter()), ClaimMarks::default());
+}
