@@ -143,6 +143,13 @@ impl RoundDrafter<'_> {
     fn draft(&mut self, found: &ScannedQuestion, room_bytes: usize) -> Result<ActDraft, ActError> {
         let (mut claims, archives) = claims_on(found, self.as_of)?;
         let act = &self.plan.order.act;
+        #[cfg(feature = "planted")]
+        let omits_marks = planted::is(planted::PlantedBug::AdditionsLeftUnmarked);
+        #[cfg(feature = "planted")]
+        let act = &model::acts::Act {
+            accepts_marks: act.accepts_marks && !omits_marks,
+            ..act.clone()
+        };
         let mut context = self
             .context
             .of(&mut claims, found)
@@ -160,6 +167,10 @@ impl RoundDrafter<'_> {
             format: self.plan.format,
             room_bytes,
         })?;
+        #[cfg(feature = "planted")]
+        if omits_marks {
+            draft.is_marked = true;
+        }
         if self.is_abridged {
             draft.is_cut |= !act.kind.states() && !draft.retractions.is_empty();
             draft.effect.is_new_question = false;

@@ -164,6 +164,7 @@ impl SimRun {
         self.cluster
             .operations()
             .start(self.chance.branch("operations", 0));
+        self.cluster.lists().start(self.chance.branch("lists", 0));
         self.cluster.set_writing(true);
         (scenario.faults)(self)?;
         self.mend();

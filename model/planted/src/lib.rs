@@ -109,6 +109,8 @@ pub enum PlantedBug {
     /// A read that must be current is answered like an ordinary one, by a replica that may lack
     /// acknowledged writes.
     CurrentReadSkipsCatchUp,
+    /// A node says that its drafts have marks, but drafts additions as before format version 4.
+    AdditionsLeftUnmarked,
 }
 
 impl PlantedBug {
@@ -153,6 +155,7 @@ impl PlantedBug {
         Self::OnlyOwnKeyAccepted,
         Self::StampsLostInCompaction,
         Self::CurrentReadSkipsCatchUp,
+        Self::AdditionsLeftUnmarked,
     ];
 
     /// The bug's name on the command line.
@@ -197,6 +200,7 @@ impl PlantedBug {
             Self::OnlyOwnKeyAccepted => "only_own_key_accepted",
             Self::StampsLostInCompaction => "stamps_lost_in_compaction",
             Self::CurrentReadSkipsCatchUp => "current_read_skips_catch_up",
+            Self::AdditionsLeftUnmarked => "additions_left_unmarked",
         }
     }
 

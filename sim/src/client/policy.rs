@@ -93,6 +93,6 @@ pub(crate) fn ending(status: u16, body: &serde_json::Value) -> AttemptEnding {
 }
 
 /// The time since the start of the simulation.
-fn now() -> Duration {
+pub(super) fn now() -> Duration {
     turmoil::sim_elapsed().unwrap_or_default()
 }

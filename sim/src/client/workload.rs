@@ -3,9 +3,11 @@
 //!
 //! The load is open-loop: a slow or dead node does not slow the clients down. Only the number of
 //! writes in flight is limited. One client also imports and curates tables: see `operations`.
+//! All clients edit lists: see `lists`.
 
 use super::choice::NodeChoice;
 use super::http::HttpClient;
+use super::lists::{ListEditor, ListLog};
 use super::operations::{OperatingUser, OperationLog};
 use super::policy::{ATTEMPT_DEADLINE, write};
 use super::record_generator::RecordGenerator;
@@ -24,6 +26,10 @@ const UNDER_WAY_MAX: usize = 64;
 /// One in this many records is signed twice, and its two envelopes are written concurrently to
 /// different nodes.
 const SIGNED_TWICE: u64 = 16;
+/// A read may take this many times as long as a write attempt: its node may have to catch up.
+const READ_DEADLINE_FACTOR: u32 = 8;
+/// A command leaves a silent node after about this time, however distant the node is.
+const READ_DEADLINE_MAX: Duration = Duration::from_secs(4);
 
 /// The write load of one client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,8 +58,26 @@ impl Default for Workload {
     }
 }
 
+impl Workload {
+    /// Timeout of a read that must be current.
+    pub(super) fn read_deadline(&self) -> Duration {
+        READ_DEADLINE_MAX.min(self.attempt_deadline * READ_DEADLINE_FACTOR)
+    }
+}
+
+/// What a client does beside the background load.
+#[derive(Clone, Debug)]
+pub struct ClientRole {
+    /// The client's number, from 0.
+    pub number: usize,
+    /// The operations that the client carries out, if any.
+    pub operations: Option<OperationLog>,
+    /// The log of all clients' acts on lists.
+    pub lists: ListLog,
+}
+
 /// Writes to `nodes` whenever `on` is true, and never returns. `chance` determines the records and
-/// their timing; every claim is unique. Also carries out `operations`, if there are any.
+/// their timing; every claim is unique. Also carries out the operations and acts of `role`.
 pub async fn run(
     workload: Workload,
     http: HttpClient,
@@ -61,13 +85,24 @@ pub async fn run(
     mut chance: SimRng,
     on: Arc<AtomicBool>,
     history: RunHistory,
-    operations: Option<OperationLog>,
+    role: ClientRole,
 ) {
     let mut generator = RecordGenerator::default();
     let under_way = Arc::new(Semaphore::new(UNDER_WAY_MAX));
     let choice = NodeChoice::among(nodes.len());
     tokio::spawn(choice.clone().check(http.clone(), Arc::clone(&nodes)));
-    if let Some(log) = operations {
+    let editor = ListEditor {
+        client: role.number,
+        workload,
+        http: http.clone(),
+        nodes: Arc::clone(&nodes),
+        choice: choice.clone(),
+        on: Arc::clone(&on),
+        history: history.clone(),
+        log: role.lists,
+    };
+    tokio::spawn(editor.run());
+    if let Some(log) = role.operations {
         let user = OperatingUser {
             workload,
             http: http.clone(),

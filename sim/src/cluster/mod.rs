@@ -26,7 +26,7 @@ pub(crate) use requests::OpenQuestion;
 pub use shape::ClusterShape;
 
 use crate::chance::SimRng;
-use crate::client::{OperationLog, SharedKey, Subscription};
+use crate::client::{ListLog, OperationLog, SharedKey, Subscription};
 use crate::coverage::InjectedFault;
 use crate::history::RunHistory;
 use crate::invariants::{ControlView, DiskLooks, OnDisk};
@@ -81,6 +81,7 @@ pub struct SimCluster {
     subscriptions: Vec<Subscription>,
     history: RunHistory,
     operations: OperationLog,
+    lists: ListLog,
     writing: Arc<AtomicBool>,
     access_key: SharedKey,
     /// The stalled nodes, each with the time range of its stall.

@@ -2,7 +2,7 @@
 
 use super::probe::ProbeAnswer;
 use super::{ADMIN_PORT, CLIENT_PORT, DATA_DIR, SimCluster};
-use crate::client::{HttpAnswer, HttpRequest, NoAnswer, OperationLog, Subscription};
+use crate::client::{HttpAnswer, HttpRequest, ListLog, NoAnswer, OperationLog, Subscription};
 use crate::history::RunHistory;
 use api_types::access::AccessToken;
 use node_transport::identity::NodeSecret;
@@ -20,6 +20,11 @@ impl SimCluster {
     /// The imports, aliases and rules of the first client.
     pub fn operations(&self) -> &OperationLog {
         &self.operations
+    }
+
+    /// The clients' additions to lists and removals from them.
+    pub fn lists(&self) -> &ListLog {
+        &self.lists
     }
 
     /// Sets whether clients start new writes.

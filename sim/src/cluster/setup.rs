@@ -9,7 +9,7 @@ use super::{
     RPC_PORT, SimCluster, WAL_DIR,
 };
 use crate::chance::SimRng;
-use crate::client::{HttpClient, OperationLog, SharedKey, run as work};
+use crate::client::{ClientRole, HttpClient, ListLog, OperationLog, SharedKey, run as work};
 use crate::history::RunHistory;
 use crate::invariants::DiskLooks;
 use crate::trace::SimTime;
@@ -35,6 +35,7 @@ impl SimCluster {
         let cuts = NetworkCuts::default();
         let history = RunHistory::default();
         let operations = OperationLog::default();
+        let lists = ListLog::default();
         let writing = Arc::new(AtomicBool::new(false));
         let probe = NodeProbe::default();
         let mut nodes = Vec::new();
@@ -78,7 +79,11 @@ impl SimCluster {
                 let nodes = Arc::clone(&to_clients);
                 let writing = Arc::clone(&writing);
                 let history = history.clone();
-                let operations = (number == shape.nodes).then(|| operations.clone());
+                let role = ClientRole {
+                    number: number - shape.nodes,
+                    operations: (number == shape.nodes).then(|| operations.clone()),
+                    lists: lists.clone(),
+                };
                 let key = Arc::clone(&access_key);
                 sim.host(name.as_str(), move || {
                     let chance = chance.branch("workload", 0);
@@ -92,7 +97,7 @@ impl SimCluster {
                         chance,
                         writing,
                         history,
-                        operations.clone(),
+                        role.clone(),
                     );
                     async move {
                         work.await;
@@ -132,6 +137,7 @@ impl SimCluster {
             subscriptions: Vec::new(),
             history,
             operations,
+            lists,
             writing,
             access_key,
             stalls: Vec::new(),

@@ -10,6 +10,7 @@ mod a_write_answered_with_two_copies_is_on_two_disks;
 mod control_log;
 mod every_copy_equals_the_table;
 mod every_subscriber_receives_every_record;
+mod lists_are_observed_remove_sets;
 mod looks;
 mod no_acknowledged_write_is_lost;
 mod no_node_drops_what_owners_lack;
@@ -41,6 +42,7 @@ pub use a_write_answered_with_two_copies_is_on_two_disks::AWriteAnsweredWithTwoC
 pub(crate) use control_log::ControlView;
 pub use every_copy_equals_the_table::EveryCopyEqualsTheTable;
 pub use every_subscriber_receives_every_record::EverySubscriberReceivesEveryRecord;
+pub use lists_are_observed_remove_sets::ListsAreObservedRemoveSets;
 pub(crate) use looks::DiskLooks;
 pub use no_acknowledged_write_is_lost::NoAcknowledgedWriteIsLost;
 pub use no_node_drops_what_owners_lack::NoNodeDropsWhatOwnersLack;
@@ -118,6 +120,7 @@ fn ending_with(table: TheTableEqualsThatOfOneNode) -> Vec<Box<dyn Invariant>> {
         Box::new(OneClusterOnly),
         Box::new(OneLeaderPerTerm::default()),
         Box::new(OneTablePerEpoch::default()),
+        Box::new(ListsAreObservedRemoveSets),
         Box::new(table),
     ]
 }

@@ -9,7 +9,7 @@
 //! Every operation and write with an unknown outcome is repeated in the cluster until it is
 //! acknowledged. So this invariant must be checked after those that expect a cluster at rest.
 
-use super::tables::{first_difference, table_at};
+use super::tables::{STAGE_MAX, eventually, first_difference, table_at};
 use super::{Invariant, InvariantVerdict};
 use crate::client::{
     CopiedRows, HttpRequest, SHOPS_PREFIX, SUBJECTS_PREFIX, UserOperation, ending,
@@ -23,10 +23,6 @@ use model::{Record, RecordId};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Timeout for each stage: settling the operations, replaying them, and a table's convergence.
-const STAGE_MAX: Duration = Duration::from_secs(30);
-/// Pause before a request is repeated.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// Number of records in one request.
 const BATCH_RECORDS: usize = 64;
 
@@ -147,19 +143,4 @@ fn compare(
         }
     }
     Ok(Ok(()))
-}
-
-/// Repeats `look` until it holds or [`STAGE_MAX`] is over, and returns its last verdict.
-fn eventually(
-    run: &mut SimRun,
-    mut look: impl FnMut(&mut SimRun) -> Result<InvariantVerdict, RunFailure>,
-) -> Result<InvariantVerdict, RunFailure> {
-    let end = run.cluster.elapsed() + STAGE_MAX;
-    loop {
-        let verdict = look(run)?;
-        if verdict.is_ok() || run.cluster.elapsed() >= end {
-            return Ok(verdict);
-        }
-        run.pass(LOOK_EVERY)?;
-    }
 }

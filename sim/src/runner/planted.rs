@@ -57,6 +57,7 @@ fn scenario_for(bug: PlantedBug) -> &'static str {
         PlantedBug::OnlyOwnKeyAccepted => "cluster_key_rotates_with_a_node_away",
         PlantedBug::StampsLostInCompaction => "homes_move_under_a_feed",
         PlantedBug::CurrentReadSkipsCatchUp => "disks_hang_briefly",
+        PlantedBug::AdditionsLeftUnmarked => "partition",
     }
 }
 

@@ -10,8 +10,8 @@ use super::{LIVENESS_MAX, Scenario};
 use crate::client::{HttpRequest, Workload};
 use crate::cluster::{ClusterShape, ProcessState};
 use crate::invariants::{
-    NoAcknowledgedWriteIsLost, OneClusterOnly, OneTablePerEpoch, OwnersAgreeAtRest,
-    TheTableEqualsThatOfOneNode,
+    ListsAreObservedRemoveSets, NoAcknowledgedWriteIsLost, OneClusterOnly, OneTablePerEpoch,
+    OwnersAgreeAtRest, TheTableEqualsThatOfOneNode,
 };
 use crate::run::{RunFailure, SimRun};
 use cluster::control::VersionRange;
@@ -46,6 +46,7 @@ pub(super) const SCENARIO: Scenario = Scenario {
             Box::new(OwnersAgreeAtRest),
             Box::new(OneClusterOnly),
             Box::new(OneTablePerEpoch::default()),
+            Box::new(ListsAreObservedRemoveSets),
             Box::new(TheTableEqualsThatOfOneNode::default()),
         ]
     },

@@ -5,7 +5,8 @@
 use super::Scenario;
 use crate::cluster::{ClusterShape, ProcessState, SimCluster};
 use crate::invariants::{
-    AWriteAnsweredWithTwoCopiesIsOnTwoDisks, NoAcknowledgedWriteIsLost, TheTableEqualsThatOfOneNode,
+    AWriteAnsweredWithTwoCopiesIsOnTwoDisks, ListsAreObservedRemoveSets, NoAcknowledgedWriteIsLost,
+    TheTableEqualsThatOfOneNode,
 };
 use crate::run::{RunFailure, SimRun};
 use crate::world::DiskTiming;
@@ -29,6 +30,7 @@ pub(super) const SCENARIO: Scenario = Scenario {
         vec![
             Box::new(AWriteAnsweredWithTwoCopiesIsOnTwoDisks),
             Box::new(NoAcknowledgedWriteIsLost),
+            Box::new(ListsAreObservedRemoveSets),
             Box::new(TheTableEqualsThatOfOneNode::default()),
         ]
     },

@@ -4,8 +4,8 @@ use super::change::{CHANGE_MAX, until_found};
 use crate::client::{HttpAnswer, HttpRequest, SigningAuthor, Workload};
 use crate::cluster::{ClusterShape, ClusterSite};
 use crate::invariants::{
-    AWriteAnsweredWithTwoCopiesIsOnTwoDisks, Invariant, NoAcknowledgedWriteIsLost,
-    OneLeaderPerTerm, TheTableEqualsThatOfOneNode,
+    AWriteAnsweredWithTwoCopiesIsOnTwoDisks, Invariant, ListsAreObservedRemoveSets,
+    NoAcknowledgedWriteIsLost, OneLeaderPerTerm, TheTableEqualsThatOfOneNode,
 };
 use crate::run::{RunFailure, SimRun};
 use crate::world::FaultRates;
@@ -43,6 +43,7 @@ pub(super) fn with_dead_members() -> Vec<Box<dyn Invariant>> {
         Box::new(AWriteAnsweredWithTwoCopiesIsOnTwoDisks),
         Box::new(NoAcknowledgedWriteIsLost),
         Box::new(OneLeaderPerTerm::default()),
+        Box::new(ListsAreObservedRemoveSets),
         Box::new(TheTableEqualsThatOfOneNode::default()),
     ]
 }

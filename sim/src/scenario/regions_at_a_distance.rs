@@ -13,9 +13,9 @@ use super::{LIVENESS_MAX, Scenario};
 use crate::client::HttpRequest;
 use crate::cluster::ClusterShape;
 use crate::invariants::{
-    AWriteAnsweredWithTwoCopiesIsOnTwoDisks, Invariant, NoAcknowledgedWriteIsLost, OneClusterOnly,
-    OneLeaderPerTerm, OneTablePerEpoch, OwnersAgreeAtRest, TheTableEqualsThatOfOneNode,
-    UnderReplicatedIsExactAtRest,
+    AWriteAnsweredWithTwoCopiesIsOnTwoDisks, Invariant, ListsAreObservedRemoveSets,
+    NoAcknowledgedWriteIsLost, OneClusterOnly, OneLeaderPerTerm, OneTablePerEpoch,
+    OwnersAgreeAtRest, TheTableEqualsThatOfOneNode, UnderReplicatedIsExactAtRest,
 };
 use crate::run::{RunFailure, SimRun};
 use serde_json::{Value, json};
@@ -63,6 +63,7 @@ fn without_queries() -> Vec<Box<dyn Invariant>> {
         Box::new(OneClusterOnly),
         Box::new(OneLeaderPerTerm::default()),
         Box::new(OneTablePerEpoch::default()),
+        Box::new(ListsAreObservedRemoveSets),
         Box::new(TheTableEqualsThatOfOneNode::default()),
     ]
 }

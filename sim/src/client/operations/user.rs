@@ -13,10 +13,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-/// A read may take this many times as long as a write attempt: its node may have to catch up.
-const READ_DEADLINE_FACTOR: u32 = 8;
-/// A command leaves a silent node after about this time, however distant the node is.
-const READ_DEADLINE_MAX: Duration = Duration::from_secs(4);
 /// Pause before a failed read is repeated, and between two looks at whether clients write.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
@@ -114,7 +110,7 @@ impl OperatingUser {
 
     /// Asks one node after the other, until one gives an answer that `parse` accepts.
     async fn read<T>(&mut self, path: &str, parse: fn(&HttpAnswer) -> Option<T>) -> T {
-        let deadline = READ_DEADLINE_MAX.min(self.workload.attempt_deadline * READ_DEADLINE_FACTOR);
+        let deadline = self.workload.read_deadline();
         let first = self.chance.index(self.nodes.len());
         for to in self.nodes.iter().cycle().skip(first) {
             self.until_allowed().await;
