@@ -92,9 +92,10 @@ function lanesOf(steps, counting, meta) {
       lanes.set(claim.authors[0], lane);
       if (step.cause === "retraction" && lane.claims.has(claim.id)) lane.claims.delete(claim.id);
       else lane.claims.set(claim.id, claim);
-      const newest = Math.max(...[...lane.claims.values()].map((one) => one.timestamp));
+      const stated = [...lane.claims.values()].filter((one) => !one.addition);
+      const newest = Math.max(...stated.map((one) => one.timestamp));
       const latest = [...lane.claims.values()].filter((one) =>
-        one.timestamp === newest || counting.has(one.id)
+        one.timestamp >= newest || counting.has(one.id)
       );
       lane.held.fill({ values: latest.map((one) => one.object), unit: latest[0]?.unit }, at);
       lane.name = commonName(lane.name, who(claim, meta));

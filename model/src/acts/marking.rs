@@ -42,7 +42,7 @@ impl Act {
     /// The role of the act's claims, if they are marked with one.
     pub(super) fn role(&self) -> StatementRole {
         if self.kind == ActKind::Add {
-            return StatementRole::Addition;
+            return StatementRole::Addition(self.now.ms());
         }
         // A caller that chooses one timestamp for several acts makes one statement of them.
         if self.timestamp.is_some() {

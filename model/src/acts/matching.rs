@@ -93,7 +93,8 @@ impl<'a> ValueIndex<'a> {
         let mut same = self.same(wanted);
         let equal = self.view.those(&same, |claim| claim.value == value);
         if !equal.is_disjoint(counting) {
-            return equal;
+            // Concurrent additions may have spelled one item in several ways.
+            return &equal | &self.view.those(&same, |claim| claim.marks.is_addition());
         }
         let alike = self
             .by_text

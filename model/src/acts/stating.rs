@@ -240,7 +240,7 @@ fn added_claims(
             && terms.marks.is_addition()
             && view
                 .each(&same)
-                .any(|(_, it)| it.value == value && it.unit == unit);
+                .any(|(_, it)| (it.value, it.unit, it.validity) == (value, unit, claim.validity));
         offset += u64::from(is_new);
         claims.extend((is_new || is_repeated).then_some(DraftedClaim {
             value: at,
@@ -303,7 +303,7 @@ fn replace(
     let drafts: Vec<_> = drafts.collect();
 
     let mut after = view.after(period, &drafts, &ClaimSet::new());
-    let earlier = &unreplaced(act, view) - &stated;
+    let earlier = &unreplaced(act, view, drafts.first()) - &stated;
     if !earlier.is_disjoint(&(&after | &lapsed(view))) {
         let retracted = view.those(&earlier, |claim| covers(period, claim.validity));
         let in_the_way = &retracted & &after;
@@ -356,10 +356,12 @@ fn retract(
 }
 
 /// The earlier claims that the act must retract explicitly, because a new statement replaces
-/// nothing when the cardinality is `many`.
-fn unreplaced(act: &Act, view: &AgentView<'_>) -> ClaimSet {
-    let is_earlier =
-        |claim: &StoredClaim<'_>| act.timestamp.is_none_or(|time| claim.timestamp < time);
+/// nothing when the cardinality is `many`. `new` is one of the act's claims.
+fn unreplaced(act: &Act, view: &AgentView<'_>, new: Option<&StoredClaim<'_>>) -> ClaimSet {
+    let is_earlier = |claim: &StoredClaim<'_>| {
+        act.timestamp.is_none_or(|time| claim.timestamp < time)
+            && !new.is_some_and(|it| it.spares(claim.validity))
+    };
     let earlier = || view.those(&(&view.own & &(&view.upheld | &lapsed(view))), is_earlier);
     match act.kind {
         _ if !view.has_many_values() => ClaimSet::new(),

@@ -47,14 +47,14 @@ pub(super) fn group(
         rules.join(&values, &mut groups);
         assign(candidates, &groups);
     }
-    if lists::has_additions(candidates) {
-        let weights = weights(candidates, decay, context);
-        lists::uphold_additions(candidates, &weights);
-    }
     if context.cardinality == Cardinality::One && lists::has_positions(candidates) {
         let weights = weights(candidates, decay, context);
         lists::part_by_order(candidates, &weights, context, &mut groups);
         assign(candidates, &groups);
+    }
+    if lists::has_additions(candidates) {
+        let weights = weights(candidates, decay, context);
+        lists::uphold_additions(candidates, &weights);
     }
     groups
 }

@@ -273,9 +273,15 @@ impl<'a> StoredClaim<'a> {
     pub fn replaces_other_values(&self, cardinality: Cardinality) -> bool {
         match self.marks.role {
             Some(StatementRole::Whole(_)) => true,
-            Some(StatementRole::Addition) => false,
+            Some(StatementRole::Addition(_)) => false,
             None => cardinality == Cardinality::One,
         }
+    }
+
+    /// Whether this is an undated claim that leaves `period` alone.
+    pub fn spares(&self, period: Validity) -> bool {
+        let spared = self.marks.spares.filter(|_| !self.validity.is_bounded());
+        spared.is_some_and(|it| it.include(period, self.clamped_timestamp().into()))
     }
 
     /// The sort key for one author's list. A claim without a position comes first: it is the value

@@ -237,9 +237,13 @@ fn counting<'s>(
     });
     let mut statements: Vec<_> = decisions.chain(gold).collect();
     let ties_by_value = candidates.iter().any(|it| it.ties_by_value);
+    let stated = statements.iter().filter(|one| !one.is_addition);
+    let with_statement = BTreeSet::from_iter(stated.map(|one| one.authors.clone()));
     statements.sort_by_key(|one| {
+ // Adding to a decision does not make it newer.
+ let extends = one.is_addition && with_statement.contains(&one.authors);
         let age = Reverse(clamped(one.timestamp, one.received_at));
-        (one.is_addition, age, (!ties_by_value).then_some(one.id))
+        (extends, age, (!ties_by_value).then_some(one.id))
     });
     if let Some(newest) = statements.first()
         && context.cardinality == Cardinality::One

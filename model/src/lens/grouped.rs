@@ -248,18 +248,17 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
     /// timestamp, the value with more voices wins. If the rule ranks by tier, only voices in the
     /// claim's tier count.
     fn with_ties_broken(&mut self, rule: Rule) -> (LensOutcome, Option<WinnerSupport>) {
-        let held = held(&self.candidates, self.context);
+        let mut held = held(&self.candidates, self.context);
         let voices = VoiceCounts::of(&held, self.groups, anywhere);
+        // Additions must not decide between stated values.
+        held.retain(|it| !it.candidate.is_addition());
         let has_tiers = (self.candidates.array_windows()).any(|[a, b]| a.tier() != b.tier());
         let is_by_tier =
             has_tiers && matches!(rule, Rule::Authority | Rule::Layered | Rule::Constraints);
-        let places = self.groups * SourceClass::ALL.len();
-        let in_tiers = is_by_tier.then(|| VoiceCounts::of(&held, places, in_tier));
+        let place_of = if is_by_tier { in_tier } else { anywhere };
+        let stating = VoiceCounts::of(&held, self.groups * SourceClass::ALL.len(), place_of);
         for candidate in &mut self.candidates {
-            candidate.voices = match &in_tiers {
-                Some(counts) => counts.at(in_tier(candidate)),
-                None => voices.at(candidate.group),
-            };
+            candidate.voices = stating.at(place_of(candidate));
         }
         (self.candidates).sort_by_key(|candidate| Reverse((candidate.clamped, candidate.voices)));
         let outcome = self.outcome(rule);

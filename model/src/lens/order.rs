@@ -38,7 +38,7 @@ pub(super) struct OrderedClaim<'c, 'a> {
     pub row: &'a str,
     /// The claim's place under a rule for ties. Set when the candidates are grouped.
     pub tie_place: TiePlace,
-    /// Whether the question has lists, so that positions and values order ties before ids do.
+    /// Whether the claim's position and value place it in a tie, instead of its id.
     pub ties_by_value: bool,
     /// Whether an addition makes the claim's value hold beside any winner. Set when the candidates
     /// are grouped.

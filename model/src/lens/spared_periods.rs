@@ -56,8 +56,5 @@ fn is_dated(one: &OrderedClaim<'_, '_>) -> bool {
 }
 
 fn spares(one: &OrderedClaim<'_, '_>, period: Validity) -> bool {
-    let spared = one.claim.marks.spares;
-    !one.claim.validity.is_bounded()
-        && is_active(one)
-        && spared.is_some_and(|it| it.include(period, one.clamped.into()))
+    is_active(one) && one.claim.spares(period)
 }

@@ -23,8 +23,9 @@ pub struct ClaimMarks {
 /// The relation of a claim to the other values of its question.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StatementRole {
-    /// The claim adds an item to a list, and says nothing about other values.
-    Addition,
+    /// The claim adds an item to a list, and says nothing about other values. The number tells it
+    /// apart from a concurrent addition of that item, which a removal has not seen.
+    Addition(u64),
     /// The claim is one of all the values that its author now states. They replace the author's
     /// earlier claims, even if the predicate has many values. The number tells apart statements
     /// with equal timestamps, and never orders them.
@@ -59,9 +60,9 @@ impl ClaimMarks {
 
     /// The marks as entries of `meta`.
     pub fn entries(self) -> impl Iterator<Item = (&'static str, String)> {
-        let role = self.role.map(|role| match role {
-            StatementRole::Addition => role.as_str().to_owned(),
-            StatementRole::Whole(number) => format!("{} {number:016x}", role.as_str()),
+        let role = self.role.map(|role| {
+            let (StatementRole::Addition(number) | StatementRole::Whole(number)) = role;
+            format!("{} {number:016x}", role.as_str())
         });
         let role = role.map(|text| (STATEMENT_META_KEY, text));
         let spares = (self.spares).map(|it| (SPARES_META_KEY, it.as_str().to_owned()));
@@ -70,14 +71,14 @@ impl ClaimMarks {
 
     /// Whether the claim adds an item to a list.
     pub fn is_addition(self) -> bool {
-        self.role == Some(StatementRole::Addition)
+        matches!(self.role, Some(StatementRole::Addition(_)))
     }
 
     /// The number of the whole statement to which the claim belongs, if it says so.
     pub fn whole_statement(self) -> Option<u64> {
         match self.role? {
             StatementRole::Whole(number) => Some(number),
-            StatementRole::Addition => None,
+            StatementRole::Addition(_) => None,
         }
     }
 }
@@ -86,16 +87,15 @@ impl StatementRole {
     /// The role's name in records and answers.
     pub fn as_str(self) -> &'static str {
         match self {
-            Self::Addition => "addition",
+            Self::Addition(_) => "addition",
             Self::Whole(_) => "whole",
         }
     }
 
     fn parse(text: &str) -> Option<Self> {
-        match text.split_once(' ') {
-            Some(("whole", digits)) => u64::from_str_radix(digits, 16).ok().map(Self::Whole),
-            _ => (text == Self::Addition.as_str()).then_some(Self::Addition),
-        }
+        let (word, digits) = text.split_once(' ')?;
+        let number = u64::from_str_radix(digits, 16).ok()?;
+        [Self::Addition(number), Self::Whole(number)].into_iter().find(|it| it.as_str() == word)
     }
 }
 
@@ -131,12 +131,12 @@ fn marks_have_these_texts() {
         spares: Some(SparedPeriods::PastAndFuture),
     };
     let addition = ClaimMarks {
-        role: Some(StatementRole::Addition),
+        role: Some(StatementRole::Addition(1)),
         spares: Some(SparedPeriods::Past),
     };
     for (marks, role, spares) in [
         (whole, "whole 00000000000000ab", "past_and_future"),
-        (addition, "addition", "past"),
+        (addition, "addition 0000000000000001", "past"),
     ] {
         let meta = [("stemedb.statement", role), ("stemedb.spares", spares)];
         assert_eq!(ClaimMarks::of(meta.into_iter()), marks);

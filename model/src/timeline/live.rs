@@ -12,6 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The claims that are valid and not excluded at a sweep's current position, by author and age.
 pub(super) struct LiveClaims<'t> {
     timeline: &'t QuestionTimeline<'t>,
+    /// Whether any claim has a period, to which an undated claim could give way.
+    has_periods: bool,
     by_authors: BTreeMap<&'t [ArchivedAgentId], BTreeSet<LiveClaim>>,
 }
 
@@ -28,6 +30,7 @@ impl<'t> LiveClaims<'t> {
     pub(super) fn none(timeline: &'t QuestionTimeline<'t>) -> Self {
         Self {
             timeline,
+            has_periods: timeline.claims.iter().any(|it| it.validity.is_bounded()),
             by_authors: BTreeMap::new(),
         }
     }
@@ -46,7 +49,7 @@ impl<'t> LiveClaims<'t> {
             timestamp: claim.timestamp,
             at,
             replaces_earlier: claim.replaces_other_values(context.cardinality)
-                && claim.marks.spares.is_none()
+                && !(self.has_periods && claim.marks.spares.is_some())
                 && !how.terms.include_inactive
                 && !matches!(claim.lifecycle, Lifecycle::Deprecated | Lifecycle::Rejected),
         };

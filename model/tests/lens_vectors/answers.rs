@@ -79,6 +79,7 @@ fn excluded(excluded: &ExcludedClaim) -> Json {
         ExclusionReason::NotCurator => json!({ "claim": claim, "not_curator": true }),
         ExclusionReason::NotValid => json!({ "claim": claim, "not_valid": true }),
         ExclusionReason::Outdated(by) => json!({ "claim": claim, "outdated_by": by.to_string() }),
+        ExclusionReason::Repeated => json!({ "claim": claim, "repeated": true }),
     }
 }
 

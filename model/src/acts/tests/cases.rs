@@ -4,8 +4,11 @@ use Cardinality::{Many, One};
 /// Asserts agent 1's values for the years 10 and 20 after the acts in `lines`.
 #[track_caller]
 fn check(cardinality: Cardinality, lines: &str, expected: [&str; 2]) {
-    let scene = ActScene::after(cardinality, lines);
-    assert_eq!([10, 20].map(|year| scene.said(1, year)), expected);
+    for format in [3, 4] {
+        let scene = ActScene::in_format(format, cardinality, lines);
+        let said = [10, 20].map(|year| scene.said(1, year));
+        assert_eq!(said, expected, "in format version {format}");
+    }
 }
 
 #[track_caller]
@@ -126,7 +129,7 @@ fn an_act_that_could_mean_several_periods_is_refused_with_them() {
     assert_eq!(choices("say a @10-30", "forget a @20"), ["10-30"]);
     assert_eq!(choices("say a; say b @11", "add c @10-12"), ["11"]);
     check(One, "say a; say b @10; forget @10-30", ["a"; 2]);
-    check(One, "say a @10; say b", ["b"; 2]);
+    check(One, "say a @10; say b released", ["b"; 2]);
     check(One, "say a @10-60 by2; decide b", ["b!"; 2]);
     check(One, "say a @10; say a @20; forget a", [""; 2]);
 }

@@ -12,8 +12,9 @@ fn line() -> impl Strategy<Value = String> {
         .prop_map(|(kind, values, period)| format!("{kind} {} {period}", values.join(" ")))
 }
 
-fn scene(is_many: bool) -> ActScene {
-    ActScene::after(
+fn scene(format: u16, is_many: bool) -> ActScene {
+    ActScene::in_format(
+format,
         if is_many {
             Cardinality::Many
         } else {
@@ -28,14 +29,17 @@ proptest! {
 
     #[test]
     fn an_act_does_what_it_says_in_its_period_and_nothing_else(
+        format in 3_u16..=4,
         is_many: bool,
         lines in prop::collection::vec(line(), 1..10),
     ) {
-        let mut scene = scene(is_many);
+        let mut scene = scene(format, is_many);
         for act in lines.iter().map(|line| act(line)) {
             let Ok(draft) = scene.draft(&act) else { continue };
             let is_about_now = matches!(act.kind, ActKind::Add | ActKind::Remove)
                 && act.period == ActPeriod::Unnamed;
+            let mut marks = draft.claims.iter().map(|it| ClaimMarks::of(it.claim.meta.pairs()));
+            let is_about_now = is_about_now || marks.any(|it| it.spares.is_some());
             let before = YEARS.map(|year| scene.said(1, year));
             scene.run(act.clone()).unwrap();
             for (year, before) in YEARS.into_iter().zip(before) {
@@ -52,11 +56,12 @@ proptest! {
 
     #[test]
     fn the_size_of_a_round_changes_nothing(
+        format in 3_u16..=4,
         is_many: bool,
         lines in prop::collection::vec(line(), 1..10),
     ) {
         let retracted = [0, usize::MAX].map(|room_bytes| {
-            let mut scene = ActScene { room_bytes, ..scene(is_many) };
+            let mut scene = ActScene { room_bytes, ..scene(format, is_many) };
             for line in lines.iter().map(String::as_str).chain(["forget @10-12"]) {
                 scene.run(act(line)).ok();
             }

@@ -4,6 +4,8 @@ mod cases;
 mod effects;
 mod forgeries;
 mod laws;
+mod sets;
+mod undated;
 
 use super::records::claim_id;
 use super::*;
@@ -20,12 +22,14 @@ use rkyv::rancor::Error;
 /// Tests count years from 1970, and act in the year 50, all in one millisecond.
 const YEAR_MS: i64 = 365 * 86_400_000;
 const NOW_MS: u64 = 50 * YEAR_MS.unsigned_abs();
+const AGENTS: u8 = 5;
 
 /// The records on one question. Agent 1 is a curator.
 #[derive(Clone)]
 struct ActScene {
     archives: Vec<(RecordId, rkyv::util::AlignedVec)>,
     context: LensContext,
+    format: u16,
     room_bytes: usize,
     acts: u64,
 }
@@ -47,13 +51,13 @@ fn years(from: i64, to: i64) -> Validity {
 }
 
 /// Parses an act such as `correct Rome 5:kg @20`. A period is `@all`, a year, or `@20-23` (end
-/// exclusive). `by2` selects agent 2 instead of agent 1.
+/// exclusive). `by2` selects agent 2 instead of agent 1, and `released` a client without marks.
 fn act(line: &str) -> Act {
     let mut words = line.split_whitespace();
     let kind = ActKind::from_word(words.next().unwrap()).unwrap();
     let mut act = Act {
         kind,
-        agent: agent(if line.contains("by2") { 2 } else { 1 }),
+        agent: agent((2..=AGENTS).find(|it| line.contains(&format!("by{it}"))).unwrap_or(1)),
         now: Timestamp::from_ms(NOW_MS).unwrap(),
         timestamp: None,
         subject: Subject::new("a://b").unwrap(),
@@ -62,13 +66,14 @@ fn act(line: &str) -> Act {
         values: Vec::new(),
         is_list: false,
         adopts: line.contains("adopting"),
+        accepts_marks: !line.contains("released"),
         period: ActPeriod::Unnamed,
         reason: (kind == ActKind::Decide).then(|| Brief::new("so").unwrap()),
         confidence: None,
         source_class: None,
         lifecycle: None,
     };
-    for word in words.filter(|word| !["by2", "adopting"].contains(word)) {
+    for word in words.filter(|word| !word.starts_with("by") && !["adopting", "released"].contains(word)) {
         match word.strip_prefix('@') {
             Some("all") => act.period = ActPeriod::Exact(NamedPeriod::default()),
             Some(name) => {
@@ -100,21 +105,39 @@ fn act(line: &str) -> Act {
 }
 
 impl ActScene {
-    /// Builds a scene by running the semicolon-separated acts in `lines`.
+    /// Builds a scene by running the semicolon-separated acts in `lines`, in format version 3.
     fn after(cardinality: Cardinality, lines: &str) -> Self {
+        Self::in_format(3, cardinality, lines)
+    }
+
+    fn marked(lines: &str) -> Self {
+        Self::in_format(ClaimMarks::SINCE, Cardinality::One, lines)
+    }
+
+    /// Acts that are joined by `|` are concurrent: none sees the records of the others.
+    fn in_format(format: u16, cardinality: Cardinality, lines: &str) -> Self {
         let mut context = LensContext {
             cardinality,
             ..LensContext::default()
         };
         context.standing.curators.insert(agent(1));
+        if format >= ClaimMarks::SINCE {
+ context.standing.lenses.version = lens::LensVersion::V7;
+}
         let mut scene = Self {
+format,
             archives: Vec::new(),
             context,
             room_bytes: usize::MAX,
             acts: 0,
         };
         for line in lines.split_terminator(';') {
-            scene.run(act(line)).unwrap();
+            if line.contains('|') {
+                let drafts = Vec::from_iter(line.split('|').map(|it| scene.draft(&act(it)).unwrap()));
+                drafts.iter().for_each(|draft| scene.store(draft));
+            } else {
+                scene.run(act(line)).unwrap();
+            }
         }
         scene
     }
@@ -146,7 +169,7 @@ impl ActScene {
             archives: &archives,
             context: &self.context,
             as_of: Stamp::end_of_ms(NOW_MS),
-            format: 3,
+            format: self.format,
             room_bytes: self.room_bytes,
         })
     }
@@ -154,11 +177,7 @@ impl ActScene {
     fn store(&mut self, draft: &ActDraft) {
         for DraftedClaim { claim, .. } in &draft.claims {
             let id = claim_id(claim);
-            let author = if claim.authors.as_slice() == [agent(1)] {
-                1
-            } else {
-                2
-            };
+            let author = (1..=AGENTS).find(|it| claim.authors.as_slice() == [agent(*it)]).unwrap();
             let record = sign(claim.clone().into(), &[key(author)]).unwrap();
             let stored = StoredBody {
                 body: claim.clone(),
@@ -191,15 +210,25 @@ impl ActScene {
         claims.unzip()
     }
 
-    /// Formats an agent's values that count in `year`, marking decisions with `!`.
-    fn said(&self, by: u8, year: i64) -> String {
-        let (claims, _) = self.claims();
+    fn resolved(&self, rule: Rule, year: i64) -> lens::Resolution {
         let terms = LensTerms {
             valid_at: ValidTime::from_ms(year * YEAR_MS),
             ..LensTerms::at(Stamp::end_of_ms(NOW_MS))
         };
-        let LensOutcome::All(counting) =
-            lens::resolve(Rule::None.into(), &claims, &terms, &self.context).outcome
+        lens::resolve(rule.into(), &self.claims().0, &terms, &self.context)
+    }
+
+    /// Formats the values that hold in `year`, in their order.
+    fn held(&self, rule: Rule, year: i64) -> String {
+        let (claims, _) = self.claims();
+        let held = self.resolved(rule, year).held().into_iter();
+        Vec::from_iter(held.map(|at| claims[at].value.typed() + claims[at].unit)).join(" ")
+    }
+
+    /// Formats an agent's values that count in `year`, marking decisions with `!`.
+    fn said(&self, by: u8, year: i64) -> String {
+        let (claims, _) = self.claims();
+        let LensOutcome::All(counting) = self.resolved(Rule::None, year).outcome
         else {
             unreachable!("the lens `none` lists its candidates");
         };

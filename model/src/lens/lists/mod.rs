@@ -34,23 +34,24 @@ pub(super) fn has_positions(candidates: &[OrderedClaim<'_, '_>]) -> bool {
     candidates.iter().any(|one| one.claim.position.is_some())
 }
 
-/// If the question has lists, sorts equally new candidates by position and value. By their ids, the
-/// same lists would merge differently on each subject.
+/// Sorts equally new additions by position and value, and the other candidates too if they have
+/// lists. By their ids, the same lists would merge differently on each subject.
 pub(super) fn order_ties(candidates: &mut [OrderedClaim<'_, '_>], cardinality: Cardinality) {
-    let has_set = || {
-        let rows = candidates.iter().map(|it| (it.claim.authors, it.row));
-        !all_differ(candidates) && BTreeSet::from_iter(rows).len() < candidates.len()
-    };
-    let has_ties = (candidates.array_windows()).any(|[a, b]| a.clamped == b.clamped);
-    if has_ties && (cardinality == Cardinality::Many || has_positions(candidates) || has_set()) {
-        candidates.sort_by_key(|it| {
-            let value = (it.claim.position, it.quantity());
-            (Reverse(it.clamped), value, it.claim.authors)
-        });
-        for one in candidates {
-            one.ties_by_value = true;
-        }
+    if (candidates.array_windows()).all(|[a, b]| a.clamped != b.clamped) {
+        return;
     }
+    let stated = || candidates.iter().filter(|it| !it.is_addition());
+    let mut rows = BTreeSet::new();
+    let has_lists = cardinality == Cardinality::Many
+        || stated().any(|it| it.claim.position.is_some())
+        || (!all_differ(candidates) && stated().any(|it| !rows.insert((it.claim.authors, it.row))));
+    for one in candidates.iter_mut() {
+        one.ties_by_value = has_lists || one.is_addition();
+    }
+    candidates.sort_by_key(|it| {
+        let value = (it.claim.position, it.quantity(), it.claim.authors);
+        (Reverse(it.clamped), it.ties_by_value.then_some(value))
+    });
 }
 
 /// The claims of one author, in the order of their list.

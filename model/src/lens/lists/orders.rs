@@ -4,7 +4,7 @@
 //! sets support it. Every other order gets its own groups, so that all lenses see a conflict. So
 //! does each list of numbers: two points that share a coordinate do not partly agree.
 
-use super::AuthorList;
+use super::{AuthorList, has_additions};
 use crate::comparison::{ConflictKind, ValueGroups};
 use crate::lens::order::OrderedClaim;
 use crate::lens::{LensContext, Millionths};
@@ -56,22 +56,41 @@ pub(in crate::lens) fn part_by_order(
             }
         }
     }
+    place_additions(candidates, weights, &mut groups.group_of);
     groups.renumber();
     if groups.groups > before {
         groups.kind = Some(ConflictKind::Substance);
     }
 }
 
-/// Collects the candidates into statements, keyed by their sets of value groups.
+/// Moves each addition to the heaviest of the groups into which its value was split, since it says
+/// nothing about the order. The candidates still have their groups from before the split.
+fn place_additions(candidates: &[OrderedClaim<'_, '_>], weights: &[Millionths], group_of: &mut [usize]) {
+    if !has_additions(candidates) {
+        return;
+    }
+    let mut parts = BTreeMap::<_, BTreeMap<_, Millionths>>::new();
+    for ((one, weight), part) in candidates.iter().zip(weights).zip(&*group_of) {
+        if !one.is_addition() {
+            *parts.entry(one.group).or_default().entry(*part).or_default() += weight;
+        }
+    }
+    for (one, group) in candidates.iter().zip(group_of) {
+        let parts = parts.get(&one.group).filter(|_| one.is_addition());
+        let heaviest = parts.into_iter().flatten().min_by_key(|(_, weight)| Reverse(*weight));
+        *group = heaviest.map_or(*group, |(part, _)| *part);
+    }
+}
+
+/// Collects the candidates but the additions into statements, keyed by their sets of value groups.
 fn by_values(
     candidates: &[OrderedClaim<'_, '_>],
     weights: &[Millionths],
     context: &LensContext,
 ) -> BTreeMap<BTreeSet<usize>, Vec<SequencedStatement>> {
     let mut stated = BTreeMap::<_, Vec<_>>::new();
-    // An addition says nothing about the order, so added values agree wherever they stand.
     let ranked = candidates.iter().enumerate();
-    for (rank, one) in ranked.filter(|(_, it)| !it.is_addition() && !it.holds_by_addition) {
+    for (rank, one) in ranked.filter(|(_, it)| !it.is_addition()) {
         let key = (one.tier(), one.claim.timestamp, one.claim.authors);
         stated.entry(key).or_default().push(rank);
     }

@@ -59,7 +59,6 @@ fn owned() -> impl Strategy<Value = OwnedClaim> {
                 written: None,
                 position: None,
                 is_of_a_set: false,
-                marks: crate::record::ClaimMarks::default(),
                 confidence,
                 source_class,
                 lifecycle,
@@ -541,6 +540,7 @@ proptest! {
             ExclusionReason::Dropped => unreachable!("a scene has no editions"),
             ExclusionReason::Lapsed => unreachable!("a scene has no judgements"),
             ExclusionReason::NotCurator => unreachable!("a scene signs no basis"),
+            ExclusionReason::Repeated => unreachable!("a scene has no additions"),
         };
         let reasons = |owned: &OwnedClaim| reasons(owned, &scene, &terms, lens.epoch_aware);
         let speaks = |owned: &&OwnedClaim| {

@@ -345,6 +345,7 @@ pub(super) fn show(resolution: &Resolution, owned: &[OwnedClaim]) -> String {
             ExclusionReason::NotCurator => "not_curator".to_owned(),
             ExclusionReason::NotValid => "not valid".to_owned(),
             ExclusionReason::Outdated(by) => format!("outdated by {}", name(by)),
+            ExclusionReason::Repeated => "repeated".to_owned(),
         };
         writeln!(out, "not {}: {reason}", owned[excluded.claim].name).unwrap();
     }

@@ -12,7 +12,7 @@ use api_types::answer::TableHead;
 use ed25519_dalek::SigningKey;
 use model::editions::{ClaimRole, ContentDigest, EDITION_META_KEY, EditionMark};
 use model::lens::{DECISION_META_KEY, LensVersion, Rule};
-use model::record::{
+use model::record::{ClaimMarks, SparedPeriods, StatementRole, 
     Authors, Brief, Confidence, EditionDating, EditionLists, Import, KeptCells, KeyChange, KeyLink,
     Lifecycle, Meta, Object, OpaqueKind, PrunedCells, Retraction, SourceClass, Subject,
     TableEdition, Text, Validity, Vector,
@@ -361,6 +361,11 @@ impl QuestionHistory {
         let mut claim = self.claim(key, date, marks.map(|it| (it, "1".into())).collect());
         claim.authors = authors(&[key, self.mostly(key, &[0, 1, 2])]);
         claim.parent_hash = self.target().filter(|_| self.is_odd()).map(|it| it.0);
+        let roles = [StatementRole::Addition(0), StatementRole::Whole(self.day)];
+        claim.meta.set_marks(ClaimMarks {
+            role: self.mostly(None, &roles.map(Some)),
+            spares: self.mostly(None, &SparedPeriods::ALL.map(Some)),
+        });
         // In some histories most of these claims are readings that expire.
         if self.oddness % 4 == 1 && !self.is_odd() {
             claim.validity = period(i64::from(self.below(6)) + 1, 2);

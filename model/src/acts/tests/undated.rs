@@ -1,0 +1,74 @@
+//! Undated claims beside the claims for certain periods.
+
+use super::*;
+use crate::timeline::{QuestionTimeline, TimelineTerms};
+
+/// Asserts the answers for a past year, for now and for a future year: of a query for that moment,
+/// and of the timeline.
+#[track_caller]
+fn check_scene(scene: &ActScene, expected: [&str; 3]) {
+    let (claims, _) = scene.claims();
+    let how = TimelineTerms {
+        lens: None,
+        terms: LensTerms::at(Stamp::end_of_ms(NOW_MS)),
+        chosen: &|_| true,
+    };
+    let timeline = QuestionTimeline::new(&claims, &scene.context, how);
+    for (year, expected) in [10, 50, 60].into_iter().zip(expected) {
+        assert_eq!(scene.held(Rule::Evidence, year), expected, "in {year}");
+        let period = timeline.periods_within(years(year, year + 1)).next().unwrap();
+        let held = timeline.resolve(&period.claims).held().into_iter();
+        let held = Vec::from_iter(held.map(|at| claims[period.claims[at]].value.typed()));
+        assert_eq!(held.join(" "), expected, "on the timeline in {year}");
+    }
+}
+
+#[track_caller]
+fn check(lines: &str, expected: [&str; 3]) {
+    check_scene(&ActScene::marked(lines), expected);
+}
+
+#[test]
+fn an_undated_fact_leaves_closed_periods_alone() {
+    check("say helio @10; say acme", ["helio", "acme", "acme"]);
+    check("say a; say b @10; say c; correct d; say e", ["b", "e", "e"]);
+    check("say a @10; say b @60; say c", ["a", "c", "b"]);
+    check("say a @10 by2; say b; say b by3", ["a", "b", "b"]);
+    check("say a @10; add b; add c", ["a", "b c", "b c"]);
+    let lines = "say a @10; say b; correct c";
+    let of_many = ActScene::in_format(ClaimMarks::SINCE, Cardinality::Many, lines);
+    check_scene(&of_many, ["a", "c", "c"]);
+}
+
+#[test]
+fn it_replaces_what_holds_now_and_all_periods_if_it_says_so() {
+    check("say a @10-70; say b", ["b"; 3]);
+    check("say a @10; say b @all", ["b"; 3]);
+    check("say a @10; say b @all; say c", ["c"; 3]);
+    check("say a @10; say b; forget a", ["b"; 3]);
+}
+
+#[test]
+fn it_does_not_give_way_to_a_weaker_tier() {
+    let mut scene = ActScene::marked("say a @10 by2");
+    let source_class = Some(SourceClass::Expert);
+    scene.run(Act { source_class, ..act("say b") }).unwrap();
+    check_scene(&scene, ["b"; 3]);
+}
+
+#[test]
+fn an_agent_that_cannot_read_leaves_the_past_alone() {
+    let mut scene = ActScene::marked("say a @10");
+    let now = Timestamp::from_ms(NOW_MS + 1).unwrap();
+    let act = Act { now, ..act("say b") };
+    let draft = act.draft_unread(ClaimMarks::SINCE).unwrap();
+    act.verify(&draft, &OtherNames::default()).unwrap();
+    scene.store(&draft);
+    check_scene(&scene, ["a", "b", "b"]);
+}
+
+#[test]
+fn a_correction_of_several_periods_must_name_one() {
+    let refusal = ActScene::marked("say a @10; say b @20").draft(&act("correct c"));
+    assert!(matches!(refusal, Err(ActRefusal::AmbiguousPeriod(_))));
+}
