@@ -50,3 +50,8 @@ describe("failover", { concurrency: true }, () => {
     await assert.rejects(new Memory([refusing, dying], key).forget("test://a"), /not current/);
   });
 });
+
+test("a folder is refused with the way to serve it", async () => {
+  const key = await AgentKey.create();
+  assert.throws(() => new Memory("./memory", key), /stemedb serve/);
+});

@@ -26,6 +26,8 @@ const PROBE_WAIT_MS = 2000;
 /** The header of a read that must see every write acknowledged before it. */
 const READ_CURRENT = { "stemedb-read": "current" };
 const TOKEN_HEADER = "stemedb-write-token";
+const ZONE_HEADER = "stemedb-time-zone";
+const DAY_WORDS = ["yesterday", "today", "tomorrow"];
 const TOKEN_PART = /^[A-Za-z0-9-]{1,40}\.[0-9a-f]{16}$/;
 /** So that proxies take the header. The parts of the oldest writes go. */
 const TOKEN_PARTS_MAX = 128;
@@ -763,6 +765,9 @@ async function checkDrafts(sent, drafts) {
     ? drafts.period
     : act === "add" && follows || {};
   check(period, "period");
+  // The node replaces a word such as `today` with its date.
+  const words = isExact ? [] : request.period?.toLowerCase().split(" ") ?? [];
+  if (["now", ...DAY_WORDS].some((word) => words.includes(word))) request.period = period.label;
   const [from, to] = endsOf(period);
   const places = claims.map((/** @type {any} */ { value }) => value);
   const count = act === "remove" || act === "forget" || drafts.cursor ? 0 : values.length;
@@ -852,8 +857,17 @@ class Nodes {
   /** @param {string[]} urls @param {string | undefined} accessKey
    * @param {(text: string) => void} warn */
   constructor(urls, accessKey, warn) {
+    // A page may name its node by a relative address.
+    const wrong = urls.find((url) => !/^\s*https?:/i.test(url) && !globalThis.location);
+    if (wrong !== undefined) {
+      throw new TypeError(
+        `an address begins with http:// or https://, unlike "${wrong}". This client cannot open ` +
+          "a folder: run `stemedb serve --data-dir FOLDER`, and pass that node's address",
+      );
+    }
     this.#urls = urls.map((url) => url.replace(/\/+$/, ""));
     this.#headers = accessKey ? { authorization: `Bearer ${accessKey}` } : {};
+    this.#headers[ZONE_HEADER] = localZone();
     this.#warn = warn;
   }
 
@@ -1132,13 +1146,31 @@ function queryOf(terms) {
   return query;
 }
 
+/** The name of the local time zone, and its offset for nodes that do not know the name. */
+function localZone() {
+  const minutesBehind = new Date().getTimezoneOffset();
+  const offset = new Date(Math.abs(minutesBehind) * 60_000).toISOString().slice(11, 16);
+  const name = new Intl.DateTimeFormat().resolvedOptions().timeZone;
+  return `${name},${minutesBehind > 0 ? "-" : "+"}${offset}`;
+}
+
+/** Milliseconds since the Unix epoch. A word such as `today` means that day's local start.
+ * @param {Date | string} time */
+function msOf(time) {
+  if (time === "now") return Date.now();
+  const place = DAY_WORDS.indexOf(String(time));
+  if (place < 0) return new Date(time).getTime();
+  const now = new Date();
+  return new Date(now.getFullYear(), now.getMonth(), now.getDate() + place - 1).getTime();
+}
+
 /** Fields with their times in milliseconds since the Unix epoch.
  * @param {Fields} fields @returns {Body} */
 function withTimes(fields) {
   const isTime = (/** @type {string} */ name) =>
     fields[name] instanceof Date || typeof fields[name] === "string";
   const times = TIME_FIELDS.filter(isTime).map((name) => {
-    const ms = new Date(/** @type {Date | string} */ (fields[name])).getTime();
+    const ms = msOf(/** @type {Date | string} */ (fields[name]));
     must(!Number.isNaN(ms), "wrong_type", name, "a date or a time");
     return [name, ms];
   });

@@ -2,9 +2,15 @@
 
 mod clock;
 mod period;
+mod phrase;
+mod user_clock;
+mod zone;
 
 pub use clock::split_time;
 pub use period::{Period, PeriodStyle, period};
+pub use phrase::{TimeBounds, is_relative, widest_bounds};
+pub use user_clock::{TimeEdge, UserClock};
+pub use zone::UserZone;
 
 use jiff::civil::Date;
 use serde::{Deserialize, Serialize};

@@ -34,6 +34,12 @@ pub struct Period {
     pub end: Date,
 }
 
+impl Period {
+    pub(crate) fn is_one_day(self) -> bool {
+        self.start.tomorrow().is_ok_and(|next| next == self.end)
+    }
+}
+
 /// How to interpret the ambiguous periods of a table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PeriodStyle {

@@ -20,6 +20,7 @@ mod search;
 mod snapshot;
 mod status;
 mod table;
+mod table_dates;
 mod timeline;
 mod trace;
 mod write;

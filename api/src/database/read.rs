@@ -671,7 +671,8 @@ pub enum ReadError {
         /// The length of the longest stored vector.
         stored: u64,
     },
-    /// A parameter would make the read exceed its memory limit. Narrow the query.
+    /// A parameter would make the read exceed its memory limit, or does not suit the stored values.
+    /// Change the query.
     #[error(transparent)]
     TooBroad(model::InputRefusal),
     /// Too many requests are in flight. Retry a little later.

@@ -3,6 +3,7 @@
 use super::{AnswerPage, FeedStart, QueryPlan};
 use crate::places::SlotClient;
 use api_types::answer::{ChangeCounts, CountedGap, ListedStatement, ResolvedRow, TableMeta};
+use dates::UserZone;
 use model::record::Predicate;
 use model::table::{ColumnCondition, ColumnOrder, TableColumn};
 use model::{AgentId, Stamp};
@@ -21,6 +22,10 @@ pub struct TablePlan {
     pub columns: Vec<TableColumn>,
     /// The conditions that every row must meet.
     pub conditions: Vec<ColumnCondition>,
+    /// The time zone in which days are read.
+    pub zone: UserZone,
+    /// A `valid_at` such as `today` that follows the time as of which the table is read.
+    pub moving_valid_at: Option<String>,
     /// The sort order. Ties are broken by subject and period.
     pub order: Vec<ColumnOrder>,
     /// Whether to leave rows in subject order. `order` then only affects which cells they include.

@@ -183,7 +183,7 @@ mod tests {
             "limit=0",
             "limit=1001",
             "id=ab",
-            "since=yesterday",
+            "since=soon",
             "cursor=x",
             "lens=none",
         ] {

@@ -12,7 +12,11 @@
 //! The cursor pins the time, so all pages show one moment. It also pins the digest of the
 //! parameters, so any other query refuses it. It is no secret and proves nothing: a forged cursor
 //! only starts the page somewhere else.
+//!
+//! If the query has a word such as `today`, the last four bytes of the digest are the second that
+//! the word refers to, so that later pages read it alike.
 
+use super::clock::{NOW, ZONE};
 use crate::database::QueryPlan;
 use model::record::{Predicate, Subject, Validity};
 use model::search::{SearchRank, SearchWeights};
@@ -196,11 +200,24 @@ impl QueryDigest {
     /// The digest of a route and its parameters.
     pub(crate) fn of(route: &str, parameters: &[(&str, &str)]) -> Self {
         let mut text = route.to_owned();
-        for (name, value) in parameters {
+        // Nodes of earlier releases ignore the zone, and must still accept the cursor.
+        for (name, value) in parameters.iter().filter(|(name, _)| *name != ZONE) {
             text.extend(["\0", name, "\0", value]);
         }
         let hash = canonical::id_of(text.as_bytes()).0;
-        Self(hash.first_chunk().copied().unwrap_or_default())
+        let mut digest: [u8; DIGEST_BYTES] = hash.first_chunk().copied().unwrap_or_default();
+        let now = parameters.iter().find(|(name, _)| *name == NOW);
+        let second = now.and_then(|(_, ms)| u32::try_from(ms.parse::<u64>().ok()? / 1000).ok());
+        if let Some((second, end)) = second.zip(digest.last_chunk_mut::<4>()) {
+            *end = second.to_be_bytes();
+        }
+        Self(digest)
+    }
+
+    /// Extracts the time of the first page from an encoded cursor of a query with a relative word.
+    pub(super) fn now_ms_in(cursor: &str) -> Option<u64> {
+        let second = u32::from_be_bytes(hex::parse(cursor.get(26..34)?)?);
+        Some(u64::from(second) * 1000)
     }
 }
 

@@ -23,11 +23,11 @@ pub(crate) const BITS: &str = "a whole number from 0 to 64";
 pub(crate) const ALIASES: &str = "`follow` or `ignore`";
 const TRUTH: &str = "`true` or `false`";
 pub(crate) const HEX_64: &str = "64 lower-case hex digits";
-pub(crate) const AS_OF: &str =
-    "a stamp `<ms>.<counter>`, an RFC 3339 time, percent-encoded, or a day as in 2026-07-14";
+pub(crate) const AS_OF: &str = "a stamp `<ms>.<counter>`, an RFC 3339 time, percent-encoded, \
+    `now`, `today`, `yesterday`, or a day as in 2026-07-14";
 /// Describes the values that `valid_at` accepts.
 pub(crate) const VALID_AT: &str = "milliseconds since the Unix epoch, an RFC 3339 time, a day as \
-    in 2026-07-14, a period as in 2019 or 2019-Q2, `any`, `each` or `latest`";
+    in 2026-07-14, a period as in 2019 or 2019-Q2, `now`, `today`, `any`, `each` or `latest`";
 pub(crate) const MOMENT: &str =
     "milliseconds since the Unix epoch or an RFC 3339 time, percent-encoded";
 pub(crate) const RANGE_END: &str =
@@ -334,7 +334,8 @@ const PARAMETERS: &[Described] = &[
         name: "since",
         takes: Takes::Text { bytes_max: 64 },
         what: "Only claims accepted since this time: milliseconds since the Unix epoch, an RFC \
-               3339 time, or a day in UTC.",
+               3339 time, a day, a year or `today`. The header `stemedb-time-zone` names the \
+               zone of days; it is UTC if not given.",
     },
     Described {
         name: "after",
@@ -472,13 +473,14 @@ const PARAMETERS: &[Described] = &[
         name: "as_of",
         takes: Takes::Text { bytes_max: 64 },
         what: "Only records accepted up to this time: `<ms>.<counter>`, an RFC 3339 time, which \
-               means the end of its millisecond, or a day in UTC, which means its end.",
+               means the end of its millisecond, or a day such as `yesterday`, which means its end \
+               in the zone of the header `stemedb-time-zone`, or else in UTC.",
     },
     Described {
         name: "valid_at",
         takes: Takes::Text { bytes_max: 64 },
         what: "Only claims that hold at that moment: milliseconds since the Unix epoch, an RFC \
-               3339 time, or the beginning in UTC of a day, month, quarter or year. Defaults to \
+               3339 time, or the start of `today`, a day, month, quarter or year. Defaults to \
                the time of `as_of`, which is now unless set; `any` includes claims regardless of \
                when they hold. In queries and searches, `each` gives an answer for each period, \
                and `latest` that of the latest period if no claim counts now.",

@@ -1,7 +1,8 @@
 //! Turns the parameters of a feed into a [`FeedPlan`].
 
+use super::clock::{NOW, ZONE, names_day, user_clock};
 use super::describe::FollowedTableQuery;
-use super::{QueryParameters, describe, filter, selection, table};
+use super::{QueryParameters, describe, filter, selection, table, valid_at};
 use crate::database::{FeedPlan, FeedStart, TableFeedPlan};
 use crate::problem::RequestFault;
 use api_types::time;
@@ -109,20 +110,29 @@ pub(crate) fn table_feed(
     let parameters =
         QueryParameters::parse(query, &[FollowedTableQuery::NAMES, &OF_STREAMS].concat())?;
     let terms = stream_terms(&parameters, last_event)?;
+    let first_valid_at = parameters.time("valid_at", describe::VALID_AT, valid_at)?;
+    // A zone that only `from` needs is no part of the table, since a cursor replaces `from`.
+    let has_days = names_day(&parameters, "where") || names_day(&parameters, "valid_at");
+    let mut others = Vec::from(OF_STREAMS);
+    others.push(NOW);
+    others.extend((!has_days).then_some(ZONE));
     let pairs = query.unwrap_or_default().split('&');
     let of_table =
-        pairs.filter(|pair| !OF_STREAMS.contains(&pair.split('=').next().unwrap_or_default()));
-    let plan = TableFeedPlan {
+        pairs.filter(|pair| !others.contains(&pair.split('=').next().unwrap_or_default()));
+    let mut plan = TableFeedPlan {
         table: table(
             Some(Vec::from_iter(of_table).join("&")),
             FollowedTableQuery::NAMES,
         )?
         .plan,
-        identity: serde_json::json!(parameters.sorted_without(&OF_STREAMS)).to_string(),
+        identity: serde_json::json!(parameters.sorted_without(&others)).to_string(),
         from: terms.from.unwrap_or(FeedStart::After(Stamp::ZERO)),
         follow: terms.follow,
         client: None,
     };
+    if plan.table.moving_valid_at.is_some() {
+        plan.table.terms.valid_at = first_valid_at.unwrap_or_default();
+    }
     Ok((plan, terms.in_lines))
 }
 
@@ -137,7 +147,14 @@ fn stream_terms(
     parameters: &QueryParameters,
     last_event: Option<&str>,
 ) -> Result<StreamTerms, RequestFault> {
-    let from = parameters.get("from", RefusalCode::UnknownValue, FROM, start)?;
+    let clock = user_clock(parameters)?;
+    let from = parameters.get("from", RefusalCode::UnknownValue, FROM, |text| match clock
+        .moment(text, time::TimeEdge::First)
+        .filter(|_| text != "now")
+    {
+        Some(first) => start(&first.to_string()),
+        None => start(text),
+    })?;
     let follow = parameters.get(
         "follow",
         RefusalCode::UnknownValue,

@@ -5,6 +5,7 @@
 
 mod aliases;
 mod audit;
+mod clock;
 mod constraints;
 mod cursor;
 mod describe;
@@ -24,6 +25,7 @@ pub(crate) use aliases::{AliasesQuery, aliases};
 pub(crate) use audit::{
     AuditQuery, AuditedRequestsQuery, asked_again, audit, audited_requests, logged_query,
 };
+pub(crate) use clock::{with_clock, zone};
 pub(crate) use constraints::{Binding, CONSTRAINTS_LENS, ConstraintsRequest, constraints};
 pub(crate) use cursor::{QueryCursor, QueryDigest, RankedCursor, SearchCursor};
 pub(crate) use describe::{
@@ -579,7 +581,7 @@ mod tests {
             ("agent=AB", "bad_hex", "agent"),
             ("lens=best", "unknown_value", "lens"),
             ("lens=epoch_aware", "unknown_value", "lens"),
-            ("as_of=now", "out_of_range", "as_of"),
+            ("as_of=soon", "out_of_range", "as_of"),
             ("vector=1,x", "out_of_range", "vector"),
             (
                 "vector=1&visual_hash=0011223344556677",

@@ -3,6 +3,7 @@
 //! A query string is `name=value` pairs joined by `&`, in percent-encoded UTF-8, with `+` for a
 //! space. Decoding is never lossy.
 
+use super::clock::{self, NOW, ZONE};
 use crate::problem::RequestFault;
 use dates::ReadDay;
 use model::{InputRefusal, RefusalCode};
@@ -25,7 +26,7 @@ impl QueryParameters {
             let name = decoded(name).ok_or_else(|| {
                 refuse(RefusalCode::MalformedJson, "query", "percent-encoded UTF-8")
             })?;
-            if !known.contains(&&*name) {
+            if !known.contains(&&*name) && name != ZONE && name != NOW {
                 let expected = format!("one of {}", known.join(", "));
                 let shown: String = name.chars().filter(|c| !c.is_control()).take(64).collect();
                 return Err(RequestFault::Parameter(InputRefusal::new(
@@ -83,8 +84,8 @@ impl QueryParameters {
             .transpose()
     }
 
-    /// Parses a time parameter. An ambiguous date is refused with an error that lists both
-    /// readings.
+    /// Parses a time parameter by the user's clock. An ambiguous date is refused with an error that
+    /// lists both readings.
     pub(crate) fn time<T>(
         &self,
         name: &str,
@@ -101,8 +102,8 @@ impl QueryParameters {
             let refusal = InputRefusal::new(RefusalCode::OutOfRange, name.to_owned(), expected);
             RequestFault::Parameter(refusal)
         };
-        let read = |text| read(text).ok_or_else(|| refused(text));
-        self.text(name).map(read).transpose()
+        let read = |text: String| read(&text).ok_or_else(|| refused(&text));
+        clock::absolute(self, name)?.map(read).transpose()
     }
 
     /// Parses a boolean parameter, which defaults to `false`.

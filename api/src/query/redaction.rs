@@ -47,7 +47,7 @@ fn is_kept(path: &str, name: &str, value: &str) -> bool {
         "agent" | "author" | "curator" | "epoch" | "id" | "key" | "source" | "table" => true,
         // Times and durations.
         "as_of" | "half_life" | "max_staleness" | "since" | "to" | "until" | "valid_at"
-        | "wait_ms" => true,
+        | "wait_ms" | "now" | "tz" => true,
         // Numbers that tune a request.
         "bits" | "claims" | "claims_from" | "limit" | "questions" | "seed" | "similarity"
         | "tolerance" => true,
@@ -61,8 +61,11 @@ fn is_kept(path: &str, name: &str, value: &str) -> bool {
         | "values" | "wait" => true,
         // A stream may also begin at a cursor, which contains subjects.
         "from" => {
-            matches!(value, "now" | "start")
-                || decoded(value).is_some_and(|text| time::as_of(&text).is_some())
+            let clock = time::UserClock::new(time::UserZone::default(), 0);
+            let is_time = |text: String| {
+                time::as_of(&text).is_some() || clock.moment(&text, time::TimeEdge::First).is_some()
+            };
+            value == "start" || decoded(value).is_some_and(is_time)
         }
         "cursor" | "vector" | "visual_hash" => REPLAYED.contains(&path),
         _ => false,

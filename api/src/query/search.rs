@@ -300,7 +300,7 @@ mod tests {
             ("min=inf", "min"),
             ("min=1kg&max=2m", "max"),
             ("max=soon", "max"),
-            ("since=yesterday", "since"),
+            ("since=soon", "since"),
             ("subject=a&prefix=a", "prefix"),
             ("words=a", "words"),
         ] {

@@ -1,5 +1,6 @@
 //! The parameters of the resolved table.
 
+use super::clock::{NOW, ZONE, names_day, user_clock};
 use super::cursor::{TABLE_VERSION, parsed, printed};
 use super::describe::HEX_64;
 use super::parameters::decoded;
@@ -62,9 +63,18 @@ pub(crate) fn table(query: Option<String>, names: &[&str]) -> Result<TableReques
         ));
     }
     // A table needs `valid_at=now` for the behaviour that is a query's default.
-    let is_now = parameters.text("valid_at") == Some("now");
+    let is_now = parameters
+        .text("valid_at")
+        .is_some_and(|it| it.eq_ignore_ascii_case("now"));
+    // Without `now`, as in a change stream, a relative word follows the time of each read.
+    let moving = (parameters.text("valid_at"))
+        .filter(|it| !is_now && time::is_relative(it) && parameters.text(NOW).is_none());
     let mut terms = plan(
-        &parameters.without(if is_now { &["valid_at"] } else { &[] }),
+        &parameters.without(if is_now || moving.is_some() {
+            &["valid_at"]
+        } else {
+            &[]
+        }),
         lens,
         limit_within(&parameters, ROWS_DEFAULT, usize::MAX)?,
     )?;
@@ -87,8 +97,10 @@ pub(crate) fn table(query: Option<String>, names: &[&str]) -> Result<TableReques
     if group.len() > 1 {
         return Err(refuse(RefusalCode::TooLarge, "group", "one column"));
     }
-    let plan = TablePlan {
+    let mut plan = TablePlan {
         terms,
+        zone: user_clock(&parameters)?.zone,
+        moving_valid_at: moving.map(str::to_owned),
         product: TableProduct::Rows,
         columns: columns("columns")?,
         conditions: parameters
@@ -104,6 +116,15 @@ pub(crate) fn table(query: Option<String>, names: &[&str]) -> Result<TableReques
         after,
         query: query.unwrap_or_default(),
     };
+    // An owner of an earlier release would compare these operands as texts. It declines a query
+    // with a zone, and the coordinator then resolves that owner's rows.
+    let has_words = plan
+        .conditions
+        .iter()
+        .any(|it| it.ordering_word().is_some());
+    if parameters.text(ZONE).is_none() && (has_words || names_day(&parameters, "where")) {
+        plan.query.extend(["&", ZONE, "=UTC"]);
+    }
     Ok(TableRequest { plan, parameters })
 }
 

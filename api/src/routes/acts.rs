@@ -4,14 +4,15 @@ use super::describe::ActProblems;
 use super::{App, body};
 use crate::database::ActRound;
 use crate::problem::RequestFault;
-use crate::query::QueryParameters;
-use api_types::acts::{ActDrafts, ActRequest};
+use crate::query::{QueryParameters, zone};
+use api_types::acts::{ActDrafts, ActOrder, ActRequest, in_any_zone, in_zone};
 use api_types::request::RequestBody as _;
 use axum::Json;
 use axum::body::Body;
 use axum::extract::RawQuery;
 use axum::http::HeaderMap;
 use axum::response::IntoResponse;
+use model::acts::{ActPeriod, ActRefusal};
 
 /// Draft the records of an act: say, correct, decide, add, remove or forget.
 ///
@@ -35,8 +36,7 @@ pub(crate) async fn draft_act(
     headers: HeaderMap,
     body: Body,
 ) -> Result<impl IntoResponse, RequestFault> {
-    let database = app.database()?;
-    database.must_write()?;
+    app.database()?.must_write()?;
     body::check_media_type(&headers, body::JSON)?;
     // An act on a list has the values of many claims, so allow the size of the largest record.
     let bytes = body::read(&app, app.settings.source_bytes_max, &headers, body).await?;
@@ -44,8 +44,35 @@ pub(crate) async fn draft_act(
     // Released nodes ignore all parameters here, but refuse an unknown field in the body.
     let parameters = QueryParameters::parse_any(query.as_deref().unwrap_or_default());
     order.act.accepts_marks = parameters.is_wanted("marks")?;
+    order.act = in_zone(order.act, zone(&parameters, &headers)?);
     let act = order.act.clone();
-    let ActRound { draft, cursor } = database.draft(order).await?;
+    let ActRound { draft, cursor } = Box::pin(draft_across_zones(&app, order)).await?;
     app.note_subject(&act.subject);
     Ok((app.loss_header(), Json(ActDrafts::of(&act, draft, cursor))))
+}
+
+/// Drafts an act. If the question has claims on the same day in another time zone, such as imported
+/// ones, the act takes their bounds. Released clients would refuse to sign those.
+async fn draft_across_zones(app: &App, order: ActOrder) -> Result<ActRound, RequestFault> {
+    let wider = in_any_zone(&order.act).filter(|act| act.accepts_marks);
+    let after = order.after.clone();
+    let first = app.database()?.draft(order).await;
+    let is_ambiguous = matches!(
+        first,
+        Err(RequestFault::Act(ActRefusal::AmbiguousPeriod(_)))
+    );
+    let Some(act) = wider.filter(|_| is_ambiguous) else {
+        return first;
+    };
+    let ActPeriod::Named { calendar, .. } = act.period else {
+        return first;
+    };
+    let round = app.database()?.draft(ActOrder { act, after }).await?;
+    // The widest bounds only serve to find those claims, which may have been retracted meanwhile.
+    let is_widest = round
+        .draft
+        .claims
+        .iter()
+        .any(|it| it.claim.validity.to().is_some() && Some(it.claim.validity) == calendar);
+    if is_widest { first } else { Ok(round) }
 }

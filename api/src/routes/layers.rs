@@ -18,6 +18,7 @@ use crate::access::Access;
 use crate::database::{HttpObservation, SubmitError};
 use crate::places::SharedPlaces;
 use crate::problem::{PROBLEM_JSON, RequestFault};
+use crate::query::with_clock;
 use axum::body::Body;
 use axum::extract::{ConnectInfo, MatchedPath, Request, State};
 use axum::http::{StatusCode, header};
@@ -41,7 +42,10 @@ pub(super) enum Handler {
 }
 
 impl Handler {
-    async fn run(self, app: &SharedState, request: Request) -> Response {
+    async fn run(self, app: &SharedState, mut request: Request) -> Response {
+        if let Err(fault) = add_clock(app, &mut request) {
+            return fault.into_response();
+        }
         match self {
             Self::Routed(next) => next.run(request).await,
             Self::Query => Box::pin(read::unrouted_query(app, request)).await,
@@ -107,6 +111,16 @@ pub(super) async fn guarded(
         cors::allow(origin, response.headers_mut());
     }
     response
+}
+
+/// Adds the user's time zone and the present time to a query string that depends on them.
+fn add_clock(app: &SharedState, request: &mut Request) -> Result<(), RequestFault> {
+    let query = request.uri().query().unwrap_or_default();
+    if let Some(query) = with_clock(query, request.headers(), || app.wall_ms())? {
+        let target = format!("{}?{query}", request.uri().path());
+        *request.uri_mut() = target.parse().or(Err(RequestFault::Unreadable))?;
+    }
+    Ok(())
 }
 
 /// Replaces the address of a known proxy with that of its client.

@@ -119,14 +119,15 @@ pub(super) async fn parameters_in_body(
     }
     body::check_media_type(headers, QUESTION)?;
     let bytes = body::read(app, app.settings.body_bytes_max, headers, body).await?;
-    if bytes.trim_ascii_start().starts_with(b"{") {
-        return parse_question(&bytes).map_err(RequestFault::Body);
-    }
-    String::from_utf8(bytes).or(Err(query::refuse(
-        RefusalCode::MalformedJson,
-        "body",
-        "a JSON object, or a form",
-    )))
+    let query = match bytes.trim_ascii_start().starts_with(b"{") {
+        true => parse_question(&bytes).map_err(RequestFault::Body)?,
+        false => String::from_utf8(bytes).or(Err(query::refuse(
+            RefusalCode::MalformedJson,
+            "body",
+            "a JSON object, or a form",
+        )))?,
+    };
+    Ok(query::with_clock(&query, headers, || app.wall_ms())?.unwrap_or(query))
 }
 
 /// How contested each question is: one row per value, with its share.

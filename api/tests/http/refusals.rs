@@ -62,7 +62,7 @@ async fn every_bad_request_is_a_problem_with_its_status_code_and_field() {
         "/v1/query?subject=a&prefix=a",
         "/v1/query?agent=AB",
         "/v1/query?lens=best",
-        "/v1/query?as_of=yesterday",
+        "/v1/query?as_of=soon",
         "/v1/query?half_life=soon",
         "/v1/query?limit=0",
         "/v1/query?cursor=00",

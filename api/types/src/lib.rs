@@ -54,6 +54,9 @@ pub const ERASED_REFUSE: &str = "refuse";
 /// The error code of a record that was refused because of [`ERASED_HEADER`].
 pub const ERASED_SUBJECT_CODE: &str = "erased_subject";
 
+/// Request header with the time zone in which days are read. Nodes of earlier releases ignore it.
+pub const ZONE_HEADER: &str = "stemedb-time-zone";
+
 /// Request header with write tokens. The response must reflect those writes.
 pub const WRITE_TOKEN: &str = "stemedb-write-token";
 

@@ -1,5 +1,7 @@
 //! Times and durations as people write them in a query.
 
+pub use dates::{TimeEdge, UserClock, UserZone, is_relative};
+
 use dates::{PeriodStyle, ReadDay, day_start_ms};
 use model::legacy;
 use model::lens::HalfLife;

@@ -85,7 +85,7 @@ pub struct BlockedAgent {
     pub agent: AgentArgument,
     /// Records that nodes accepted after this time do not count, like 2027-01-15T12:00:00Z
     /// [default: now]
-    #[arg(long, value_name = "TIME", value_parser = time_flags::for_stamp_parameter)]
+    #[arg(long, value_name = "TIME", value_parser = time_flags::for_ruling)]
     pub since: Option<String>,
 }
 
@@ -124,7 +124,7 @@ pub struct CuratorRemoval {
     #[arg(
         long,
         value_name = "TIME",
-        value_parser = time_flags::for_stamp_parameter,
+        value_parser = time_flags::for_ruling,
         conflicts_with = "withdraw"
     )]
     pub since: Option<String>,

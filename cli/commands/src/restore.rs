@@ -1,5 +1,6 @@
 //! `stemedb restore`: restores a node from the backups of a cluster.
 
+use api_types::time::TimeEdge;
 use jiff::Timestamp;
 use model::Stamp;
 use node::serve::{RestoreOrder, RestoreReport};
@@ -234,9 +235,8 @@ fn moment(text: &str) -> Result<Stamp, String> {
     });
     let stamp = stamp.or_else(|| {
         // A day means the end of that day, as for `as_of`.
-        intake::read_day(text, None)?;
-        let begins = terminal::text::moment(text).ok()?;
-        Some(Stamp::end_of_ms(begins.ms() + 86_399_999))
+        let end = time_flags::local_moment(text, TimeEdge::Last)?;
+        Some(Stamp::end_of_ms(end.ms()))
     });
     let stamp: Stamp = stamp.ok_or_else(|| EXPECTED.to_owned())?;
     model::Timestamp::meant_by(stamp.ms()).map_err(|other| format!("{EXPECTED}; {other}"))?;
@@ -247,8 +247,12 @@ fn moment(text: &str) -> Result<Stamp, String> {
 fn a_point_in_time_is_a_time_or_a_stamp() {
     assert_eq!(moment("1970-01-01T00:00:01Z"), Ok(Stamp::end_of_ms(1_000)));
     assert_eq!(moment("1000.3"), Ok(Stamp::new(1_000, 3).unwrap()));
-    assert_eq!(moment("22.12.2026"), moment("2026-12-22T23:59:59.999Z"));
-    assert!(moment("yesterday").is_err());
+    let next_day = time_flags::since("2026-12-23").unwrap();
+    assert_eq!(
+        moment("22.12.2026"),
+        Ok(Stamp::end_of_ms(next_day.ms() - 1))
+    );
+    assert!(moment("soon").is_err());
     assert!(
         moment("1785000000.25")
             .unwrap_err()

@@ -16,7 +16,7 @@ use stemedb_client::NodeClient;
 use stemedb_client::typed::understood;
 use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
-use terminal::text::{harmless, parse_moment};
+use terminal::text::harmless;
 use terminal::time_flags;
 
 /// Flags that filter claims, shared by `search` and `show names`.
@@ -44,7 +44,7 @@ pub struct ClaimTerms {
     #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
     pub max: Option<String>,
     /// Only claims accepted since this time
-    #[arg(long, value_name = "TIME", value_parser = parse_moment)]
+    #[arg(long, value_name = "TIME", value_parser = time_flags::since)]
     pub since: Option<Timestamp>,
 }
 

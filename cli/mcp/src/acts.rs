@@ -4,6 +4,7 @@ use super::answers::ranked;
 use super::arguments::ToolArguments;
 use super::call::{ToolCall, about};
 use super::hints;
+use super::numerals::match_stored_types;
 use super::outcome::{forgotten, outcome, remaining};
 use super::size::{bounded, joined};
 use api_types::acts::ActRequest;
@@ -17,6 +18,7 @@ use terminal::failure::CommandFailure;
 /// instead of merging.
 const OWN_LIST_ONLY: &str =
     "`add` extends only your own list. If the values of others are true too, `add` them.";
+const RETYPED: &str = "A value was stored in the type, number or text, that it already has here.";
 const QUOTED_LIST: &str = "The value is a single string. For a list, send an array without quotes.";
 
 pub(super) fn remember(
@@ -25,11 +27,13 @@ pub(super) fn remember(
 ) -> Result<String, CommandFailure> {
     let property = given.name("property")?;
     let adds = given.is_set("add")?;
-    let mut act = request(call, given, if adds { ActKind::Add } else { ActKind::Say })?;
+    let kind = if adds { ActKind::Add } else { ActKind::Say };
+    let mut act = request(call, given, kind)?;
     let tier = call.memory.schemes.class_of(&act.subject);
     act.source_class = (tier != SourceClass::Community).then(|| tier.as_str().to_owned());
 
     let lock = call.lock(&act.subject);
+    let is_retyped = match_stored_types(call, &mut act, kind);
     act.now = call.now().ms();
     let mut hints = Vec::new();
     let mut competes = false;
@@ -58,6 +62,7 @@ pub(super) fn remember(
     let is_opposed = answer.is_some_and(|(answer, _)| !ranked(answer).overruled.is_empty());
     lines.extend((competes && is_opposed).then(|| OWN_LIST_ONLY.to_owned()));
     lines.extend(is_quoted_list(&given.values()?).then(|| QUOTED_LIST.to_owned()));
+    lines.extend(is_retyped.then(|| RETYPED.to_owned()));
     let is_partial = done.effect.unread || done.effect.abridged;
     lines.extend(is_partial.then_some(done.effect.explanation));
     lines.extend(hints);
@@ -65,12 +70,13 @@ pub(super) fn remember(
 }
 
 pub(super) fn forget(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String, CommandFailure> {
-    let act = request(call, given, ActKind::Forget)?;
+    let mut act = request(call, given, ActKind::Forget)?;
     if act.predicate.is_none() && given.has("property") {
         let what = "property is empty: leave it out to forget the whole subject";
         return Err(CommandFailure::Usage(what.to_owned()));
     }
     let lock = call.lock(&act.subject);
+    match_stored_types(call, &mut act, ActKind::Forget);
     let done = call.client.act(&act, &call.memory.key.secret)?;
     drop(lock);
 

@@ -7,6 +7,7 @@ use super::size::{BYTES_MAX, MENTION_BYTES_MAX, fitted, page};
 use super::values::{period, values};
 use answers::certainty;
 use api_types::answer::{Answer, Claim, Decided};
+use api_types::time::UserZone;
 use model::acts::CONFIDENCE_DEFAULT;
 use terminal::text::grouped;
 
@@ -15,9 +16,9 @@ const SUPPORTERS_MAX: usize = 10;
 /// Maximum number of statements mentioned in one line.
 const MENTIONED_MAX: usize = 3;
 
-/// Formats one page of answers for an agent.
+/// Formats one page of answers for an agent, with times in its user's zone.
 #[derive(Clone, Copy)]
-pub(super) struct AgentReply<'a>(pub(super) AuthorNames<'a>);
+pub(super) struct AgentReply<'a>(pub(super) AuthorNames<'a>, pub(super) &'a UserZone);
 
 impl AgentReply<'_> {
     /// Formats a single answer in full, or several answers as one line each.
@@ -74,7 +75,7 @@ impl AgentReply<'_> {
     pub(super) fn brief(self, answer: &Answer) -> String {
         let ranked = ranked(answer);
         let held = ranked.held.iter().map(|list| {
-            let time = time(list);
+            let time = time(list, self.1);
             let day = time.split_once('T').map_or("", |(day, _)| day);
             let sure = Some(confidence(list)).filter(|it| *it != CONFIDENCE_DEFAULT.to_string());
             let sure = sure
@@ -124,7 +125,7 @@ impl AgentReply<'_> {
         format!(
             "{values} ({}, {}, confidence {sure})",
             self.who(list),
-            time(list)
+            time(list, self.1)
         )
     }
 
@@ -189,14 +190,14 @@ fn confidence(list: &[&Claim]) -> String {
 }
 
 /// When the last of these claims was made.
-fn time(list: &[&Claim]) -> String {
+fn time(list: &[&Claim], zone: &UserZone) -> String {
     let ms = list
         .iter()
         .map(|claim| said_at(claim))
         .max()
         .unwrap_or_default();
     let time = jiff::Timestamp::from_second(i64::try_from(ms / 1000).unwrap_or_default());
-    time.map(|time| time.to_string()).unwrap_or_default()
+    time.map(|time| zone.shown(time)).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -228,11 +229,15 @@ mod tests {
         let QueryAnswer { result, meta } = completed(page);
         let name = |(agent, name): (usize, &str)| (agent.to_string().repeat(64), name.to_owned());
         let local: BTreeMap<_, _> = AGENTS.into_iter().enumerate().map(name).collect();
-        let reply = AgentReply(AuthorNames {
-            local: &local,
-            published: &meta.agents,
-            sources: &meta.sources,
-        });
+        let zone = UserZone::default();
+        let reply = AgentReply(
+            AuthorNames {
+                local: &local,
+                published: &meta.agents,
+                sources: &meta.sources,
+            },
+            &zone,
+        );
         with_notes(
             reply.held(&Vec::from_iter(&result.answers)),
             warnings(&meta),

@@ -1,6 +1,7 @@
 //! Parses tool arguments leniently, as models write them: `5.0` and `"5"` are integers, and null or
 //! an empty string means omitted. Only claim values keep their JSON type.
 
+use super::prefix::PrefixScope;
 use host::text_input::composed;
 use model::record::Object;
 use rmcp::model::JsonObject;
@@ -58,7 +59,11 @@ impl ToolField {
 }
 
 /// Arguments that have all required fields, and no unknown one.
-pub(super) struct ToolArguments(JsonObject);
+pub(super) struct ToolArguments {
+    given: JsonObject,
+    /// The subjects that the field `prefix` selects. The server sets it before a tool runs.
+    pub(super) scope: PrefixScope,
+}
 
 impl ToolArguments {
     pub(super) fn checked(
@@ -92,17 +97,20 @@ impl ToolArguments {
                 _ => {}
             }
         }
-        Ok(Self(given))
+        Ok(Self {
+            given,
+            scope: PrefixScope::default(),
+        })
     }
 
     /// Whether the field is present, even if it is empty.
     pub(super) fn has(&self, name: &str) -> bool {
-        self.0.contains_key(name)
+        self.given.contains_key(name)
     }
 
     /// Returns a field as NFC-normalised text, the form that is signed; `None` if absent or empty.
     pub(super) fn text(&self, name: &str) -> Option<String> {
-        let value = self.0.get(name)?;
+        let value = self.given.get(name)?;
         let text = value.as_str().map_or_else(|| value.to_string(), composed);
         Some(text).filter(|text| !text.is_empty())
     }
@@ -139,7 +147,7 @@ impl ToolArguments {
 
     /// The field `value`: no values if it is left out, else at least one.
     pub(super) fn values(&self) -> Result<Vec<Object>, CommandFailure> {
-        match self.0.get("value") {
+        match self.given.get("value") {
             None => Ok(Vec::new()),
             Some(Value::Array(list)) if (1..=VALUES_MAX).contains(&list.len()) => {
                 list.iter().map(typed).collect()
@@ -154,7 +162,7 @@ impl ToolArguments {
 
     /// Converts `as_of`, `valid_at`, `prefix` and `cursor`, where given, to query parameters.
     pub(super) fn parameters(&self) -> Vec<(&'static str, String)> {
-        let given = ["as_of", "valid_at", "prefix", "cursor"].into_iter();
+        let given = ["as_of", "valid_at", "cursor"].into_iter();
         let parameter = |name| {
             let text = self.text(name)?;
             let Ok(text) = match name {
@@ -164,7 +172,10 @@ impl ToolArguments {
             };
             Some((name, text))
         };
-        given.filter_map(parameter).collect()
+        given
+            .filter_map(parameter)
+            .chain(self.scope.terms())
+            .collect()
     }
 }
 
@@ -251,7 +262,8 @@ mod tests {
             ),
             (
                 json!({"subject": "a", "predicate": "b"}),
-                "there is no field predicate, only subject, property, as_of, valid_at, cursor",
+                "there is no field predicate, only subject, property, as_of, valid_at, cursor, \
+                 incoming",
             ),
             (json!({"subject": ["a"]}), "subject: expected one text"),
         ] {

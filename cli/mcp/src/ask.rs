@@ -4,6 +4,7 @@ use super::arguments::ToolArguments;
 use super::call::{ToolCall, about, with};
 use super::hints;
 use super::notes::{warnings, with_notes};
+use super::references::references;
 use api_types::answer::Answer;
 use terminal::failure::CommandFailure;
 
@@ -16,6 +17,9 @@ pub(super) const NONE_BY_THEN: &str = "There were no claims on that at that time
 
 /// Runs the tool `ask`. A single question is answered in full, and several with one line each.
 pub(super) fn ask(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String, CommandFailure> {
+    if given.is_set("incoming")? {
+        return references(call, given);
+    }
     let subject = given.name("subject")?;
     let property = given.text("property");
     let mut terms = [about(&subject, property.as_deref()), given.parameters()].concat();

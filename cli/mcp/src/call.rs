@@ -61,11 +61,14 @@ impl ToolCall<'_> {
 
     /// Returns a formatter for a page's answers.
     pub(super) fn reply<'a>(&'a self, meta: &'a Meta) -> AgentReply<'a> {
-        AgentReply(AuthorNames {
-            local: &self.names,
-            published: &meta.agents,
-            sources: &meta.sources,
-        })
+        AgentReply(
+            AuthorNames {
+                local: &self.names,
+                published: &meta.agents,
+                sources: &meta.sources,
+            },
+            self.client.zone(),
+        )
     }
 
     /// A page of answers, with aliases followed and all sources named.

@@ -22,14 +22,18 @@ pub(super) fn contested(
     call: &ToolCall<'_>,
     given: &ToolArguments,
 ) -> Result<String, CommandFailure> {
-    let found = findings(call, given)?;
+    let mut found = findings(call, given)?;
+    found.answers.retain(|it| given.scope.has(&it.subject));
     let lines = found.answers.iter().map(|answer| line(call, answer));
-    let text = match found.count {
-        0 => "Nothing is contested.".to_owned(),
-        _ => page(lines.collect::<Result<_, _>>()?),
+    let text = match found.answers.is_empty() {
+        true if found.cursor.is_some() => "Nothing so far.".to_owned(),
+        true => "Nothing is contested.".to_owned(),
+        false => page(lines.collect::<Result<_, _>>()?),
     };
     let notes = [
-        (found.cursor.as_ref()).map(|_| format!("{} are contested in all.", grouped(found.count))),
+        // The count includes every subject that begins with the prefix.
+        (found.cursor.is_some() && !given.scope.is_whole())
+            .then(|| format!("{} are contested in all.", grouped(found.count))),
         more(found.cursor.as_deref()),
         found.may_be_incomplete.then(|| INCOMPLETE.to_owned()),
     ];

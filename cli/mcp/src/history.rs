@@ -3,6 +3,7 @@
 use super::arguments::ToolArguments;
 use super::ask::NONE_BY_THEN;
 use super::call::{ToolCall, about, with};
+use super::changes::changes;
 use super::hints;
 use super::lists::{ClaimList, in_order, said_at};
 use super::notes::{warnings, with_notes};
@@ -22,8 +23,13 @@ pub(super) fn history(
     call: &ToolCall<'_>,
     given: &ToolArguments,
 ) -> Result<String, CommandFailure> {
-    let subject = given.name("subject")?;
-    let property = given.name("property")?;
+    if let Some(since) = given.text("since") {
+        return changes(call, given, &since);
+    }
+    let Some((subject, property)) = given.text("subject").zip(given.text("property")) else {
+        let what = "subject or property is missing: give both, or since";
+        return Err(CommandFailure::Usage(what.to_owned()));
+    };
     let mut terms = [about(&subject, Some(&property)), given.parameters()].concat();
     terms.push(("lens", "none".to_owned()));
     let mut found = call.query(with(&terms, "valid_at", Some("any".to_owned())))?;

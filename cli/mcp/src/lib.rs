@@ -9,6 +9,7 @@ mod arguments;
 mod ask;
 mod authors;
 mod call;
+mod changes;
 mod client_key;
 mod contested;
 mod hints;
@@ -17,7 +18,10 @@ mod http;
 mod listing;
 mod lists;
 mod notes;
+mod numerals;
 mod outcome;
+mod prefix;
+mod references;
 mod search;
 mod similar;
 mod size;
@@ -31,7 +35,8 @@ use axum::http::request::Parts;
 use call::{SubjectLocks, ToolCall};
 use client_key::{KEY_HINT, client_key};
 use host::clock::SystemClock;
-use notes::MarkNotes;
+use notes::{MarkNotes, with_notes};
+use prefix::PrefixScope;
 use rmcp::model::{
     CacheScope, CallToolRequestParams, CallToolResponse, CallToolResult, ContentBlock,
     Implementation, JsonObject, ListToolsResult, PaginatedRequestParams, ServerCapabilities,
@@ -60,8 +65,11 @@ const TOOLS_KEPT_MS: u64 = 3_600_000;
 /// Timeout for the startup check that a node is reachable.
 const PROBE_WAIT_MAX: Duration = Duration::from_secs(1);
 /// Maps the field names in a node's errors to the tools' parameter names.
-const FIELD_NAMES: [(&str, &str); 2] =
-    [("predicate: ", "property: "), ("object.value: ", "value: ")];
+const FIELD_NAMES: [(&str, &str); 3] = [
+    ("predicate: ", "property: "),
+    ("object.value: ", "value: "),
+    ("from: ", "since: "),
+];
 /// The server instructions that agents receive before using any tool.
 const INSTRUCTIONS: &str = "A memory that many agents share. Each says what it holds true; \
                             nothing is overwritten, and contradictions stay visible. Subjects \
@@ -166,14 +174,16 @@ impl AgentMemory {
         given: JsonObject,
         headers: &HeaderMap,
     ) -> Result<String, CommandFailure> {
-        let arguments = ToolArguments::checked(tool.fields, given)?;
+        let mut arguments = ToolArguments::checked(tool.fields, given)?;
         let notes = MarkNotes::default();
         let call = ToolCall {
             client: notes.collect_from(self.client(headers)?),
             names: KeyFolder::new(&self.keys, true).names(),
             memory: self,
         };
-        (tool.run)(&call, &arguments).map(|answer| notes.append_to(answer))
+        arguments.scope = PrefixScope::find(&call, arguments.text("prefix").unwrap_or_default())?;
+        let answer = (tool.run)(&call, &arguments)?;
+        Ok(notes.append_to(with_notes(answer, arguments.scope.note())))
     }
 
     /// Creates the client for one call. A shared server never uses the machine token or a login key

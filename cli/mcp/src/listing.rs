@@ -6,7 +6,7 @@ use super::notes::{INCOMPLETE, INDEX_BEHIND, more, with_notes};
 use super::size::{BYTES_MAX, bounded, joined};
 use api_types::answer::Terms;
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use stemedb_client::typed::understood;
 use terminal::failure::CommandFailure;
 
@@ -46,6 +46,7 @@ pub(super) fn subjects(
             let (subject, _) = answer.question();
             let is_hidden = !has_prefix && subject.starts_with(AGENT_SCHEME);
             if is_hidden
+                || !given.scope.has(subject)
                 || answer.candidates().is_empty()
                 || subjects.last().is_some_and(|it| it == subject)
             {
@@ -75,27 +76,32 @@ pub(super) fn subjects(
 
 /// Lists the predicates in use, those with the most claims first.
 pub(super) fn words(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String, CommandFailure> {
-    let mut terms = with(&given.parameters(), "limit", Some(PAGE.to_string()));
-    let mut words = Vec::new();
+    let terms = with(&given.parameters(), "limit", Some(PAGE.to_string()));
+    let mut words = BTreeMap::<String, u64>::new();
     let mut is_behind = false;
     let mut may_be_incomplete = false;
-    for _ in 0..PAGES_MAX {
-        let page: Terms = understood(call.client.get_in_turn("/v1/terms", &terms)?.taken()?)?;
-        is_behind |= page.index_behind;
-        may_be_incomplete |= page.may_be_incomplete;
-        words.extend(page.terms);
-        if page.cursor.is_none() {
-            break;
+    for mut terms in given.scope.split(terms) {
+        for _ in 0..PAGES_MAX {
+            let page: Terms = understood(call.client.get_in_turn("/v1/terms", &terms)?.taken()?)?;
+            is_behind |= page.index_behind;
+            may_be_incomplete |= page.may_be_incomplete;
+            for word in page.terms {
+                *words.entry(word.name).or_default() += word.claims;
+            }
+            if page.cursor.is_none() {
+                break;
+            }
+            terms = with(&terms, "after", page.cursor);
         }
-        terms = with(&terms, "after", page.cursor);
     }
     if let Some(standing) = standing_properties(call, given) {
-        words.retain(|word| standing.contains(&word.name));
+        words.retain(|name, _| standing.contains(name));
     }
-    words.sort_by_key(|word| Reverse(word.claims));
+    let mut words = Vec::from_iter(words);
+    words.sort_by_key(|(_, claims)| Reverse(*claims));
     let lines = words.iter().take(WORDS_MAX);
     let lines: Vec<_> = lines
-        .map(|it| format!("{} ({})", it.name, it.claims))
+        .map(|(name, claims)| format!("{name} ({claims})"))
         .collect();
     let notes = [
         (

@@ -34,7 +34,10 @@ pub(super) fn search(call: &ToolCall<'_>, given: &ToolArguments) -> Result<Strin
     for _ in 0..PAGES_MAX {
         let mut terms = with(&terms, "cursor", cursor);
         terms.push(("limit", (limit - found.lines.len()).to_string()));
-        let page: SearchAnswer = understood(call.get("/v1/search", terms)?)?;
+        let mut page: SearchAnswer = understood(call.get("/v1/search", terms)?)?;
+        page.result
+            .hits
+            .retain(|hit| given.scope.has(hit.answer.question().0));
         found.add(call, &page);
         cursor = page.meta.cursor;
         if cursor.is_none() || found.lines.len() >= limit {
@@ -73,11 +76,14 @@ struct FoundLine {
 
 impl FoundLines {
     fn add(&mut self, call: &ToolCall<'_>, SearchAnswer { result, meta }: &SearchAnswer) {
-        let reply = AgentReply(AuthorNames {
-            local: &call.names,
-            published: &meta.agents,
-            sources: &meta.sources,
-        });
+        let reply = AgentReply(
+            AuthorNames {
+                local: &call.names,
+                published: &meta.agents,
+                sources: &meta.sources,
+            },
+            call.client.zone(),
+        );
         let hits = result.hits.iter();
         self.lines.extend(hits.map(|hit| FoundLine::of(reply, hit)));
         if result.hits.iter().any(|hit| hit.guessed) {

@@ -5,9 +5,10 @@ use super::authors::quoted;
 use super::call::{RequestTerms, ToolCall};
 use super::notes::{INCOMPLETE, more, with_notes};
 use super::size::{MENTION_BYTES_MAX, cut, page};
-use super::values::period;
+use super::values::{name, period};
 use api_types::answer::{CellValue, ResolvedCell, ResolvedRow, RowCountAnswer, TableMeta};
 use serde_json::json;
+use std::cmp::Reverse;
 use terminal::escaping::printable;
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, grouped};
@@ -25,7 +26,7 @@ pub(super) fn table(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String
     if given.is_set("count")? || group.is_some() {
         terms.extend(group.map(|column| ("group", column)));
         terms.push(("limit", limit.to_string()));
-        return count(call, &terms);
+        return count(call, &given.scope.split(terms));
     }
     terms.extend(named("order"));
     terms.push(("marks", "true".to_owned()));
@@ -34,33 +35,54 @@ pub(super) fn table(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String
     let mut meta = TableMeta::default();
     for answer in call.client.table(&terms, Some(limit)).take(PAGES_MAX) {
         let answer = answer?;
-        lines.extend(answer.result.rows.iter().map(|row| line(call, row)));
+        let rows = answer
+            .result
+            .rows
+            .iter()
+            .filter(|row| given.scope.has(&row.subject));
+        lines.extend(rows.map(|row| line(call, row)));
         meta.append(answer.meta);
     }
     // With a cursor, the absent predicates may have had values on earlier pages.
     meta.absent.retain(|_| given.text("cursor").is_none());
-    lines.extend(lines.is_empty().then(|| "No row was found.".to_owned()));
+    let none = if meta.cursor.is_some() {
+        "Nothing so far."
+    } else {
+        "No row was found."
+    };
+    lines.extend(lines.is_empty().then(|| none.to_owned()));
     Ok(noted(lines, &meta))
 }
 
-fn count(call: &ToolCall<'_>, terms: &RequestTerms) -> Result<String, CommandFailure> {
-    let RowCountAnswer { result, meta } = call.client.count_rows(terms)?;
-    let mut lines = vec![counted(result.rows, "row")];
-    for group in &result.groups {
-        let shown = group.value.as_ref().map(|it| value(it, &group.unit));
-        lines.push(format!(
-            "{}: {}",
-            shown.as_deref().unwrap_or("no value"),
-            grouped(group.rows)
-        ));
+/// Adds up the counts of requests for disjoint subjects.
+fn count(call: &ToolCall<'_>, parts: &[RequestTerms]) -> Result<String, CommandFailure> {
+    let mut rows = 0;
+    let mut left_out = 0;
+    let mut groups = Vec::<(String, u64)>::new();
+    let mut all = TableMeta::default();
+    for terms in parts {
+        let RowCountAnswer { result, meta } = call.client.count_rows(terms)?;
+        rows += result.rows;
+        left_out += result.groups_left_out as u64;
+        all.append(meta);
+        for group in &result.groups {
+            let shown = group.value.as_ref().map(|it| value(it, &group.unit));
+            let shown = shown.unwrap_or_else(|| "no value".to_owned());
+            match groups.iter_mut().find(|(known, _)| *known == shown) {
+                Some((_, rows)) => *rows += group.rows,
+                None => groups.push((shown, group.rows)),
+            }
+        }
     }
-    lines.extend((result.groups_left_out > 0).then(|| {
-        format!(
-            "and {}",
-            counted(result.groups_left_out as u64, "other value")
-        )
-    }));
-    Ok(noted(lines, &meta))
+    groups.sort_by_key(|(_, rows)| Reverse(*rows));
+    let mut lines = vec![counted(rows, "row")];
+    lines.extend(
+        groups
+            .iter()
+            .map(|(shown, rows)| format!("{shown}: {}", grouped(*rows))),
+    );
+    lines.extend((left_out > 0).then(|| format!("and {}", counted(left_out, "other value"))));
+    Ok(noted(lines, &all))
 }
 
 fn noted(lines: Vec<String>, meta: &TableMeta) -> String {
@@ -78,10 +100,10 @@ fn line(call: &ToolCall<'_>, row: &ResolvedRow) -> String {
     let cells = row
         .cells
         .iter()
-        .map(|(name, it)| format!("{name} = {}", cell(call, it)));
+        .map(|(predicate, it)| format!("{} = {}", name(predicate), cell(call, it)));
     format!(
         "{}{}: {}",
-        row.subject,
+        name(&row.subject),
         period(row.period.as_ref()),
         Vec::from_iter(cells).join("; ")
     )

@@ -30,19 +30,16 @@ enum ToolEffect {
 const SUBJECT: ToolField =
     ToolField::text("subject", "The entity, like project://apollo").required();
 const PROPERTY: ToolField = ToolField::text("property", "The property, like deadline");
-const PREFIX: ToolField = ToolField::text("prefix", "Filter by subject prefix, like project://");
-const CURSOR: ToolField = ToolField::text("cursor", "The cursor from the previous page");
-const AS_OF: ToolField = ToolField::text(
-    "as_of",
-    "Use only claims known by this date or time, like 2026-12-22",
-);
+const PREFIX: ToolField = ToolField::text("prefix", "Subject prefix, like project://");
+const CURSOR: ToolField = ToolField::text("cursor", "From the previous page");
+const AS_OF: ToolField = ToolField::text("as_of", "As known at this date or time, or yesterday");
 const VALID_AT: ToolField = ToolField::text(
     "valid_at",
-    "The time that the values are about: a year like 2019, a month or a day",
+    "When the values apply: a year, month, day or today",
 );
 const PERIOD: ToolField = ToolField::text(
     "period",
-    "When the value applies: 2019, 2019-Q1, 2019-03, a day, 2015-2020; or all",
+    "When the value applies: a year, month, day, today, 2015-2020, since 2023; or all",
 );
 const UNIT: ToolField = ToolField::text("unit", "The unit of a number, like kg");
 
@@ -79,7 +76,15 @@ pub(super) static TOOLS: [AgentTool; 9] = [
         about: "Returns the winning value of a subject's property, with its supporters, reason, \
                 confidence and overruled values. Omit property to get all properties. Set \
                 valid_at to each to get every period.",
-        fields: &[SUBJECT, PROPERTY, AS_OF, VALID_AT, CURSOR],
+        fields: &[
+            SUBJECT,
+            PROPERTY,
+            AS_OF,
+            VALID_AT,
+            CURSOR,
+            ToolField::text("incoming", "True to list what refers to the subject")
+                .of(FieldKind::Boolean),
+        ],
         effect: ToolEffect::Reads,
         run: ask::ask,
     },
@@ -115,8 +120,8 @@ pub(super) static TOOLS: [AgentTool; 9] = [
             ToolField::text("columns", "The properties to show, like: name, elevation"),
             ToolField::text(
                 "where",
-                "Like: country = Peru and elevation > 3000 m. Also !=, <=, in (a, b), contains, \
-                 refers to SUBJECT, is missing, is contested",
+                "Like: country = Peru and elevation > 3000 m and due < today. Also !=, <=, \
+                 in (a, b), contains, refers to SUBJECT, is missing, is contested",
             ),
             ToolField::text("order", "Like: elevation desc"),
             ToolField::text("count", "True to get only the number of rows").of(FieldKind::Boolean),
@@ -138,7 +143,16 @@ pub(super) static TOOLS: [AgentTool; 9] = [
         name: "history",
         about: "Lists every claim on a property, latest first, and whether it still counts. Use \
                 as_of to see older entries of a long history.",
-        fields: &[SUBJECT, PROPERTY.required(), AS_OF],
+        fields: &[
+            ToolField::text("subject", "The entity"),
+            PROPERTY,
+            AS_OF,
+            ToolField::text(
+                "since",
+                "Lists instead what changed since a date or today; needs no subject",
+            ),
+            CURSOR,
+        ],
         effect: ToolEffect::Reads,
         run: history::history,
     },
@@ -200,11 +214,12 @@ impl AgentTool {
             ("properties".to_owned(), properties.collect()),
             ("required".to_owned(), json!(required)),
         ]);
-        let hints = ToolAnnotations::new()
+        let mut hints = ToolAnnotations::new()
             .read_only(self.effect == ToolEffect::Reads)
             .destructive(self.effect == ToolEffect::Removes)
-            .idempotent(true)
             .open_world(false);
+        // The protocol gives this hint a meaning only for tools that write.
+        hints.idempotent_hint = (self.effect != ToolEffect::Reads).then_some(true);
         let mut tool = Tool::new(self.name, self.about, schema);
         tool.annotations = Some(hints);
         tool

@@ -61,6 +61,15 @@ pub(super) fn values<V: Valued>(list: &[&V], bytes_max: usize) -> String {
     format!("[{}]", shown.join(", "))
 }
 
+/// Formats a subject or a predicate. It is quoted if it could pass for more than one name.
+pub(super) fn name(name: &str) -> String {
+    let is_plain = |it: char| it.is_alphanumeric() || "_-./:@#%+".contains(it);
+    match name.chars().all(is_plain) {
+        true => name.to_owned(),
+        false => serde_json::json!(name).to_string(),
+    }
+}
+
 /// Formats a period as a suffix in brackets. The label is quoted unless it is like `2020-Q1`.
 pub(super) fn period(period: Option<&ShownPeriod>) -> String {
     let is_plain = |label: &str| {

@@ -1,6 +1,6 @@
 //! How values look to a person: times, ids, numbers, shares.
 //!
-//! Pure functions; the clock is an argument.
+//! Only [`parse_moment`] reads the clock.
 
 pub use super::escaping::harmless;
 use crate::time_flags;
@@ -8,18 +8,23 @@ use intake::ReadDay;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use model::Timestamp;
+use stemedb_client::api_types::time::{TimeEdge, is_relative};
 
 /// How many hex digits of an id a person sees.
 const SHORT_ID: usize = 8;
 
-/// Parses a time on the command line: a stamp, or any form that [`moment`] accepts.
+/// Parses a time on the command line: a stamp, a word such as `today`, or any form that [`moment`]
+/// accepts. A written day is in UTC, so that a command signs the same record in every zone.
 ///
 /// # Errors
 ///
 /// Fails with a description of the accepted forms if the text is not a time.
 pub fn parse_moment(text: &str) -> Result<Timestamp, String> {
     moment(text).or_else(|expected| {
-        time_flags::stamp_time(text).ok_or_else(|| format!("expected {expected}"))
+        let word = || time_flags::local_moment(text, TimeEdge::First).filter(|_| is_relative(text));
+        time_flags::stamp_time(text)
+            .or_else(word)
+            .ok_or_else(|| format!("expected {expected}"))
     })
 }
 
@@ -279,7 +284,8 @@ mod tests {
         assert_eq!(parse_moment("1000"), Ok(at(1000)));
         assert_eq!(parse_moment("1970-01-02"), Ok(at(86_400_000)));
         assert_eq!(parse_moment("02.01.1970"), Ok(at(86_400_000)));
-        assert!(parse_moment("yesterday").is_err());
+        assert!(parse_moment("yesterday").unwrap() < parse_moment("now").unwrap());
+        assert!(parse_moment("soon").is_err());
         let either = parse_moment("3/4/2026").unwrap_err();
         assert!(
             either.ends_with("it may be 2026-04-03 or 2026-03-04"),

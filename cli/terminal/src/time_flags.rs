@@ -1,13 +1,16 @@
 //! Durations and times in flags: every command accepts the same forms.
 //!
-//! A duration is a whole number and a unit. A time is RFC 3339, a day, milliseconds since 1970, or
-//! a stamp such as the `as_of` of an answer.
+//! A duration is a whole number and a unit. A time is RFC 3339, a day, a word such as `today`,
+//! milliseconds since 1970, or a stamp such as the `as_of` of an answer.
 
-use crate::text::moment;
+use crate::text::{moment, parse_moment};
+use host::clock::{NodeClock as _, SystemClock};
 use host::units::{MILLI_UNITS, read_scaled};
 use model::{Stamp, Timestamp};
 use std::convert::Infallible;
 use std::ops::RangeInclusive;
+use stemedb_client::api_types::time::{TimeEdge, UserClock};
+use stemedb_client::system_zone;
 
 const EXPECTED: &str = "a whole number with a unit (ms, s, m, h, d, w, y), such as 30s or 90d";
 /// The long duration units that the settings parser lacks, with their length in hours.
@@ -56,6 +59,29 @@ pub fn seconds(
     }
 }
 
+/// Reads `now`, a day or a period by this machine's clock and time zone.
+pub fn local_moment(text: &str, edge: TimeEdge) -> Option<Timestamp> {
+    let now_ms = SystemClock::start().wall_ms();
+    if text.eq_ignore_ascii_case("now") {
+        return Timestamp::from_ms(now_ms);
+    }
+    let clock = UserClock::new(system_zone(), now_ms);
+    Timestamp::from_ms(clock.moment(text, edge)?.as_millisecond().try_into().ok()?)
+}
+
+/// Parses the time from which records are wanted. A day begins in the user's zone.
+pub fn since(text: &str) -> Result<Timestamp, String> {
+    local_moment(text, TimeEdge::First).map_or_else(|| parse_moment(text), Ok)
+}
+
+/// Converts the time after which a ruling applies to a stamp. Other text is unchanged.
+pub fn for_ruling(text: &str) -> Result<String, Infallible> {
+    match local_moment(text, TimeEdge::Before) {
+        Some(time) => Ok(Stamp::end_of_ms(time.ms()).to_string()),
+        None => for_stamp_parameter(text),
+    }
+}
+
 /// Parses a stamp and returns its time, dropping the counter.
 pub(crate) fn stamp_time(text: &str) -> Option<Timestamp> {
     let ms = text.parse::<Stamp>().ok()?.ms();
@@ -84,7 +110,6 @@ pub fn for_half_life(text: &str) -> Result<String, Infallible> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::text::parse_moment;
 
     #[test]
     fn a_duration_has_a_unit() {

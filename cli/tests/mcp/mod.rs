@@ -1,6 +1,7 @@
 //! The tools of `stemedb mcp`, as agents call them over HTTP.
 
 mod chats;
+mod everyday;
 mod keys;
 mod scripted;
 
@@ -43,7 +44,10 @@ impl MemoryNode {
 impl AgentServer {
     fn start(folder: &Path, url: &str, flags: &str) -> Self {
         let line = format!("mcp --http 127.0.0.1:0 --name {flags}");
-        let mut command = command(folder, url, &line);
+        Self::spawn(&mut command(folder, url, &line))
+    }
+
+    fn spawn(command: &mut Command) -> Self {
         let mut server = command.stdout(Stdio::piped()).spawn().unwrap();
         let url = BufReader::new(server.stdout.take().unwrap()).lines().next();
         Self(server, url.unwrap().unwrap())
@@ -81,7 +85,7 @@ impl Drop for AgentServer {
 fn command(folder: &Path, url: &str, line: &str) -> Command {
     let mut command = Command::new(program());
     command.args(line.split(' ')).current_dir(folder);
-    command.env("STEMEDB_URL", url);
+    command.env("STEMEDB_URL", url).env("TZ", "UTC");
     command.envs([("STEMEDB_DATA_DIR", "data"), ("STEMEDB_KEY_DIR", "keys")]);
     command
 }

@@ -3,12 +3,14 @@
 //! A list meets it if one of its values does, and the negation if none does. As in SQL, an empty
 //! cell meets no comparison, negated or not.
 
-use super::{CellView, TableColumn, ValueFingerprint};
-use crate::comparison::{Quantity, ValueComparison, WrittenDate, with_folded_letters};
+use super::{CellView, DateOperand, TableColumn, ValueFingerprint};
+use crate::comparison::{
+    DatePrecision, Quantity, ValueComparison, WrittenDate, with_folded_letters,
+};
 use crate::lens::ClaimValue;
 use crate::record::Subject;
 use std::cmp::Ordering;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 /// A condition on one column.
@@ -18,6 +20,8 @@ pub struct ColumnCondition {
     pub column: TableColumn,
     pub(super) test: CellTest,
     pub(super) is_negated: bool,
+    /// The operands that [`Self::read_dates`] has read as dates.
+    pub(super) dates: BTreeMap<String, DateOperand>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -55,6 +59,7 @@ impl ColumnCondition {
                         quantity,
                         predicate,
                         is_exact: cell.is_exact,
+                        dates: &self.dates,
                     }
                     .passes(test)
                 }))?
@@ -84,8 +89,73 @@ impl ColumnCondition {
             let number = plain_number(operand).map(ClaimValue::Number);
             all.extend(number.map(ValueFingerprint::of));
             all.extend(WrittenDate::read(operand).map(|_| ValueFingerprint::INSTANT));
+            if let Some(DateOperand { days, .. }) = self.dates.get(operand) {
+                let ends = [&days.start, &days.end];
+                all.extend(ends.map(|day| ValueFingerprint::of(ClaimValue::Text(day))));
+                all.insert(ValueFingerprint::INSTANT);
+            }
         }
         Some(all)
+    }
+
+    /// The operands that values are compared with.
+    pub fn operands(&self) -> &[String] {
+        match &self.test {
+            CellTest::Value(ValueTest::OneOf(all)) => all,
+            CellTest::Value(ValueTest::Ordered(_, one)) => std::slice::from_ref(one),
+            CellTest::Value(_) | CellTest::Missing | CellTest::Contested | CellTest::Tie => &[],
+        }
+    }
+
+    /// Gives operands their meaning as dates; `read` must return at most a year. ISO dates are left
+    /// as they are unless the user has a zone: a time then counts for the day that it names.
+    pub fn read_dates(&mut self, has_zone: bool, read: impl Fn(&str) -> Option<DateOperand>) {
+        // `period = 2019-Q1` selects the rows with that label, and not those of its months.
+        let is_label = self.column == TableColumn::Period
+            && matches!(self.test, CellTest::Value(ValueTest::OneOf(_)));
+        let operands = self.operands().iter();
+        let dates = operands
+            .filter(|it| has_zone || WrittenDate::read(it).is_none())
+            .filter(|it| !(is_label && begins_with_year(it)))
+            .filter_map(|it| Some((it.clone(), read(it)?)));
+        self.dates = dates.collect();
+    }
+
+    /// Whether an operand is `now`.
+    pub fn follows_clock(&self) -> bool {
+        self.dates.keys().any(|it| it.eq_ignore_ascii_case("now"))
+    }
+
+    /// When a value next compares differently with the operand `now`, in milliseconds since the
+    /// Unix epoch. It is `None` if that happens only at a midnight, or never.
+    pub fn next_change_ms(&self, value: ClaimValue<'_>) -> Option<u64> {
+        let (_, now) = self
+            .dates
+            .iter()
+            .find(|(it, _)| it.eq_ignore_ascii_case("now"))?;
+        let second = now.next_change_second(Quantity { value, unit: "" })?;
+        u64::try_from(second * 1000).ok()
+    }
+
+    /// The operand of `<`, `>` and the like, unless it is a bare number or an ISO date.
+    pub fn ordering_word(&self) -> Option<&str> {
+        let CellTest::Value(ValueTest::Ordered(_, word)) = &self.test else {
+            return None;
+        };
+        (plain_number(word).is_none() && WrittenDate::read(word).is_none()).then_some(word.as_str())
+    }
+
+    /// Whether a value is a date or a number, and the operand is a word of another kind.
+    pub fn is_mismatched(&self, quantity: Quantity<'_>) -> bool {
+        self.ordering_word().is_some_and(|word| {
+            let are_dates = self.dates.contains_key(word) && WrittenDate::of(quantity).is_some();
+            let is_of_other_kind = match quantity.value {
+                ClaimValue::Number(_) => amount(word).is_none(),
+                ClaimValue::Text(text) => is_surely_date(text),
+                ClaimValue::Boolean(_) | ClaimValue::Reference(_) => false,
+            };
+            is_of_other_kind && !are_dates
+        })
     }
 
     /// Whether this condition needs [`CellView::is_contested`].
@@ -127,6 +197,7 @@ struct TestedValue<'a> {
     quantity: Quantity<'a>,
     predicate: &'a str,
     is_exact: bool,
+    dates: &'a BTreeMap<String, DateOperand>,
 }
 
 impl TestedValue<'_> {
@@ -152,7 +223,11 @@ impl TestedValue<'_> {
             ClaimValue::Reference(_) => Some(value == ClaimValue::Reference(operand)),
             ClaimValue::Number(_) if amount(operand).is_some() => is_equal(),
             ClaimValue::Number(_) => Some(false),
-            ClaimValue::Text(_) if self.is_exact => Some(value == ClaimValue::Text(operand)),
+            ClaimValue::Text(_) if self.is_exact => {
+                let is_that_date = WrittenDate::read(operand).is_none()
+                    && self.order_of_dates(operand) == Some(Ordering::Equal);
+                Some(value == ClaimValue::Text(operand) || is_that_date)
+            }
             ClaimValue::Text(_) => {
                 let spelt = Quantity {
                     value: ClaimValue::Text(operand),
@@ -178,6 +253,7 @@ impl TestedValue<'_> {
                 .in_unit(self.predicate, unit)?
                 .partial_cmp(&wanted),
             (ClaimValue::Text(_), None) if WrittenDate::read(operand).is_some() => None,
+            (ClaimValue::Text(text), None) if !self.sort_as_texts(text, operand) => None,
             (ClaimValue::Text(text), None) => {
                 Some(text.to_lowercase().cmp(&operand.to_lowercase()))
             }
@@ -186,9 +262,30 @@ impl TestedValue<'_> {
         }
     }
 
+    /// Whether the alphabetical order of two texts means anything. Dates have such an order only if
+    /// the year comes first, as in `2019-Q1`.
+    fn sort_as_texts(&self, text: &str, operand: &str) -> bool {
+        match self.dates.contains_key(operand) {
+            true => {
+                WrittenDate::read(text).is_none()
+                    && begins_with_year(text)
+                    && begins_with_year(operand)
+            }
+            false => !is_surely_date(text),
+        }
+    }
+
     /// Compares the value with `operand` as dates. A day equals an operand that is its year, but a
     /// year compared with one of its days gives `None`.
     fn order_of_dates(&self, operand: &str) -> Option<Ordering> {
+        // Beside a number, `2000 m2` is an area and not February 2000.
+        if let Some(date) = self.dates.get(operand)
+            && !(self.quantity.value.is_number()
+                && begins_with_year(operand)
+                && amount(operand).is_some())
+        {
+            return date.order_of(self.quantity);
+        }
         WrittenDate::read(operand).and(WrittenDate::of(self.quantity))?;
         let text = self.quantity.value.typed();
         if let Some(order) = crate::comparison::order_of_instants(&text, operand) {
@@ -198,6 +295,15 @@ impl TestedValue<'_> {
         let order = text.get(..shared)?.cmp(operand.get(..shared)?);
         (order.is_ne() || shared == operand.len()).then_some(order)
     }
+}
+
+/// Whether a text is an ISO date with at least a month. Four digits may also be a name or a code.
+fn is_surely_date(text: &str) -> bool {
+    WrittenDate::read(text).is_some_and(|date| date.precision > DatePrecision::Year)
+}
+
+fn begins_with_year(text: &str) -> bool {
+    text.get(..4).and_then(WrittenDate::read).is_some()
 }
 
 /// Parses an operand as a number and a possibly empty unit.

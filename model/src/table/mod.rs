@@ -1,6 +1,7 @@
 //! Filters and sort orders for the rows of the resolved table. They see only the winning values.
 
 mod condition;
+mod date_operand;
 mod fingerprint;
 mod order;
 mod syntax;
@@ -8,6 +9,7 @@ mod syntax;
 mod tests;
 
 pub use condition::ColumnCondition;
+pub use date_operand::DateOperand;
 pub use fingerprint::ValueFingerprint;
 pub use order::ColumnOrder;
 pub use syntax::{parse_columns, parse_conditions, parse_order, quoted_column};

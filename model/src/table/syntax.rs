@@ -9,6 +9,7 @@ use crate::comparison::with_folded_letters;
 use crate::record::{Predicate, Subject};
 use crate::{InputRefusal, RefusalCode};
 use std::cmp::Ordering::{Equal, Greater, Less};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// Maximum length of one parameter, in bytes.
@@ -18,6 +19,8 @@ const ORDERS_MAX: usize = 8;
 const OPERATOR_SIGNS: [char; 5] = ['=', '<', '>', '!', '~'];
 const PUNCTUATION: [char; 3] = ['(', ')', ','];
 const OPERATOR_WORDS: [&str; 5] = ["is", "in", "not", "contains", "refers"];
+/// These words are operators only in a condition without any other, since names often have them.
+const TIME_WORDS: [&str; 4] = ["before", "until", "after", "since"];
 const OPERATORS: &str =
     "a column and one of =, !=, <, <=, >, >=, `in`, `contains`, `refers to`, `is`";
 
@@ -164,6 +167,8 @@ impl<'a> TokenPhrase<'a> {
                 .any(|it| it.eq_ignore_ascii_case(word))
         };
         let at = sign.or_else(|| Some(self.words().skip(1).position(is_keyword)? + 1));
+        let is_of_time = |token: &Range<usize>| TIME_WORDS.iter().any(|it| self.spells(token, it));
+        let at = at.or_else(|| self.tokens.iter().rposition(is_of_time));
         let (name, rest) = self.tokens.split_at(at.ok_or(OPERATORS)?);
         let column = Self {
             tokens: name,
@@ -183,6 +188,7 @@ impl<'a> TokenPhrase<'a> {
             column,
             test,
             is_negated,
+            dates: BTreeMap::new(),
         })
     }
 
@@ -201,6 +207,10 @@ impl<'a> TokenPhrase<'a> {
             ("<=", Less..=Equal),
             (">", Greater..=Greater),
             (">=", Equal..=Greater),
+            ("before", Less..=Less),
+            ("until", Less..=Equal),
+            ("after", Greater..=Greater),
+            ("since", Equal..=Greater),
         ] {
             if self.take(sign) {
                 return Ok(ValueTest::Ordered(wanted, self.operand()?));

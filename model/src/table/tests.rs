@@ -66,6 +66,14 @@ fn a_condition_is_met_or_not_or_cannot_be_told() {
             ">geo://pe",
             "-",
         ),
+        (
+            "valid until since 2023",
+            "2023-01-01|2024",
+            "2022-12-31",
+            "soon",
+        ),
+        ("valid until is missing", "", "a", "-"),
+        ("x < soon", "later|\"1984\"", "then", "2099-05-01|5"),
         ("x is missing", "", "a", "-"),
         ("x is not null", "a", "", "-"),
     ] {
@@ -76,6 +84,43 @@ fn a_condition_is_met_or_not_or_cannot_be_told() {
             }
         }
     }
+}
+
+#[test]
+fn now_is_compared_with_dates_of_every_precision() {
+    let mut condition = parse_conditions("x < now").unwrap().remove(0);
+    // It is one in the morning, two hours east of Greenwich.
+    condition.read_dates(true, |_| {
+        Some(DateOperand {
+            days: "1970-01-02".to_owned().."1970-01-03".to_owned(),
+            seconds: 82_800..82_801,
+            local_seconds: 90_000..90_001,
+        })
+    });
+    for (cells, expected) in [
+        (
+            "1969|1970-01-01|1970-01-01T22:59Z|1970-01-02 00:59",
+            Some(true),
+        ),
+        (
+            "1970-01-02|1970-02|1970-01-01T23:01Z|2099-05-01",
+            Some(false),
+        ),
+        ("1970|1970-01|later|5", None),
+    ] {
+        for text in cells.split('|') {
+            assert_eq!(condition.is_met(&cell(text)), expected, "{text}");
+        }
+    }
+    let changes = |text| condition.next_change_ms(ClaimValue::Text(text));
+    assert_eq!(changes("1970-01-02 01:01"), Some(82_860_000));
+    assert_eq!(changes("1970-01-01T23:00Z"), Some(82_801_000));
+    assert_eq!(changes("1970-01-01T22:00Z"), None);
+    let is_mismatched = |text| condition.is_mismatched(cell(text).values[0]);
+    assert_eq!(
+        ["5", "1970", "later"].map(is_mismatched),
+        [true, false, false]
+    );
 }
 
 #[test]

@@ -12,7 +12,7 @@ use super::step::{CopyStep, SLICE_SUBJECTS, SlicePair, StepProgress};
 use crate::feed::FeedRelays;
 use crate::read::gather::ClaimGatherer;
 use crate::read::views::horizon::{HorizonWatch, ReadHorizon};
-use crate::read::views::table::SliceSubjects;
+use crate::read::views::table::{SliceSubjects, refuse_mismatch};
 use api::database::{
     DatabaseFuture, Feed, FeedError, FeedItem, FeedStart, ReadError, TableFeedPlan,
 };
@@ -46,6 +46,10 @@ pub(crate) async fn follow_table(
 ) -> Result<Box<dyn Feed>, FeedError> {
     gatherer.replica.must_answer()?;
     let from = plan.from.clone();
+    // A stream that has begun can always be resumed, whatever its columns hold by then.
+    if !matches!(from, FeedStart::Cursor(_)) {
+        Box::pin(refuse_mismatch(&gatherer, &plan.table)).await?;
+    }
     let source = Arc::new(TableSource {
         gatherer,
         relays,

@@ -7,6 +7,7 @@
 use api_types::acts::{ActDrafts, ActRequest};
 use api_types::json::{envelope_json, parse_envelope};
 use api_types::request::RequestBody as _;
+use api_types::time::{UserClock, UserZone};
 use ed25519_dalek::SigningKey;
 use model::acts::ActRefusal;
 use model::{
@@ -20,7 +21,7 @@ use pyo3::prelude::*;
 #[pymodule]
 mod _model {
     #[pymodule_export]
-    use super::{accept, check_act, draft_unread, holds, public_key, sign, validity};
+    use super::{accept, check_act, draft_unread, holds, period_name, public_key, sign, validity};
 }
 
 /// Converts a refusal to a Python `ValueError` with the arguments `(code, field, expected)`.
@@ -79,6 +80,12 @@ fn validity(envelope: &str) -> PyResult<[Option<i64>; 2]> {
         .map(|claim| claim.validity)
         .unwrap_or_default();
     Ok([validity.from(), validity.to()].map(|end| end.map(model::ValidTime::ms)))
+}
+
+/// Replaces words such as `today` in the name of a period with their dates in `zone`.
+#[pyfunction]
+fn period_name(text: &str, now: u64, zone: &str) -> String {
+    UserClock::new(UserZone::parse(zone).unwrap_or_default(), now).period_name(text)
 }
 
 /// Raises an error unless the records that a node drafted match the requested act.

@@ -49,8 +49,8 @@ impl NodeClient {
         key: &SigningKey,
         mut amend: impl FnMut(&mut [DraftedClaim], &ShownActEffect),
     ) -> Result<ActReceipt, ClientError> {
+        let mut request = request.clone().dated(self.zone().clone());
         let act = request.clone().check()?.act;
-        let mut request = request.clone();
         let mut receipt = ActReceipt::default();
         let mut sent = Vec::new();
         loop {

@@ -7,7 +7,10 @@ use crate::failover::{KnownNodes, NodeWait, PROBE_WAIT, RequestSeries};
 use crate::notice::ClientCallback;
 use crate::request::{ANSWER_WAIT_MAX, NodeRequest, RequestRouting};
 use crate::transport::{BodyStream, HttpTransport};
-use crate::{AccessKey, AnswerMark, ClientError, ClientNotice, NodeReply, WriteSession, tls};
+use crate::{
+    AccessKey, AnswerMark, ClientError, ClientNotice, NodeReply, WriteSession, system_zone, tls,
+};
+use api_types::time::UserZone;
 use reqwest::RequestBuilder;
 use reqwest::header::{AUTHORIZATION, CONTENT_TYPE};
 use std::io::Read;
@@ -35,6 +38,7 @@ pub struct NodeClient {
     writes_in_order: bool,
     refuses_erased_subjects: bool,
     session: WriteSession,
+    zone: Arc<UserZone>,
 }
 
 /// How a client treats a streamed response that falls silent.
@@ -103,6 +107,7 @@ impl NodeClient {
             writes_in_order: false,
             refuses_erased_subjects: false,
             session: WriteSession::default(),
+            zone: Arc::new(system_zone()),
             transient: None,
         })
     }
@@ -175,6 +180,20 @@ impl NodeClient {
     #[must_use]
     pub fn with_key(self, key: Option<AccessKey>) -> Self {
         Self { key, ..self }
+    }
+
+    /// Makes nodes read this client's days in `zone`, and not in the system's zone.
+    #[must_use]
+    pub fn in_zone(self, zone: UserZone) -> Self {
+        Self {
+            zone: Arc::new(zone),
+            ..self
+        }
+    }
+
+    /// The time zone in which nodes read this client's days.
+    pub fn zone(&self) -> &UserZone {
+        &self.zone
     }
 
     /// Joins `session`, so that this client reads the writes of all clients that share it.
@@ -393,6 +412,9 @@ impl NodeClient {
         }
         if let Some(token) = self.session.token() {
             built = built.header(api_types::WRITE_TOKEN, token);
+        }
+        if !self.zone.is_utc() {
+            built = built.header(api_types::ZONE_HEADER, self.zone.name());
         }
         if self.must_be_current(request) {
             built = built.header(api_types::READ_HEADER, api_types::READ_CURRENT);

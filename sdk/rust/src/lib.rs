@@ -29,6 +29,7 @@ mod session;
 mod table;
 mod tls;
 mod transport;
+mod zone;
 
 pub use access_key::AccessKey;
 pub use acts::ActReceipt;
@@ -40,4 +41,5 @@ pub use notice::ClientNotice;
 pub use patience::in_turn;
 pub use reply::{AnswerMark, NodeReply, describe};
 pub use session::WriteSession;
+pub use zone::system_zone;
 pub use {api_types, model};

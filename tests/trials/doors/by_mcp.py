@@ -17,6 +17,7 @@ HELLO = {
     "clientInfo": {"name": "doors", "version": "1"},
 }
 YEAR = re.compile(r" \[(\d{4})\]")
+PERIOD = re.compile(r' \[(\d{4}[-\d]*|period ".*?")\]')
 
 
 class Mcp(Door):
@@ -66,5 +67,5 @@ class Mcp(Door):
 
 def values_after(word: str, text: str) -> list[str]:
     """Of lines like `holds: ["a", 5 "kg"] [2020] (ann)`."""
-    lists = re.findall(rf"{word}: \[?(.*?)\]? \(", YEAR.sub("", text))
+    lists = re.findall(rf"{word}: \[?(.*?)\]? \(", PERIOD.sub("", text))
     return [value.replace('"', "") for values in lists for value in values.split(", ")]

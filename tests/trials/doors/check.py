@@ -7,6 +7,7 @@ cli/tests/support/issuer.txt. `cargo test --workspace` builds the program of the
 
 import argparse
 import hashlib
+import os
 import sys
 import tempfile
 import time
@@ -66,6 +67,9 @@ def main() -> None:
     written = tomllib.loads((HERE / "cases.toml").read_text())
     cases = [Case(number, name, **written[name]) for number, name in enumerate(written)]
     warnings.filterwarnings("ignore", "only the strongest claims")
+    # The clients' date differs from that in UTC, and their midnight is at least an hour away.
+    os.environ["TZ"] = "Etc/GMT+12" if time.gmtime().tm_hour < 11 else "Etc/GMT-14"
+    time.tzset()
     with ExitStack() as stack:
         work = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="stemedb-doors-")))
         cluster = Cluster(find_stemedb(), stack.enter_context(Processes(work)), 3, more=PATIENT)

@@ -1,6 +1,6 @@
 //! The response of `POST /v1/acts`.
 
-use super::{RequestedValue, ShownActEffect};
+use super::{RequestedValue, ShownActEffect, in_any_zone};
 use crate::answer::ShownPeriod;
 use crate::json::{envelope_json, parse_body, parse_envelope};
 use crate::time::valid_time_text;
@@ -69,8 +69,8 @@ pub struct ActDrafts {
 pub struct ClaimDraft {
     /// The zero-based index of the claim's value, counting adopted values first and then the act's.
     pub value: usize,
-    /// Whether the agent's list already has the item. Send the claim all the same: it keeps the item
-    /// if a removal is on its way.
+    /// Whether the agent's list already has the item. Send the claim all the same: it keeps the
+    /// item if a removal is on its way.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub repeated: bool,
     /// The claim, without `signatures`.
@@ -171,7 +171,11 @@ impl ActDrafts {
             predicates: self.predicates.clone(),
             keys: (self.keys.iter().filter_map(|key| AgentId::from_hex(key))).collect(),
         };
-        act.verify(&draft, &aliases)?;
+        // The node may have taken the bounds of a day from claims that were made in another zone.
+        in_any_zone(act)
+            .as_ref()
+            .unwrap_or(act)
+            .verify(&draft, &aliases)?;
         if let Some(text) = &self.basis {
             let basis = DecisionBasis::parse(text)?;
             for DraftedClaim { claim, .. } in &mut draft.claims {

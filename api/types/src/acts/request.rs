@@ -52,8 +52,8 @@ pub struct ActRequest {
     /// own. It is ignored if the drafts have `marks`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub adopt: bool,
-    /// `all`, a period such as `2020`, or a period's label. With `valid_from` or `valid_to`, it is
-    /// only a name for those bounds.
+    /// `all`, a period such as `2020`, `today` or `since 2023`, or a period's label. With
+    /// `valid_from` or `valid_to`, it is only a name for those bounds.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub period: Option<String>,
@@ -148,6 +148,16 @@ impl ActRequest {
             values: (!objects.is_empty()).then(|| values.collect()),
             ..self
         }
+    }
+
+    /// Replaces words such as `today` in the period, so that the client knows the name it signs.
+    #[must_use]
+    pub fn dated(mut self, zone: time::UserZone) -> Self {
+        if self.valid_from.or(self.valid_to).is_none() {
+            let clock = time::UserClock::new(zone, self.now);
+            self.period = self.period.map(|text| clock.period_name(&text));
+        }
+        self
     }
 
     fn checked_period(&self) -> Result<ActPeriod, InputRefusal> {

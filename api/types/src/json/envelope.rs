@@ -71,8 +71,21 @@ pub fn submit_path(kind: RecordKind) -> &'static str {
 pub fn parse_envelope(bytes: &[u8], kind: Option<RecordKind>) -> Result<Envelope, InputRefusal> {
     let (body, signatures) = parse_record(bytes, kind, |fields| {
         signed(fields.authors.take(), fields.signatures.take())
-    })?;
+    })
+    .map_err(|refusal| with_signing_advice(bytes, refusal))?;
     Envelope::new(body, signatures)
+}
+
+/// Explains signing to the sender of an unsigned body. The refusal keeps its code and its field.
+fn with_signing_advice(bytes: &[u8], mut refusal: InputRefusal) -> InputRefusal {
+    const ADVICE: &str = "records are signed, and this one has no `signatures`: use `stemedb \
+                          assert` or an SDK, or see \"Write a claim\" in docs/http.md";
+    let is_of_fields =
+        [RefusalCode::UnknownField, RefusalCode::MissingField].contains(&refusal.code);
+    if is_of_fields && str::from_utf8(bytes).is_ok_and(|text| !text.contains("\"signatures\"")) {
+        refusal.expected = format!("{}; {ADVICE}", refusal.expected).into();
+    }
+    refusal
 }
 
 /// Parses an unsigned record, which must include `kind` and `authors`.

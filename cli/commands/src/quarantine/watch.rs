@@ -17,7 +17,8 @@ use stemedb_client::typed::understood;
 use stemedb_client::whole_answer::whole;
 use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
-use terminal::text::{counted, grouped, harmless, parse_moment};
+use terminal::text::{counted, grouped, harmless};
+use terminal::time_flags;
 
 /// Number of past days to scan if `--since` is not given.
 const DAYS_DEFAULT: u64 = 30;
@@ -29,7 +30,7 @@ const VALUE_CHARS_MAX: usize = 60;
 #[derive(Clone, Debug, clap::Args)]
 pub struct WatchCommand {
     /// Also looks at claims that arrived since this time [default: 30 days ago]
-    #[arg(long, value_name = "TIME", value_parser = parse_moment)]
+    #[arg(long, value_name = "TIME", value_parser = time_flags::since)]
     pub since: Option<Timestamp>,
     /// Exits after the existing claims instead of waiting for new ones
     #[arg(long)]

@@ -13,6 +13,7 @@ from stemedb.errors import RefusedError, StemeError, UnavailableError
 from stemedb.signing import refusing, sign
 from stemedb.values import Value, from_object, nfc, to_ms, to_object, to_values
 from stemedb.writes import WriteQueue
+from stemedb.zone import local_zone
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -104,6 +105,9 @@ class Actor:
     async def perform(self, act: Act, *, signed: bool = False) -> Outcome:
         """Carry out an act. A large one takes several rounds."""
         request, done, before = act.request, Outcome(), None
+        has_bounds = "valid_from" in request or "valid_to" in request
+        if isinstance(period := request.get("period"), str) and not has_bounds:
+            request = request | {"period": _model.period_name(period, request["now"], local_zone())}
         while True:
             drafts = await self._drafts(request)
             with refusing(request):

@@ -19,6 +19,7 @@ from stemedb.errors import RefusedError, StemeError, UnavailableError
 from stemedb.local import LocalNode, is_folder
 from stemedb.tokens import JoinedTokens
 from stemedb.watchdog import watched
+from stemedb.zone import ZONE_HEADER, local_zone
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Mapping, MutableMapping, Sequence
@@ -143,6 +144,7 @@ class Nodes:
         timeout = httpx.Timeout(_FEED_SILENCE_S, connect=5)
         url, key = await self._next()
         headers = {"accept": "application/x-ndjson", **key, **self.tokens.header()}
+        headers[ZONE_HEADER] = local_zone()
         client = self._client()
         request = client.build_request(
             "GET", url + path, params=dict(terms), headers=headers, timeout=timeout
@@ -214,7 +216,7 @@ class Nodes:
     async def _request(self, method: str, path: str, **given: Any) -> httpx.Response:
         client, failure = self._client(), UnavailableError("no node was asked")
         turns = self._turns[asyncio.get_running_loop()]
-        headers = given.pop("headers", {}) | self.tokens.header()
+        headers = given.pop("headers", {}) | self.tokens.header() | {ZONE_HEADER: local_zone()}
         for attempt in range(_TRIES_MAX):
             url, asked_to_wait = self._urls[0], None
             try:

@@ -12,6 +12,7 @@ from typing import Any, TypeAlias
 from unicodedata import normalize
 
 _DAY_LENGTH = len("2027-01-15")
+_DAY_WORDS = {"yesterday": -1, "today": 0, "tomorrow": 1}
 
 
 class Subject(str):
@@ -26,7 +27,7 @@ Value: TypeAlias = str | bool | int | float | Decimal | date
 Values: TypeAlias = Value | Sequence[Value]
 
 Time: TypeAlias = date | str
-"""A moment, or a day in UTC. A `datetime` without a zone is local time."""
+"""A moment, a day, or a word such as `today`. A `datetime` without a zone is local time."""
 
 
 def nfc(text: str) -> str:
@@ -95,8 +96,13 @@ def to_time(time: Time) -> str:
 
 
 def to_ms(field: str, time: Time | int) -> int:
-    """Return milliseconds since the Unix epoch. A day means its beginning in UTC."""
-    if isinstance(time, str):
+    """Return milliseconds since the Unix epoch. A date begins in UTC, and `today` locally."""
+    if time == "now":
+        time = datetime.now(UTC)
+    elif isinstance(time, str) and time in _DAY_WORDS:
+        day = datetime.now().astimezone().date() + timedelta(days=_DAY_WORDS[time])
+        time = datetime.combine(day, datetime.min.time())
+    elif isinstance(time, str):
         try:
             time = (
                 date.fromisoformat(time)

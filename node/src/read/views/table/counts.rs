@@ -1,5 +1,6 @@
 //! Counts a table's rows, in total and grouped by a column.
 
+use super::mismatch::explain_no_rows;
 use super::walk::TableWalk;
 use crate::read::curation::aliases::FollowedAliases;
 use crate::read::gather::ClaimGatherer;
@@ -55,6 +56,9 @@ pub(crate) async fn count_rows(
             );
             return Err(ReadError::TooBroad(refusal));
         }
+    }
+    if rows == 0 {
+        explain_no_rows(gatherer, &walk).await?;
     }
     let mut groups = Vec::from_iter(counter.groups.into_values());
     groups.sort_by_key(|group| Reverse(group.rows));

@@ -14,6 +14,7 @@
 //! | `rare_values` | the few subjects that an owner reads if a condition asks for a rare value |
 //! | `joined` | a stretch of the subjects with aliases, resolved by the coordinator on all cores |
 //! | `walk` | the stretches of all partitions, in subject order |
+//! | `mismatch` | the refusal of a word that is compared with dates or numbers |
 //! | `pages`, `counts`, `slices` | the results returned to clients |
 
 mod budget;
@@ -22,6 +23,7 @@ mod comparison;
 mod counts;
 mod ended_retractions;
 mod joined;
+mod mismatch;
 mod own_store;
 mod pages;
 mod rare_values;
@@ -34,6 +36,7 @@ mod walk;
 
 pub(crate) use budget::row_bytes;
 pub(crate) use counts::count_rows;
+pub(crate) use mismatch::refuse_mismatch;
 pub(crate) use own_store::rows_for_another;
 pub(crate) use pages::table_page;
 pub(crate) use slices::{RowsBySubject, SliceSubjects, TableSlice, table_slice};

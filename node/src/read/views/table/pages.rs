@@ -4,6 +4,7 @@
 //! among that subject's rows. Rows are ordered by place.
 
 use super::budget::row_bytes;
+use super::mismatch::explain_no_rows;
 use super::statements::mind_aliases;
 use super::stretch::TableStretch;
 use super::walk::TableWalk;
@@ -60,6 +61,9 @@ pub(crate) async fn table_page(
             sorted(&mut walk, &task.plan).await?
         }
     };
+    if rows.is_empty() {
+        explain_no_rows(gatherer, &walk).await?;
+    }
     task.keep_shown_columns(&mut rows);
     Ok(TablePage {
         rows,

@@ -227,6 +227,17 @@ impl<'a> RowMaker<'a> {
             questions.extend(self.task.load(found, &mut self.context, gaps)?);
         }
         self.note_expiry(questions.iter());
+        for condition in self
+            .task
+            .plan
+            .conditions
+            .iter()
+            .filter(|it| it.follows_clock())
+        {
+            let claims = questions.iter().flat_map(|it| &it.claims);
+            let changes = claims.filter_map(|it| condition.next_change_ms(it.value));
+            self.stretch.expires_ms = changes.chain(self.stretch.expires_ms).min();
+        }
         Ok(questions)
     }
 

@@ -73,7 +73,8 @@ pub(crate) async fn table_slice(
             }
         }
     }
-    let expires_ms = stretches.iter().filter_map(|it| it.expires_ms).min();
+    let expiries = stretches.iter().filter_map(|it| it.expires_ms);
+    let expires_ms = expiries.chain(plan.next_day_ms(walk.as_of())).min();
     let mut rows = RowsBySubject::new();
     for mut stretch in stretches {
         walk.note(&stretch);

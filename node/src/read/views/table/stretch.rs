@@ -75,6 +75,7 @@ impl TableTask {
         as_of: Stamp,
     ) -> Result<Self, ReadError> {
         plan.terms.as_of = Some(as_of);
+        plan.read_dates(as_of);
         let selection = &plan.terms.selection;
         let aliases = match selection.follow_aliases {
             true => gatherer.aliases_within(&selection.within, as_of).await?,

@@ -54,8 +54,8 @@ pub(crate) struct TableWalk<'a> {
     claims: u32,
     /// Whether partition owners resolve the rows. After one fails, this node fetches the claims and
     /// resolves them itself.
-    asks_owners: bool,
-    reading: TableReading,
+    pub(super) asks_owners: bool,
+    pub(super) reading: TableReading,
 }
 
 /// An owner's batch of rows, with its freshness and stable time.

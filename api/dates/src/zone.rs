@@ -1,0 +1,111 @@
+//! The time zone that decides when a user's days begin.
+
+use jiff::Timestamp;
+use jiff::civil::{Date, Time};
+use jiff::tz::{Offset, TimeZone};
+
+/// The largest offset of any time zone from UTC, in seconds.
+pub(crate) const OFFSET_SECONDS_MAX: i32 = 14 * 3600;
+
+/// A user's time zone, with the name that requests give it. The default is UTC.
+#[derive(Clone, Debug)]
+pub struct UserZone {
+    name: String,
+    rules: TimeZone,
+}
+
+impl Default for UserZone {
+    fn default() -> Self {
+        Self {
+            name: "UTC".to_owned(),
+            rules: TimeZone::UTC,
+        }
+    }
+}
+
+impl UserZone {
+    /// The description of a valid zone, for error messages.
+    pub const EXPECTED: &str = "a time zone such as `Europe/Berlin` or `-05:00`";
+
+    /// Parses an IANA name or an offset. Of a comma-separated list, the first known zone is used,
+    /// so that a client can add its offset for nodes that do not know the name.
+    pub fn parse(text: &str) -> Option<Self> {
+        text.split(',').map(str::trim).find_map(|name| {
+            if ["UTC", "Etc/UTC", "Z", "+00:00"].contains(&name) {
+                return Some(Self::default());
+            }
+            let rules = offset(name)
+                .map(TimeZone::fixed)
+                .or_else(|| TimeZone::get(name).ok())?;
+            Some(Self {
+                name: name.to_owned(),
+                rules,
+            })
+        })
+    }
+
+    /// The name that [`UserZone::parse`] reads.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Whether this is the default zone, which a request need not name.
+    pub fn is_utc(&self) -> bool {
+        self.name == "UTC"
+    }
+
+    /// When a day begins in this zone, in milliseconds since the Unix epoch.
+    pub fn day_start_ms(&self, day: Date) -> Option<i64> {
+        Some(
+            day.to_zoned(self.rules.clone())
+                .ok()?
+                .timestamp()
+                .as_millisecond(),
+        )
+    }
+
+    /// How many seconds this zone's clocks are ahead of UTC at a time.
+    pub fn offset_seconds(&self, time: Timestamp) -> i64 {
+        self.rules.to_offset(time).seconds().into()
+    }
+
+    /// Formats a time in RFC 3339, with this zone's offset.
+    pub fn shown(&self, time: Timestamp) -> String {
+        match self.is_utc() {
+            true => time.to_string(),
+            false => time
+                .display_with_offset(self.rules.to_offset(time))
+                .to_string(),
+        }
+    }
+
+    pub(crate) fn day_of(&self, time: Timestamp) -> Date {
+        self.rules.to_datetime(time).date()
+    }
+}
+
+/// Parses `-05:00` or `+02:00`. The plus is optional, because a query string turns it into a space.
+fn offset(text: &str) -> Option<Offset> {
+    let time = Time::strptime("%H:%M", text.strip_prefix(['+', '-']).unwrap_or(text)).ok()?;
+    let seconds = i32::from(time.hour()) * 3600 + i32::from(time.minute()) * 60;
+    let sign = if text.starts_with('-') { -1 } else { 1 };
+    Offset::from_seconds(sign * seconds)
+        .ok()
+        .filter(|_| seconds <= OFFSET_SECONDS_MAX)
+}
+
+#[test]
+fn a_zone_is_the_first_known_name_or_offset() {
+    let epoch = |text| UserZone::parse(text).map(|zone| zone.shown(Timestamp::UNIX_EPOCH));
+    for (text, expected) in [
+        ("Asia/Tokyo, +01:00", "1970-01-01T09:00:00+09:00"),
+        ("Mars/Olympus, -03:30", "1969-12-31T20:30:00-03:30"),
+        (" 02:00", "1970-01-01T02:00:00+02:00"),
+        ("Etc/UTC", "1970-01-01T00:00:00Z"),
+    ] {
+        assert_eq!(epoch(text).as_deref(), Some(expected));
+    }
+    for wrong in ["", "Mars/Olympus", "+15:00", "+-01:00"] {
+        assert_eq!(epoch(wrong), None, "{wrong}");
+    }
+}

@@ -1,0 +1,111 @@
+//! Days, prefixes and numerals, as agents and their users mean them.
+
+use super::{AgentServer, MemoryNode};
+use crate::support::{client, post};
+use serde_json::{Value, json};
+
+impl AgentServer {
+    /// Calls a tool, and returns its text, which must contain `expected`.
+    #[track_caller]
+    fn says(&self, tool: &str, arguments: Value, expected: &str) -> String {
+        let said = self.call(&[], tool, &arguments);
+        assert!(said.contains(expected), "{tool} {arguments}: {said}");
+        said
+    }
+
+    #[track_caller]
+    fn learns(&self, subject: &str, property: &str, value: Value) -> String {
+        let fact = json!({"subject": subject, "property": property, "value": value});
+        self.says("remember", fact, "Stored, and it holds.")
+    }
+}
+
+#[test]
+fn a_day_is_the_users_on_both_sides_of_the_date_line() {
+    let node = MemoryNode::start();
+    // At any time, one of these zones has another date than UTC.
+    for (zone, offset) in [("Etc/GMT-14", "+14:00"), ("Etc/GMT+12", "-12:00")] {
+        let mut command = node.command("mcp --http 127.0.0.1:0 --name ann");
+        let ann = AgentServer::spawn(command.env("TZ", zone));
+        for (period, valid_at) in [
+            ("since today", "now"),
+            ("2019", "2019"),
+            ("since 2023", "today"),
+        ] {
+            let fact = json!({"subject": zone, "property": period, "value": 1, "period": period});
+            ann.says("remember", fact, "it holds");
+            let question = json!({"subject": zone, "property": period, "valid_at": valid_at});
+            assert!(ann.says("ask", question, "holds: 1").contains(offset));
+        }
+        // The second zone finds the day of the first, and replaces its value.
+        let fact = json!({"subject": "a", "property": "b", "value": zone, "period": "2099-05-01"});
+        ann.says("remember", fact, "it holds");
+        ann.says(
+            "history",
+            json!({"since": "yesterday", "subject": zone}),
+            "nothing → 1",
+        );
+    }
+}
+
+#[test]
+fn a_condition_reads_dates_and_refuses_other_words() {
+    let node = MemoryNode::start();
+    let ann = node.agent("ann");
+    ann.learns("task://past", "due", json!("2001-05-01"));
+    ann.learns("task://future", "due", json!("2099-05-01"));
+    for test in [
+        "< today",
+        "before now",
+        "< 31.12.2026",
+        "< 'March 2026'",
+        "= May 2001",
+    ] {
+        let said = ann.call(&[], "table", &json!({"where": format!("due {test}")}));
+        assert_eq!(said, r#"task://past: due = "2001-05-01""#, "{test}");
+    }
+    let vague = json!({"where": "due < soon"});
+    ann.says("table", vague.clone(), "“soon” cannot be compared");
+    ann.learns("task://vague", "due", json!("whenever"));
+    ann.says("table", vague, "Rows left out");
+}
+
+#[test]
+fn a_prefix_and_a_reference_name_one_user() {
+    let node = MemoryNode::start();
+    let ann = node.agent("ann");
+    ann.learns("user://12", "boss", json!("user://1"));
+    ann.says("subjects", json!({"prefix": "user://1"}), "There are none.");
+    ann.learns("user://1", "a = 1; b", json!("user://12"));
+    ann.learns("user://1/car", "colour", json!("red"));
+    let listed = ann.call(&[], "subjects", &json!({"prefix": "user://1"}));
+    assert_eq!(listed, "user://1\nuser://1/car");
+    ann.says(
+        "table",
+        json!({"prefix": "user://1", "count": true}),
+        "2 rows",
+    );
+    ann.says("table", json!({"prefix": "user://1"}), r#""a = 1; b" = "#);
+    let incoming = json!({"subject": "user://1", "incoming": true});
+    assert!(
+        !ann.says("ask", incoming, "user://12 boss")
+            .contains("a = 1")
+    );
+}
+
+#[test]
+fn a_quoted_number_supports_the_number() {
+    let node = MemoryNode::start();
+    node.agent("ann").learns("app://web", "port", json!(8080));
+    let bob = node.agent("bob");
+    bob.learns("app://web", "port", json!("8080"));
+    bob.says("ask", json!({"subject": "app://web"}), "supports: 8080");
+}
+
+#[test]
+fn an_unsigned_claim_is_told_how_to_sign() {
+    let node = MemoryNode::start();
+    let body = br#"{"subject": "a://b", "predicate": "is", "value": 1}"#;
+    let (_, said) = post(&client(), &format!("{}/v1/assert", node.0.url), body).unwrap();
+    assert!(said.contains("records are signed"), "{said}");
+}

@@ -1,0 +1,12 @@
+//! The time zone of the machine that a client runs on.
+
+use api_types::time::UserZone;
+use jiff::Zoned;
+
+/// Returns the zone that `TZ` or the system names, or else UTC. A zone without an IANA name is
+/// replaced by its present offset.
+pub fn system_zone() -> UserZone {
+    let now = Zoned::now();
+    let name = now.time_zone().iana_name().unwrap_or_default();
+    UserZone::parse(&format!("{name},{}", now.strftime("%:z"))).unwrap_or_default()
+}
