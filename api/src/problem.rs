@@ -642,7 +642,9 @@ impl From<ReadError> for Problem {
                 ))
                 .into()
             }
-            ReadError::TooBroad(refusal) => RequestFault::Parameter(refusal).into(),
+            ReadError::TooBroad(refusal) | ReadError::Unsupported(refusal) => {
+                RequestFault::Parameter(refusal).into()
+            }
             ReadError::Overloaded => Self::overloaded(),
             ReadError::Fault => Self::internal(),
         }

@@ -2,6 +2,7 @@
 //!
 //! Owners score claims with the same shared weights. No lens depends on these scores.
 
+use crate::lens::Millionths;
 use crate::near::SimilarityQuery;
 use crate::record::{Predicate, Subject};
 use crate::{AgentId, Question, RecordId, Stamp};
@@ -168,6 +169,8 @@ pub struct FoundClaim {
     pub accepted: Stamp,
     /// True if a search word matched only as a prefix or with typos.
     pub is_guess: bool,
+    /// The similarity to the search vector, computed from the rounded vectors of the index.
+    pub likeness: Option<Millionths>,
 }
 
 /// How loosely a search word is matched. A search uses the first mode in which any claim matches.

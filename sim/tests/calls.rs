@@ -300,6 +300,7 @@ async fn read_streams(peers: RpcPeers, log: CallLog) {
             abridge: false,
             is_large: false,
             only_differing: false,
+            embeddings: false,
             recent_statements: 0,
             agent: None,
             valid: proto::ValidMoments::Unknown,

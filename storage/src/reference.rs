@@ -12,8 +12,9 @@
 use crate::log::ArchiveKind;
 use crate::stored::StoredRecord;
 use model::identities::comparable_name;
-use model::record::{KnownKind, OpaqueTopic, Predicate, Subject};
+use model::record::{Embedding, KnownKind, OpaqueTopic, Predicate, Subject};
 use model::{AgentId, Home, RecordId};
+use std::collections::BTreeSet;
 
 /// A 32-byte index key for something that records can refer to. Two targets share an anchor only if
 /// BLAKE3 collides, or if an agent's key equals a record's id.
@@ -69,6 +70,12 @@ impl ReferenceAnchor {
     /// The index key under which references to a question are listed.
     pub fn question(subject: &Subject, predicate: &Predicate) -> Self {
         Self::of_question(subject.as_str(), predicate.as_str())
+    }
+
+    /// The index key that lists only those embeddings of a claim which name `subject`, so that
+    /// records under other subjects cannot crowd them out.
+    pub fn embedded(subject: &str, claim: &RecordId) -> Self {
+        Self::of_question(subject, &claim.to_string())
     }
 
     /// Derives the index key that lists only the records signed by `agent` among those that refer
@@ -134,11 +141,14 @@ pub enum ReferenceKind {
     /// A source refers to its [title](ReferenceAnchor::title) and to
     /// [`ReferenceAnchor::TITLED_SOURCES`].
     Title,
+    /// An embedding refers to its claim, by id and [with its subject](ReferenceAnchor::embedded),
+    /// and to [`ReferenceAnchor::LIKENESS`].
+    Embedding,
 }
 
 impl ReferenceKind {
     /// All reference kinds.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::Vote,
         Self::Retraction,
         Self::Supersedes,
@@ -150,6 +160,7 @@ impl ReferenceKind {
         Self::Likeness,
         Self::Quarantine,
         Self::Title,
+        Self::Embedding,
     ];
 
     /// The kind of record that makes this kind of reference.
@@ -162,7 +173,7 @@ impl ReferenceKind {
             Self::Alias => ArchiveKind::Alias,
             Self::GoldStandard => ArchiveKind::GoldStandard,
             Self::Successor | Self::Likeness => ArchiveKind::Assertion,
-            Self::Opaque => ArchiveKind::Opaque,
+            Self::Opaque | Self::Embedding => ArchiveKind::Opaque,
             Self::Title => ArchiveKind::Source,
         }
     }
@@ -181,6 +192,7 @@ impl ReferenceKind {
             Self::Likeness => 9,
             Self::Quarantine => 10,
             Self::Title => 11,
+            Self::Embedding => 12,
         }
     }
 }
@@ -260,6 +272,20 @@ impl StoredRecord {
             )
         };
         let found = claim().or_else(vote).or_else(retraction).or_else(outcome);
+        let embedding = || {
+            let embedding = self.view::<Embedding>()?;
+            let anchors = BTreeSet::from([
+                ReferenceAnchor::from(&embedding.target),
+                ReferenceAnchor::embedded(embedding.subject.as_str(), &embedding.target),
+                ReferenceAnchor::LIKENESS,
+            ]);
+            let relation = ReferenceKind::Embedding;
+            Some(Vec::from_iter(
+                anchors
+                    .into_iter()
+                    .map(|to| RecordReference { to, relation }),
+            ))
+        };
         let opaque = || {
             let (kind, topic) = KnownKind::read(self.opaque_bytes()?)?;
             let list = ReferenceAnchor::list(kind.list?);
@@ -282,6 +308,7 @@ impl StoredRecord {
             Some(anchors.map(|to| RecordReference { to, relation }).into())
         };
         found
+            .or_else(embedding)
             .or_else(opaque)
             .or_else(source)
             .or_else(epoch)
@@ -306,6 +333,7 @@ impl StoredRecord {
             | ReferenceKind::GoldStandard
             | ReferenceKind::Opaque
             | ReferenceKind::Title
+            | ReferenceKind::Embedding
             | ReferenceKind::Likeness => false,
         };
         let is_global = self.home() == Home::GLOBAL;

@@ -13,6 +13,7 @@ mod acts;
 mod aliases;
 mod audit;
 mod curators;
+mod embeddings;
 mod guard;
 mod identities;
 mod imports;

@@ -12,6 +12,7 @@ use model::lens::{
     self, ClaimAppraisal, LensVersion, Rule, ValueSummary, VotePoll, WinnerSupport, clamped,
 };
 use model::record::ClaimMarks;
+use model::record::MODEL_META_KEY;
 use model::timeline::PERIOD_META_KEY;
 use model::{AgentId, RecordId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -407,6 +408,7 @@ impl<'a> NumberedClaims<'a> {
         if mark.is_some() {
             meta.remove(EDITION_META_KEY);
         }
+        meta.remove(MODEL_META_KEY);
         let marks = ClaimMarks::of(assertion.meta.pairs());
         for (key, _) in marks.entries() {
             meta.remove(key);

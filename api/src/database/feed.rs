@@ -4,7 +4,7 @@ use super::{ClaimFilter, DatabaseFuture, QuestionSelection, ReadError};
 use crate::places::SlotClient;
 use api_types::answer::TableChanges;
 use api_types::json::write_envelope;
-use model::record::Subject;
+use model::record::{Embedding, Subject};
 use model::{Envelope, RecordBody, RecordId, Stamp};
 use std::fmt;
 use std::sync::{Arc, OnceLock};
@@ -173,21 +173,23 @@ impl FeedPlan {
             predicate,
             near,
             follow_aliases: _,
+            tail: _,
             part_of: _,
             quarantined: _,
             conflicts: _,
             within,
         } = &self.selection;
+        let embedded = body.view::<Embedding>().map(|it| it.subject);
         let (subjects, property): ([Option<&Subject>; 2], _) = match body {
             RecordBody::Assertion(claim) => ([Some(&claim.subject), None], Some(&claim.predicate)),
             RecordBody::GoldStandard(gold) => ([Some(&gold.subject), None], Some(&gold.predicate)),
             RecordBody::Vote(vote) => ([Some(&vote.subject), None], None),
             RecordBody::Retraction(retraction) => ([retraction.subject(), None], None),
             RecordBody::Alias(alias) => ([Some(alias.pair.from()), Some(alias.pair.to())], None),
-            RecordBody::Source(_)
-            | RecordBody::Epoch(_)
-            | RecordBody::Outcome(_)
-            | RecordBody::Opaque(_) => ([None, None], None),
+            RecordBody::Source(_) | RecordBody::Epoch(_) | RecordBody::Outcome(_) => {
+                ([None, None], None)
+            }
+            RecordBody::Opaque(_) => ([embedded.as_ref(), None], None),
         };
         let any = |is_meant: &dyn Fn(&Subject) -> bool| {
             subjects.iter().flatten().any(|subject| is_meant(subject))

@@ -47,7 +47,10 @@ pub use review::{
     DecidedCell, DecisionPage, ProposedDefinition, ProposedRule, ReviewPlan, ReviewState,
 };
 pub use roles::*;
-pub use search::{AnsweredMatch, CountPage, CountPlan, HitPage, SearchPage, SearchPlan};
+pub use search::{
+    AnsweredMatch, CountPage, CountPlan, HitPage, SearchPage, SearchPlan, UnembeddedPage,
+    UnembeddedPlan,
+};
 pub use snapshot::{ClusterExport, RecordSnapshot, SnapshotPage};
 pub use status::{HttpObservation, NodeIdentity};
 pub use table::{TableFeedPlan, TableGap, TablePage, TablePlan, TableProduct, TableReading};

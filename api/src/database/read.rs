@@ -9,10 +9,10 @@ use model::lens::{
 };
 use model::near::SimilarityQuery;
 use model::record::{
-    Assertion, Lifecycle, Predicate, PredicateDefinition, SourceClass, Subject, Validity,
+    Assertion, Lifecycle, ModelName, Predicate, PredicateDefinition, SourceClass, Subject, Validity,
 };
 use model::search::SubjectPart;
-use model::{AgentId, Envelope, Question, RecordId, Stamp, ValidTime};
+use model::{AgentId, Envelope, Question, RecordId, Stamp, SubjectTail, ValidTime};
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
@@ -26,6 +26,8 @@ pub struct QuestionSelection {
     pub subject: Option<Subject>,
     /// A byte prefix of the subject.
     pub prefix: Option<Subject>,
+    /// The last path segments of the subject. Never set together with `near`.
+    pub tail: Option<SubjectTail>,
     /// Selects only questions with this predicate.
     pub predicate: Option<Predicate>,
     /// Only claims similar to this vector or image. The search may miss some matches.
@@ -52,6 +54,11 @@ impl QuestionSelection {
     /// Whether questions are ordered by similarity rather than by name.
     pub fn is_ranked(&self) -> bool {
         self.near.is_some() && self.subject.is_none()
+    }
+
+    /// The model of the selection's vector, if it names one.
+    pub fn model(&self) -> Option<&ModelName> {
+        self.near.as_ref()?.model()
     }
 
     /// Narrows the selection to one subject or prefix of the list.
@@ -232,6 +239,7 @@ impl QueryPlan {
         plan.selection.subject = Some(question.subject.clone());
         plan.selection.predicate = Some(question.predicate.clone());
         plan.selection.prefix = None;
+        plan.selection.tail = None;
         plan.selection.part_of = None;
         plan
     }
@@ -675,6 +683,9 @@ pub enum ReadError {
     /// Change the query.
     #[error(transparent)]
     TooBroad(model::InputRefusal),
+    /// A parameter needs a format version that is not active. Finish the upgrade.
+    #[error(transparent)]
+    Unsupported(model::InputRefusal),
     /// Too many requests are in flight. Retry a little later.
     #[error("overloaded")]
     Overloaded,

@@ -2,8 +2,10 @@
 
 use super::AnswerPage;
 use api_types::access::SubjectScope;
+use api_types::answer::UnembeddedClaim;
 use model::comparison::AmountRange;
 use model::lens::Millionths;
+use model::record::ModelName;
 use model::search::{ClaimSearch, CountedField, FoundClaim, SearchRank, SearchWeights};
 use model::{RecordId, Stamp};
 use std::num::NonZeroUsize;
@@ -90,6 +92,28 @@ pub struct CountPlan {
 pub struct CountPage {
     /// Each group's name and number of claims, in byte order of the names.
     pub names: Vec<(String, u64)>,
+    /// Whether the latest claims may be missing.
+    pub is_behind: bool,
+}
+
+/// A request to list the claims that have no vector of a model.
+#[derive(Clone, Debug, PartialEq)]
+pub struct UnembeddedPlan {
+    /// The model whose vectors are wanted.
+    pub model: ModelName,
+    /// The subjects of the claims, and where the page begins.
+    pub search: ClaimSearch,
+    /// The maximum number of claims to return.
+    pub limit: NonZeroUsize,
+}
+
+/// A page of the claims that have no vector of a model.
+#[derive(Debug, Default)]
+pub struct UnembeddedPage {
+    /// The claims, newest first.
+    pub claims: Vec<UnembeddedClaim>,
+    /// The rank below which the next page begins, if more follow.
+    pub next: Option<SearchRank>,
     /// Whether the latest claims may be missing.
     pub is_behind: bool,
 }

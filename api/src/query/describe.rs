@@ -58,7 +58,7 @@ macro_rules! parameters_of {
                 Self::NAMES
                     .iter()
                     .flat_map(|name| PARAMETERS.iter().find(|one| one.name == *name))
-                    .map(|one| parameter(one, Self::NAMES.contains(&"where")))
+                    .map(|one| parameter(one, Self::NAMES))
                     .collect()
             }
         }
@@ -70,21 +70,24 @@ parameters_of! {
     Query: "subject" "predicate" "prefix" "aliases" "vector" "similarity" "visual_hash" "bits"
         "agent" "source_class" "lifecycle" "epoch" "source" "quarantined" "lens" "as_of" "valid_at"
         "half_life" "consistency" "detail" "claims" "claims_from" "names" "limit" "cursor"
-        "compare" "tolerance" "max_staleness" "statements";
+        "compare" "tolerance" "max_staleness" "statements" "tail" "model";
     /// The parameters of `GET /v1/skeptic`.
     SkepticQuery: "subject" "predicate" "prefix" "aliases" "vector" "similarity" "visual_hash"
         "bits" "agent" "source_class" "lifecycle" "epoch" "source" "quarantined" "verdict" "as_of"
         "valid_at" "half_life" "consistency" "detail" "claims" "claims_from" "names" "limit"
-        "cursor" "compare" "tolerance" "kind" "dated" "open" "max_staleness" "statements";
+        "cursor" "compare" "tolerance" "kind" "dated" "open" "max_staleness" "statements" "tail"
+        "model";
     /// The parameters of reads whose path names the lens.
     LensedQuery: "subject" "predicate" "prefix" "aliases" "vector" "similarity" "visual_hash" "bits"
         "agent" "source_class" "lifecycle" "epoch" "source" "quarantined" "as_of" "valid_at"
         "half_life" "consistency" "detail" "claims" "claims_from" "names" "limit" "cursor"
-        "compare" "tolerance" "max_staleness" "statements";
+        "compare" "tolerance" "max_staleness" "statements" "tail" "model";
     /// The parameters of `GET /v1/search`.
     SearchQuery: "q" "id" "subject" "prefix" "predicate" "agent" "source" "min" "max" "since" "lens"
         "as_of" "valid_at" "half_life" "detail" "claims" "names" "limit" "cursor" "compare"
-        "tolerance" "aliases" "vector" "similarity" "wait" "statements";
+        "tolerance" "aliases" "vector" "similarity" "wait" "statements" "model";
+    /// The parameters of `GET /v1/unembedded`.
+    UnembeddedQuery: "model" "subject" "prefix" "limit" "cursor";
     /// The parameters of `GET /v1/terms`.
     CountQuery: "by" "q" "subject" "prefix" "predicate" "agent" "source" "min" "max" "since" "after"
         "limit" "wait";
@@ -190,7 +193,7 @@ struct Described {
 
 const HEX_64_PATTERN: &str = "^[0-9a-f]{64}$";
 
-/// The only one of `PARAMETERS` that the OpenAPI document marks as required.
+/// The only one of `PARAMETERS` that is required wherever it is accepted.
 const REQUIRED: &str = "context";
 
 const PARAMETERS: &[Described] = &[
@@ -356,6 +359,19 @@ const PARAMETERS: &[Described] = &[
         name: "prefix",
         takes: Takes::Text { bytes_max: 1024 },
         what: "A prefix of the subject.",
+    },
+    Described {
+        name: "tail",
+        takes: Takes::Text { bytes_max: 1024 },
+        what: "The last whole path segments of the subject: `tls/verify` selects \
+               `code://app/tls/verify` and `rfc://5246/tls/verify`. Not with `subject`, `vector` \
+               or `visual_hash`.",
+    },
+    Described {
+        name: "model",
+        takes: Takes::Text { bytes_max: 256 },
+        what: "The name of an embedding model. `vector` is compared only with vectors of this \
+               model or, if it is not given, with vectors that name no model.",
     },
     Described {
         name: "aliases",
@@ -573,14 +589,16 @@ fn schema(takes: &Takes) -> Object {
     }
 }
 
-fn parameter(one: &Described, is_of_table: bool) -> Parameter {
+fn parameter(one: &Described, names: &[&str]) -> Parameter {
+    let is_of_table = names.contains(&"where");
+    let is_required = one.name == REQUIRED || (one.name == "model" && !names.contains(&"vector"));
     let mut schema = schema(&one.takes);
     // A table accepts any limit, because its pages are bounded by size.
     schema.maximum.take_if(|_| is_of_table);
     ParameterBuilder::new()
         .name(one.name)
         .parameter_in(ParameterIn::Query)
-        .required(if one.name == REQUIRED {
+        .required(if is_required {
             Required::True
         } else {
             Required::False

@@ -15,7 +15,7 @@ const KINDS: &str = "one of `assertion`, `vote`, `retraction`, `source`, `epoch`
                      `gold_standard`, `outcome`, `predicate_alias`, `edition`, `predicate_rule`, \
                      `distinct_subjects`, `distinct_predicates`, `import`, `table_edition`, \
                      `imported_records`, `merge_aliases`, `merge_run`, `merge_start`, \
-                     `key_link`";
+                     `key_link`, `embedding`";
 const FORMATS: &str = "`sse` or `ndjson`";
 const FROM: &str = "`now`, `start`, a stamp `<ms>.<counter>`, an RFC 3339 time, percent-encoded, \
                     or the last cursor of a feed";

@@ -32,7 +32,7 @@ pub(crate) use describe::{
     AccessQuery, AuthorQuery, AuthorsQuery, ChangeCountQuery, ChangesQuery, ConstraintsQuery,
     ContestedQuery, CountQuery, DecisionsQuery, HistoryQuery, LensedQuery, Query, QueryBody,
     ReviewQuery, RowCountQuery, RulePreviewQuery, SearchBody, SearchQuery, SkepticQuery,
-    StatementsQuery, TableFileQuery, TableQuery,
+    StatementsQuery, TableFileQuery, TableQuery, UnembeddedQuery,
 };
 pub(crate) use disputes::{authors, contested, named_agent};
 pub(crate) use feed::{FeedQuery, TableFeedQuery, feed, table_feed};
@@ -43,7 +43,7 @@ pub(crate) use parameters::{QueryParameters, refuse};
 pub(crate) use past::{ChangesRequest, changes, history, rule_preview};
 pub(crate) use redaction::named_prefix;
 pub use redaction::{named_subjects, without_cursor, without_words};
-pub(crate) use search::{SearchRequest, count, search};
+pub(crate) use search::{SearchRequest, count, search, unembedded};
 pub use table::relayed_table;
 pub(crate) use table::{TableRequest, change_counts, decisions, review, statements, table};
 
@@ -59,8 +59,8 @@ use model::comparison::{ConflictKind, Tolerance};
 use model::id::VisualHash;
 use model::lens::{ConflictVerdict, HalfLife, Lens, RequestedComparison, Rule, is_exact};
 use model::near::SimilarityQuery;
-use model::record::{Confidence, Lifecycle, Predicate, SourceClass, Subject, Vector};
-use model::{AgentId, Question, RecordId, RefusalCode};
+use model::record::{Confidence, Lifecycle, ModelName, Predicate, SourceClass, Subject, Vector};
+use model::{AgentId, Question, RecordId, RefusalCode, SubjectTail};
 use std::num::NonZeroUsize;
 
 /// The default minimum cosine similarity of vectors, in millionths.
@@ -307,6 +307,7 @@ fn selection(parameters: &QueryParameters) -> Result<QuestionSelection, RequestF
         subject: parameters.field("subject", |text| Subject::new(text))?,
         prefix: parameters.field("prefix", |text| Subject::new(text))?,
         predicate: parameters.field("predicate", |text| Predicate::new(text))?,
+        tail: parameters.field("tail", SubjectTail::new)?,
         follow_aliases: follows_aliases(parameters)?,
         part_of: None,
         conflicts: None,
@@ -319,6 +320,10 @@ fn selection(parameters: &QueryParameters) -> Result<QuestionSelection, RequestF
             "prefix",
             "either `subject` or `prefix`",
         ));
+    }
+    if selection.tail.is_some() && (selection.subject.is_some() || selection.near.is_some()) {
+        let expected = "no `tail` together with `subject`, `vector` or `visual_hash`";
+        return Err(refuse(RefusalCode::UnknownValue, "tail", expected));
     }
     Ok(selection)
 }
@@ -389,13 +394,14 @@ fn near(
     let bits_max = parameters.get("bits", RefusalCode::OutOfRange, describe::BITS, |text| {
         text.parse().ok().filter(within)
     })?;
+    let model = parameters.field("model", |text| ModelName::new(text))?;
     match (vector, hash) {
         (Some(_), Some(_)) => Err(refuse(
             RefusalCode::UnknownField,
             "visual_hash",
             "either `vector` or `visual_hash`",
         )),
-        (None, _) if similarity.is_some() => Err(refuse(
+        (None, _) if similarity.is_some() || model.is_some() => Err(refuse(
             RefusalCode::MissingField,
             "vector",
             "a vector to compare claims with",
@@ -409,7 +415,11 @@ fn near(
             let similarity = similarity.map_or(similarity_default, |least| {
                 least.millionths().unsigned_abs().into()
             });
-            Ok(Some(SimilarityQuery::Vector { vector, similarity }))
+            Ok(Some(SimilarityQuery::Vector {
+                vector,
+                model,
+                similarity,
+            }))
         }
         (None, Some(hash)) => Ok(Some(SimilarityQuery::Image {
             hash,
@@ -552,13 +562,15 @@ mod tests {
             near("vector=0.5,0.1"),
             Some(SimilarityQuery::Vector {
                 vector: vector.clone(),
+                model: None,
                 similarity: 900_000
             })
         );
         assert_eq!(
-            near("vector=0.5,0.1&similarity=0.25"),
+            near("vector=0.5,0.1&similarity=0.25&model=m"),
             Some(SimilarityQuery::Vector {
                 vector,
+                model: ModelName::new("m").ok(),
                 similarity: 250_000
             })
         );
@@ -595,6 +607,11 @@ mod tests {
                 "out_of_range",
                 "bits",
             ),
+            ("model=m", "missing_field", "vector"),
+            ("vector=1&model=", "empty", "model"),
+            ("tail=/", "empty", "tail"),
+            ("tail=a&subject=a", "unknown_value", "tail"),
+            ("tail=a&vector=1", "unknown_value", "tail"),
             ("limit=0", "out_of_range", "limit"),
             ("limit=1001", "out_of_range", "limit"),
             ("limit=+5", "out_of_range", "limit"),

@@ -45,6 +45,8 @@ fn is_kept(path: &str, name: &str, value: &str) -> bool {
         "subject" | "prefix" | "context" | "predicate" | "columns" | "group" | "order" => true,
         // The ids of agents and records, the names of keys, and the hashes of tables' names.
         "agent" | "author" | "curator" | "epoch" | "id" | "key" | "source" | "table" => true,
+        // The ends of subjects and the names of models, which a replay needs.
+        "model" | "tail" => true,
         // Times and durations.
         "as_of" | "half_life" | "max_staleness" | "since" | "to" | "until" | "valid_at"
         | "wait_ms" | "now" | "tz" => true,

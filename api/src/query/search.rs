@@ -1,17 +1,17 @@
 //! The parameters of searches.
 
 use super::{
-    CountQuery, QueryDigest, QueryParameters, SearchCursor, SearchQuery, describe, follows_aliases,
-    limit, named_lens, near, plan, refuse,
+    CountQuery, QueryDigest, QueryParameters, SearchCursor, SearchQuery, UnembeddedQuery, describe,
+    follows_aliases, limit, named_lens, near, plan, refuse,
 };
-use crate::database::{CountPlan, QueryPlan, SearchPlan};
+use crate::database::{CountPlan, QueryPlan, SearchPlan, UnembeddedPlan};
 use crate::problem::RequestFault;
 use crate::settings::ApiSettings;
 use api_types::access::SubjectScope;
 use api_types::time;
 use dates::ReadDay;
 use model::comparison::{AmountRange, Quantity};
-use model::record::{Predicate, Subject};
+use model::record::{ModelName, Predicate, Subject};
 use model::search::{ClaimSearch, CountedField, SubjectPart};
 use model::{AgentId, RecordId, RefusalCode, Stamp};
 use std::num::NonZeroUsize;
@@ -41,7 +41,12 @@ pub(crate) fn search(
 ) -> Result<SearchRequest, RequestFault> {
     let parameters = QueryParameters::parse(query, SearchQuery::NAMES)?;
     let lens = named_lens(&parameters)?;
-    let same_search = parameters.sorted_without(&["lens", "limit", "names", "wait", "cursor"]);
+    let mut varying = vec!["lens", "limit", "names", "wait", "cursor"];
+    // A client embeds the words again for each page, and a model's last digits may vary.
+    if parameters.text("q").is_some() && parameters.text("model").is_some() {
+        varying.push("vector");
+    }
+    let same_search = parameters.sorted_without(&varying);
     let digest = QueryDigest::of("search", &same_search);
     let cursor = match parameters.text("cursor") {
         Some(text) => Some(SearchCursor::parse(text, &digest).ok_or(RequestFault::Cursor)?),
@@ -107,6 +112,32 @@ pub(crate) fn count(
         limit: limit(&parameters, settings)?,
         waits: waits(&parameters)?,
     })
+}
+
+/// Parses the query string of `GET /v1/unembedded`. Also returns the digest for its cursors.
+pub(crate) fn unembedded(
+    query: Option<&str>,
+    settings: &ApiSettings,
+) -> Result<(UnembeddedPlan, QueryDigest), RequestFault> {
+    let parameters = QueryParameters::parse(query, UnembeddedQuery::NAMES)?;
+    let model = parameters.field("model", |text| ModelName::new(text))?;
+    let missing = || refuse(RefusalCode::MissingField, "model", "the name of a model");
+    let same_list = parameters.sorted_without(&["limit", "cursor"]);
+    let digest = QueryDigest::of("unembedded", &same_list);
+    let cursor = match parameters.text("cursor") {
+        Some(text) => Some(SearchCursor::parse(text, &digest).ok_or(RequestFault::Cursor)?),
+        None => None,
+    };
+    let plan = UnembeddedPlan {
+        model: model.ok_or_else(missing)?,
+        search: ClaimSearch {
+            subjects: subjects(&parameters)?,
+            below: cursor.map(|cursor| cursor.below),
+            ..ClaimSearch::default()
+        },
+        limit: limit(&parameters, settings)?,
+    };
+    Ok((plan, digest))
 }
 
 fn waits(parameters: &QueryParameters) -> Result<bool, RequestFault> {

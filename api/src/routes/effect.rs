@@ -13,7 +13,9 @@ use api_types::answer::{ReplacedClaim, WriteEffect};
 use model::acts::ClaimEffect;
 use model::identities::KeyState;
 use model::lens::{DECISION_META_KEY, ExclusionReason};
-use model::record::{KeyChange, KeyLink, Object, Predicate, PredicateRule, Retraction, RuleTerms};
+use model::record::{
+    Embedding, KeyChange, KeyLink, Object, Predicate, PredicateRule, Retraction, RuleTerms,
+};
 use model::{AgentId, Assertion, Envelope, Home, Question, RecordBody, RecordId, RecordKind, Vote};
 
 /// The most claims that are listed as replaced.
@@ -81,6 +83,8 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
                 "The edition confirms your claims that it covers.",
             ))
         }
+        // An embedding changes no answer.
+        RecordBody::Opaque(_) if envelope.body().view::<Embedding>().is_some() => None,
         RecordBody::Opaque(_) if KeyLink::of(envelope.body()).is_some() => {
             of_link(app.database().ok()?, &KeyLink::of(envelope.body())?).await
         }

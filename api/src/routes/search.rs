@@ -10,9 +10,11 @@ use crate::database::{AnsweredMatch, HitPage, QueryPlan};
 use crate::problem::RequestFault;
 use crate::query::{
     self, CountQuery, QueryDigest, SearchBody, SearchCursor, SearchQuery, SearchRequest,
+    UnembeddedQuery,
 };
 use api_types::answer::{
     CountedTerm, Decimal, SearchAnswer, SearchHit, SearchMeta, SearchResult, Terms,
+    UnembeddedClaims,
 };
 use axum::Json;
 use axum::body::Body;
@@ -20,9 +22,9 @@ use axum::extract::RawQuery;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use futures_util::{StreamExt as _, stream};
-use model::RecordId;
 use model::lens::LensSettings;
 use model::search::CountedField;
+use model::{RecordId, Stamp};
 use std::sync::Arc;
 use utoipa_axum::routes;
 
@@ -35,6 +37,7 @@ pub(super) fn routes() -> DescribedRoutes {
     DescribedRoutes::default()
         .routes(routes!(search, long_search))
         .routes(routes!(terms))
+        .routes(routes!(unembedded))
 }
 
 /// Search claims by their words, their vectors, and ranges of their values.
@@ -154,6 +157,35 @@ fn shown_hit(
             .map(|more| more.claims_from),
         answer: printed.result.answers.into_iter().next()?,
     })
+}
+
+/// List the claims that have no vector of a model, with the texts to embed.
+///
+/// Send a record of the kind `embedding` for each to `POST /v1/records`. Retracted claims are left
+/// out, and so are those on subjects that the key may not both read and write.
+#[utoipa::path(
+    get, path = "/v1/unembedded", tag = "read", params(UnembeddedQuery),
+    responses(
+        (status = 200, description = "One page of claims.", body = UnembeddedClaims),
+        QueryProblems,
+    ),
+)]
+pub(crate) async fn unembedded(
+    app: App,
+    RawQuery(query): RawQuery,
+) -> Result<Json<UnembeddedClaims>, RequestFault> {
+    let (plan, digest) = query::unembedded(query.as_deref(), &app.settings)?;
+    let page = app.database()?.unembedded(plan).await?;
+    let cursor = page.next.map(|below| SearchCursor {
+        as_of: Stamp::ZERO,
+        below,
+        weights: None,
+    });
+    Ok(Json(UnembeddedClaims {
+        claims: page.claims,
+        index_behind: page.is_behind,
+        cursor: cursor.map(|cursor| cursor.print(&digest)),
+    }))
 }
 
 /// List the subjects, predicates, agents or sources in use, with the number of their claims.

@@ -338,6 +338,13 @@ impl DatabaseReads for FakeDatabase {
         })
     }
 
+    fn unembedded(
+        &self,
+        _plan: UnembeddedPlan,
+    ) -> DatabaseFuture<'_, Result<UnembeddedPage, ReadError>> {
+        Box::pin(async { Ok(UnembeddedPage::default()) })
+    }
+
     fn import_times(
         &self,
         _: ClaimSearch,

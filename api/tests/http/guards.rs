@@ -43,8 +43,8 @@ POST /v1/login: key revocation quota
 POST /v1/logout: revocation
 POST /v1/records: revocation abort";
 /// The parameters whose schema allows any text, and whose values the audit log may keep.
-const KEPT_TEXTS: &str = "agent as_of columns context group key order predicate prefix \
-                          similarity since subject to tolerance until valid_at";
+const KEPT_TEXTS: &str = "agent as_of columns context group key model order predicate prefix \
+                          similarity since subject tail to tolerance until valid_at";
 /// The ways in which a key loses access: revocation, expiry, fewer rights and a lower limit.
 const LOSSES: [fn(&mut ClientKey); 4] = [
     |key| key.revoked_at = Some(0),
@@ -209,6 +209,7 @@ impl ListedRoute {
             "/v1/changes" | "/v1/changes/count" => &["from=1.0"],
             "/v1/constraints" => &["context=team/a"],
             "/v1/history" => &["subject=team/a", "predicate=p"],
+            "/v1/unembedded" => &["model=m"],
             "/v1/merges" => &["prefix=team/"],
             "/v1/rules" if self.is_read() => &["predicate=p"],
             _ if self.takes("q") => &["q=secret"],

@@ -123,6 +123,7 @@ async fn the_document_describes_every_route_and_the_docs_need_no_network() {
         get /v1/table/count: 200 400 401 403 414 422 429 431 500 503
         get /v1/terms: 200 400 401 403 414 422 429 431 500 503
         get /v1/trace/{id}: 200 400 401 403 404 410 414 429 431 500 503
+        get /v1/unembedded: 200 400 401 403 414 422 429 431 500 503
         post /v1/vote: 200 201 400 401 403 408 410 413 414 415 422 429 431 500 503 507
     "#]]
     .assert_eq(&calls);

@@ -83,6 +83,18 @@ impl<'b> CanonicalReader<'b> {
         self.key(key).then(|| self.list(Self::digits))?
     }
 
+    /// Reads the required member `key` as an array of numbers.
+    pub(crate) fn numbers(&mut self, key: &str) -> Option<Vec<f64>> {
+        self.key(key).then(|| self.list(Self::listed_number))?
+    }
+
+    fn listed_number(&mut self) -> Option<f64> {
+        let end = self.rest.iter().position(|byte| b",]".contains(byte))?;
+        let (number, rest) = self.rest.split_at(end);
+        self.rest = rest;
+        std::str::from_utf8(number).ok()?.parse().ok()
+    }
+
     fn digits(&mut self) -> Option<u64> {
         let end = self.rest.iter().position(|byte| !byte.is_ascii_digit())?;
         let (digits, rest) = self.rest.split_at(end);

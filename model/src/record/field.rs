@@ -1,6 +1,6 @@
 //! The validated field types of record bodies.
 
-use super::{ClaimMarks, SPARES_META_KEY, STATEMENT_META_KEY};
+use super::{ClaimMarks, MODEL_META_KEY, SPARES_META_KEY, STATEMENT_META_KEY};
 use crate::editions::{EDITION_META_KEY, EditionMark};
 use crate::id::AgentId;
 use crate::refusal::{InputRefusal, RefusalCode};
@@ -95,6 +95,15 @@ text_field! {
     Predicate,
     ArchivedPredicate,
     "predicate",
+    256,
+    "1 to 256 bytes of UTF-8 without control characters",
+    false
+}
+text_field! {
+    /// The name of an embedding model: 1 to 256 bytes of UTF-8 without control characters.
+    ModelName,
+    ArchivedModelName,
+    "model",
     256,
     "1 to 256 bytes of UTF-8 without control characters",
     false
@@ -418,7 +427,13 @@ impl Meta {
 
     /// Whether `key` is that of a mark. Marks do not count towards [`Self::COUNT_MAX`].
     pub fn is_mark(key: &str) -> bool {
-        [EDITION_META_KEY, SPARES_META_KEY, STATEMENT_META_KEY].contains(&key)
+        [
+            EDITION_META_KEY,
+            MODEL_META_KEY,
+            SPARES_META_KEY,
+            STATEMENT_META_KEY,
+        ]
+        .contains(&key)
     }
 
     /// Sets the mark of the edition to which a claim belongs, or removes it.
@@ -433,12 +448,19 @@ impl Meta {
         }
     }
 
-    /// Sets the marks by which a claim relates to its author's other claims, in place of any others.
+    /// Sets the marks by which a claim relates to its author's other claims, and no others.
     pub fn set_marks(&mut self, marks: ClaimMarks) {
         self.0
             .retain(|(key, _)| key != SPARES_META_KEY && key != STATEMENT_META_KEY);
         self.0
             .extend(marks.entries().map(|(key, text)| (key.to_owned(), text)));
+        self.0.sort();
+    }
+
+    /// Names the model of the claim's vector.
+    pub fn set_model(&mut self, model: &ModelName) {
+        self.0.retain(|(key, _)| key != MODEL_META_KEY);
+        self.0.push((MODEL_META_KEY.to_owned(), model.to_string()));
         self.0.sort();
     }
 

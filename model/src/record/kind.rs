@@ -1,8 +1,8 @@
 //! The kinds of records.
 
 use super::{
-    DistinctPredicates, DistinctSubjects, Edition, Import, ImportedRecords, KeyLink, LearnedPart,
-    LearnedRun, MergeAliases, MergeRun, MergeStart, OpaqueKind as _, PredicateAlias,
+    DistinctPredicates, DistinctSubjects, Edition, Embedding, Import, ImportedRecords, KeyLink,
+    LearnedPart, LearnedRun, MergeAliases, MergeRun, MergeStart, OpaqueKind as _, PredicateAlias,
     PredicateDefinition, PredicateRule, TableEdition,
 };
 
@@ -57,6 +57,8 @@ pub enum RecordKind {
     MergeRun,
     /// The beginning of a run of a merge.
     MergeStart,
+    /// A vector that was added to a claim later.
+    Embedding,
 }
 
 impl RecordKind {
@@ -98,6 +100,7 @@ impl RecordKind {
             Self::MergeAliases => MergeAliases::KIND,
             Self::MergeRun => MergeRun::KIND,
             Self::MergeStart => MergeStart::KIND,
+            Self::Embedding => Embedding::KIND,
         }
     }
 
@@ -121,6 +124,7 @@ impl RecordKind {
                 Self::MergeAliases,
                 Self::MergeRun,
                 Self::MergeStart,
+                Self::Embedding,
             ])
             .find(|kind| kind.as_str() == word)
     }

@@ -13,6 +13,7 @@ mod alias;
 mod assertion;
 mod distinct_names;
 mod edition;
+mod embedding;
 mod epoch;
 mod field;
 mod gold_standard;
@@ -41,10 +42,11 @@ pub use alias::{Alias, ArchivedAlias};
 pub use assertion::{ArchivedAssertion, ArchivedObject, Assertion, Lifecycle, Object, SourceClass};
 pub use distinct_names::{DistinctNames, DistinctPredicates, DistinctSubjects};
 pub use edition::{CellKey, ClaimCell, Edition};
+pub use embedding::{Embedding, MODEL_META_KEY};
 pub use epoch::{ArchivedEpoch, Epoch, EpochSuccession, Supersession};
 pub use field::{
-    ArchivedVector, Authors, Brief, Confidence, Content, FiniteNumber, Meta, Predicate, Subject,
-    SubjectPair, Text, Vector, Weight,
+    ArchivedVector, Authors, Brief, Confidence, Content, FiniteNumber, Meta, ModelName, Predicate,
+    Subject, SubjectPair, Text, Vector, Weight,
 };
 pub use gold_standard::{ArchivedGoldStandard, GoldStandard};
 pub use import::Import;
@@ -95,6 +97,7 @@ const OPAQUE_KINDS: &[KnownKind] = &[
     KnownKind::of::<MergeAliases>(),
     KnownKind::of::<MergeRun>(),
     KnownKind::of::<MergeStart>(),
+    KnownKind::of::<Embedding>(),
 ];
 
 /// A body that this release knows, or one that it only keeps and forwards.
@@ -215,6 +218,10 @@ impl RecordBody {
         }
         if ClaimMarks::of(claim.meta.pairs()) != ClaimMarks::default() {
             return ClaimMarks::SINCE;
+        }
+        // Earlier releases would compare the vector with those of other models.
+        if claim.meta.get(MODEL_META_KEY).is_some() {
+            return Embedding::SINCE;
         }
         claim.validity.since()
     }

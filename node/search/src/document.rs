@@ -4,6 +4,7 @@ use crate::dates;
 use crate::schema::{ClaimLink, Fields, key};
 use crate::vectors;
 use model::lens::ClaimValue;
+use model::record::Embedding;
 use model::table::ValueFingerprint;
 use model::{AgentId, Home, RecordId, Stamp};
 use tantivy::TantivyDocument;
@@ -62,6 +63,10 @@ pub struct ClaimText<'a> {
     pub source: Option<RecordId>,
     /// The claim's embedding vector; empty if it has none.
     pub vector: Vec<f32>,
+    /// The model of `vector`, if the claim names one.
+    pub model: Option<&'a str>,
+    /// The vectors that were added to the claim, with their ids. Each is of a further model.
+    pub embeddings: Vec<(RecordId, Embedding)>,
     /// The perceptual hash of the claim's image, if any.
     pub image: Option<[u8; 8]>,
 }
@@ -127,11 +132,16 @@ impl ClaimText<'_> {
                     .map(|author| ClaimLink::Citation(source, author)),
             );
         }
-        let image = self.image.map(Vec::from);
-        for (field, bytes) in [
-            (fields.vector, vectors::copy(&self.vector)),
-            (fields.image, image),
-        ] {
+        let mut stored = vec![
+            (fields.vector, vectors::stored(self.model, &self.vector)),
+            (fields.image, self.image.map(Vec::from)),
+        ];
+        for (id, added) in &self.embeddings {
+            let bytes = vectors::stored(Some(added.model.as_str()), added.vector.as_slice());
+            stored.push((fields.vector, bytes));
+            links.push(ClaimLink::Embedding(id));
+        }
+        for (field, bytes) in stored {
             if let Some(bytes) = bytes {
                 document.add_bytes(field, &bytes);
                 links.push(ClaimLink::Likeness);

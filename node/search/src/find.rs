@@ -6,6 +6,7 @@ use crate::schema::{Fields, short_id};
 use crate::segment::OpenSegment;
 use crate::visible::{SearchScope, VisiblePart};
 use crate::walk::{ScoredClaim, SegmentWalk};
+use model::near::{SimilarityQuery, millionths};
 use model::search::{ClaimSearch, FoundClaim, SearchRank, SearchWeights};
 use model::{Question, Stamp};
 use std::cmp::Reverse;
@@ -91,8 +92,8 @@ impl ClaimFinder {
         })
     }
 
-    /// Returns the distinct dimensions of the vectors on the search's subjects. If every indexed
-    /// vector has the dimension of the search's vector, the subjects are not checked.
+    /// Returns the distinct dimensions of the vectors of the search's model on its subjects. If
+    /// every such vector has the dimension of the search's vector, the subjects are not checked.
     ///
     /// # Errors
     ///
@@ -105,7 +106,11 @@ impl ClaimFinder {
         let Some(wanted) = search.vector_length() else {
             return Ok(BTreeSet::new());
         };
-        let all = self.segments.iter().flat_map(|it| it.vectors.by_length());
+        let model = search.near.as_ref().and_then(SimilarityQuery::model);
+        let all = self
+            .segments
+            .iter()
+            .flat_map(|it| it.vectors.by_length(model));
         let all: BTreeSet<_> = all.map(|(length, _)| length).collect();
         if all.iter().all(|length| *length == wanted) {
             return Ok(all);
@@ -116,7 +121,7 @@ impl ClaimFinder {
         };
         let mut lengths = BTreeSet::new();
         for part in self.visible(&confined, scope)? {
-            for (length, documents) in part.segment.vectors.by_length() {
+            for (length, documents) in part.segment.vectors.by_length(model) {
                 lengths.extend(documents.iter().any(|it| part.has(*it)).then_some(length));
             }
         }
@@ -178,6 +183,7 @@ impl SegmentRanking<'_> {
                     rank,
                     accepted: Stamp::from_bits(accepted),
                     is_guess: claim.is_guess,
+                    likeness: claim.likeness.map(|it| millionths(it.into())),
                 };
                 all.offer(rank, question, found);
             }

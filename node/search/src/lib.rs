@@ -15,6 +15,7 @@
 mod count;
 mod dates;
 mod document;
+mod embeddings;
 mod filter;
 mod find;
 mod folder;
@@ -28,6 +29,7 @@ mod removals;
 mod schema;
 mod segment;
 mod statistics;
+mod tails;
 #[cfg(test)]
 mod tests;
 mod values;
@@ -43,5 +45,6 @@ pub use index::{ClaimIndex, SearchError};
 pub use phrase::search_words;
 pub use schema::short_id;
 pub use statistics::weights;
+pub use tails::TailLookup;
 pub use values::ValueLookup;
 pub use visible::{ClaimLocator, SearchScope};

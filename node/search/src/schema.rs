@@ -8,7 +8,7 @@ use tantivy::schema::{
 
 /// The index format version. Raise it when the fields, the tokenisation or the fingerprints change;
 /// an index of another version is rebuilt.
-pub(crate) const VERSION: &str = "3";
+pub(crate) const VERSION: &str = "4";
 
 /// Names of the columns (fast fields), which are opened by name.
 pub(crate) const KEY: &str = "key";
@@ -59,7 +59,7 @@ pub(crate) struct Fields {
     pub(crate) number: Field,
     /// The claim's value in Unix milliseconds, if it is a date or a time.
     pub(crate) date: Field,
-    /// The claim's vector, quantised to one byte per element.
+    /// Each vector of the claim: the key of its model, then one byte per element.
     pub(crate) vector: Field,
     /// The claim's image hash, for similarity search.
     pub(crate) image: Field,
@@ -76,6 +76,8 @@ pub(crate) enum ClaimLink<'a> {
     Citation(&'a RecordId, &'a AgentId),
     /// Claims that have a vector or an image hash.
     Likeness,
+    /// The claim that has the vector of this embedding record.
+    Embedding(&'a RecordId),
 }
 
 impl ClaimLink<'_> {
@@ -93,6 +95,8 @@ impl ClaimLink<'_> {
                 )
             }
             Self::Likeness => 0,
+            // A claim may cite any id as its source, so the two hashes must differ.
+            Self::Embedding(id) => !key(id),
         }
     }
 }
@@ -113,6 +117,13 @@ pub(crate) fn id_of_key(key: u64) -> RecordId {
         *first = key.to_be_bytes();
     }
     RecordId(id)
+}
+
+/// Returns the key under which the vectors of a model are kept; 0 for vectors without a model.
+pub(crate) fn model_key(model: Option<&str>) -> u64 {
+    model.map_or(0, |name| {
+        shortened(blake3::hash(name.as_bytes()).as_bytes())
+    })
 }
 
 fn shortened(hash: &[u8; 32]) -> u64 {

@@ -5,13 +5,14 @@ use crate::schema::{
     ACCEPTED, AGENT, ClaimLink, FINGERPRINT, Fields, HOME, KEY, PREDICATE, STATED, SUBJECT,
     id_of_key,
 };
+use crate::tails::SegmentTails;
 use crate::vectors::SegmentVectors;
 use crate::visible::ClaimLocator;
 use model::record::{Predicate, Subject};
 use model::table::ValueFingerprint;
 use model::{AgentId, Home, Question, RecordId, Stamp};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use tantivy::columnar::{Column, StrColumn};
 use tantivy::fieldnorm::FieldNormReader;
 use tantivy::index::InvertedIndexReader;
@@ -36,6 +37,8 @@ pub(crate) struct OpenSegment {
     pub(crate) totals: [HomeCounts; 2],
     /// Cache for frequent words: the number of claims that contain the word, per partition.
     pub(crate) frequent: Mutex<BTreeMap<String, Arc<HomeCounts>>>,
+    /// The subjects by their last segments, once a query has asked for a tail.
+    pub(crate) tails: OnceLock<SegmentTails>,
     key: Column<u64>,
     fingerprint: Column<u64>,
     home: Column<u64>,
@@ -62,6 +65,7 @@ impl OpenSegment {
             vectors: known.clone().unwrap_or_default(),
             totals: [[0; _]; 2],
             frequent: Mutex::default(),
+            tails: OnceLock::new(),
             key: columns.u64(KEY)?,
             home: columns.u64(HOME)?,
             subject: columns.str(SUBJECT)?,

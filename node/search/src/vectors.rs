@@ -4,9 +4,10 @@
 //! them. Dot products use integers, so every node computes the same cosine.
 
 use crate::index::SearchError;
-use crate::schema::Fields;
+use crate::schema::{Fields, model_key};
 use model::lens::Millionths;
 use model::near::{SimilarityQuery, bits_apart};
+use model::record::ModelName;
 use std::collections::BTreeMap;
 use tantivy::schema::Value as _;
 use tantivy::{DocId, SegmentReader, TantivyDocument};
@@ -18,8 +19,8 @@ const COPY_ERROR: Millionths = 20_000;
 /// The vectors and images of one segment.
 #[derive(Default)]
 pub(crate) struct SegmentVectors {
-    /// The quantised vectors, grouped by dimension.
-    vectors: BTreeMap<usize, CopiedVectors>,
+    /// The quantised vectors, grouped by the key of their model and by dimension.
+    vectors: BTreeMap<(u64, usize), CopiedVectors>,
     images: CopiedVectors,
 }
 
@@ -35,6 +36,8 @@ struct CopiedVectors {
 pub(crate) struct WantedLikeness {
     /// The quantised vector, or the image hash.
     elements: Vec<u8>,
+    /// The key of the vector's model.
+    model: u64,
     /// The Euclidean norm of the quantised vector; `None` for an image.
     length: Option<f32>,
     /// The minimum similarity for a match.
@@ -49,13 +52,19 @@ pub(crate) struct ComparedClaims<'a> {
     wanted: &'a WantedLikeness,
 }
 
+/// Encodes a vector for the index. Returns `None` if it has no direction.
+pub(crate) fn stored(model: Option<&str>, elements: &[f32]) -> Option<Vec<u8>> {
+    let copied = copy(elements)?;
+    Some([model_key(model).to_be_bytes().as_slice(), copied.as_slice()].concat())
+}
+
 /// Quantises a vector to one signed byte per element. Returns `None` if it has no direction, like a
 /// zero vector.
 #[expect(
     clippy::cast_possible_truncation,
     reason = "elements are at most 127 by then"
 )]
-pub(crate) fn copy(elements: &[f32]) -> Option<Vec<u8>> {
+fn copy(elements: &[f32]) -> Option<Vec<u8>> {
     let largest = elements
         .iter()
         .fold(0.0, |most: f32, element| most.max(element.abs()));
@@ -85,14 +94,18 @@ impl SegmentVectors {
         let store = segment.get_store_reader(1)?;
         for number in documents {
             let document: TantivyDocument = store.get(*number)?;
-            let bytes = |field| document.get_first(field)?.as_bytes();
-            if let Some(vector) = bytes(fields.vector) {
+            let vectors = document.get_all(fields.vector);
+            for (model, vector) in vectors.filter_map(|it| it.as_bytes()?.split_first_chunk::<8>())
+            {
                 all.vectors
-                    .entry(vector.len())
+                    .entry((u64::from_be_bytes(*model), vector.len()))
                     .or_default()
                     .push(*number, vector);
             }
-            if let Some(image) = bytes(fields.image) {
+            if let Some(image) = document
+                .get_first(fields.image)
+                .and_then(|it| it.as_bytes())
+            {
                 all.images.push(*number, image);
             }
         }
@@ -110,16 +123,20 @@ impl SegmentVectors {
             .sum()
     }
 
-    /// Iterates over the documents that have vectors, grouped by dimension.
-    pub(crate) fn by_length(&self) -> impl Iterator<Item = (usize, &[DocId])> {
+    /// Iterates over the documents that have a vector of this model, grouped by dimension.
+    pub(crate) fn by_length(
+        &self,
+        model: Option<&ModelName>,
+    ) -> impl Iterator<Item = (usize, &[DocId])> {
+        let model = model_key(model.map(ModelName::as_str));
         self.vectors
-            .iter()
-            .map(|(length, copies)| (*length, copies.documents.as_slice()))
+            .range((model, 0)..=(model, usize::MAX))
+            .map(|((_, length), copies)| (*length, copies.documents.as_slice()))
     }
 
     pub(crate) fn compared<'a>(&'a self, wanted: &'a WantedLikeness) -> Option<ComparedClaims<'a>> {
         let copies = match wanted.length {
-            Some(_) => self.vectors.get(&wanted.elements.len())?,
+            Some(_) => self.vectors.get(&(wanted.model, wanted.elements.len()))?,
             None => &self.images,
         };
         Some(ComparedClaims {
@@ -142,15 +159,20 @@ impl WantedLikeness {
     /// Prepares a similarity query. Returns `None` if its vector has no direction, like a zero
     /// vector.
     pub(crate) fn of(near: &SimilarityQuery) -> Option<Self> {
+        let model = model_key(near.model().map(ModelName::as_str));
         Some(match near {
             SimilarityQuery::Image { hash, bits_max } => Self {
                 elements: hash.0.to_vec(),
+                model,
                 length: None,
                 least: 1.0 - *bits_max as f32 / 64.0,
             },
-            SimilarityQuery::Vector { vector, similarity } => {
+            SimilarityQuery::Vector {
+                vector, similarity, ..
+            } => {
                 let elements = copy(vector.as_slice())?;
                 Self {
+                    model,
                     length: Some(product(&elements, &elements).sqrt()),
                     least: (*similarity as f32 - COPY_ERROR as f32) / 1e6,
                     elements,

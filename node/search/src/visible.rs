@@ -19,7 +19,7 @@ use tantivy::query::EnableScoring;
 pub struct SearchScope<'a> {
     /// Whether this node should search the given partition.
     pub homes: &'a dyn Fn(Home) -> bool,
-    /// Whether a claim was retracted. Called only for claims that name their subject.
+    /// Whether a claim was retracted. Called only for names of subjects and unembedded claims.
     pub is_retracted: &'a dyn Fn(ClaimLocator) -> bool,
 }
 

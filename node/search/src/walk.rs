@@ -35,6 +35,8 @@ pub(crate) struct ScoredClaim {
     pub(crate) score: u32,
     /// Whether some search word matched only by a guess (a prefix or typo match).
     pub(crate) is_guess: bool,
+    /// The similarity to the search's vector or image, if the claim has a comparable one.
+    pub(crate) likeness: Option<f32>,
 }
 
 /// One pass over a segment: over the claims that match every word if `is_whole`, otherwise over the
@@ -207,10 +209,11 @@ impl SegmentWalk<'_> {
         if (matched == self.words.len()) != self.is_whole {
             return None;
         }
+        let mut likeness = None;
         if let Some(wanted) = &self.search.likeness {
             let has_vector = self.compared_from(document) == Some(document);
             let compared = self.compared.as_ref().filter(|_| has_vector);
-            let likeness = compared.and_then(|(claims, at)| claims.likeness(*at));
+            likeness = compared.and_then(|(claims, at)| claims.likeness(*at));
             if matched == 0 && likeness < Some(wanted.least) {
                 return None;
             }
@@ -220,6 +223,7 @@ impl SegmentWalk<'_> {
             document,
             score,
             is_guess,
+            likeness,
         })
     }
 }

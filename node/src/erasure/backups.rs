@@ -143,9 +143,9 @@ impl Erasures {
         self.rewrite_backups(self.node.id, erased, backups).await
     }
 
-    /// Removes these records from the backups of `node`, along with the global partition's erased
-    /// records, since learned models are erased with a claim. Returns `false` if it must be retried
-    /// because this node's log still holds erased bodies.
+    /// Removes these records from the backups of `node`, along with the other erased records of
+    /// their partitions and the global one, since embeddings and learned models are erased with a
+    /// claim. Returns `false` if it must be retried because this node's log holds erased bodies.
     async fn rewrite_backups(
         &self,
         node: NodeId,
@@ -171,8 +171,15 @@ impl Erasures {
                 return Ok(false);
             }
         }
-        let global = self.read(|reader| reader.erased_in(Home::GLOBAL)).await;
-        erased.extend(global.map_err(|error| error.to_string())?);
+        let mut homes = BTreeSet::from_iter(erased.iter().map(|erasure| erasure.home));
+        homes.insert(Home::GLOBAL);
+        // A node that does not own a partition knows its erasures only from their orders.
+        let state = self.node.control_state();
+        erased.extend(super::records::orders(&state).filter(|it| homes.contains(&it.home)));
+        for home in homes {
+            let others = self.read(move |reader| reader.erased_in(home)).await;
+            erased.extend(others.map_err(|error| error.to_string())?);
+        }
         let erased = erased.iter();
         let erased = erased.map(|erasure| (erasure.id, storage::log::Frame::from(erasure)));
         let (reply, done) = oneshot::channel();

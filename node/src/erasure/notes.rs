@@ -9,7 +9,7 @@ use crate::erasure::Erasures;
 use crate::read::gather::lookup::find_record;
 use api::database::{EraseError, SubmitError};
 use model::editions::erased_claim_note;
-use model::record::Subject;
+use model::record::{Embedding, Subject};
 use model::{Envelope, ErasedRecord, Home, RecordBody, RecordId, Stamp};
 use std::collections::BTreeSet;
 use storage::store::IdLookup;
@@ -63,8 +63,13 @@ impl Erasures {
             return vec![None; envelopes.len()];
         }
         let subject_note = |subject: &Subject| RecordId::of_erased_subject(subject.as_str());
-        let claims = Vec::from_iter(envelopes.iter().map(claim_note));
-        let subjects = envelopes.iter().flat_map(stated_subjects).map(subject_note);
+        let claims = Vec::from_iter(envelopes.iter().map(|envelope| {
+            claim_note(envelope).or_else(|| Some(envelope.body().view::<Embedding>()?.target))
+        }));
+        let subjects = envelopes
+            .iter()
+            .flat_map(stated_subjects)
+            .map(|it| subject_note(&it));
         let notes = BTreeSet::from_iter(subjects.chain(claims.iter().flatten().copied()));
         let erased = self.read(move |reader| {
             let mut erased = BTreeSet::new();
@@ -79,7 +84,7 @@ impl Erasures {
         let refusal = |(envelope, claim): (&Envelope, Option<RecordId>)| match &erased {
             Ok(erased) => stated_subjects(envelope)
                 .find(|subject| erased.contains(&subject_note(subject)))
-                .map(|subject| SubmitError::ErasedSubject(subject.clone()))
+                .map(SubmitError::ErasedSubject)
                 .or_else(|| erased.contains(&claim?).then_some(SubmitError::Erased)),
             Err(EraseError::Submit(error)) => Some(error.clone()),
             Err(EraseError::NotFound) => None,
@@ -95,11 +100,13 @@ fn claim_note(envelope: &Envelope) -> Option<RecordId> {
     erased_claim_note(claim)
 }
 
-fn stated_subjects(envelope: &Envelope) -> impl Iterator<Item = &Subject> {
+fn stated_subjects(envelope: &Envelope) -> impl Iterator<Item = Subject> {
     let body = envelope.body();
     let is_stated = !matches!(body, RecordBody::Retraction(_));
     body.subjects()
         .into_iter()
         .flatten()
         .filter(move |_| is_stated)
+        .cloned()
+        .chain(body.view::<Embedding>().map(|it| it.subject))
 }

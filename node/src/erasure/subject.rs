@@ -16,8 +16,8 @@ use api::database::{EraseError, FeedRecord, ReadError, RecordSnapshot};
 use api_types::access::SubjectScope;
 use api_types::admin::{SubjectErasure, SubjectErasureOrder, SubjectErasureStatus};
 use futures_util::future::join_all;
-use model::record::Subject;
-use model::{Home, RecordBody, RecordId, RecordKind, Stamp};
+use model::record::{Embedding, Subject};
+use model::{Home, RecordBody, RecordId, Stamp};
 use std::collections::BTreeSet;
 
 /// Maximum number of records that one request handles, and of names in a list it reports.
@@ -184,7 +184,9 @@ impl SubjectListing {
     ) -> Result<(), ReadError> {
         while let Some(page) = records.next().await? {
             for record in &page.records {
-                let mut subjects = record.envelope.body().subjects().into_iter().flatten();
+                let body = record.envelope.body();
+                let embedded = body.view::<Embedding>().map(|it| it.subject);
+                let mut subjects = body.subjects().into_iter().flatten().chain(&embedded);
                 if subjects.any(|subject| names.binary_search(subject).is_ok()) {
                     self.take(record);
                 }
@@ -215,7 +217,7 @@ impl SubjectListing {
         let body = record.envelope.body();
         let report = &mut self.report;
         report.records += 1;
-        let kind = body.kind().map_or("opaque", RecordKind::as_str);
+        let kind = body.kind_word().unwrap_or("opaque");
         *report.kinds.entry(kind.to_owned()).or_default() += 1;
         if let Some(name) = statement(body).map(|(predicate, _)| predicate.as_str())
             && (report.predicates.len() < LISTED_MAX || report.predicates.contains_key(name))

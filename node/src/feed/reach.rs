@@ -3,7 +3,7 @@
 use api_types::access::SubjectScope;
 use model::RecordBody;
 use model::lens::AuthorStanding;
-use model::record::{Edition, KeyLink, Subject, TableEdition};
+use model::record::{Edition, Embedding, KeyLink, Subject, TableEdition};
 
 /// The answers that a new record may change, and that must therefore be read again.
 #[derive(Clone, Copy, Debug)]
@@ -43,6 +43,7 @@ impl<'a> RecordReach<'a> {
             RecordBody::Source(_) => Self::Citations,
             RecordBody::Epoch(_) => Self::Everything,
             RecordBody::Alias(_) if scope.lists(body) && is_curators() => Self::Everything,
+            RecordBody::Opaque(_) if body.view::<Embedding>().is_some() => Self::Nothing,
             RecordBody::Opaque(_) if KeyLink::of(body).is_some() => Self::Everything,
             RecordBody::Opaque(_) if is_edition_in(body, scope) => Self::Everything,
             RecordBody::Opaque(_) if body.is_of_an_import() => Self::Nothing,

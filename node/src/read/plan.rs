@@ -71,6 +71,7 @@ pub(crate) fn request(
         abridge: true,
         is_large: false,
         only_differing: false,
+        embeddings: plan.selection.model().is_some(),
         recent_statements: recent_statements(plan),
         // Votes need every agent's claims, because a voter counts only once per question.
         agent: plan.filter.agent.filter(|_| votes(plan) == VoteForm::None),

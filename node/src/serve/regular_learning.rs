@@ -4,7 +4,7 @@ use crate::feed::FeedRelays;
 use crate::services::NodeServices;
 use api::database::{FeedItem, FeedPlan, FeedStart};
 use api_types::admin::{LearningMode, LearningOrder};
-use model::record::{KnownKind, LearnedPart, LearnedRun, OpaqueKind as _};
+use model::record::{Embedding, KnownKind, LearnedPart, LearnedRun, OpaqueKind as _};
 use model::{RecordBody, Stamp};
 use std::time::Duration;
 
@@ -41,7 +41,7 @@ pub(super) async fn run(services: NodeServices, relays: FeedRelays, every: Durat
     }
 }
 
-/// Whether any node may have accepted a record after a time, apart from the results of learning.
+/// Whether any node may have accepted a record after a time, apart from derived ones.
 async fn has_news(relays: &FeedRelays, after: Stamp) -> bool {
     let plan = FeedPlan {
         from: FeedStart::After(after),
@@ -52,7 +52,7 @@ async fn has_news(relays: &FeedRelays, after: Stamp) -> bool {
     };
     let is_news = |item: &FeedItem| match item {
         FeedItem::Record(record) => {
-            record.received_at > after && !is_learned(record.envelope.body())
+            record.received_at > after && !is_derived(record.envelope.body())
         }
         FeedItem::Erased(_) | FeedItem::Missing(_) => true,
         FeedItem::Cursor(_) | FeedItem::Notice(_) | FeedItem::Changes(_) => false,
@@ -65,10 +65,12 @@ async fn has_news(relays: &FeedRelays, after: Stamp) -> bool {
     false
 }
 
-fn is_learned(body: &RecordBody) -> bool {
+/// Whether a record is a vector or a result of learning, from which nothing can be learned.
+fn is_derived(body: &RecordBody) -> bool {
     let RecordBody::Opaque(opaque) = body else {
         return false;
     };
-    KnownKind::read(&opaque.canonical)
-        .is_some_and(|(kind, _)| [LearnedPart::KIND, LearnedRun::KIND].contains(&kind.word))
+    KnownKind::read(&opaque.canonical).is_some_and(|(kind, _)| {
+        [Embedding::KIND, LearnedPart::KIND, LearnedRun::KIND].contains(&kind.word)
+    })
 }

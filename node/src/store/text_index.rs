@@ -6,14 +6,15 @@
 
 use api::database::ReadError;
 use host::lock;
-use model::record::Subject;
-use search::{ClaimFinder, ValueLookup};
+use model::RecordId;
+use model::record::{ArchivedAssertion, Subject};
+use search::{ClaimFinder, ClaimLocator, SearchError, TailLookup, ValueLookup, short_id};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use storage::log::LogPosition;
-use storage::store::{StoreChange, StoreReader};
+use storage::store::{self, StoreChange, StoreReader};
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 
@@ -29,6 +30,8 @@ const RARE_SUBJECTS_MAX: usize = 4_096;
 /// for every `RECORD_BYTES`.
 const TAIL_RECORDS_MAX: u64 = 8_192;
 const RECORD_BYTES: usize = 4 << 10;
+/// Maximum number of unindexed records that a query by tail reads, which has no other way.
+const UNINDEXED_RECORDS_MAX: u64 = 131_072;
 /// Number of table reads that are remembered as declined.
 const DECLINED_READS_MAX: usize = 64;
 
@@ -65,7 +68,7 @@ pub(crate) struct IndexedClaims {
     /// When `end` was the end of the log, in milliseconds since the Unix epoch.
     pub(crate) at_ms: u64,
     /// Whether claims may be missing because they were damaged when the index was built.
-    pub(super) has_gaps: bool,
+    pub(crate) has_gaps: bool,
 }
 
 impl TextIndex {
@@ -142,33 +145,21 @@ impl TextIndex {
         lookup: &ValueLookup<'_>,
     ) -> Option<BTreeSet<Subject>> {
         let indexed = self.claims().ok();
-        let IndexedClaims { finder, end, .. } =
-            indexed.filter(|it| self.has_words && !it.has_gaps)?;
+        let indexed = indexed.filter(|it| self.has_words && !it.has_gaps)?;
+        let finder = &indexed.finder;
         let in_range = finder.subjects_in_range(lookup).ok();
         let in_range = in_range.filter(|it| *it >= LOOKUP_SUBJECTS_MIN)?;
         let mut subjects = finder
             .subjects_with_value(lookup, RARE_SUBJECTS_MAX)
             .ok()??;
-        let mut tail = store.resumed_tail([end; 2]).ok()??;
-        let end = tail.end().ok()?;
-        let mut records_left = in_range.min(TAIL_RECORDS_MAX);
-        while let Some(changes) = tail.next(end, &|_| true).ok()? {
-            self.is_missed.store(true, Ordering::Relaxed);
-            let mut records = 0;
-            for change in changes {
-                let StoreChange::Record(record) = change else {
-                    continue;
-                };
-                records += record.archive().len().div_ceil(RECORD_BYTES) as u64;
-                if let Some(claim) = record.assertion().map(|it| &it.body) {
-                    let subject = claim.subject.as_str();
-                    if lookup.matches(subject, claim.predicate.as_str(), (&claim.object).into()) {
-                        subjects.insert(Subject::new(subject).ok()?);
-                    }
-                }
+        self.is_missed
+            .fetch_or(indexed.end < store.applied(), Ordering::Relaxed);
+        indexed.visit_unindexed(store, in_range.min(TAIL_RECORDS_MAX), |claim| {
+            let subject = claim.subject.as_str();
+            if lookup.matches(subject, claim.predicate.as_str(), (&claim.object).into()) {
+                subjects.extend(Subject::new(subject).ok());
             }
-            records_left = records_left.checked_sub(records.max(1))?;
-        }
+        })?;
         Some(subjects)
     }
 
@@ -200,4 +191,60 @@ impl TextIndex {
         let waited = swept.wait_for(|swept| *swept >= erased);
         matches!(timeout(SWEPT_AFTER_MAX, waited).await, Ok(Ok(_)))
     }
+}
+
+impl IndexedClaims {
+    /// Returns the subjects that `lookup` selects, including those that are not indexed yet.
+    /// Returns `None` if the index is too far behind the log, or the log cannot be followed.
+    pub(crate) fn subjects_with_tail(
+        &self,
+        store: &StoreReader,
+        lookup: &TailLookup<'_>,
+    ) -> Result<Option<BTreeSet<Subject>>, SearchError> {
+        let mut subjects = self.finder.subjects_with_tail(lookup)?;
+        let read = self.visit_unindexed(store, UNINDEXED_RECORDS_MAX, |claim| {
+            lookup.offer(claim.subject.as_str(), &mut subjects);
+        });
+        Ok(read.map(|()| subjects))
+    }
+
+    /// Visits the claims that the log has after this snapshot. Returns `None` if they cannot be
+    /// read, or if there are more than `records_max` records.
+    fn visit_unindexed(
+        &self,
+        store: &StoreReader,
+        records_max: u64,
+        mut visit: impl FnMut(&ArchivedAssertion),
+    ) -> Option<()> {
+        let mut tail = store.resumed_tail([self.end; 2]).ok()??;
+        let end = tail.end().ok()?;
+        let mut records_left = records_max;
+        while let Some(changes) = tail.next(end, &|_| true).ok()? {
+            let mut records = 0;
+            for change in changes {
+                let StoreChange::Record(record) = change else {
+                    continue;
+                };
+                records += record.archive().len().div_ceil(RECORD_BYTES) as u64;
+                if let Some(signed) = record.assertion() {
+                    visit(&signed.body);
+                }
+            }
+            records_left = records_left.checked_sub(records.max(1))?;
+        }
+        Some(())
+    }
+}
+
+/// Finds a claim in its partition's set, which is ordered by stamp and id.
+pub(crate) fn whole_id(
+    reader: &StoreReader,
+    claim: ClaimLocator,
+) -> Result<Option<RecordId>, store::ReadError> {
+    let after = Some((claim.accepted, claim.short_id));
+    let next = reader.elements(claim.home, after, claim.accepted, 1)?;
+    Ok(next
+        .first()
+        .map(|it| it.id)
+        .filter(|id| short_id(id) == claim.short_id))
 }

@@ -3,6 +3,7 @@
 //! each commit creates a segment that is merged repeatedly. On a full disk it writes nothing, and
 //! searches use the last commit.
 
+use crate::store::embeddings::has_embeddings;
 use crate::store::reserve::DiskReserve;
 use crate::store::text_index::{IndexedClaims, TextIndex, TextIndexState};
 use crate::store::text_tail::{FollowingIndex, IndexFailure};
@@ -214,7 +215,9 @@ impl TextIndexWorker {
     /// Whether an index is needed: word search is on, or some claim has a vector or an image.
     fn has_work(&self) -> Result<bool, ReadError> {
         let (anchor, relation) = (ReferenceAnchor::LIKENESS, ReferenceKind::Likeness);
-        Ok(self.index.has_words || self.reader.may_be_referred_to(anchor, relation, &[])?)
+        Ok(self.index.has_words
+            || self.reader.may_be_referred_to(anchor, relation, &[])?
+            || has_embeddings(&self.reader)?)
     }
 
     /// Indexes new records from the log. Returns whether they are committed, and so searchable.

@@ -2,18 +2,24 @@
 //!
 //! Each commit stores the log position, so that a restart reads only newer records.
 
-use model::RecordId;
-use model::record::ArchivedObject;
+use crate::store::embeddings::{embeddings_in_force, has_embeddings, read_embeddings};
+use crate::store::text_index::whole_id;
+use model::claim_text::searchable_notes;
+use model::near::own_model;
+use model::record::{ArchivedObject, Embedding};
+use model::{RecordId, Stamp};
 use search::{ClaimIndex, ClaimText, SearchError, SourceText, TextValue};
 use serde::{Deserialize, Serialize};
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 use storage::log::LogPosition;
-use storage::store::{ReadError, StoreChange, StoreReader, StoreTail, TailError};
+use storage::store::{IdLookup, ReadError, StoreChange, StoreReader, StoreTail, TailError};
 use storage::stored::StoredRecord;
 
-/// Number of records read per step while the index is being built.
+/// Number of records read per step while the index is being built. A long record counts once more
+/// for every `RECORD_BYTES`.
 const RECORDS_AT_ONCE: usize = 2_000;
+const RECORD_BYTES: usize = 16 << 10;
 /// Maximum length of a source's content that is indexed.
 const CONTENT_BYTES_MAX: usize = 64 << 10;
 
@@ -26,6 +32,8 @@ pub(super) struct FollowingIndex {
     /// Whether the initial build skipped damaged records.
     pub(super) has_gaps: bool,
     has_words: bool,
+    /// Whether the store has had an embedding. Until then, claims are indexed without a lookup.
+    has_embeddings: bool,
     /// Yields the changes to the log since the index was created.
     tail: StoreTail,
     /// The log position at which the initial build continues; `None` once it is complete.
@@ -76,6 +84,7 @@ impl FollowingIndex {
             records: 0,
             has_words,
             tail,
+            has_embeddings: has_embeddings(reader)?,
             has_gaps: false,
             filling: Some(LogPosition::START),
             is_changed: true,
@@ -90,6 +99,7 @@ impl FollowingIndex {
         has_words: bool,
     ) -> Result<Option<Self>, ReadError> {
         reader.log_tail()?; // fail early if the store has not counted its erasures yet
+        let has_embeddings = has_embeddings(reader)?;
         let Some((mut index, note)) = ClaimIndex::open(&folder) else {
             return Ok(None);
         };
@@ -111,6 +121,7 @@ impl FollowingIndex {
             records: 0,
             has_words,
             tail,
+            has_embeddings,
             has_gaps: note.has_gaps,
             filling: None,
             is_changed: note.erased > 0,
@@ -135,17 +146,19 @@ impl FollowingIndex {
             return Ok(true);
         };
         let mut left = RECORDS_AT_ONCE;
-        let mut outcome = Ok(());
+        let mut records = Vec::new();
         let read = reader.export(from, &mut |record| {
-            outcome = self.add(&record);
-            left -= 1;
-            if left == 0 || outcome.is_err() {
+            left = left.saturating_sub(1 + record.archive().len() / RECORD_BYTES);
+            records.push(record);
+            if left == 0 {
                 ControlFlow::Break(())
             } else {
                 ControlFlow::Continue(())
             }
         })?;
-        outcome?;
+        for record in &records {
+            self.add(reader, record)?;
+        }
         self.has_gaps |= read.lost > 0 || !read.damages.is_empty() || !read.misnamed.is_empty();
         let is_whole = left > 0;
         self.filling = Some(read.next).filter(|_| !is_whole);
@@ -162,16 +175,22 @@ impl FollowingIndex {
         let erased = reader.counts().erased;
         let end = self.tail.end()?;
         let mut has_news = false;
+        let mut erased_ids = Vec::new();
         while let Some(changes) = self.tail.next(end, &|_| true)? {
             for change in changes {
                 (self.is_changed, has_news) = (true, true);
                 match change {
-                    StoreChange::Record(record) => self.take(&record)?,
-                    StoreChange::Erased(erased) => self.index.erase(&erased.id)?,
+                    StoreChange::Record(record) => self.take(reader, &record)?,
+                    StoreChange::Erased(erased) => {
+                        self.index.erase(&erased.id)?;
+                        erased_ids.push(erased.id);
+                    }
                 }
             }
         }
-        if has_news && may_defer {
+        if self.has_embeddings && !erased_ids.is_empty() {
+            self.drop_vectors(reader, &erased_ids)?;
+        } else if has_news && may_defer {
             return Ok(false);
         }
         if std::mem::take(&mut self.is_changed) {
@@ -188,21 +207,56 @@ impl FollowingIndex {
         Ok(true)
     }
 
+    /// Indexes the claims again that have a vector from one of these erased records.
+    fn drop_vectors(
+        &mut self,
+        reader: &StoreReader,
+        erased: &[RecordId],
+    ) -> Result<(), IndexFailure> {
+        // Only committed claims can be found. A restart never resumes a commit without a note.
+        for claim in self.index.commit("")?.embedded_by(erased)? {
+            self.index.erase(&claim.short_id)?;
+            if let Some(id) = whole_id(reader, claim)? {
+                self.take_again(reader, &id)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Indexes a record, replacing any earlier copy with a different stamp.
-    fn take(&mut self, record: &StoredRecord) -> Result<(), IndexFailure> {
+    fn take(&mut self, reader: &StoreReader, record: &StoredRecord) -> Result<(), IndexFailure> {
+        if let Some(embedding) = record.view::<Embedding>() {
+            self.has_embeddings = true;
+            return self.take_again(reader, &embedding.target);
+        }
         if record.assertion().is_some() && self.index.may_have(&record.id(), record.stamp()) {
             self.index.remove(&record.id())?;
         }
-        self.add(record)
+        self.add(reader, record)
     }
 
-    fn add(&mut self, record: &StoredRecord) -> Result<(), IndexFailure> {
+    /// Indexes a claim with its present embeddings. One that is not stored gets them on arrival.
+    fn take_again(&mut self, reader: &StoreReader, id: &RecordId) -> Result<(), IndexFailure> {
+        if let IdLookup::Found(claim) = reader.get(id)?
+            && claim.assertion().is_some()
+        {
+            self.index.remove(id)?;
+            self.add(reader, &claim)?;
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, reader: &StoreReader, record: &StoredRecord) -> Result<(), IndexFailure> {
         self.records += 1;
-        let is_wanted = |claim: &ClaimText<'_>| {
-            self.has_words || !claim.vector.is_empty() || claim.image.is_some()
-        };
-        if let Some(claim) = claim_text(record).filter(is_wanted) {
-            self.index.add(&claim)?;
+        if let Some(mut claim) = claim_text(record) {
+            if self.has_embeddings {
+                let added = read_embeddings(reader, claim.subject, &claim.id, Stamp::MAX)?;
+                claim.embeddings = embeddings_in_force(record, added);
+            }
+            let has_vector = !claim.vector.is_empty() || !claim.embeddings.is_empty();
+            if self.has_words || has_vector || claim.image.is_some() {
+                self.index.add(&claim)?;
+            }
         }
         if let Some(source) = record.source().filter(|_| self.has_words) {
             let content = source.body.content.as_str();
@@ -235,12 +289,12 @@ fn claim_text(record: &StoredRecord) -> Option<ClaimText<'_>> {
         subject: claim.subject.as_str(),
         predicate: claim.predicate.as_str(),
         value,
-        notes: (claim.meta.pairs())
-            .filter(|(key, _)| *key != model::editions::EDITION_META_KEY)
-            .collect(),
+        notes: searchable_notes(claim.meta.pairs()),
         agents: record.agents(),
         source: claim.source_hash.as_ref().map(RecordId::from),
         vector: claim.vector.elements().collect(),
+        model: own_model(claim),
+        embeddings: Vec::new(),
         image: claim.visual_hash.as_ref().map(|hash| hash.0),
     })
 }

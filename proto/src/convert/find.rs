@@ -8,12 +8,12 @@ use crate::limits::{FOUND_MAX, TEXT_BYTES_MAX};
 use crate::malformed::{FieldFault, MalformedMessage};
 use crate::{Message, MessageHeader, wire};
 use model::near::SimilarityQuery;
-use model::record::{Predicate, Subject, Vector};
+use model::record::{ModelName, Predicate, Subject, Vector};
 use model::search::{
     ClaimSearch, CountedField, FoundClaim, SearchRank, SearchStatistics, SearchWeights,
     SubjectPart, WordCount, WordMatching,
 };
-use model::{AgentId, RecordId, Stamp};
+use model::{AgentId, RecordId, Stamp, SubjectTail};
 
 /// Asks a node to search its index for claims.
 #[derive(Clone, Debug, PartialEq)]
@@ -42,6 +42,12 @@ pub enum FindTask {
     Weigh,
     /// Claim counts grouped by this field, for the names after the given one.
     Count(CountedField, String),
+    /// The claims without a vector of this model, newest first. Needs format version 4.
+    Unembedded(ModelName),
+    /// The subjects with this tail, from the given subject on. Needs format version 4.
+    Tail(SubjectTail, Option<Subject>),
+    /// The embeddings of this claim, in any partition. Needs format version 4.
+    Embeddings(RecordId),
 }
 
 /// The results of a search. Fields that the task does not ask for are empty.
@@ -60,6 +66,10 @@ pub struct FindReply {
     pub is_behind: bool,
     /// In a vector search, the dimensions of the stored vectors.
     pub vector_lengths: Vec<u64>,
+    /// The subjects with the requested tail, in ascending order.
+    pub subjects: Vec<Subject>,
+    /// The ids of the requested claim's embeddings.
+    pub embeddings: Vec<RecordId>,
 }
 
 impl Message for FindRequest {
@@ -81,19 +91,11 @@ impl Message for FindRequest {
             is_confined,
             below,
         } = self.search;
-        let weigh = self.task == FindTask::Weigh;
-        let prefix_bytes = match self.task {
-            FindTask::Count(CountedField::Prefix(bytes), _) => bytes.into(),
-            FindTask::Count(..) | FindTask::Rank | FindTask::Weigh => 0,
-        };
-        let (counted, counted_after) = match self.task {
-            FindTask::Count(field, after) => (counted_into_wire(field), after),
-            FindTask::Rank | FindTask::Weigh => (wire::CountedName::Unspecified, String::new()),
-        };
+        let model = model_into_wire(near.as_ref().and_then(SimilarityQuery::model));
         let (vector, similarity) = match near {
-            Some(SimilarityQuery::Vector { vector, similarity }) => {
-                (vector.as_slice().to_vec(), similarity)
-            }
+            Some(SimilarityQuery::Vector {
+                vector, similarity, ..
+            }) => (vector.as_slice().to_vec(), similarity),
             // Image searches use scans instead.
             Some(SimilarityQuery::Image { .. }) | None => (Vec::new(), 0),
         };
@@ -109,20 +111,18 @@ impl Message for FindRequest {
             accepted_after: after.to_bits(),
             homes: self.homes.into_wire(),
             limit: self.limit,
-            counted: counted.into(),
-            counted_after,
-            prefix_bytes,
             ids: put_ids(ids.as_flattened()),
             accepted_until: until.map(Stamp::to_bits),
             confined: is_confined,
-            weigh,
             weights: self
                 .weights
                 .map_or_else(Vec::new, |weights| weights.to_bytes()),
             below: below.map_or_else(Vec::new, |below| below.to_bytes()),
             vector,
             similarity,
+            model,
             fresh_since_ms: self.fresh_since_ms,
+            ..task_into_wire(self.task)
         }
     }
 
@@ -132,6 +132,8 @@ impl Message for FindRequest {
         }
         within(wire.words.len(), ClaimSearch::WORDS_BYTES_MAX, "words")?;
         within(wire.counted_after.len(), TEXT_BYTES_MAX, "counted_after")?;
+        let task = task_from_wire(&wire)?;
+        let model = model_from_wire(&wire.model)?;
         let predicate = (!wire.predicate.is_empty())
             .then(|| Predicate::new(wire.predicate).or(Err(FieldFault::OutOfRange.of("predicate"))))
             .transpose()?;
@@ -149,7 +151,11 @@ impl Message for FindRequest {
         let elements: Vec<_> = wire.vector.into_iter().map(f64::from).collect();
         let near = unless_empty(&elements, "vector", |elements| {
             let (vector, similarity) = (Vector::new(elements).ok()?, wire.similarity);
-            Some(SimilarityQuery::Vector { vector, similarity })
+            Some(SimilarityQuery::Vector {
+                vector,
+                model,
+                similarity,
+            })
         })?;
         let below = unless_empty(&wire.below, "below", |bytes| {
             let (below, rest) = SearchRank::from_bytes(bytes)?;
@@ -173,15 +179,64 @@ impl Message for FindRequest {
             },
             homes: HomeSet::from_wire(&wire.homes, "homes")?,
             limit: wire.limit,
-            task: match counted_from_wire(wire.counted, wire.prefix_bytes)? {
-                Some(field) => FindTask::Count(field, wire.counted_after),
-                None if wire.weigh => FindTask::Weigh,
-                None => FindTask::Rank,
-            },
+            task,
             weights: unless_empty(&wire.weights, "weights", SearchWeights::from_bytes)?,
             fresh_since_ms: wire.fresh_since_ms,
         })
     }
+}
+
+/// Returns a request in which only the fields of the task are set.
+fn task_into_wire(task: FindTask) -> wire::FindRequest {
+    let mut wire = wire::FindRequest::default();
+    match task {
+        FindTask::Rank => {}
+        FindTask::Weigh => wire.weigh = true,
+        FindTask::Count(field, after) => {
+            wire.counted = counted_into_wire(field).into();
+            wire.counted_after = after;
+            if let CountedField::Prefix(bytes) = field {
+                wire.prefix_bytes = bytes.into();
+            }
+        }
+        FindTask::Unembedded(model) => wire.lacking_model = model.to_string(),
+        FindTask::Tail(tail, first) => {
+            wire.tail = tail.as_str().to_owned();
+            wire.first_subject = first.map_or_else(String::new, |first| first.to_string());
+        }
+        FindTask::Embeddings(claim) => wire.embedded_claim = claim.0.to_vec(),
+    }
+    wire
+}
+
+fn task_from_wire(wire: &wire::FindRequest) -> Result<FindTask, MalformedMessage> {
+    if let Some(model) = model_from_wire(&wire.lacking_model)? {
+        return Ok(FindTask::Unembedded(model));
+    }
+    if let Some(claim) = optional(&wire.embedded_claim, "embedded_claim")? {
+        return Ok(FindTask::Embeddings(RecordId(claim)));
+    }
+    if !wire.tail.is_empty() {
+        let tail = SubjectTail::new(&wire.tail).or(Err(FieldFault::OutOfRange.of("tail")))?;
+        let first = wire.first_subject.as_str();
+        let first = unless_empty(first.as_bytes(), "first_subject", |_| {
+            Subject::new(first).ok()
+        })?;
+        return Ok(FindTask::Tail(tail, first));
+    }
+    Ok(match counted_from_wire(wire.counted, wire.prefix_bytes)? {
+        Some(field) => FindTask::Count(field, wire.counted_after.clone()),
+        None if wire.weigh => FindTask::Weigh,
+        None => FindTask::Rank,
+    })
+}
+
+pub(super) fn model_into_wire(model: Option<&ModelName>) -> String {
+    model.map_or_else(String::new, ToString::to_string)
+}
+
+pub(super) fn model_from_wire(name: &str) -> Result<Option<ModelName>, MalformedMessage> {
+    unless_empty(name.as_bytes(), "model", |_| ModelName::new(name).ok())
 }
 
 fn unless_empty<Element, T>(
@@ -262,6 +317,7 @@ impl Message for FindReply {
             accepted: found.accepted.to_bits(),
             time: Some(found.rank.time),
             guess: found.is_guess,
+            likeness: found.likeness,
         };
         let word = |count: Option<WordCount>| {
             count.map_or_else(wire::WordCount::default, |count| wire::WordCount {
@@ -275,6 +331,8 @@ impl Message for FindReply {
             latest: self.latest.map(Stamp::to_bits),
             behind: self.is_behind,
             vector_lengths: self.vector_lengths,
+            subjects: self.subjects.iter().map(ToString::to_string).collect(),
+            embeddings: put_ids(&self.embeddings),
             claims: self.statistics.claims,
             length: self.statistics.length,
             words: self.statistics.words.into_iter().map(word).collect(),
@@ -291,6 +349,9 @@ impl Message for FindReply {
         let max = usize::try_from(FOUND_MAX).unwrap_or(usize::MAX);
         within(wire.found.len(), max, "found")?;
         within(wire.counts.len(), max, "counts")?;
+        within(wire.subjects.len(), max, "subjects")?;
+        let subject =
+            |name: String| Subject::new(name).or(Err(FieldFault::OutOfRange.of("subjects")));
         let found = |found: wire::FoundClaim| {
             if !found.score.is_finite() {
                 return Err(FieldFault::OutOfRange.of("found.score"));
@@ -305,6 +366,7 @@ impl Message for FindReply {
                 },
                 accepted: Stamp::from_bits(found.accepted),
                 is_guess: found.guess,
+                likeness: found.likeness,
             })
         };
         within(wire.words.len(), SearchWeights::WORDS_MAX, "words")?;
@@ -328,6 +390,15 @@ impl Message for FindReply {
             latest: wire.latest.map(Stamp::from_bits),
             is_behind: wire.behind,
             vector_lengths: wire.vector_lengths,
+            subjects: wire
+                .subjects
+                .into_iter()
+                .map(subject)
+                .collect::<Result<_, _>>()?,
+            embeddings: match wire.embeddings.is_empty() {
+                true => Vec::new(),
+                false => ids(&wire.embeddings, max, "embeddings")?,
+            },
             found: wire
                 .found
                 .into_iter()
@@ -417,6 +488,7 @@ mod tests {
                     is_confined: agent.is_some(),
                     near: source.map(|_| SimilarityQuery::Vector {
                         vector: Vector::new(&[0.5, -1.0]).unwrap(),
+                        model: agent.map(|_| ModelName::new("m").unwrap()),
                         similarity: 7,
                     }),
                     below: source.map(|id| rank(RecordId(id), true, 1.5)),
@@ -442,6 +514,7 @@ mod tests {
             question: Question { subject, predicate },
             rank: rank(id, fit.0, fit.1),
             is_guess: !fit.0,
+            likeness: fit.0.then_some(7),
             accepted,
         });
         let replies = (vec(found, 0..4), vec(("[a-z]{0,9}", any::<u64>()), 0..4));
@@ -460,6 +533,8 @@ mod tests {
                 latest: found.first().map(|found| found.accepted),
                 is_behind: counts.is_empty(),
                 vector_lengths: vec![3, 768],
+                subjects: found.iter().map(|it| it.question.subject.clone()).collect(),
+                embeddings: found.iter().map(|it| it.rank.id).collect(),
                 statistics: SearchStatistics {
                     claims: 3,
                     length: 9,
@@ -469,6 +544,19 @@ mod tests {
                 counts,
             }
         }));
+    }
+
+    #[test]
+    fn the_tasks_of_format_version_4_read_back() {
+        let tail = SubjectTail::new("b/c").unwrap();
+        for task in [
+            FindTask::Unembedded(ModelName::new("m").unwrap()),
+            FindTask::Tail(tail.clone(), None),
+            FindTask::Tail(tail, Subject::new("a://b/c").ok()),
+            FindTask::Embeddings(RecordId([7; 32])),
+        ] {
+            assert_eq!(task_from_wire(&task_into_wire(task.clone())).unwrap(), task);
+        }
     }
 
     #[test]

@@ -1,7 +1,9 @@
 //! Messages of a scan, which returns questions with all records on each.
 
 use super::headed;
-use crate::convert::find::{subjects_from_wire, subjects_into_wire};
+use crate::convert::find::{
+    model_from_wire, model_into_wire, subjects_from_wire, subjects_into_wire,
+};
 use crate::convert::record::HeldRecord;
 use crate::field::{clipped, fixed, optional_bits, optional_stamp, required, within};
 use crate::homes::HomeSet;
@@ -71,6 +73,8 @@ pub struct ScanRequest {
     pub is_large: bool,
     /// The receiver may omit questions whose claims all state the same value.
     pub only_differing: bool,
+    /// Whether to return the embeddings of the claims too.
+    pub embeddings: bool,
     /// From lens version 7 on, the receiver may omit an author's claims that cannot count, if they
     /// are older than this many of its statements. With 0 it may do so only on a large question.
     pub recent_statements: u32,
@@ -170,6 +174,7 @@ impl Message for ScanRequest {
             abridge: self.abridge,
             large: self.is_large,
             only_differing: self.only_differing,
+            embeddings: self.embeddings,
             recent_statements: self.recent_statements,
             agent: self.agent.map_or_else(Vec::new, |agent| agent.0.to_vec()),
             valid_first: self.valid.ends().0,
@@ -193,6 +198,7 @@ impl Message for ScanRequest {
             abridge: wire.abridge,
             is_large: wire.large,
             only_differing: wire.only_differing,
+            embeddings: wire.embeddings,
             recent_statements: wire.recent_statements,
             agent: (!wire.agent.is_empty())
                 .then(|| fixed(&wire.agent, "agent").map(AgentId))
@@ -329,14 +335,20 @@ impl ScanSelector {
                 subjects: named.subjects.iter().map(ToString::to_string).collect(),
                 predicates: named.predicates.iter().map(ToString::to_string).collect(),
             }),
-            Self::Near(SimilarityQuery::Vector { vector, similarity }, scope) => {
-                Wire::Vector(wire::VectorSelector {
-                    elements: vector.as_slice().to_vec(),
+            Self::Near(
+                SimilarityQuery::Vector {
+                    vector,
+                    model,
                     similarity,
-                    subjects: subjects_into_wire(scope.subjects),
-                    predicate: optional(scope.predicate),
-                })
-            }
+                },
+                scope,
+            ) => Wire::Vector(wire::VectorSelector {
+                elements: vector.as_slice().to_vec(),
+                model: model_into_wire(model.as_ref()),
+                similarity,
+                subjects: subjects_into_wire(scope.subjects),
+                predicate: optional(scope.predicate),
+            }),
             Self::Near(SimilarityQuery::Image { hash, bits_max }, scope) => {
                 Wire::Image(wire::ImageSelector {
                     hash: hash.0.to_vec(),
@@ -392,6 +404,7 @@ impl ScanSelector {
                     Vector::new(&elements).or(Err(FieldFault::OutOfRange.of("vector.elements")))?;
                 let near = SimilarityQuery::Vector {
                     vector,
+                    model: model_from_wire(&wire.model)?,
                     similarity: wire.similarity,
                 };
                 Self::Near(near, scope(wire.subjects, wire.predicate)?)
@@ -567,7 +580,15 @@ mod tests {
                 |(elements, similarity, scope)| {
                     let elements: Vec<_> = elements.into_iter().map(f64::from).collect();
                     let vector = Vector::new(&elements).unwrap();
-                    ScanSelector::Near(SimilarityQuery::Vector { vector, similarity }, scope)
+                    let model = model_from_wire(&"m".repeat(elements.len() - 1)).unwrap();
+                    ScanSelector::Near(
+                        SimilarityQuery::Vector {
+                            vector,
+                            model,
+                            similarity,
+                        },
+                        scope,
+                    )
                 }
             ),
             (any::<[u8; 8]>(), any::<u32>(), scopes()).prop_map(|(hash, bits_max, scope)| {
@@ -625,6 +646,7 @@ mod tests {
                     abridge,
                     is_large,
                     only_differing: hints != is_large,
+                    embeddings: hints == is_large,
                     recent_statements: u32::from(abridge),
                     agent,
                     valid,
@@ -676,6 +698,7 @@ mod tests {
                 abridge: false,
                 is_large: false,
                 only_differing: false,
+                embeddings: false,
                 recent_statements: 0,
                 agent: None,
                 valid: ValidMoments::Unknown,

@@ -1846,6 +1846,21 @@ pub struct FindRequest {
     /// When counting by prefix, the byte offset in a subject at which the next level begins.
     #[prost(uint32, tag = "62")]
     pub prefix_bytes: u32,
+    /// The model of `vector`. This field and the later ones need format version 4.
+    #[prost(string, tag = "63")]
+    pub model: ::prost::alloc::string::String,
+    /// If set, the claims that have no vector of this model are listed.
+    #[prost(string, tag = "64")]
+    pub lacking_model: ::prost::alloc::string::String,
+    /// If set, the subjects that end in these segments are listed.
+    #[prost(string, tag = "65")]
+    pub tail: ::prost::alloc::string::String,
+    /// With `tail`, only this subject and later ones.
+    #[prost(string, tag = "66")]
+    pub first_subject: ::prost::alloc::string::String,
+    /// If set, the embeddings of the claim with this id are listed, 32 bytes.
+    #[prost(bytes = "vec", tag = "67")]
+    pub embedded_claim: ::prost::alloc::vec::Vec<u8>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SubjectSpan {
@@ -1899,6 +1914,12 @@ pub struct FindReply {
     /// In a vector search, the dimensions of the stored vectors.
     #[prost(uint64, repeated, tag = "9")]
     pub vector_lengths: ::prost::alloc::vec::Vec<u64>,
+    /// The subjects that end in the tail, in ascending order.
+    #[prost(string, repeated, tag = "10")]
+    pub subjects: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The ids of a claim's embeddings, 32 bytes each.
+    #[prost(bytes = "vec", tag = "11")]
+    pub embeddings: ::prost::alloc::vec::Vec<u8>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct WordCount {
@@ -1933,6 +1954,9 @@ pub struct FoundClaim {
     /// Whether a search word matched only as a prefix or a misspelling.
     #[prost(bool, tag = "7")]
     pub guess: bool,
+    /// The similarity to the search vector, in millionths.
+    #[prost(uint64, optional, tag = "8")]
+    pub likeness: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct NameCount {
@@ -2036,6 +2060,9 @@ pub struct ScanRequest {
     /// older than this many of its statements. With 0 it may do so only on a large question.
     #[prost(uint32, tag = "24")]
     pub recent_statements: u32,
+    /// Whether to return the embeddings of the claims too.
+    #[prost(bool, tag = "25")]
+    pub embeddings: bool,
     #[prost(oneof = "scan_request::Selector", tags = "2, 3, 4, 5, 6, 13, 14, 23")]
     pub selector: ::core::option::Option<scan_request::Selector>,
 }
@@ -2120,6 +2147,9 @@ pub struct VectorSelector {
     /// Only this predicate; empty for all.
     #[prost(string, tag = "4")]
     pub predicate: ::prost::alloc::string::String,
+    /// The model of the vector; empty for none. Sent only once format version 4 is active.
+    #[prost(string, tag = "5")]
+    pub model: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ImageSelector {

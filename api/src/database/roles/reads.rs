@@ -7,7 +7,7 @@ use crate::database::{
     FeedError, FeedPlan, GoldPage, HistoryPage, HitPage, IdentityPage, IdentityPlan, ImportsPlan,
     ListedRule, MergeQuestion, NextImportPlan, QueryPlan, ReadError, RecordError, RecordTrace,
     ReviewPlan, ReviewState, RulePlan, SearchPlan, StoredEnvelope, StoredMerge, SurveyedAuthors,
-    TableFeedPlan, TablePage, TablePlan, TableReading,
+    TableFeedPlan, TablePage, TablePlan, TableReading, UnembeddedPage, UnembeddedPlan,
 };
 use api_types::access::SubjectScope;
 use api_types::answer::{ImportList, NextImport, RowCounts};
@@ -91,6 +91,14 @@ pub trait DatabaseReads: Send + Sync {
         plan: SearchPlan,
         terms: QueryPlan,
     ) -> DatabaseFuture<'_, Result<HitPage, ReadError>>;
+
+    /// Lists the claims that have no vector of a model.
+    fn unembedded(
+        &self,
+        _plan: UnembeddedPlan,
+    ) -> DatabaseFuture<'_, Result<UnembeddedPage, ReadError>> {
+        Box::pin(async { Err(ReadError::Fault) })
+    }
 
     /// Returns the time range of the matching claims that cite a source, starting just before the
     /// first. `None` if there are none.

@@ -116,3 +116,26 @@ pub struct CountedTerm {
     #[schema(value_type = Option<String>, nullable = false, examples("expert"))]
     pub source_class: Option<Word>,
 }
+
+/// One page of the claims that have no vector of a model.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct UnembeddedClaims {
+    /// The claims, newest first.
+    pub claims: Vec<UnembeddedClaim>,
+    /// True if the latest claims may be missing, because an index or a node has not caught up.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub index_behind: bool,
+    /// Where the next page begins; null on the last page.
+    pub cursor: Option<String>,
+}
+
+/// A claim that needs a record of the kind `embedding`.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct UnembeddedClaim {
+    /// The claim's id, which is the `target` of the embedding.
+    pub id: String,
+    /// The claim's subject, which the embedding must name too.
+    pub subject: String,
+    /// The text to give to the model.
+    pub text: String,
+}

@@ -19,10 +19,10 @@ use super::rule::RuleFields;
 use super::signers::{authors, signatures, signed};
 use model::id::VisualHash;
 use model::record::{
-    Authors, BODY_VERSION, Brief, Confidence, Content, DistinctNames, Epoch, EpochSuccession,
-    GoldStandard, Lifecycle, Meta, Object, OpaqueKind as _, Outcome, Predicate, PredicateAlias,
-    PredicateDefinition, PredicateRule, Retraction, RetractionScope, Source, SourceClass, Subject,
-    SubjectPair, Supersession, Validity, Vector, Weight,
+    Authors, BODY_VERSION, Brief, Confidence, Content, DistinctNames, Embedding, Epoch,
+    EpochSuccession, GoldStandard, Lifecycle, Meta, ModelName, Object, OpaqueKind as _, Outcome,
+    Predicate, PredicateAlias, PredicateDefinition, PredicateRule, Retraction, RetractionScope,
+    Source, SourceClass, Subject, SubjectPair, Supersession, Validity, Vector, Weight,
 };
 use model::{
     AgentId, Alias, Assertion, Envelope, InputRefusal, RecordBody, RecordId, RecordKind,
@@ -54,6 +54,7 @@ pub fn submit_path(kind: RecordKind) -> &'static str {
         | RecordKind::MergeAliases
         | RecordKind::MergeRun
         | RecordKind::MergeStart
+        | RecordKind::Embedding
         | RecordKind::Edition => "/v1/records",
     }
 }
@@ -137,6 +138,7 @@ fn parse_record(
         RecordKind::Epoch => fields.epoch(authors)?.into(),
         RecordKind::GoldStandard => fields.gold_standard(authors)?.into(),
         RecordKind::Outcome => fields.outcome(authors)?.into(),
+        RecordKind::Embedding => fields.embedding(authors)?.into_opaque().into(),
         RecordKind::LearnedPart => {
             RecordBody::Opaque(Box::new(fields.learned.part(authors)?.into_opaque()))
         }
@@ -253,6 +255,7 @@ struct EnvelopeFields {
     epoch: Option<RecordId>,
     visual_hash: Option<VisualHash>,
     vector: Option<Vector>,
+    model: Option<ModelName>,
     valid_from: Option<ValidTime>,
     valid_to: Option<ValidTime>,
     meta: Option<Meta>,
@@ -325,6 +328,9 @@ impl EnvelopeFields {
                 hex(reader, path, VisualHash::from_hex, HEX_16)
             }),
             "vector" => once(&mut self.vector, path, || vector(reader, path)),
+            "model" => once(&mut self.model, path, || {
+                ModelName::new(reader.string(path)?)
+            }),
             "valid_from" => once(&mut self.valid_from, path, || bound(reader, path)),
             "valid_to" => once(&mut self.valid_to, path, || bound(reader, path)),
             "meta" => once(&mut self.meta, path, || meta(reader, path)),
@@ -396,13 +402,18 @@ impl EnvelopeFields {
     /// Fails if a field is present that does not belong to `kind`.
     fn all_belong_to(&self, kind: RecordKind) -> Result<(), InputRefusal> {
         use RecordKind::{
-            Alias, Assertion, DistinctPredicates, DistinctSubjects, Edition, Epoch, GoldStandard,
-            Import, Outcome, Predicate, PredicateAlias, PredicateRule, Retraction, Source,
-            TableEdition, Vote,
+            Alias, Assertion, DistinctPredicates, DistinctSubjects, Edition, Embedding, Epoch,
+            GoldStandard, Import, Outcome, Predicate, PredicateAlias, PredicateRule, Retraction,
+            Source, TableEdition, Vote,
         };
         let of_two_names = [Alias, PredicateAlias, DistinctSubjects, DistinctPredicates];
-        let fields: [(&'static str, bool, &[RecordKind]); 30] = [
-            ("target", self.target.is_some(), &[Vote, Retraction]),
+        let fields: [(&'static str, bool, &[RecordKind]); 31] = [
+            (
+                "target",
+                self.target.is_some(),
+                &[Vote, Retraction, Embedding],
+            ),
+            ("model", self.model.is_some(), &[Embedding]),
             ("weight", self.weight.is_some(), &[Vote]),
             ("from", self.from.is_some(), &of_two_names),
             ("to", self.to.is_some(), &of_two_names),
@@ -421,7 +432,7 @@ impl EnvelopeFields {
             (
                 "subject",
                 self.subject.is_some(),
-                &[Assertion, Vote, Retraction, GoldStandard],
+                &[Assertion, Vote, Retraction, GoldStandard, Embedding],
             ),
             (
                 "predicate",
@@ -444,7 +455,7 @@ impl EnvelopeFields {
             ("parent_hash", self.parent_hash.is_some(), &[Assertion]),
             ("epoch", self.epoch.is_some(), &[Assertion]),
             ("visual_hash", self.visual_hash.is_some(), &[Assertion]),
-            ("vector", self.vector.is_some(), &[Assertion]),
+            ("vector", self.vector.is_some(), &[Assertion, Embedding]),
             ("valid_from", self.valid_from.is_some(), &[Assertion]),
             ("valid_to", self.valid_to.is_some(), &[Assertion]),
             ("meta", self.meta.is_some(), &[Assertion]),
@@ -490,6 +501,17 @@ impl EnvelopeFields {
             subject: required(self.subject, "subject", "the subject of the target")?,
             target: required(self.target, "target", HEX_64)?,
             weight: required(self.weight, "weight", "a number from -1 to 1")?,
+        })
+    }
+
+    fn embedding(self, authors: Authors) -> Result<Embedding, InputRefusal> {
+        Ok(Embedding {
+            authors,
+            timestamp: required(self.timestamp, "timestamp", TIME)?,
+            subject: required(self.subject, "subject", "the subject of the target")?,
+            target: required(self.target, "target", HEX_64)?,
+            model: required(self.model, "model", "the name of a model")?,
+            vector: required(self.vector, "vector", "1 to 4,096 numbers")?,
         })
     }
 
@@ -617,7 +639,7 @@ const KINDS: &str = "one of `assertion`, `vote`, `alias`, `retraction`, `source`
                      `gold_standard`, `outcome`, `predicate`, `learned_part`, `learned_run`, \
                      `predicate_alias`, `edition`, `predicate_rule`, `distinct_subjects`, \
                      `distinct_predicates`, `key_link`, `import`, `table_edition`, \
-                     `imported_records`, `merge_aliases`, `merge_run`, `merge_start`";
+                     `imported_records`, `merge_aliases`, `merge_run`, `merge_start`, `embedding`";
 const SUPERSESSIONS: &str = "one of `replaces`, `refines`, `corrects`";
 const CLASSES: &str =
     "one of `regulatory`, `clinical`, `observational`, `expert`, `community`, `anecdotal`";

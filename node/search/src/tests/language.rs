@@ -126,6 +126,7 @@ fn words_and_vectors_add_up() {
     let near = |text, similarity| ClaimSearch {
         near: Some(SimilarityQuery::Vector {
             vector: Vector::new(&[2.0, 0.0]).unwrap(),
+            model: None,
             similarity,
         }),
         ..words(text)

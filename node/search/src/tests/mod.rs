@@ -1,10 +1,12 @@
 //! Tests which claims a search finds, and which it does not.
 
 mod cluster;
+mod embeddings;
 mod fingerprints;
 mod language;
 mod reopening;
 mod short_ids;
+mod tails;
 
 use crate::{ClaimFinder, ClaimIndex, ClaimText, SearchScope, SourceText, TextValue};
 use model::record::{Predicate, Subject};
@@ -40,6 +42,8 @@ fn claim<'a>(
         source: None,
         stated_ms: number.into(),
         vector: Vec::new(),
+        model: None,
+        embeddings: Vec::new(),
         image: None,
     }
 }

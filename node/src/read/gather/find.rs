@@ -6,22 +6,23 @@ use crate::read::error::{to_client_error, to_search_error};
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::owners::ATTEMPTS_MAX;
 use crate::read::gather::tenure::HomeTenure;
+use crate::store::text_index::whole_id;
 use ::cluster::NodeId;
 use ::cluster::replication::read::cover;
 use api::database::ReadError;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use model::lens::{AuthorStanding, DECISION_META_KEY};
-use model::record::Subject;
+use model::record::{Embedding, OpaqueKind as _, Subject};
 use model::search::FoundClaim;
-use model::{Home, RecordId, Stamp};
+use model::{Home, InputRefusal, RecordId, RefusalCode, Stamp};
 use node_transport::rpc::CallError;
 use proto::{FindReply, FindRequest, FindTask};
-use search::{ClaimLocator, SearchError, SearchScope, short_id};
+use search::{ClaimLocator, SearchError, SearchScope, TailLookup, short_id};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
-use storage::store::{self, IdLookup, StoreReader};
+use storage::store::{self, IdLookup, PostingsEnd, StoreReader};
 use storage::stored::StoredRecord;
 
 /// Number of top hits requested from a node of an earlier release, which cannot resume below a
@@ -30,6 +31,27 @@ const EARLIER_RELEASE_FOUND: u32 = 1_024;
 /// Limits on the claims that are read to find a hit whose stamp has changed since it was indexed.
 const RESTAMPED_CLAIMS_MAX: usize = 256;
 const RESTAMPED_BYTES_MAX: u64 = 1 << 20;
+
+/// Whether every owner knows models, embeddings and tails. An earlier release would ignore them in
+/// a request, and answer another question.
+pub(crate) fn owners_know_format_4(gatherer: &ClaimGatherer) -> bool {
+    let node = &gatherer.node;
+    node.is_alone() || node.version().is_some_and(|it| it.0 >= Embedding::SINCE)
+}
+
+/// Refuses a parameter unless [`owners_know_format_4`].
+pub(crate) fn must_know(
+    gatherer: &ClaimGatherer,
+    parameter: &'static str,
+) -> Result<(), ReadError> {
+    gatherer.replica.must_answer()?;
+    if owners_know_format_4(gatherer) {
+        return Ok(());
+    }
+    let expected = "a cluster in which format version 4 is active: finish the upgrade";
+    let refusal = InputRefusal::new(RefusalCode::UnknownValue, parameter, expected);
+    Err(ReadError::Unsupported(refusal))
+}
 
 /// Runs a search on enough owners to cover the request's partitions, and returns their responses.
 pub(crate) async fn find_everywhere(
@@ -129,6 +151,12 @@ pub(crate) async fn find_here(
     gatherer: &ClaimGatherer,
     request: FindRequest,
 ) -> Result<FindReply, ReadError> {
+    let limit = usize::try_from(request.limit).unwrap_or(usize::MAX);
+    if let FindTask::Embeddings(claim) = request.task {
+        return gatherer
+            .read_store(move |reader, _| embeddings_of(reader, claim, limit))
+            .await;
+    }
     let tenure = HomeTenure::begin(&gatherer.node, request.homes);
     let store = &gatherer.node.store;
     if request.search.has_words() || request.search.near.is_none() {
@@ -136,7 +164,7 @@ pub(crate) async fn find_here(
     }
     let since_ms = request.fresh_since_ms;
     let is_behind = !store.text.catch_up(store.reader(), since_ms).await;
-    let finder = store.text.claims()?.finder;
+    let indexed = store.text.claims()?;
     let as_of = request.search.until.unwrap_or(Stamp::MAX);
     let standing = gatherer.linked_standing(as_of).await?;
     let found = store.read(move |reader| {
@@ -145,7 +173,7 @@ pub(crate) async fn find_here(
             is_retracted: &|claim| is_retracted((reader, &standing), claim, as_of) == Some(true),
         };
         let search = (&request.search, request.weights.as_ref());
-        let limit = usize::try_from(request.limit).unwrap_or(usize::MAX);
+        let finder = &indexed.finder;
         let mut reply = FindReply {
             latest: Some(finder.latest()),
             is_behind,
@@ -161,13 +189,49 @@ pub(crate) async fn find_here(
             FindTask::Count(field, after) => {
                 reply.counts = finder.count(search, scope, (*field, after, limit))?;
             }
+            FindTask::Unembedded(model) => {
+                reply.found = finder.unembedded(search.0, model, scope, limit)?;
+            }
+            FindTask::Tail(tail, first) => {
+                let lookup = TailLookup {
+                    tail,
+                    first: first.as_ref(),
+                    parts: &request.search.subjects,
+                    homes: request.homes.iter().collect(),
+                    max: limit,
+                };
+                let Some(subjects) = indexed.subjects_with_tail(reader, &lookup)? else {
+                    let what = "the text index is too far behind to list subjects".to_owned();
+                    return Ok(Err(ReadError::NotReady { what }));
+                };
+                reply.subjects = Vec::from_iter(subjects);
+                reply.is_behind = indexed.has_gaps;
+            }
+            FindTask::Embeddings(_) => unreachable!("the store has answered this task"),
         }
-        Ok(with_whole_ids(reader, reply))
+        Ok(with_whole_ids(reader, reply).map_err(|error| to_client_error(&error)))
     });
     let found: Result<_, SearchError> = found.await.or(Err(ReadError::Fault))?;
     tenure.confirm()?;
-    let found = found.map_err(|error| to_search_error(&error))?;
-    found.map_err(|error| to_client_error(&error))
+    found.map_err(|error| to_search_error(&error))?
+}
+
+/// Lists a claim's embeddings. This needs neither the text index nor the claim.
+fn embeddings_of(
+    reader: &StoreReader,
+    claim: RecordId,
+    limit: usize,
+) -> Result<FindReply, ReadError> {
+    let anchor = ReferenceAnchor::from(&claim);
+    let relation = ReferenceKind::Embedding;
+    let found = reader.some_referring(anchor, relation, PostingsEnd::Newest, Stamp::MAX, limit);
+    let mut records = found.map_err(|error| to_client_error(&error))?.records;
+    // The id may equal the anchor that lists all embeddings.
+    records.retain(|it| it.view::<Embedding>().is_some_and(|it| it.target == claim));
+    Ok(FindReply {
+        embeddings: records.iter().take(limit).map(StoredRecord::id).collect(),
+        ..FindReply::default()
+    })
 }
 
 /// Completes the short ids of the hits. A claim that the store no longer has keeps its short id, so
@@ -188,19 +252,6 @@ fn with_whole_ids(
         }
     }
     Ok(reply)
-}
-
-/// Finds a claim in its partition's set, which is ordered by stamp and id.
-fn whole_id(
-    reader: &StoreReader,
-    claim: ClaimLocator,
-) -> Result<Option<RecordId>, store::ReadError> {
-    let after = Some((claim.accepted, claim.short_id));
-    let next = reader.elements(claim.home, after, claim.accepted, 1)?;
-    Ok(next
-        .first()
-        .map(|it| it.id)
-        .filter(|id| short_id(id) == claim.short_id))
 }
 
 /// Finds a hit among the claims on its question, whatever its stamp.

@@ -14,6 +14,7 @@ use api::database::{
 };
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use model::comparison::{Quantity, UNIT_META_KEY, unit_in_force};
+use model::near::SimilarityQuery;
 use model::search::{ClaimSearch, FoundClaim, SubjectPart};
 use model::timeline::nearness;
 use model::{Question, RecordId, Stamp};
@@ -173,6 +174,14 @@ impl PageRequest<'_> {
             .find(|claim| claim.id == shown);
         let near = self.plan.search.near.as_ref().zip(claim);
         let likeness = near.and_then(|(near, claim)| near.likeness(&claim.assertion));
+        // Only the index has compared a vector that was added to the claim later.
+        let likeness = likeness.or(best.likeness);
+        if let Some(SimilarityQuery::Vector { similarity, .. }) = &self.plan.search.near
+            && !self.plan.search.has_words()
+            && likeness < Some(*similarity)
+        {
+            return Ok(None);
+        }
         Ok(Some(AnsweredMatch {
             best,
             shown,
@@ -227,8 +236,11 @@ impl PageRequest<'_> {
         let search = &self.plan.search;
         let is_among = |[first, last]: &[RecordId; 2]| (*first..=*last).contains(&claim.id);
         let near = search.near.as_ref().filter(|_| !search.has_words());
-        (search.ids.is_empty() || search.ids.iter().any(is_among))
-            && near.is_none_or(|near| near.fits_body(&claim.assertion))
+        let may_fit = |near: &SimilarityQuery| {
+            near.fits_body(&claim.assertion)
+                || (near.model().is_some() && near.likeness(&claim.assertion).is_none())
+        };
+        (search.ids.is_empty() || search.ids.iter().any(is_among)) && near.is_none_or(may_fit)
     }
 
     /// Whether a claim's value is within the search's numeric range, or the search has none.

@@ -6,6 +6,7 @@ mod own_store;
 pub(crate) mod pages;
 mod relayed;
 mod staleness;
+mod tails;
 
 use crate::membership::LocalNode;
 use crate::read::curation::aliases::{FollowedAliases, composed_name};

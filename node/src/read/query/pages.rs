@@ -1,8 +1,10 @@
 //! Builds the page that a client gets: restricted to its access key's subjects, and flagged if it
 //! may be incomplete.
 
+use crate::read::gather::find::must_know;
 use crate::read::gather::page::empty_page;
 use crate::read::query::QueryCoordinator;
+use crate::read::query::tails::tail_page;
 use api::database::{AnswerPage, QueryPlan, ReadError};
 use model::Home;
 use model::search::SubjectPart;
@@ -20,6 +22,12 @@ pub(crate) async fn answer_page(
     plan: QueryPlan,
 ) -> Result<AnswerPage, ReadError> {
     let selection = &plan.selection;
+    if selection.model().is_some() {
+        must_know(&queries.gatherer, "model")?;
+    }
+    if let (Some(tail), None) = (&selection.tail, &selection.subject) {
+        return Box::pin(tail_page(queries, &plan, tail)).await;
+    }
     // A similarity query has one ranking across all subjects, so it cannot be split.
     let is_list = selection.subject.is_none() && selection.near.is_none();
     match is_list
@@ -86,7 +94,7 @@ async fn over_parts(
     Ok(page.unwrap_or_else(|| empty_page(gatherer, plan.as_of.unwrap_or_else(|| gatherer.now()))))
 }
 
-async fn of_one_part(
+pub(super) async fn of_one_part(
     queries: &Arc<QueryCoordinator>,
     plan: QueryPlan,
 ) -> Result<AnswerPage, ReadError> {

@@ -9,7 +9,7 @@ use crate::read::plan::{ALL_STATEMENTS, lists_only_recent, recent_statements, vo
 use crate::read::resolve::lens_context::{ClaimContext, archived};
 use crate::read::resolve::past::{joins_need_the_past, joint_choice_needs_the_past, unlisted};
 use crate::read::scan::ScannedQuestion;
-use crate::read::scan::selection::{alike, passes};
+use crate::read::scan::selection::{added_vectors, alike, passes};
 use api::database::{
     ClaimFilter, ClaimView, PrintedAnswer, QueryPlan, ResolvedQuestion, UnlistedPast,
 };
@@ -22,7 +22,7 @@ use model::lens::{
     StoredClaim, VotePoll,
 };
 use model::near::SimilarityQuery;
-use model::record::Authors;
+use model::record::{Authors, Embedding};
 use model::timeline::{QuestionTimeline, TimelinePeriod, TimelineTerms, choose_joint_sources};
 use model::{AgentId, Question, RecordId};
 use proto::VoteForm;
@@ -38,6 +38,8 @@ pub(crate) struct LoadedQuestion<'a> {
     found: &'a ScannedQuestion,
     /// The record of each claim.
     records: Vec<&'a StoredRecord>,
+    /// The vectors of the query's model that were added to claims, by the ids of those claims.
+    added_vectors: BTreeMap<RecordId, Embedding>,
     chosen: Box<dyn Fn(&StoredClaim<'_>) -> bool + 'a>,
 }
 
@@ -110,6 +112,7 @@ impl<'a> LoadedQuestion<'a> {
             plan,
             found,
             records,
+            added_vectors: added_vectors(plan, found),
             chosen: Box::new(chosen),
         }))
     }
@@ -284,7 +287,7 @@ impl<'a> LoadedQuestion<'a> {
     pub(crate) fn views(&self, positions: impl Iterator<Item = usize>) -> Vec<ClaimView> {
         let near = self.plan.selection.near.as_ref();
         positions
-            .filter_map(|at| view(self.records.get(at)?, near))
+            .filter_map(|at| view(self.records.get(at)?, near, &self.added_vectors))
             .map(|view| confirmed(view, &self.context))
             .map(|view| attributed(view, &self.context.standing.identities))
             .collect()
@@ -358,12 +361,19 @@ fn retraction_reasons(
     .collect()
 }
 
-fn view(record: &StoredRecord, near: Option<&SimilarityQuery>) -> Option<ClaimView> {
+fn view(
+    record: &StoredRecord,
+    near: Option<&SimilarityQuery>,
+    added_vectors: &BTreeMap<RecordId, Embedding>,
+) -> Option<ClaimView> {
     let assertion = record.to_assertion()?;
     Some(ClaimView {
         confirmed: None,
         signed_by: Vec::new(),
-        likeness: near.and_then(|near| near.likeness(&assertion)),
+        likeness: near.and_then(|near| match added_vectors.get(&record.id()) {
+            Some(added) => near.likeness_of_embedding(added),
+            None => near.likeness(&assertion),
+        }),
         id: record.id(),
         received_at: record.stamp(),
         assertion,

@@ -34,6 +34,7 @@ use crate::read::scan::similar::nearest_questions;
 use crate::read::scan::standing_claims::StandingClaims;
 use crate::read::scan::sweep::ClaimSweep;
 use crate::read::scan::vote_counts::VoteCounts;
+use crate::store::embeddings::read_embeddings;
 use crate::store::text_index::TextIndex;
 use crate::used_share::UsedShare;
 use api::database::ReadError;
@@ -172,7 +173,7 @@ pub(crate) struct ScannedRecord {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ScannedQuestion {
     pub(crate) question: Question,
-    /// The claims and their retractions, plus individual votes if those were requested.
+    /// The claims and their retractions, plus any requested individual votes and embeddings.
     pub(crate) claims: Vec<ScannedRecord>,
     /// The log position of the first damaged record, for display. If set, an answer might be wrong.
     pub(crate) damaged: Option<String>,
@@ -687,6 +688,10 @@ fn with_judgements(
         }
         VoteForm::None | VoteForm::Whole => BTreeMap::new(),
     };
+    for (id, _) in claims.iter().filter(|_| request.embeddings) {
+        let added = read_embeddings(reader, question.subject.as_str(), id, as_of)?;
+        found.records.extend(added);
+    }
     Ok(ScannedQuestion {
         damaged: found.damaged.first().map(ToString::to_string),
         polls,

@@ -1,11 +1,13 @@
 //! Filters scanned questions and claims by a query's conditions.
 
 use crate::read::scan::ScannedQuestion;
+use crate::store::embeddings::embeddings_in_force;
 use api::database::{ClaimFilter, QueryPlan, QuestionSelection};
 use model::identities::Identities;
 use model::lens::StoredClaim;
+use model::record::Embedding;
 use model::{AgentId, RecordId};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use storage::stored::StoredRecord;
 
 /// Whether a scanned question belongs in the result: the plan selects it, and it has a matching or
@@ -58,10 +60,39 @@ pub(crate) fn is_answered(
 pub(crate) fn alike(plan: &QueryPlan, found: &ScannedQuestion) -> Option<BTreeSet<RecordId>> {
     let near = plan.selection.near.as_ref()?;
     let records = found.claims.iter().map(|held| &held.record);
+    let added = added_vectors(plan, found);
     let fits = |record: &&StoredRecord| {
         StoredRecord::assertion(record).is_some_and(|signed| near.fits(&signed.body))
+            || added
+                .get(&record.id())
+                .is_some_and(|it| near.fits_embedding(it))
     };
     Some(records.filter(fits).map(StoredRecord::id).collect())
+}
+
+/// Returns the embeddings of the plan's model that are in force, by the ids of their claims.
+pub(crate) fn added_vectors(
+    plan: &QueryPlan,
+    found: &ScannedQuestion,
+) -> BTreeMap<RecordId, Embedding> {
+    let Some(model) = plan.selection.model() else {
+        return BTreeMap::new();
+    };
+    let records = found.claims.iter().map(|held| &held.record);
+    let mut by_claim = BTreeMap::<RecordId, Vec<StoredRecord>>::new();
+    for record in records.clone() {
+        if let Some(added) = record.view::<Embedding>().filter(|it| it.model == *model) {
+            by_claim
+                .entry(added.target)
+                .or_default()
+                .push(record.clone());
+        }
+    }
+    let in_force = |claim: &StoredRecord| {
+        let (_, added) = embeddings_in_force(claim, by_claim.remove(&claim.id())?).pop()?;
+        Some((claim.id(), added))
+    };
+    records.filter_map(in_force).collect()
 }
 
 /// Whether a claim passes a filter, in which any key stands for its whole identity.

@@ -5,17 +5,18 @@
 //! similarity ([`SimilarityQuery::likeness`]).
 
 use crate::read::scan::ScanError;
+use crate::read::scan::hints::question_of;
 use crate::store::text_index::TextIndex;
 use model::near::SimilarityQuery;
-use model::record::{Predicate, Subject};
+use model::record::Embedding;
 use model::search::{ClaimSearch, QuestionScope};
-use model::{Question, Stamp};
+use model::{Home, Question, Stamp};
 use proto::HomeSet;
 use search::SearchScope;
 use std::collections::BTreeSet;
 use storage::log::LogPosition;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
-use storage::store::StoreReader;
+use storage::store::{IdLookup, StoreReader};
 use storage::stored::StoredRecord;
 
 /// Maximum number of questions that one similarity search returns.
@@ -46,6 +47,11 @@ pub(crate) fn nearest_questions(
         reader.visit_first_referring(referring, from, Stamp::MAX, TAIL_CLAIMS_MAX, &mut take);
     if tail?.is_cut {
         return Err(ScanError::LoadingVectors);
+    }
+    if near.model().is_some() {
+        let mut added = measured_embeddings(reader, near, from)?;
+        added.retain(|(_, it)| homes.contains(Home::of(&it.subject)) && scope.contains(it));
+        found.extend(added);
     }
     if let Some(indexed) = indexed {
         let search = ClaimSearch {
@@ -78,9 +84,37 @@ fn measured(record: &StoredRecord, near: &SimilarityQuery) -> Option<(f32, Quest
     let likeness = near
         .likeness_of_stored(claim)
         .filter(|_| near.fits(claim))?;
-    let question = Question {
-        subject: Subject::new(claim.subject.as_str()).ok()?,
-        predicate: Predicate::new(claim.predicate.as_str()).ok()?,
+    Some((likeness as f32 / 1e6, question_of(record)?))
+}
+
+/// Returns the similarity and question of each embedding after `from` that is similar enough.
+fn measured_embeddings(
+    reader: &StoreReader,
+    near: &SimilarityQuery,
+    from: LogPosition,
+) -> Result<Vec<(f32, Question)>, ScanError> {
+    let mut targets = Vec::new();
+    let mut take = |record: StoredRecord| {
+        if let Some(added) = record
+            .view::<Embedding>()
+            .filter(|it| near.fits_embedding(it))
+        {
+            let likeness = near.likeness_of_embedding(&added).unwrap_or(0);
+            targets.push((likeness as f32 / 1e6, added.target, added.subject));
+        }
     };
-    Some((likeness as f32 / 1e6, question))
+    let referring = (ReferenceAnchor::LIKENESS, ReferenceKind::Embedding);
+    let tail =
+        reader.visit_first_referring(referring, from, Stamp::MAX, TAIL_CLAIMS_MAX, &mut take);
+    if tail?.is_cut {
+        return Err(ScanError::LoadingVectors);
+    }
+    let mut found = Vec::new();
+    for (likeness, target, subject) in targets {
+        if let IdLookup::Found(claim) = reader.get(&target)? {
+            let question = question_of(&claim).filter(|it| it.subject == subject);
+            found.extend(question.map(|question| (likeness, question)));
+        }
+    }
+    Ok(found)
 }

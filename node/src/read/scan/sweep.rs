@@ -204,9 +204,10 @@ impl<'a> ClaimSweep<'a> {
         Ok(all)
     }
 
-    /// Whether retractions or votes must be looked for.
+    /// Whether retractions, votes or embeddings must be looked for.
     pub(crate) fn may_be_judged(self) -> Result<bool, store::ReadError> {
         Ok(self.request.votes != VoteForm::None
+            || self.request.embeddings
             || !self.reader.has_none(ReferenceKind::Retraction)?)
     }
 

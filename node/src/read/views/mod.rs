@@ -12,3 +12,4 @@ pub(crate) mod review;
 pub(crate) mod search;
 pub(crate) mod table;
 pub(crate) mod trace;
+pub(crate) mod unembedded;

@@ -6,7 +6,7 @@
 
 use crate::read::curation::aliases::SubjectRows;
 use crate::read::gather::ClaimGatherer;
-use crate::read::gather::find::find_everywhere;
+use crate::read::gather::find::{find_everywhere, must_know};
 use api::database::{CountPage, CountPlan, QueryPlan, ReadError, SearchPage, SearchPlan};
 use model::lens::LensVersion;
 use model::search::{ClaimSearch, FoundClaim, SearchStatistics, SubjectPart, WordMatching};
@@ -36,6 +36,14 @@ pub(crate) async fn search(
     gatherer: &Arc<ClaimGatherer>,
     plan: SearchPlan,
 ) -> Result<SearchPage, ReadError> {
+    if plan
+        .search
+        .near
+        .as_ref()
+        .is_some_and(|it| it.model().is_some())
+    {
+        must_know(gatherer, "model")?;
+    }
     let as_of = plan.search.until.unwrap_or(Stamp::MAX);
     let limit = plan.limit.get().min(FOUND_MAX as usize - 1);
     let words = search_words(&plan.search.words);

@@ -392,6 +392,7 @@ fn judgements(
         | ReferenceKind::Successor
         | ReferenceKind::Opaque
         | ReferenceKind::Likeness
+        | ReferenceKind::Embedding
         | ReferenceKind::Title
         | ReferenceKind::Quarantine => None,
     };

@@ -14,6 +14,7 @@ impl DatabaseErasures for SharedDatabase {
         Box::pin(async move {
             let erasures = &self.0.services.erasures;
             Box::pin(erasures.note_erased_claim(id)).await?;
+            Box::pin(erasures.erase_embeddings(id)).await?;
             erasures.erase_everywhere(id).await
         })
     }

@@ -18,6 +18,7 @@ use crate::read::views::review::{list_decisions, review};
 use crate::read::views::search::count_claims;
 use crate::read::views::table::{count_rows, table_page};
 use crate::read::views::trace::{gold_standards, trace};
+use crate::read::views::unembedded::list_unembedded;
 use crate::table_feed::follow_table;
 use ::cluster::placement::homes;
 use api::database::{
@@ -28,7 +29,7 @@ use api::database::{
     IdentityPage, IdentityPlan, ImportsPlan, ListedRule, MergeQuestion, NextImportPlan, QueryPlan,
     ReadError, RecordError, RecordTrace, ReviewPlan, ReviewState, RulePlan, SearchPlan,
     StoredEnvelope, StoredMerge, SurveyedAuthors, TableFeedPlan, TablePage, TablePlan,
-    TableReading,
+    TableReading, UnembeddedPage, UnembeddedPlan,
 };
 use api_types::access::SubjectScope;
 use api_types::answer::{ImportList, NextImport, RowCounts};
@@ -161,6 +162,13 @@ impl DatabaseReads for SharedDatabase {
 
     fn count_claims(&self, plan: CountPlan) -> DatabaseFuture<'_, Result<CountPage, ReadError>> {
         Box::pin(async move { count_claims(self.gatherer().await?, plan).await })
+    }
+
+    fn unembedded(
+        &self,
+        plan: UnembeddedPlan,
+    ) -> DatabaseFuture<'_, Result<UnembeddedPage, ReadError>> {
+        Box::pin(async move { list_unembedded(self.gatherer().await?, plan).await })
     }
 
     fn record(

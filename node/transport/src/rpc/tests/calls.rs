@@ -115,6 +115,7 @@ async fn every_stream_arrives_whole_and_ends() {
         abridge: false,
         is_large: false,
         only_differing: false,
+        embeddings: false,
         recent_statements: 0,
         agent: None,
         valid: proto::ValidMoments::Unknown,

@@ -25,6 +25,7 @@ const MANY: ScanRequest = ScanRequest {
     abridge: false,
     is_large: false,
     only_differing: false,
+    embeddings: false,
     recent_statements: 0,
     agent: None,
     valid: proto::ValidMoments::Unknown,

@@ -1,0 +1,126 @@
+//! Answers a query for the subjects that end in the same path segments.
+//!
+//! The owners list these subjects from their text indexes. Each subject is then answered as by a
+//! query that names it, so the claims of different subjects never compete.
+
+use crate::read::gather::ClaimGatherer;
+use crate::read::gather::find::{find_everywhere, must_know};
+use crate::read::gather::page::{empty_page, latest_stamp};
+use crate::read::plan::behind;
+use crate::read::query::QueryCoordinator;
+use crate::read::query::pages::of_one_part;
+use api::database::{AnswerPage, Consistency, QueryPlan, ReadError};
+use model::search::{ClaimSearch, SubjectPart};
+use model::{Stamp, SubjectTail};
+use proto::{FindReply, FindRequest, FindTask, HomeSet};
+use std::collections::BTreeSet;
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+
+/// A page ends, with a cursor, after this many subjects.
+const PAGE_SUBJECTS_MAX: u32 = 256;
+/// A page ends, with a cursor, once its answers take the memory of this many short claims.
+const PAGE_COST_MAX: usize = 8_192;
+
+/// Answers one page of the questions whose subjects end in `tail`.
+pub(super) async fn tail_page(
+    queries: &Arc<QueryCoordinator>,
+    plan: &QueryPlan,
+    tail: &SubjectTail,
+) -> Result<AnswerPage, ReadError> {
+    let replies = Box::pin(ask_owners(&queries.gatherer, plan, tail)).await?;
+    let mut page = page_without_answers(&queries.gatherer, plan, &replies);
+    let subjects = BTreeSet::from_iter(replies.into_iter().flat_map(|reply| reply.subjects));
+    let mut looked_to = None;
+    let mut cost = 0;
+    for (count, subject) in (0..).zip(subjects) {
+        let has_room = count < PAGE_SUBJECTS_MAX && cost < PAGE_COST_MAX;
+        let left = NonZeroUsize::new(plan.limit.get().saturating_sub(page.answers.len()));
+        let (Some(limit), true) = (left, has_room) else {
+            page.next = looked_to;
+            break;
+        };
+        looked_to = behind(&subject);
+        let after = plan.after.clone().filter(|after| after.subject == subject);
+        // The previous page may have finished this subject.
+        if after.is_some() && (after == looked_to || plan.selection.predicate.is_some()) {
+            continue;
+        }
+        let mut one = QueryPlan {
+            as_of: Some(page.as_of),
+            after,
+            limit,
+            ..plan.clone().unrelayed()
+        };
+        one.selection.subject = Some(subject);
+        one.selection.prefix = None;
+        one.selection.tail = None;
+        let mut answered = Box::pin(of_one_part(queries, one)).await?;
+        answered.names.clear();
+        cost += answered
+            .answers
+            .iter()
+            .map(|it| it.page_cost())
+            .sum::<usize>();
+        page = page.and(answered);
+        if page.next.is_some() {
+            break;
+        }
+    }
+    Ok(page)
+}
+
+/// Asks for the next subjects that the access key may read, and for one more than a page has.
+async fn ask_owners(
+    gatherer: &Arc<ClaimGatherer>,
+    plan: &QueryPlan,
+    tail: &SubjectTail,
+) -> Result<Vec<FindReply>, ReadError> {
+    must_know(gatherer, "tail")?;
+    let prefix = plan.selection.prefix.as_ref();
+    let subjects = match plan.selection.within.parts(prefix) {
+        Some(parts) if parts.is_empty() => return Ok(Vec::new()),
+        Some(parts) => parts,
+        None => Vec::from_iter(prefix.cloned().map(SubjectPart::Beginning)),
+    };
+    let first = plan.after.as_ref().map(|after| after.subject.clone());
+    let request = FindRequest {
+        search: ClaimSearch {
+            subjects,
+            ..ClaimSearch::default()
+        },
+        homes: HomeSet::all(),
+        limit: PAGE_SUBJECTS_MAX + 1,
+        task: FindTask::Tail(tail.clone(), first),
+        weights: None,
+        fresh_since_ms: plan.as_of.map_or(u64::MAX, Stamp::ms),
+    };
+    let may_be_stale = plan.consistency == Consistency::One && plan.max_staleness_ms.is_none();
+    if may_be_stale || gatherer.node.is_alone() {
+        return find_everywhere(gatherer, request).await;
+    }
+    // Only one owner lists each partition, so it must first get all acknowledged writes.
+    let current = Arc::new(gatherer.current());
+    current.prepare_to_read().await?;
+    find_everywhere(&current, request).await
+}
+
+/// Describes the listing of subjects. It has no stable time, because owners report none for it.
+fn page_without_answers(
+    gatherer: &ClaimGatherer,
+    plan: &QueryPlan,
+    replies: &[FindReply],
+) -> AnswerPage {
+    let now = gatherer.now();
+    let seen = replies.iter().filter_map(|reply| reply.latest);
+    let seen = seen.fold(gatherer.not_before_own_writes(now), Stamp::max);
+    let as_of = plan.as_of.unwrap_or(seen).min(latest_stamp(gatherer, now));
+    AnswerPage {
+        copies_consulted: 1,
+        freshness_ms: gatherer.replica.global_age_ms(),
+        may_be_incomplete: replies.iter().any(|reply| reply.is_behind)
+            || gatherer.node.may_lack_records(|_| true)
+            || gatherer.may_miss_writes(),
+        ..empty_page(gatherer, as_of)
+    }
+}
