@@ -69,6 +69,9 @@ pub struct ReadTerms {
     /// All subjects with this prefix, instead of one subject
     #[arg(long, conflicts_with = "subject")]
     pub prefix: Option<String>,
+    /// All subjects that end in these path segments, like tls/verify
+    #[arg(long, value_name = "PATH", conflicts_with_all = ["subject", "vector", "visual_hash"])]
+    pub tail: Option<String>,
     /// The predicate, if no subject is given
     #[arg(
         long = "predicate",
@@ -102,6 +105,9 @@ pub struct ReadTerms {
         conflicts_with = "visual_hash"
     )]
     pub vector: Option<String>,
+    /// The model that made the vector
+    #[arg(long, value_name = "NAME", requires = "vector")]
+    pub model: Option<String>,
     /// The minimum cosine similarity, 0 to 1 [default: 0.9]
     #[arg(long, value_name = "COSINE", requires = "vector")]
     pub similarity: Option<String>,
@@ -155,20 +161,26 @@ impl ReadTerms {
 
     pub(crate) fn parameters(&self) -> Vec<(&'static str, String)> {
         // Names are signed in NFC, but macOS input may be decomposed. Nodes normalise subjects.
-        let [prefix, predicate, any_predicate] =
-            [&self.prefix, &self.predicate, &self.any_predicate]
-                .map(|text| text.as_deref().map(composed));
+        let [prefix, tail, predicate, any_predicate] = [
+            &self.prefix,
+            &self.tail,
+            &self.predicate,
+            &self.any_predicate,
+        ]
+        .map(|text| text.as_deref().map(composed));
         let named = [
             ("subject", &self.subject),
             ("predicate", &predicate),
             ("predicate", &any_predicate),
             ("prefix", &prefix),
+            ("tail", &tail),
             ("agent", &self.agent),
             ("source_class", &self.source_class),
             ("lifecycle", &self.lifecycle),
             ("epoch", &self.epoch),
             ("source", &self.source),
             ("vector", &self.vector),
+            ("model", &self.model),
             ("similarity", &self.similarity),
             ("visual_hash", &self.visual_hash),
             ("bits", &self.bits),

@@ -139,7 +139,7 @@ fn act(
     use FormerCommand as Old;
     use KeyOrLoginCommand::{Login, Logout};
     use NodeTaskCommand::{Init, Membership, Open, Repair};
-    use RecordCommand::{Add, Erase, Export, Quarantine, Value, Verify};
+    use RecordCommand::{Add, Embed, Erase, Export, Quarantine, Value, Verify};
     use ShowCommand::{
         Changes, Completions, Constraints, Feed, Manual, Names, Report, Table, Trace,
     };
@@ -200,6 +200,7 @@ fn act(
         Record(Add(Epoch(it))) | Former(Old::Epoch(it)) => it.run(&client()?, &keys, console),
         Record(Add(Alias(it))) => it.run(&client()?, &keys, console),
         Record(Value(it)) => it.run(&client()?, &keys, console),
+        Record(Embed(it)) => it.run(&client()?, &target.writable_keys()?, console),
         Record(Export(it)) => it.run(&reader()?, console),
         Former(Old::Export(it)) => it.without_notices().run(&reader()?, console),
         Record(Verify(it)) | Former(Old::Verify(it)) => {

@@ -1,4 +1,4 @@
-//! `stemedb search`: finds claims by words or by a range of values.
+//! `stemedb search`: finds claims by words, by meaning or by a range of values.
 
 use answers::decided::placed;
 
@@ -10,11 +10,13 @@ use api_types::answer::{Answer, Claim, SearchAnswer, SearchHit};
 use comfy_table::Cell;
 use host::text_input::composed;
 use model::Timestamp;
+use serde_json::Value;
 use signing::key_folder::KeyFolder;
 use std::path::Path;
-use stemedb_client::NodeClient;
 use stemedb_client::typed::understood;
-use terminal::console::{CommandConsole, TextTone};
+use stemedb_client::{EmbeddingService, MeaningSearch, NodeClient};
+use terminal::console::{CommandConsole, TextTone, tell};
+use terminal::embedding_flags::{EmbeddingFlags, SOME_LACK_VECTORS, words_only};
 use terminal::failure::CommandFailure;
 use terminal::text::harmless;
 use terminal::time_flags;
@@ -79,6 +81,9 @@ pub struct SearchCommand {
     /// Filters on the claims to search.
     #[command(flatten)]
     pub claims: ClaimTerms,
+    /// The service with which the words are also searched by meaning.
+    #[command(flatten)]
+    pub embedding: EmbeddingFlags,
     /// How to resolve conflicts, as in `query`
     #[arg(long)]
     pub lens: Option<String>,
@@ -131,7 +136,21 @@ impl SearchCommand {
         parameters.extend(given.filter_map(|(name, value)| Some((name, value.clone()?))));
         parameters.extend(self.aliases.parameter());
         parameters.push(("statements", "true".to_owned()));
-        let answer = reply(client, "/v1/search", &parameters)?.taken()?;
+        let words = composed(&self.words.join(" "));
+        let service = self
+            .embedding
+            .service()?
+            .filter(|_| !words.trim().is_empty());
+        let answer = match service.map(|it| by_meaning(client, &it, &words, &parameters)) {
+            Some(Ok(answer)) => answer,
+            failed => {
+                let answer = reply(client, "/v1/search", &parameters)?.taken()?;
+                if let Some(Err(failure)) = failed {
+                    tell(harmless(&words_only(&failure)));
+                }
+                answer
+            }
+        };
         if console.is_json {
             return Ok(console.json(&answer)?);
         }
@@ -171,6 +190,28 @@ impl SearchCommand {
         }
         Ok(())
     }
+}
+
+/// Searches by the words and their vector, and says if claims cannot be found in this way.
+fn by_meaning(
+    client: &NodeClient,
+    service: &EmbeddingService,
+    words: &str,
+    parameters: &[(&str, String)],
+) -> Result<Value, CommandFailure> {
+    let meaning = MeaningSearch {
+        model: service.model().clone(),
+        vector: service.embed(&[words])?.pop().unwrap_or_default(),
+    };
+    let answer = client.search_by_meaning(&meaning, parameters)?.taken()?;
+    let mut terms = parameters.to_vec();
+    terms.retain(|(name, _)| matches!(*name, "subject" | "prefix"));
+    terms.push(("limit", "1".to_owned()));
+    let lacking = client.unembedded(&meaning.model, &terms);
+    if lacking.is_ok_and(|page| !page.claims.is_empty()) {
+        tell(SOME_LACK_VECTORS);
+    }
+    Ok(answer)
 }
 
 /// Prints one row per question, with the winning value. If the matching claim has another value,

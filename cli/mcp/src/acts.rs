@@ -37,6 +37,7 @@ pub(super) fn remember(
     act.now = call.now().ms();
     let mut hints = Vec::new();
     let mut competes = false;
+    let mut unembedded = None;
     let done = call
         .client
         .act_with(&act, &call.memory.key.secret, |drafts, effect| {
@@ -44,6 +45,9 @@ pub(super) fn remember(
                 .iter()
                 .map(|it| ClaimMarks::of(it.claim.meta.pairs()));
             competes = adds && marks.any(|it| !it.is_addition());
+            if let Some(embedder) = &call.memory.embedder {
+                unembedded = embedder.complete(call, drafts).err().or(unembedded.take());
+            }
             // Compute hints before the write, while the new names are not yet in use.
             if !effect.unread && effect.kept.count == 0 && effect.ended.count == 0 {
                 hints = hints::for_write(call, &act.subject, &property);
@@ -65,6 +69,7 @@ pub(super) fn remember(
     lines.extend(is_retyped.then(|| RETYPED.to_owned()));
     let is_partial = done.effect.unread || done.effect.abridged;
     lines.extend(is_partial.then_some(done.effect.explanation));
+    lines.extend(unembedded.map(|why| format!("A later search will add its vector: {why}.")));
     lines.extend(hints);
     Ok(bounded(joined(&lines)))
 }

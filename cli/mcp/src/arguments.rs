@@ -88,7 +88,7 @@ impl ToolArguments {
                 // A list of subjects would become one subject with brackets in its name.
                 Some(Value::Array(_) | Value::Object(_))
                     if [
-                        "subject", "property", "columns", "where", "order", "count_by",
+                        "subject", "tail", "property", "columns", "where", "order", "count_by",
                     ]
                     .contains(name) =>
                 {
@@ -257,17 +257,17 @@ mod tests {
     fn a_wrong_call_is_refused_with_the_cause() {
         for (given, expected) in [
             (
-                json!({}),
-                "subject is missing: The entity, like project://apollo",
-            ),
-            (
                 json!({"subject": "a", "predicate": "b"}),
-                "there is no field predicate, only subject, property, as_of, valid_at, cursor, \
-                 incoming",
+                "there is no field predicate, only subject, tail, property, as_of, valid_at, \
+                 cursor, incoming",
             ),
             (json!({"subject": ["a"]}), "subject: expected one text"),
         ] {
             assert_eq!(checked("ask", given).err().as_deref(), Some(expected));
         }
+        assert_eq!(
+            checked("forget", json!({})).err().as_deref(),
+            Some("subject is missing: The entity, like project://apollo")
+        );
     }
 }

@@ -1,7 +1,7 @@
 //! The tool `ask`.
 
 use super::arguments::ToolArguments;
-use super::call::{ToolCall, about, with};
+use super::call::{ToolCall, with};
 use super::hints;
 use super::notes::{warnings, with_notes};
 use super::references::references;
@@ -12,17 +12,26 @@ use terminal::failure::CommandFailure;
 const QUESTIONS_MAX: usize = 50;
 /// Maximum number of pages to read while skipping questions whose claims were all retracted.
 const PAGES_MAX: usize = 20;
+const NO_SUBJECT: &str = "subject is missing: name an entity like project://apollo, or a tail";
+const NOT_BOTH: &str = "tail cannot be combined with subject or incoming";
 const PERIODS: &str = "valid_at asks for another period, and \"each\" lists them all.";
 pub(super) const NONE_BY_THEN: &str = "There were no claims on that at that time.";
 
 /// Runs the tool `ask`. A single question is answered in full, and several with one line each.
 pub(super) fn ask(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String, CommandFailure> {
+    let (selector, name) = match (given.text("tail"), given.text("subject")) {
+        (Some(tail), None) if !given.is_set("incoming")? => ("tail", tail),
+        (Some(_), _) => return Err(CommandFailure::Usage(NOT_BOTH.to_owned())),
+        (None, _) if given.has("subject") => ("subject", given.name("subject")?),
+        (None, _) => return Err(CommandFailure::Usage(NO_SUBJECT.to_owned())),
+    };
     if given.is_set("incoming")? {
         return references(call, given);
     }
-    let subject = given.name("subject")?;
     let property = given.text("property");
-    let mut terms = [about(&subject, property.as_deref()), given.parameters()].concat();
+    let mut selection = vec![(selector, name.clone())];
+    selection.extend(property.clone().map(|it| ("predicate", it)));
+    let mut terms = [selection, given.parameters()].concat();
     terms.push(("limit", QUESTIONS_MAX.to_string()));
     let valid_at = given.text("valid_at");
     terms.extend(
@@ -56,7 +65,8 @@ pub(super) fn ask(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String, 
         _ => held,
     };
     let is_a_miss = !shown.iter().copied().any(is_known) && given.text("cursor").is_none();
-    let hints = is_a_miss.then(|| hints::for_miss(call, &subject, property.as_deref()));
+    let hints = (is_a_miss && selector == "subject")
+        .then(|| hints::for_miss(call, &name, property.as_deref()));
     let has_periods = valid_at.as_deref() != Some("each") && shown.into_iter().any(is_dated);
     let notes = hints
         .into_iter()

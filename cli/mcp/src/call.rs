@@ -12,8 +12,8 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use stemedb_client::NodeClient;
 use stemedb_client::typed::understood;
+use stemedb_client::{ClientError, MeaningSearch, NodeClient, NodeReply};
 use terminal::failure::CommandFailure;
 
 /// The number of lock stripes, and so the maximum number of subjects changed concurrently.
@@ -72,10 +72,27 @@ impl ToolCall<'_> {
     }
 
     /// A page of answers, with aliases followed and all sources named.
-    pub(super) fn get(&self, path: &str, mut terms: RequestTerms) -> Result<Value, CommandFailure> {
+    pub(super) fn get(&self, path: &str, terms: RequestTerms) -> Result<Value, CommandFailure> {
+        self.page(terms, |terms| self.client.get_with_names(path, terms))
+    }
+
+    /// Like [`ToolCall::get`], for a search that also ranks by meaning.
+    pub(super) fn search_by_meaning(
+        &self,
+        meaning: &MeaningSearch,
+        terms: RequestTerms,
+    ) -> Result<Value, CommandFailure> {
+        self.page(terms, |terms| self.client.search_by_meaning(meaning, terms))
+    }
+
+    fn page(
+        &self,
+        mut terms: RequestTerms,
+        send: impl FnOnce(&RequestTerms) -> Result<NodeReply, ClientError>,
+    ) -> Result<Value, CommandFailure> {
         terms.push(("aliases", "follow".to_owned()));
         terms.push(("statements", "true".to_owned()));
-        let mut page = self.client.get_with_names(path, &terms)?.taken()?;
+        let mut page = send(&terms)?.taken()?;
         SourceTitles::default().complete(&self.client, &mut page)?;
         Ok(page)
     }

@@ -1,7 +1,7 @@
 //! `mcp`: the cluster as a memory for agents, by the Model Context Protocol.
 //!
 //! Each tool asks a node by HTTP, and answers in a few lines of text. The key folder has the
-//! agent's key, so the node never signs for it. Nothing is kept between two calls.
+//! agent's key, so the node never signs for it. No claim is kept between two calls.
 
 mod acts;
 mod answers;
@@ -17,6 +17,7 @@ mod history;
 mod http;
 mod listing;
 mod lists;
+mod meaning;
 mod notes;
 mod numerals;
 mod outcome;
@@ -35,6 +36,7 @@ use axum::http::request::Parts;
 use call::{SubjectLocks, ToolCall};
 use client_key::{KEY_HINT, client_key};
 use host::clock::SystemClock;
+use meaning::AgentEmbedder;
 use notes::{MarkNotes, with_notes};
 use prefix::PrefixScope;
 use rmcp::model::{
@@ -55,6 +57,7 @@ use std::time::Duration;
 use stemedb_client::NodeClient;
 use terminal::connection::{MACHINE_HINT, NodeArguments};
 use terminal::console::warn;
+use terminal::embedding_flags::EmbeddingFlags;
 use terminal::escaping::harmless;
 use terminal::failure::CommandFailure;
 use tokio::task::JoinHandle;
@@ -103,6 +106,9 @@ pub struct McpCommand {
     /// The tier of the agent's claims.
     #[command(flatten)]
     pub schemes: SchemeChoice,
+    /// The service with which claims are also found by meaning.
+    #[command(flatten)]
+    pub embedding: EmbeddingFlags,
 }
 
 impl McpCommand {
@@ -125,6 +131,7 @@ impl McpCommand {
                 "clients that send no access key read and write with the one in {place}"
             ));
         }
+        let embedder = |service| AgentEmbedder::new(service, Arc::new(SystemClock::start()));
         let memory = AgentMemory {
             at,
             connect: Arc::new(connect),
@@ -134,6 +141,7 @@ impl McpCommand {
             schemes: self.schemes.clone(),
             clock: Arc::new(SystemClock::start()),
             locks: Arc::default(),
+            embedder: self.embedding.service()?.map(embedder).map(Arc::new),
         };
         let failed = |error: io::Error| CommandFailure::of("cannot serve agents", &error);
         let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -164,6 +172,7 @@ struct AgentMemory {
     schemes: SchemeChoice,
     clock: Arc<SystemClock>,
     locks: Arc<SubjectLocks>,
+    embedder: Option<Arc<AgentEmbedder>>,
 }
 
 impl AgentMemory {

@@ -9,7 +9,9 @@ use super::size::page;
 use api_types::answer::{SearchAnswer, SearchHit};
 use model::search::ClaimSearch;
 use std::collections::BTreeSet;
+use stemedb_client::MeaningSearch;
 use stemedb_client::typed::understood;
+use terminal::embedding_flags::words_only;
 use terminal::failure::CommandFailure;
 
 const LIMIT_DEFAULT: usize = 10;
@@ -17,6 +19,29 @@ const LIMIT_DEFAULT: usize = 10;
 const PAGES_MAX: usize = 8;
 
 pub(super) fn search(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String, CommandFailure> {
+    let words = given.text("words").filter(|it| !it.trim().is_empty());
+    let Some((embedder, words)) = call.memory.embedder.as_ref().zip(words) else {
+        return find(call, given, None);
+    };
+    let by_meaning = embedder.meaning_of(&words).and_then(|meaning| {
+        // New vectors would shift the ranks between two pages.
+        let lacking = match given.text("cursor") {
+            None => embedder.fill_in(call, given.text("prefix")),
+            Some(_) => None,
+        };
+        Ok(with_notes(find(call, given, Some(&meaning))?, lacking))
+    });
+    match by_meaning {
+        Err(failure) => Ok(with_notes(find(call, given, None)?, [words_only(&failure)])),
+        found => found,
+    }
+}
+
+fn find(
+    call: &ToolCall<'_>,
+    given: &ToolArguments,
+    meaning: Option<&MeaningSearch>,
+) -> Result<String, CommandFailure> {
     let limit = given.limit(LIMIT_DEFAULT)?;
     let words = given.text("words").map(|mut words| {
         words.truncate(words.floor_char_boundary(ClaimSearch::WORDS_BYTES_MAX));
@@ -34,7 +59,10 @@ pub(super) fn search(call: &ToolCall<'_>, given: &ToolArguments) -> Result<Strin
     for _ in 0..PAGES_MAX {
         let mut terms = with(&terms, "cursor", cursor);
         terms.push(("limit", (limit - found.lines.len()).to_string()));
-        let mut page: SearchAnswer = understood(call.get("/v1/search", terms)?)?;
+        let mut page: SearchAnswer = understood(match meaning {
+            Some(meaning) => call.search_by_meaning(meaning, terms)?,
+            None => call.get("/v1/search", terms)?,
+        })?;
         page.result
             .hits
             .retain(|hit| given.scope.has(hit.answer.question().0));
@@ -47,7 +75,7 @@ pub(super) fn search(call: &ToolCall<'_>, given: &ToolArguments) -> Result<Strin
     let is_listing = given.text("words").is_none_or(|it| it.trim().is_empty());
     let listing =
         is_listing.then(|| "No keywords were given: these are the latest claims.".to_owned());
-    let notes = listing.into_iter().chain(found.notes());
+    let notes = listing.into_iter().chain(found.notes(meaning.is_some()));
     let notes = notes.chain(more(cursor.as_deref()));
     let text = match found.lines.is_empty() {
         true if cursor.is_some() || found.is_behind => "Nothing so far.".to_owned(),
@@ -93,10 +121,11 @@ impl FoundLines {
         self.may_be_incomplete |= meta.may_be_incomplete;
     }
 
-    fn notes(&self) -> Vec<String> {
+    fn notes(&self, is_by_meaning: bool) -> Vec<String> {
         let guessed: Vec<_> = self.guessed_words.iter().map(String::as_str).collect();
         let guessed = guessed.join(", ");
-        let is_partial = self.lines.first().is_some_and(|best| !best.has_all_words);
+        let is_partial =
+            !is_by_meaning && self.lines.first().is_some_and(|best| !best.has_all_words);
         let notes = [
             (!guessed.is_empty()).then(|| format!("Only approximate matches for: {guessed}.")),
             is_partial.then(|| "No result has all the keywords.".to_owned()),

@@ -77,7 +77,11 @@ pub(super) static TOOLS: [AgentTool; 9] = [
                 confidence and overruled values. Omit property to get all properties. Set \
                 valid_at to each to get every period.",
         fields: &[
-            SUBJECT,
+            ToolField::text(SUBJECT.name, SUBJECT.about),
+            ToolField::text(
+                "tail",
+                "Instead of subject: all that end so, like tls/verify",
+            ),
             PROPERTY,
             AS_OF,
             VALID_AT,

@@ -8,6 +8,7 @@
 
 pub mod connection;
 pub mod console;
+pub mod embedding_flags;
 pub mod failure;
 pub mod file;
 pub mod row_writer;

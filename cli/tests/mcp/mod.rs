@@ -3,6 +3,7 @@
 mod chats;
 mod everyday;
 mod keys;
+mod meaning;
 mod scripted;
 
 use crate::support::{NodeServer, client, program, without_load_notices};

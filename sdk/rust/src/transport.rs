@@ -6,7 +6,7 @@ use crate::failover::NodeWait;
 use crate::{ClientError, NodeClient, tls};
 use bytes::{Buf as _, Bytes};
 use reqwest::redirect::Policy;
-use reqwest::{Client, Response};
+use reqwest::{Client, ClientBuilder, Response};
 use rustls::ClientConfig;
 use std::error::Error;
 use std::io::{self, Read};
@@ -43,12 +43,20 @@ pub(crate) struct HttpTransport {
 
 impl HttpTransport {
     pub(crate) fn new(tls: ClientConfig) -> Result<Self, ClientError> {
+        Self::of(Client::builder().no_proxy(), tls)
+    }
+
+    /// Like [`HttpTransport::new`], but uses the proxies that the environment names.
+    pub(crate) fn with_proxies(tls: ClientConfig) -> Result<Self, ClientError> {
+        Self::of(Client::builder(), tls)
+    }
+
+    fn of(builder: ClientBuilder, tls: ClientConfig) -> Result<Self, ClientError> {
         let runtime = RUNTIME
             .as_ref()
             .map_err(|error| ClientError::Setup(error.into()))?;
-        let http = Client::builder()
+        let http = builder
             .tls_backend_preconfigured(tls)
-            .no_proxy()
             .redirect(Policy::none())
             .user_agent(concat!("stemedb/", env!("CARGO_PKG_VERSION")))
             .connect_timeout(CONNECT_WAIT_MAX)
@@ -59,15 +67,23 @@ impl HttpTransport {
     }
 
     /// Reads a whole HTTP response body, failing if it exceeds `ANSWER_BYTES_MAX`.
-    pub(crate) async fn read(&self, mut response: Response) -> Result<Vec<u8>, Cause> {
+    pub(crate) async fn read(&self, response: Response) -> Result<Vec<u8>, Cause> {
+        Self::read_up_to(response, ANSWER_BYTES_MAX).await
+    }
+
+    /// Reads a whole HTTP response body, failing if it exceeds `bytes_max`.
+    pub(crate) async fn read_up_to(
+        mut response: Response,
+        bytes_max: usize,
+    ) -> Result<Vec<u8>, Cause> {
         // Read on the connection's thread, to avoid a thread switch for each chunk. The set ends
         // its task if the node is given up meanwhile.
         let mut reading = JoinSet::<Result<Vec<u8>, Cause>>::new();
         reading.spawn(async move {
             let mut body = Vec::new();
             while let Some(part) = response.chunk().await.map_err(without_url)? {
-                if body.len() + part.len() > ANSWER_BYTES_MAX {
-                    return Err(format!("the response exceeds {ANSWER_BYTES_MAX} bytes").into());
+                if body.len() + part.len() > bytes_max {
+                    return Err(format!("the response exceeds {bytes_max} bytes").into());
                 }
                 body.extend_from_slice(&part);
             }

@@ -22,10 +22,11 @@ const IN_PARTS: [&str; 7] = [
 /// The fields that are repeated in every part of an answer, and contain split lists.
 const AROUND_LISTS: [&str; 5] = ["conflict", "cross_tier", "statements", "tiers", "values"];
 /// The parameters that select questions or list offsets. Follow-up requests drop or replace them.
-const CHOOSING: [&str; 11] = [
+const CHOOSING: [&str; 12] = [
     "subject",
     "predicate",
     "prefix",
+    "tail",
     "cursor",
     "limit",
     "verdict",

@@ -33,6 +33,7 @@ use crate::node::repair::RepairCommand;
 use crate::predicate::PredicateCommand;
 use crate::quarantine::QuarantineCommand;
 use crate::record::add::{AliasCommand, EpochCommand, SourceCommand};
+use crate::record::embed::EmbedCommand;
 use crate::record::erase::EraseCommand;
 use crate::record::export::ExportCommand;
 use crate::record::verify::VerifyCommand;
@@ -214,6 +215,8 @@ pub enum RecordCommand {
     /// Sets suspect claims aside, so that they are shown but do not count
     #[command(subcommand)]
     Quarantine(QuarantineCommand),
+    /// Adds a vector to each claim that lacks one, so that searches find it by meaning
+    Embed(EmbedCommand),
     /// Writes the cluster's signed records and its rulings, for `import` elsewhere
     Export(ExportCommand),
     /// Verifies a stopped node's data folder, backups, or a file of proofs

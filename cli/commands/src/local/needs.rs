@@ -39,7 +39,7 @@ pub(crate) fn needs_records(command: &CliCommand) -> bool {
             | CliCommand::Retract(_)
             | CliCommand::Review(_)
             | CliCommand::Import(ImportAction::Past(_))
-            | CliCommand::Record(RecordCommand::Erase(_))
+            | CliCommand::Record(RecordCommand::Embed(_) | RecordCommand::Erase(_))
             | CliCommand::Former(FormerCommand::Erase(_) | FormerCommand::Imports(_))
     )
 }

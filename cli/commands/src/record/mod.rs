@@ -1,6 +1,7 @@
-//! `stemedb record`: adds, exports, verifies and erases records.
+//! `stemedb record`: adds, embeds, exports, verifies and erases records.
 
 pub(crate) mod add;
+pub(crate) mod embed;
 pub(crate) mod erase;
 pub(crate) mod export;
 pub(crate) mod receipt;

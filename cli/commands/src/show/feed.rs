@@ -225,6 +225,7 @@ fn said(record: &Value, console: &CommandConsole<'_>) -> String {
         "edition" => format!("edition  confirms claims on {}…", text("prefix")),
         "import" => format!("import  {}  of {}", strong(&text("name")), text("file")),
         "table_edition" => format!("edition  of the table {}", strong(&text("table"))),
+        "embedding" => format!("vector  of {} by the model {}", id("target"), text("model")),
         "merge_start" => format!("start of the merge under {}", text("prefix")),
         "merge_aliases" => format!("list of aliases of the merge under {}", text("prefix")),
         "merge_run" => format!("result of the merge under {}", text("prefix")),

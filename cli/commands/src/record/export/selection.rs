@@ -237,7 +237,9 @@ impl<'a> PartSelection<'a> {
         let is_of_selected_source = || record.authors.iter().any(|it| self.has_author(it));
         match kind {
             RecordKind::Assertion | RecordKind::GoldStandard => false,
-            RecordKind::Vote | RecordKind::Retraction => judged.any(|id| self.has_id(id)),
+            RecordKind::Vote | RecordKind::Retraction | RecordKind::Embedding => {
+                judged.any(|id| self.has_id(id))
+            }
             RecordKind::Source | RecordKind::Epoch | RecordKind::LearnedPart => {
                 let is_cited = |id: RecordId| self.cited.contains(&id.to_string());
                 record.id.is_some_and(is_cited) || judged.any(|id| self.has_id(id))

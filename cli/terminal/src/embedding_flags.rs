@@ -1,0 +1,68 @@
+//! The flags that name an embeddings service, and the notes of a search by meaning.
+
+use crate::failure::CommandFailure;
+use stemedb_client::{EmbeddingError, EmbeddingService};
+
+/// The variable with the service's API key. A flag would show the key in the list of processes.
+const API_KEY_VARIABLE: &str = "STEMEDB_EMBED_API_KEY";
+
+/// The note for a search by meaning while claims lack a vector.
+pub const SOME_LACK_VECTORS: &str = "Some claims have no vector yet, and are found only by their \
+    words. `stemedb record embed`, with the same --embed-url and --embed-model, adds the vectors.";
+
+/// The embeddings service with which claims are found by their meaning.
+#[allow(rustdoc::bare_urls, reason = "the comments are the help")]
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct EmbeddingFlags {
+    /// An OpenAI-compatible embeddings service, like http://127.0.0.1:11434/v1. Its key, if any, is
+    /// in $STEMEDB_EMBED_API_KEY
+    #[arg(
+        long,
+        value_name = "URL",
+        env = "STEMEDB_EMBED_URL",
+        hide_env_values = true
+    )]
+    pub embed_url: Option<String>,
+    /// The model that makes the vectors, like all-minilm
+    #[arg(
+        long,
+        value_name = "NAME",
+        env = "STEMEDB_EMBED_MODEL",
+        hide_env_values = true
+    )]
+    pub embed_model: Option<String>,
+}
+
+impl EmbeddingFlags {
+    /// Returns the client of the service, or `None` if no service is named.
+    pub fn service(&self) -> Result<Option<EmbeddingService>, CommandFailure> {
+        let key = std::env::var(API_KEY_VARIABLE).ok();
+        let given = [&self.embed_url, &self.embed_model, &key]
+            .map(|text| text.as_deref().map(str::trim).filter(|it| !it.is_empty()));
+        match given {
+            [None, None, _] => Ok(None),
+            [Some(url), Some(model), key] => Ok(Some(EmbeddingService::new(url, model, key)?)),
+            _ => Err(Self::incomplete()),
+        }
+    }
+
+    /// The failure of a command that lacks one of the two flags.
+    pub fn incomplete() -> CommandFailure {
+        let what = "an embeddings service needs both --embed-url and --embed-model";
+        CommandFailure::Usage(what.to_owned())
+    }
+}
+
+/// The note for a search that could not use the meaning of its words.
+pub fn words_only(failure: &CommandFailure) -> String {
+    format!("This search used words only: {failure}.")
+}
+
+impl From<EmbeddingError> for CommandFailure {
+    fn from(error: EmbeddingError) -> Self {
+        match matches!(error, EmbeddingError::Invalid(_)) {
+            true => Self::Usage(error.to_string()),
+            false => Self::Failed(host::chain(&error)),
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! Recall by meaning, with a mock of an embeddings service, and by the tails of subjects.
+
+use super::{AgentServer, MemoryNode};
+use crate::support::cluster::until;
+use axum::http::{HeaderMap, StatusCode};
+use serde_json::{Value, json};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use tokio::runtime::Runtime;
+
+/// The words that each dimension of the mock's vectors stands for.
+const TOPICS: [[&str; 2]; 3] = [["beagle", "dog"], ["Volvo", "car"], ["cello", "music"]];
+
+/// Starts a service that refuses requests with a key, and returns the flags that name it.
+fn serve(runtime: &Runtime, is_down: Arc<AtomicBool>) -> String {
+    let embed = move |headers: HeaderMap, body: String| {
+        let vector = |text: &Value| {
+            let has = |word: &&str| text.as_str().unwrap().contains(*word);
+            let mut vector = TOPICS
+                .map(|words| 100 * u8::from(words.iter().any(has)))
+                .to_vec();
+            vector.push(1);
+            json!({"embedding": vector})
+        };
+        let asked: Value = body.parse().unwrap();
+        let data = Vec::from_iter(asked["input"].as_array().unwrap().iter().map(vector));
+        let fails = is_down.load(Ordering::Relaxed) || headers.contains_key("authorization");
+        std::future::ready(match fails {
+            true => (StatusCode::SERVICE_UNAVAILABLE, "down".to_owned()),
+            false => (StatusCode::OK, json!({"data": data}).to_string()),
+        })
+    };
+    let service = axum::Router::new().route("/v1/embeddings", axum::routing::post(embed));
+    let listener = runtime
+        .block_on(tokio::net::TcpListener::bind("127.0.0.1:0"))
+        .unwrap();
+    let address = listener.local_addr().unwrap();
+    runtime.spawn(axum::serve(listener, service).into_future());
+    format!("--embed-url http://{address} --embed-model toy")
+}
+
+fn remember(agent: &AgentServer, subject: &str, value: &str) -> String {
+    let fact = json!({"subject": subject, "property": "has", "value": value});
+    agent.call(&[], "remember", &fact)
+}
+
+/// Repeats a call until its text has `expected`, since an index may be behind. Returns that text.
+fn awaited(expected: &str, call: impl Fn() -> String) -> String {
+    let mut said = String::new();
+    until(expected, || {
+        said = call();
+        said.contains(expected)
+            .then_some(())
+            .ok_or_else(|| said.clone())
+    });
+    said
+}
+
+#[test]
+fn facts_are_found_by_meaning_even_if_they_were_stored_without_a_vector() {
+    let runtime = Runtime::new().unwrap();
+    let is_down = Arc::new(AtomicBool::new(false));
+    let flags = serve(&runtime, Arc::clone(&is_down));
+    let node = MemoryNode::start();
+    let ann = node.agent(&format!("ann {flags}"));
+    let search = |words: &str| ann.call(&[], "search", &json!({"words": words}));
+    assert!(!remember(&ann, "a://1", "beagle").contains("vector"));
+
+    is_down.store(true, Ordering::Relaxed);
+    assert!(remember(&ann, "a://2", "Volvo").contains("A later search will add its vector"));
+    assert!(awaited("a://2", || search("Volvo")).contains("used words only"));
+    is_down.store(false, Ordering::Relaxed);
+    // The command adds no vectors, so this one came with its claim.
+    assert!(node.run(&format!("search dog {flags}")).contains("beagle"));
+    assert!(!node.run(&format!("search dog {flags}2")).contains("beagle"));
+    assert!(!awaited("Volvo", || search("car")).contains("beagle"));
+
+    remember(&node.agent("bob"), "a://3", "cello");
+    awaited("Added", || node.run(&format!("record embed {flags}")));
+    awaited("cello", || node.run(&format!("search music {flags}")));
+    assert!(
+        node.run(&format!("record embed {flags}"))
+            .contains("No claim lacks")
+    );
+}
+
+#[test]
+fn tails_and_later_vectors_stay_within_the_prefixes_of_a_key() {
+    let runtime = Runtime::new().unwrap();
+    let flags = serve(&runtime, Arc::default());
+    let node = MemoryNode::start();
+    let ann = node.agent("ann");
+    for scheme in ["code", "rfc", "secret"] {
+        remember(&ann, &format!("{scheme}://1/tls/verify"), "beagle");
+    }
+    node.run("key add root --root --out root.key");
+    node.run("key add team --read code:// --read rfc:// --write code:// --out team.key");
+    let bob = node.agent(&format!("bob {flags} --access-key team.key"));
+    let said = awaited("rfc://", || {
+        bob.call(&[], "ask", &json!({"tail": "tls/verify"}))
+    });
+    assert!(
+        said.contains("code://") && !said.contains("secret"),
+        "{said}"
+    );
+    let said = awaited("code://", || {
+        bob.call(&[], "search", &json!({"words": "dog"}))
+    });
+    for absent in ["rfc://", "secret", "vector"] {
+        assert!(!said.contains(absent), "{said}");
+    }
+}
+
+#[test]
+fn a_search_does_not_match_the_numbering_of_a_list() {
+    let node = MemoryNode::start();
+    let ann = node.agent("ann");
+    let list = json!({"subject": "a://bo", "property": "likes", "value": ["chess", "go", "tea"]});
+    ann.call(&[], "remember", &list);
+    let search = |words: &str| ann.call(&[], "search", &json!({"words": words}));
+    awaited("chess", || search("tea"));
+    for words in ["position", "2", "statement", "whole"] {
+        assert!(!search(words).contains("chess"), "{words}");
+    }
+}

@@ -1,0 +1,107 @@
+//! Searches by meaning, and adds vectors to the claims that lack one.
+
+use crate::{ClientError, NodeClient, NodeReply, sign};
+use api_types::answer::{UnembeddedClaim, UnembeddedClaims};
+use ed25519_dalek::SigningKey;
+use model::record::{Authors, Embedding, ModelName, OpaqueKind as _, Subject, Vector};
+use model::{AgentId, InputRefusal, RecordId, RefusalCode, Timestamp};
+use serde_json::{Map, Value, json};
+
+/// The least cosine of a claim without the search words. With 0, nearly all claims would match.
+const SIMILARITY: &str = "0.3";
+
+/// What the words of a search mean, according to one model.
+#[derive(Clone, Debug)]
+pub struct MeaningSearch {
+    /// The model that made the vector.
+    pub model: ModelName,
+    /// The vector of the words.
+    pub vector: Vector,
+}
+
+impl NodeClient {
+    /// Fetches one page of `/v1/search`, ranked by `meaning` and by the words in `q`, if any.
+    ///
+    /// # Errors
+    ///
+    /// Returns a [`ClientError`] if the node rejects the request or does not respond.
+    pub fn search_by_meaning(
+        &self,
+        meaning: &MeaningSearch,
+        parameters: &[(&str, String)],
+    ) -> Result<NodeReply, ClientError> {
+        let mut terms = Map::new();
+        terms.insert("model".into(), json!(meaning.model.as_str()));
+        terms.insert("vector".into(), json!(meaning.vector.as_slice()));
+        terms.insert("similarity".into(), json!(SIMILARITY));
+        terms.insert("names".into(), json!("true"));
+        for (name, value) in parameters {
+            terms.insert((*name).to_owned(), json!(value));
+        }
+        let body = Value::Object(terms).to_string();
+        let reply =
+            self.in_turn(|| self.post("/v1/search", &[], "application/json", body.as_bytes()))?;
+        reply.accepted()?;
+        Ok(reply)
+    }
+
+    /// Fetches one page of `GET /v1/unembedded`: the claims that have no vector of `model`.
+    ///
+    /// # Errors
+    ///
+    /// Returns a [`ClientError`] if the node rejects the request or does not respond.
+    pub fn unembedded(
+        &self,
+        model: &ModelName,
+        parameters: &[(&str, String)],
+    ) -> Result<UnembeddedClaims, ClientError> {
+        let mut terms = parameters.to_vec();
+        terms.push(("model", model.to_string()));
+        self.get_in_turn("/v1/unembedded", &terms)?.parsed()
+    }
+
+    /// Signs and stores a vector of `model` for each of these claims. No answer changes.
+    ///
+    /// # Errors
+    ///
+    /// Returns a [`ClientError`] if a vector has only zeros, or the node does not store them all.
+    pub fn add_vectors<'a>(
+        &self,
+        model: &ModelName,
+        vectors: impl IntoIterator<Item = (&'a UnembeddedClaim, Vector)>,
+        key: &SigningKey,
+        now: Timestamp,
+    ) -> Result<(), ClientError> {
+        let mut records = Vec::new();
+        for (claim, vector) in vectors {
+            let no_id = || InputRefusal::new(RefusalCode::BadHex, "id", "the id of a claim");
+            let embedding = Embedding {
+                authors: Authors::new(vec![AgentId(key.verifying_key().to_bytes())])?,
+                timestamp: now,
+                subject: Subject::new(claim.subject.as_str())?,
+                target: RecordId::from_hex(&claim.id).ok_or_else(no_id)?,
+                model: model.clone(),
+                vector: in_whole_numbers(&vector)?,
+            };
+            records.push(sign(embedding.into_opaque(), key)?);
+        }
+        self.submit_all(&records)
+    }
+}
+
+/// Scales a vector to whole numbers up to 127, as a node's index does. An embedding is stored as
+/// JSON, in which more digits would only take space.
+fn in_whole_numbers(vector: &Vector) -> Result<Vector, InputRefusal> {
+    let largest = vector.elements().map(f32::abs).fold(0.0, f32::max);
+    let scaled = vector
+        .elements()
+        .map(|it| f64::from((it / largest * 127.0).round()));
+    Vector::new(&Vec::from_iter(scaled))
+}
+
+#[test]
+fn a_vector_keeps_its_direction_in_whole_numbers() {
+    let scaled = |elements: &[f64]| in_whole_numbers(&Vector::new(elements).unwrap()).ok();
+    assert_eq!(scaled(&[0.125, -0.5]), Vector::new(&[32.0, -127.0]).ok());
+    assert_eq!(scaled(&[0.0]), None);
+}
