@@ -11,8 +11,7 @@ use model::editions::{EDITION_META_KEY, EditionMark};
 use model::lens::{
     self, ClaimAppraisal, LensVersion, Rule, ValueSummary, VotePoll, WinnerSupport, clamped,
 };
-use model::record::ClaimMarks;
-use model::record::MODEL_META_KEY;
+use model::record::{ClaimMarks, MODEL_META_KEY};
 use model::timeline::PERIOD_META_KEY;
 use model::{AgentId, RecordId};
 use std::collections::{BTreeMap, BTreeSet};
