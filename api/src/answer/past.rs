@@ -5,6 +5,7 @@ use super::held_answer;
 use crate::database::{AnswerDetail, ChangesPage, ClaimView, PastAnswer, ResolvedQuestion};
 use api_types::answer::{ChangedAnswer, ChangesResult, HistoryStep, ShownPeriod, StepClaim};
 use model::RecordId;
+use model::record::ClaimMarks;
 use model::record::Validity;
 use model::timeline::PERIOD_META_KEY;
 
@@ -89,6 +90,7 @@ fn step_claim(answer: &ResolvedQuestion, view: &ClaimView, citing: &[RecordId]) 
         unit: claims.unit(view).map(str::to_owned),
         authors: authors.map(ToString::to_string).collect(),
         timestamp: claim.timestamp.ms(),
+        addition: ClaimMarks::of(claim.meta.pairs()).is_addition(),
         cites: citing.contains(&view.id),
         source_hash: claim.source_hash.map(|id| id.to_string()),
     }

@@ -389,7 +389,7 @@ fn of_claim(claim: &Assertion, effect: Option<ClaimEffect>) -> WriteEffect {
         }
         (Some(reason), _) => return WriteEffect::none(why_excluded(reason)),
         (None, []) if effect.is_beside_others => {
-            format!("You say {value} alongside your other claims with the same timestamp.")
+            format!("You say {value} alongside the other values of your list.")
         }
         (None, []) => format!("You say {value}."),
         (None, [one]) if one.value == value => {

@@ -12,7 +12,7 @@ pub struct ClaimEffect {
     pub exclusion: Option<ExclusionReason>,
     /// The claims that stopped counting when this one arrived, and those that it supersedes.
     pub replaced: OwnClaims,
-    /// True if other claims of the same statement also count.
+    /// True if other claims of the same statement, or of the list that it extends, also count.
     pub is_beside_others: bool,
 }
 

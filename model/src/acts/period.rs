@@ -66,7 +66,8 @@ impl ActPeriod {
                 return Err(ActRefusal::AmbiguousPeriod(choices));
             }
         };
-        let expected = "`all`, or a period such as 2020, 2020-Q1, 2020-03, 2015-2020 or a day";
+        let expected = "`all`, or a period such as 2020, 2020-Q1, 2020-03, 2015-2020, a day, \
+            `today` or `since 2023`";
         let unknown = || InputRefusal::new(RefusalCode::UnknownValue, "period", expected);
         Ok(Some(NamedPeriod {
             validity: validity.ok_or_else(unknown)?,

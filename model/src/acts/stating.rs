@@ -129,7 +129,8 @@ fn period_of_list(act: &Act, view: &AgentView<'_>) -> Option<NamedPeriod> {
 }
 
 /// The common unit of all numbers that count in `period`, unless the predicate defines a unit. A
-/// decision or an addition signs this unit, so that 5 still means 5 kg if the sources use grams later.
+/// decision or an addition signs this unit, so that 5 still means 5 kg if the sources use grams
+/// later.
 fn shared_unit<'a>(view: &AgentView<'a>, period: Validity) -> Option<&'a str> {
     let context = view.question.context;
     let numbers = view.those(&view.counting(period, &view.upheld, &[]), |claim| {

@@ -119,8 +119,8 @@ pub(super) fn between(
     }
 }
 
-/// Removes the additions that hold, since they contradict nobody. One stays if it brings its voice's
-/// own statement closer to another statement.
+/// Removes the additions that hold, since they contradict nobody. One stays if it brings its
+/// voice's own statement closer to another statement.
 fn drop_additions(voiced: &mut Vec<VoicedValue>) {
     let stated = voiced.iter().filter(|it| !it.is_upheld_addition);
     let (voices, values): (BTreeSet<_>, BTreeSet<_>) =

@@ -240,8 +240,8 @@ fn counting<'s>(
     let stated = statements.iter().filter(|one| !one.is_addition);
     let with_statement = BTreeSet::from_iter(stated.map(|one| one.authors.clone()));
     statements.sort_by_key(|one| {
- // Adding to a decision does not make it newer.
- let extends = one.is_addition && with_statement.contains(&one.authors);
+        // Adding to a decision does not make it newer.
+        let extends = one.is_addition && with_statement.contains(&one.authors);
         let age = Reverse(clamped(one.timestamp, one.received_at));
         (extends, age, (!ties_by_value).then_some(one.id))
     });

@@ -1,8 +1,8 @@
 //! Finds the undated claims that give way to a claim for a certain period.
 //!
 //! "Ada works at Acme" does not correct "Ada worked at Helio from 2018 to 2021". A claim that
-//! [spares](crate::record::SparedPeriods) such periods is not valid within them. It gives way to its
-//! own author, and to the statements of other authors whose tier is at least as strong.
+//! [spares](crate::record::SparedPeriods) such periods is not valid within them. It gives way to
+//! its own author, and to the statements of other authors whose tier is at least as strong.
 
 use super::Cardinality;
 use super::order::OrderedClaim;

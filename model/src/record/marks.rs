@@ -95,7 +95,9 @@ impl StatementRole {
     fn parse(text: &str) -> Option<Self> {
         let (word, digits) = text.split_once(' ')?;
         let number = u64::from_str_radix(digits, 16).ok()?;
-        [Self::Addition(number), Self::Whole(number)].into_iter().find(|it| it.as_str() == word)
+        [Self::Addition(number), Self::Whole(number)]
+            .into_iter()
+            .find(|it| it.as_str() == word)
     }
 }
 

@@ -44,12 +44,13 @@ impl<'t> LiveClaims<'t> {
             ..
         } = self.timeline;
         let Some(claim) = claims.get(at) else { return };
+        let may_give_way = self.has_periods && claim.marks.spares.is_some();
         let entry = LiveClaim {
             clamped: claim.clamped_timestamp(),
             timestamp: claim.timestamp,
             at,
             replaces_earlier: claim.replaces_other_values(context.cardinality)
-                && !(self.has_periods && claim.marks.spares.is_some())
+                && !may_give_way
                 && !how.terms.include_inactive
                 && !matches!(claim.lifecycle, Lifecycle::Deprecated | Lifecycle::Rejected),
         };

@@ -60,6 +60,9 @@ pub struct StepClaim {
     pub authors: Vec<String>,
     /// The timestamp that the authors signed, in milliseconds since the Unix epoch.
     pub timestamp: u64,
+    /// True if the claim adds an item to a list, and so replaces nothing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub addition: bool,
     /// The id of the cited source.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]

@@ -14,7 +14,7 @@ fn line() -> impl Strategy<Value = String> {
 
 fn scene(format: u16, is_many: bool) -> ActScene {
     ActScene::in_format(
-format,
+        format,
         if is_many {
             Cardinality::Many
         } else {

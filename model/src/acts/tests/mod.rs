@@ -57,7 +57,11 @@ fn act(line: &str) -> Act {
     let kind = ActKind::from_word(words.next().unwrap()).unwrap();
     let mut act = Act {
         kind,
-        agent: agent((2..=AGENTS).find(|it| line.contains(&format!("by{it}"))).unwrap_or(1)),
+        agent: agent(
+            (2..=AGENTS)
+                .find(|it| line.contains(&format!("by{it}")))
+                .unwrap_or(1),
+        ),
         now: Timestamp::from_ms(NOW_MS).unwrap(),
         timestamp: None,
         subject: Subject::new("a://b").unwrap(),
@@ -73,7 +77,9 @@ fn act(line: &str) -> Act {
         source_class: None,
         lifecycle: None,
     };
-    for word in words.filter(|word| !word.starts_with("by") && !["adopting", "released"].contains(word)) {
+    for word in
+        words.filter(|word| !word.starts_with("by") && !["adopting", "released"].contains(word))
+    {
         match word.strip_prefix('@') {
             Some("all") => act.period = ActPeriod::Exact(NamedPeriod::default()),
             Some(name) => {
@@ -122,10 +128,10 @@ impl ActScene {
         };
         context.standing.curators.insert(agent(1));
         if format >= ClaimMarks::SINCE {
- context.standing.lenses.version = lens::LensVersion::V7;
-}
+            context.standing.lenses.version = lens::LensVersion::V7;
+        }
         let mut scene = Self {
-format,
+            format,
             archives: Vec::new(),
             context,
             room_bytes: usize::MAX,
@@ -133,7 +139,8 @@ format,
         };
         for line in lines.split_terminator(';') {
             if line.contains('|') {
-                let drafts = Vec::from_iter(line.split('|').map(|it| scene.draft(&act(it)).unwrap()));
+                let drafts =
+                    Vec::from_iter(line.split('|').map(|it| scene.draft(&act(it)).unwrap()));
                 drafts.iter().for_each(|draft| scene.store(draft));
             } else {
                 scene.run(act(line)).unwrap();
@@ -177,7 +184,9 @@ format,
     fn store(&mut self, draft: &ActDraft) {
         for DraftedClaim { claim, .. } in &draft.claims {
             let id = claim_id(claim);
-            let author = (1..=AGENTS).find(|it| claim.authors.as_slice() == [agent(*it)]).unwrap();
+            let author = (1..=AGENTS)
+                .find(|it| claim.authors.as_slice() == [agent(*it)])
+                .unwrap();
             let record = sign(claim.clone().into(), &[key(author)]).unwrap();
             let stored = StoredBody {
                 body: claim.clone(),
@@ -228,8 +237,7 @@ format,
     /// Formats an agent's values that count in `year`, marking decisions with `!`.
     fn said(&self, by: u8, year: i64) -> String {
         let (claims, _) = self.claims();
-        let LensOutcome::All(counting) = self.resolved(Rule::None, year).outcome
-        else {
+        let LensOutcome::All(counting) = self.resolved(Rule::None, year).outcome else {
             unreachable!("the lens `none` lists its candidates");
         };
         let author = agent(by);

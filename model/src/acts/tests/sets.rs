@@ -134,7 +134,12 @@ fn equal_lists_merge_alike_on_every_subject() {
             let mut scene = ActScene::marked("");
             for line in lines.split(';') {
                 let subject = Subject::new(format!("a://{number}")).unwrap();
-                scene.run(Act { subject, ..act(line) }).unwrap();
+                scene
+                    .run(Act {
+                        subject,
+                        ..act(line)
+                    })
+                    .unwrap();
             }
             DECIDING_RULES.map(|rule| scene.held(rule, 50))
         });
@@ -160,7 +165,10 @@ impl SetReplica {
     fn run(&mut self, step: u64, kind: &str, item: (u8, &'static str)) {
         // Clocks differ, so a later step may have an earlier time.
         let now = Timestamp::from_ms(NOW_MS + step * 7 % 31 * 100).unwrap();
-        let act = Act { now, ..act(&format!("{kind} {} by{}", item.1, item.0)) };
+        let act = Act {
+            now,
+            ..act(&format!("{kind} {} by{}", item.1, item.0))
+        };
         let draft = self.scene.draft(&act).unwrap();
         act.verify(&draft, &OtherNames::default()).unwrap();
         self.scene.store(&draft);

@@ -16,7 +16,10 @@ fn check_scene(scene: &ActScene, expected: [&str; 3]) {
     let timeline = QuestionTimeline::new(&claims, &scene.context, how);
     for (year, expected) in [10, 50, 60].into_iter().zip(expected) {
         assert_eq!(scene.held(Rule::Evidence, year), expected, "in {year}");
-        let period = timeline.periods_within(years(year, year + 1)).next().unwrap();
+        let period = timeline
+            .periods_within(years(year, year + 1))
+            .next()
+            .unwrap();
         let held = timeline.resolve(&period.claims).held().into_iter();
         let held = Vec::from_iter(held.map(|at| claims[period.claims[at]].value.typed()));
         assert_eq!(held.join(" "), expected, "on the timeline in {year}");
@@ -52,7 +55,12 @@ fn it_replaces_what_holds_now_and_all_periods_if_it_says_so() {
 fn it_does_not_give_way_to_a_weaker_tier() {
     let mut scene = ActScene::marked("say a @10 by2");
     let source_class = Some(SourceClass::Expert);
-    scene.run(Act { source_class, ..act("say b") }).unwrap();
+    scene
+        .run(Act {
+            source_class,
+            ..act("say b")
+        })
+        .unwrap();
     check_scene(&scene, ["b"; 3]);
 }
 
@@ -60,7 +68,10 @@ fn it_does_not_give_way_to_a_weaker_tier() {
 fn an_agent_that_cannot_read_leaves_the_past_alone() {
     let mut scene = ActScene::marked("say a @10");
     let now = Timestamp::from_ms(NOW_MS + 1).unwrap();
-    let act = Act { now, ..act("say b") };
+    let act = Act {
+        now,
+        ..act("say b")
+    };
     let draft = act.draft_unread(ClaimMarks::SINCE).unwrap();
     act.verify(&draft, &OtherNames::default()).unwrap();
     scene.store(&draft);

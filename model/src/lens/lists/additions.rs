@@ -58,9 +58,15 @@ pub(in crate::lens) fn uphold_additions(
     let is_enough = |weight: &Millionths| *weight >= heaviest || stands(*weight, heaviest);
     // A value that rival orders share has a group in each, and holds with the one that wins.
     let groups = BTreeSet::from_iter(candidates.iter().map(|it| (it.variant, it.group)));
-    let is_split = |variant| groups.range((variant, 0)..(variant + 1, 0)).nth(1).is_some();
+    let is_split = |variant| {
+        groups
+            .range((variant, 0)..(variant + 1, 0))
+            .nth(1)
+            .is_some()
+    };
     let upheld = candidates.iter().filter(|it| {
-        it.is_addition() && !is_split(it.variant)
+        it.is_addition()
+            && !is_split(it.variant)
             && tier.is_none_or(|tier| {
                 it.tier() < tier
                     || (it.tier() == tier && support.get(&it.group).is_some_and(is_enough))

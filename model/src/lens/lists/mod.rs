@@ -1,7 +1,8 @@
 //! Lists: statements whose claims have positions.
 //!
-//! A list has one claim for each value. It is stated as a whole, grows by [`additions`], and shrinks
-//! by retractions. The order counts unless the list says otherwise or its predicate has many values.
+//! A list has one claim for each value. It is stated as a whole, grows by [`additions`], and
+//! shrinks by retractions. The order counts unless the list says otherwise or its predicate has
+//! many values.
 
 mod additions;
 mod held;

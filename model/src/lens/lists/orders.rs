@@ -65,19 +65,30 @@ pub(in crate::lens) fn part_by_order(
 
 /// Moves each addition to the heaviest of the groups into which its value was split, since it says
 /// nothing about the order. The candidates still have their groups from before the split.
-fn place_additions(candidates: &[OrderedClaim<'_, '_>], weights: &[Millionths], group_of: &mut [usize]) {
+fn place_additions(
+    candidates: &[OrderedClaim<'_, '_>],
+    weights: &[Millionths],
+    group_of: &mut [usize],
+) {
     if !has_additions(candidates) {
         return;
     }
     let mut parts = BTreeMap::<_, BTreeMap<_, Millionths>>::new();
     for ((one, weight), part) in candidates.iter().zip(weights).zip(&*group_of) {
         if !one.is_addition() {
-            *parts.entry(one.group).or_default().entry(*part).or_default() += weight;
+            *parts
+                .entry(one.group)
+                .or_default()
+                .entry(*part)
+                .or_default() += weight;
         }
     }
     for (one, group) in candidates.iter().zip(group_of) {
         let parts = parts.get(&one.group).filter(|_| one.is_addition());
-        let heaviest = parts.into_iter().flatten().min_by_key(|(_, weight)| Reverse(*weight));
+        let heaviest = parts
+            .into_iter()
+            .flatten()
+            .min_by_key(|(_, weight)| Reverse(*weight));
         *group = heaviest.map_or(*group, |(part, _)| *part);
     }
 }

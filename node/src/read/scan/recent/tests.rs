@@ -12,10 +12,10 @@ use api_types::answer::TableHead;
 use ed25519_dalek::SigningKey;
 use model::editions::{ClaimRole, ContentDigest, EDITION_META_KEY, EditionMark};
 use model::lens::{DECISION_META_KEY, LensVersion, Rule};
-use model::record::{ClaimMarks, SparedPeriods, StatementRole, 
-    Authors, Brief, Confidence, EditionDating, EditionLists, Import, KeptCells, KeyChange, KeyLink,
-    Lifecycle, Meta, Object, OpaqueKind, PrunedCells, Retraction, SourceClass, Subject,
-    TableEdition, Text, Validity, Vector,
+use model::record::{
+    Authors, Brief, ClaimMarks, Confidence, EditionDating, EditionLists, Import, KeptCells,
+    KeyChange, KeyLink, Lifecycle, Meta, Object, OpaqueKind, PrunedCells, Retraction, SourceClass,
+    SparedPeriods, StatementRole, Subject, TableEdition, Text, Validity, Vector,
 };
 use model::review::SAMPLE_META_KEY;
 use model::timeline::PERIOD_META_KEY;
