@@ -10,7 +10,7 @@ import process from "node:process";
 import { createInterface } from "node:readline";
 import nodeTest from "node:test";
 import { setTimeout } from "node:timers/promises";
-import { AgentKey, Memory, sign } from "./stemedb.js";
+import { AgentKey, embeddingService, Memory, sign } from "./stemedb.js";
 
 const { STEMEDB } = process.env;
 const test = (name, body) => nodeTest(name, { skip: !STEMEDB, timeout: 300_000 }, body);
@@ -403,4 +403,65 @@ test("a table is filtered, sorted and counted", async (context) => {
   assert.equal((await bob.count("", { where })).rows, 2);
   await bob.count("", { where: "height > 1" });
   assert.deepEqual(warnings, ["no value holds for height"]);
+});
+
+test("a tail finds the subjects that end in its whole segments", async (context) => {
+  const { bob, indexed } = await startNode(context);
+  await indexed();
+  const subjects = ["code://app/tls/verify", "rfc://5246/tls/verify"];
+  for (const subject of [...subjects, "code://mtls/verify"]) await bob.say(subject, "is", true);
+  const found = [];
+  for await (const { subject } of bob.endingIn("tls/verify", { limit: 1 })) found.push(subject);
+  assert.deepEqual(found, subjects);
+});
+
+/** Starts an embeddings service, which responds with `service.status`, or hangs if that is 0. */
+async function startService(context) {
+  const service = { status: 200, requests: 0 };
+  const server = createServer(async (request, response) => {
+    const { input } = JSON.parse((await request.toArray()).join(""));
+    service.requests += 1;
+    if (!service.status) return;
+    response.statusCode = input[0].length > 300 ? 500 : service.status;
+    response.end(JSON.stringify({ data: [{ embedding: await embed(input[0]) }] }));
+  }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  context.after(() => server.close().closeAllConnections());
+  return Object.assign(service, { url: `http://127.0.0.1:${server.address().port}` });
+}
+
+test("a service gets a shorter text after a refusal, and a pause after a hang", async (context) => {
+  const service = await startService(context);
+  const vector = await embeddingService(service.url, "toy").embed("dog ".repeat(200));
+  assert.deepEqual([vector, service.requests], [await embed("dog"), 3]);
+  service.status = 0;
+  const hasty = embeddingService(service.url, "toy", { timeoutMs: 1 });
+  await assert.rejects(hasty.embed("dog"), /no answer/);
+  await assert.rejects(hasty.embed("dog"), /within a minute/);
+});
+
+test("a named model finds only its own vectors, and adds the missing ones", async (context) => {
+  const { url, ann, indexed, warnings } = await startNode(context);
+  const service = await startService(context);
+  const options = {
+    ...embeddingService(service.url, "toy"),
+    onWarning: (text) => warnings.push(text),
+  };
+  const cyd = new Memory(url, await AgentKey.create(), options);
+  async function found(memory, words) {
+    await indexed();
+    return Array.from(await memory.search(words), (hit) => hit.answer.subject).sort();
+  }
+  await ann.say("a://unnamed", "is", "a dog");
+  await cyd.say("a://named", "is", "a dog");
+  service.status = 503;
+  await cyd.say("a://later", "is", "a hound");
+  assert.deepEqual(await found(cyd, "hound"), ["a://later"]);
+  assert.match(warnings.join(), /has no vector.*by words alone/s);
+  service.status = 200;
+  assert.deepEqual(await found(cyd, "puppy"), ["a://named"]);
+  assert.equal(await cyd.embedMissing(), 2);
+  assert.deepEqual(await found(cyd, "puppy"), ["a://later", "a://named", "a://unnamed"]);
+  assert.deepEqual(await found(ann, "puppy"), ["a://unnamed"]);
+  assert.equal(await cyd.embedMissing(), 0);
 });

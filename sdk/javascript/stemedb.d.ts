@@ -40,13 +40,22 @@ export interface Fields extends ActTerms, Body {
   meaning?: string | readonly string[];
 }
 
+/** The options for an OpenAI-compatible embeddings service, like `http://127.0.0.1:11434/v1`. */
+export function embeddingService(
+  address: string,
+  model: string,
+  options?: { apiKey?: string; timeoutMs?: number },
+): { embed: (text: string) => Promise<number[]>; model: string };
+
 export interface MemoryOptions {
   /** That of a cluster that asks for one. */
   accessKey?: string;
   /** What writes wait for, in place of the cluster's setting. */
   ack?: "zones" | "local" | "1" | "all";
-  /** Makes the vector of a text. All agents that share a memory must use the same model. */
+  /** Makes the vector of a text. Without `model`, all agents must use the same function. */
   embed?: (text: string) => ArrayLike<number> | Promise<ArrayLike<number>>;
+  /** Names the model behind `embed`. Its vectors are compared with no others. */
+  model?: string;
   /** Is told why an answer may lack claims, or a retraction has no effect; else the console is. */
   onWarning?: (text: string) => void;
 }
@@ -214,6 +223,8 @@ export class Memory {
   about(subject: string, terms?: Terms): Promise<Answer[]>;
   /** All that is known of subjects that begin so, in the order of their names. */
   known(prefix?: string, terms?: Terms): AsyncGenerator<Answer, void>;
+  /** All that is known of the subjects that end in these path segments, like `tls/verify`. */
+  endingIn(tail: string, terms?: Terms): AsyncGenerator<Answer, void>;
   /** The values that hold. `terms` are `columns`, `where`, `order` and others of `/v1/table`. */
   table(prefix?: string, terms?: Terms): AsyncGenerator<Row, void>;
   /** How many rows the table has; with `group`, also for each value of that column. */
@@ -226,6 +237,8 @@ export class Memory {
   search(words: string, terms?: Terms): Promise<Hits>;
   /** Questions by what their claims mean, the nearest first. A text needs `embed`. */
   similar(text: string | ArrayLike<number>, terms?: Terms): Promise<Hits>;
+  /** Adds a vector to each claim that has none of `model`, and returns their number. */
+  embedMissing(prefix?: string): Promise<number>;
   /** Each claim as it comes, verified, also while nodes fail. */
   feed(prefix?: string, options?: FeedOptions): AsyncGenerator<FeedClaim, void>;
   /** The time of the cluster, as `as_of` and `feed` take it. */

@@ -41,6 +41,15 @@ const SURVEY_WAIT_MS = 2000;
 const WORDS_BYTES_MAX = 1024;
 /** The least cosine of a claim without the words. With the nodes' 0, nearly all claims match. */
 const SIMILARITY = 0.3;
+/** The key of `meta` under which a claim names the model of its vector. */
+const MODEL_MARK = "stemedb.model";
+/** A named model is given this many characters of a text, as by every other client. */
+const EMBEDDED_CHARS_MAX = 2000;
+/** Every model takes a text of this length, so that a refusal must have another reason. */
+const SHORT_TEXT_CHARS = 128;
+const EMBEDDING_REPLY_BYTES_MAX = 1 << 20;
+/** How long an embeddings service is left alone after a timeout. */
+const EMBEDDING_PAUSE_MS = 60_000;
 /** The terms that say how a question is resolved. The others select the claims that match. */
 const ANSWER_TERMS = ["lens", "as_of", "valid_at", "half_life", "compare", "tolerance", "aliases"];
 /** A feed says something more often than that, be it only that there is nothing. */
@@ -216,11 +225,70 @@ export function joinTokens(...tokens) {
   return largest.slice(-TOKEN_PARTS_MAX).sort().join();
 }
 
+/** The options `embed` and `model` for an OpenAI-compatible embeddings service.
+ * @type {typeof import("./stemedb.d.ts").embeddingService} */
+export function embeddingService(address, model, { apiKey, timeoutMs = 5000 } = {}) {
+  if (!/^https?:\/\//.test(address)) {
+    throw new TypeError("the embeddings service needs a URL like http://127.0.0.1:11434/v1");
+  }
+  const url = new URL(address);
+  const base = url.pathname.replace(/\/+$/, "") || "/v1";
+  url.pathname = `${base.replace(/\/embeddings$/, "")}/embeddings`;
+  const headers = new Headers({ "content-type": "application/json" });
+  if (apiKey) headers.set("authorization", `Bearer ${apiKey}`);
+  let pausedUntil = 0;
+
+  /** @param {string} text @returns {Promise<number[]>} */
+  async function embed(text) {
+    if (performance.now() < pausedUntil) {
+      throw new StemeError("the embeddings service hung, and is tried again within a minute");
+    }
+    const body = JSON.stringify({ model, input: [text] });
+    const signal = AbortSignal.timeout(timeoutMs + body.length);
+    let response, reply;
+    try {
+      response = await fetch(url, { method: "POST", headers, body, signal, redirect: "manual" });
+      reply = await textUpTo(response, EMBEDDING_REPLY_BYTES_MAX);
+    } catch (cause) {
+      if (signal.aborted) pausedUntil = performance.now() + EMBEDDING_PAUSE_MS;
+      throw Object.assign(new StemeError(`no answer from the embeddings service: ${cause}`), {
+        cause,
+      });
+    }
+    const vector = response.ok && JSON.parse(reply).data?.[0]?.embedding;
+    if (Array.isArray(vector)) return vector;
+    // Some services refuse a text that is too long for the model.
+    const letters = [...text];
+    if ([400, 413, 422, 500].includes(response.status) && letters.length > SHORT_TEXT_CHARS) {
+      return await embed(letters.slice(0, letters.length / 2).join(""));
+    }
+    throw new StemeError(
+      `the embeddings service answered ${response.status}: ${reply.slice(0, 200)}`,
+    );
+  }
+  return { embed, model };
+}
+
+/** Reads the body of a response, unless it is too long.
+ * @param {Response} response @param {number} bytesMax */
+function textUpTo(response, bytesMax) {
+  let bytes = 0;
+  const counter = new TransformStream({
+    transform(chunk, stream) {
+      bytes += chunk.length;
+      if (bytes > bytesMax) throw new RangeError(`the response exceeds ${bytesMax} bytes`);
+      stream.enqueue(chunk);
+    },
+  });
+  return new Response(response.body?.pipeThrough(counter)).text();
+}
+
 /** What an agent knows and says, on the nodes of one cluster. */
 export class Memory {
   #nodes;
   #key;
   #embed;
+  #model;
   #ack;
   #warn;
   /** The time of the last record on each question, while the clock has not passed `#latest`. */
@@ -238,11 +306,12 @@ export class Memory {
   constructor(
     nodes,
     key,
-    { accessKey, ack, embed, onWarning = (text) => console.warn(text) } = {},
+    { accessKey, ack, embed, model, onWarning = (text) => console.warn(text) } = {},
   ) {
     this.#nodes = new Nodes([nodes].flat(), accessKey, onWarning);
     this.#key = key;
     this.#embed = embed;
+    this.#model = model;
     this.#ack = ack;
     this.#warn = onWarning;
   }
@@ -382,6 +451,12 @@ export class Memory {
     for await (const page of this.#nodes.pages("/v1/query", asked)) yield* answersOf(page);
   }
 
+  /** All that is known of the subjects that end in these path segments, like `tls/verify`.
+   * @type {Declared["endingIn"]} */
+  endingIn(tail, terms = {}) {
+    return this.known("", { ...terms, tail });
+  }
+
   /**
    * The values that hold, with a row for each subject and period.
    *
@@ -464,13 +539,16 @@ export class Memory {
       0,
       new TextEncoder().encodeInto(text, new Uint8Array(WORDS_BYTES_MAX)).read,
     );
-    const vector = this.#embed && text.trim() ? await this.#vector(text) : [];
-    if (!vector.some(Boolean)) {
+    const vector = this.#embed && text.trim()
+      ? await this.#vectorOrWarn(text, "the search goes by words alone")
+      : undefined;
+    if (!vector?.some(Boolean)) {
       return await this.#hits({ q, ...terms, ...(!terms.vector && { similarity: undefined }) });
     }
     const similarity = terms.similarity ?? SIMILARITY;
-    return await this.#hits({ q, vector, ...terms, similarity }).catch((error) => {
-      if (!(error.problem?.status >= 500)) throw error;
+    const asked = { q, vector, model: this.#model, ...terms, similarity };
+    return await this.#hits(asked).catch((error) => {
+      if (!(error.problem?.status >= 500 || error.problem?.field === "model")) throw error;
       this.#warn(`the search goes by words alone: ${error.message}`);
       return this.#hits({ q, ...terms, similarity: undefined });
     });
@@ -485,7 +563,12 @@ export class Memory {
    */
   async similar(text, terms = {}) {
     const vector = typeof text === "string" ? await this.#vector(text) : vectorOf(text);
-    const asked = { ...terms, similarity: terms.similarity ?? SIMILARITY, vector };
+    const asked = {
+      model: this.#model,
+      ...terms,
+      similarity: terms.similarity ?? SIMILARITY,
+      vector,
+    };
     const hits = await this.#hits(asked).catch((error) => {
       if (!error.problem || error.problem.field === "vector") throw error;
     });
@@ -493,6 +576,33 @@ export class Memory {
     return hits && !hits.index_behind
       ? hits
       : await this.#nearest({ valid_at: "latest", ...asked });
+  }
+
+  /** Adds a vector to each claim that has none of `model`, and returns their number.
+   * @type {Declared["embedMissing"]} */
+  async embedMissing(prefix = "") {
+    const model = this.#model;
+    if (!model) throw new TypeError("this memory has no `model`, which names its vectors");
+    const address = `/v1/records?${queryOf({ ack: this.#ack })}`;
+    const headers = { "content-type": "application/x-ndjson" };
+    const terms = { model, prefix: prefix || undefined, cursor: undefined };
+    let added = 0;
+    do {
+      const page = await this.#nodes.request(`/v1/unembedded?${queryOf(terms)}`);
+      if (page.index_behind) this.#warn("the latest claims may get no vector: an index is behind");
+      for (const { id: target, subject, text } of page.claims) {
+        const vector = inWholeNumbers(await this.#vector(text));
+        const body = { kind: "embedding", model, subject, target, timestamp: Date.now(), vector };
+        const line = JSON.stringify(await sign(body, this.#key));
+        const result = await this.#nodes.request(address, line, headers);
+        if (["refused", "failed"].includes(result.status)) {
+          throw new StemeError(`a vector was not stored: ${result.detail ?? result.code}`, result);
+        }
+        added += 1;
+      }
+      terms.cursor = page.cursor;
+    } while (terms.cursor);
+    return added;
   }
 
   /**
@@ -576,7 +686,9 @@ export class Memory {
       const claims = [];
       for (const { record, value } of drafts.claims) {
         if (drafts.basis && record.meta?.decision) record.meta.basis = drafts.basis;
-        claims.push(await this.#completed(record, value - (drafts.adopted?.length ?? 0), extras));
+        // Before format version 4, a claim cannot name the model of its vector.
+        const own = this.#model && !drafts.marks ? { ...extras, meaning: "" } : extras;
+        claims.push(await this.#completed(record, value - (drafts.adopted?.length ?? 0), own));
       }
       const stored = await this.#sendAll("/v1/assert", claims);
       done.stored.push(...stored.filter((_, at) => !drafts.claims[at].repeated));
@@ -608,7 +720,10 @@ export class Memory {
   async #completed(record, value, { meaning, meta, ...more }) {
     const meant = Array.isArray(meaning) ? meaning[value] : meaning;
     const text = meant ?? `${record.subject} ${record.predicate} ${record.object.value}`;
-    const vector = this.#embed && text && !more.vector ? await this.#vector(text) : undefined;
+    const vector = this.#embed && text && !more.vector
+      ? await this.#vectorOrWarn(text, "the claim has no vector until `embedMissing` adds it")
+      : undefined;
+    if (vector && this.#model) meta = { ...meta, [MODEL_MARK]: this.#model };
     return { ...record, vector, ...more, ...meta && { meta: { ...record.meta, ...meta } } };
   }
 
@@ -679,7 +794,23 @@ export class Memory {
     if (!this.#embed) {
       throw new TypeError("this memory has no `embed`, which makes vectors of texts");
     }
-    return vectorOf(await this.#embed(text));
+    if (!this.#model) return vectorOf(await this.#embed(text));
+    const vector = vectorOf(await this.#embed([...text].slice(0, EMBEDDED_CHARS_MAX).join("")));
+    if (vector.length > 4096 || !vector.some(Boolean) || !vector.every(Number.isFinite)) {
+      throw new StemeError("a vector needs up to 4,096 finite numbers, not all of them zero");
+    }
+    return vector;
+  }
+
+  /** Returns nothing if a named model fails, since its vectors can be added later.
+   * @param {string} text @param {string} consequence */
+  async #vectorOrWarn(text, consequence) {
+    try {
+      return await this.#vector(text);
+    } catch (error) {
+      if (!this.#model) throw error;
+      this.#warn(`${consequence}: ${error instanceof Error ? error.message : error}`);
+    }
   }
 
   /** Of two claims on a question the later one counts, also if both are of one millisecond.
@@ -700,7 +831,7 @@ export class Memory {
 
 const DRAFTS_PATH = "/v1/acts?marks=true";
 /** The keys of `meta` that do not count towards its limit. */
-const MARKS = ["stemedb.edition", "stemedb.spares", "stemedb.statement"];
+const MARKS = ["stemedb.edition", MODEL_MARK, "stemedb.spares", "stemedb.statement"];
 const USUAL_WEIGHT = { confidence: 0.5, source_class: "community", lifecycle: "proposed" };
 const DECISION_WEIGHT = { confidence: 1, source_class: "expert", lifecycle: "approved" };
 const ACT_TERMS = [...TIME_FIELDS, ...Object.keys(USUAL_WEIGHT), "period", "reason", "aliases"];
@@ -1195,6 +1326,13 @@ function vectorOf(numbers) {
   return Array.from(numbers, Math.fround);
 }
 
+/** Scales a vector to whole numbers up to 127, as a node's index does, which keeps records small.
+ * @param {number[]} vector */
+function inWholeNumbers(vector) {
+  const largest = Math.max(...vector.map(Math.abs));
+  return vector.map((element) => Math.round(element / largest * 127) || 0);
+}
+
 // Answers.
 
 /** @param {any} page @returns {Answer[]} */
@@ -1289,6 +1427,7 @@ function valueOf({ object }) {
 
 const [BODY_BYTES_MAX, SOURCE_BYTES_MAX, AUTHORS_MAX] = [131_072, 1_258_291, 16];
 const [SUBJECT, PREDICATE, BRIEF, ID] = [name(1024), name(256), text(1024), hex(64)];
+const VECTOR = list(number((element) => Math.fround(element) === element, "a 32-bit float"), 4096);
 const CLASS = word("regulatory", "clinical", "observational", "expert", "community", "anecdotal");
 const TIME = number(
   (time) => Number.isSafeInteger(time) && time >= 0,
@@ -1322,7 +1461,7 @@ const KINDS = {
     "parent_hash?": ID,
     "epoch?": ID,
     "visual_hash?": hex(16),
-    "vector?": list(number((element) => Math.fround(element) === element, "a 32-bit float"), 4096),
+    "vector?": VECTOR,
     "valid_from?": VALID_TIME,
     "valid_to?": VALID_TIME,
     "meta?": checkMeta,
@@ -1411,6 +1550,7 @@ const KINDS = {
     "claim_ids?": list(ID, 1000),
     "edition_ids?": list(ID, 1000),
   },
+  embedding: { model: name(256), subject: SUBJECT, target: ID, vector: VECTOR },
   merge_start: { prefix: SUBJECT },
   merge_aliases: { prefix: SUBJECT, aliases: list(ID, 1024) },
   merge_run: {

@@ -19,6 +19,7 @@ from stemedb.answers import (
     Spread,
 )
 from stemedb.blocking import Memory
+from stemedb.embedders import Embedder, EmbeddingError, EmbeddingService
 from stemedb.errors import RefusedError, StemeError, UnavailableError
 from stemedb.keys import AgentKey
 from stemedb.memory import AsyncMemory
@@ -35,6 +36,9 @@ __all__ = [
     "Claim",
     "Conflict",
     "Decision",
+    "Embedder",
+    "EmbeddingError",
+    "EmbeddingService",
     "Memory",
     "Period",
     "Position",

@@ -33,6 +33,8 @@ class Act:
     request: dict[str, Any]
     vector: Callable[[int, Value], Awaitable[list[float] | None]] | None = None
     """Makes the vector of a value, by its place in the act. That of an adopted one is negative."""
+    model: str | None = None
+    """The name of the model behind `vector`."""
 
     def __init__(self, kind: str, subject: str, predicate: str | None, **fields: Any) -> None:
         """Sort out `fields`: the `value`, the terms of the act, and further fields of claims."""
@@ -56,6 +58,8 @@ class Act:
         stated = from_object(record["object"])
         if self.vector and (vector := await self.vector(draft["value"] - adopted, stated)):
             body["vector"] = vector
+            if self.model:
+                body["meta"] = body.get("meta", {}) | {"stemedb.model": self.model}
         meta = record.get("meta", {}) | body.pop("meta", {})
         return body | {"meta": meta} if meta else body
 
@@ -141,6 +145,8 @@ class Actor:
         return drafts
 
     async def _send(self, act: Act, drafts: Any, done: Outcome, *, signed: bool) -> Outcome:
+        if act.model and not drafts.get("marks"):
+            act.vector = None  # before format version 4, a claim cannot name a model
         adopted = len(drafts.get("adopted", ()))
         for meta in (one["record"].get("meta", {}) for one in drafts["claims"]):
             if "basis" in drafts and "decision" in meta:

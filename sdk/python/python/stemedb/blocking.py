@@ -36,7 +36,7 @@ class Memory:
         url: str | PathLike[str] | Sequence[str] | None = None,
         key: AgentKey | None = None,
         access_key: str | None = None,
-        embed: Callable[[str], Iterable[float]] | None = None,
+        embed: Callable[[str], Iterable[float]] | bool | None = None,
         ack: str | None = None,
     ) -> None:
         """Make the memory of the agent `name`, as `AsyncMemory` does."""
@@ -141,6 +141,10 @@ class Memory:
         """Yield all that is known of subjects that begin so, in the order of their names."""
         return _each(self.behind.known(prefix, **terms))
 
+    def ending_in(self, tail: str, **terms: Any) -> Iterator[Answer]:
+        """Yield all that is known of subjects that end in these segments, like `tls/verify`."""
+        return _each(self.behind.ending_in(tail, **terms))
+
     def table(self, prefix: str = "", *, columns: Sequence[str] = (), **terms: Any) -> Table:
         """Return the values that hold, with a row for each subject and period.
 
@@ -167,6 +171,10 @@ class Memory:
         """Find questions by what their claims mean, the nearest first. It needs `embed`."""
         found = self.behind.similar(text, limit=limit, similarity=similarity, **terms)
         return finish(found)
+
+    def embed_missing(self, prefix: str = "") -> int:
+        """Add a vector to each claim that has none of this model. Return how many were added."""
+        return finish(self.behind.embed_missing(prefix))
 
     def history(self, subject: str, predicate: str | None = None, **terms: Any) -> Answers[Claim]:
         """Return all that was ever said, the latest first, and why it counts no more."""

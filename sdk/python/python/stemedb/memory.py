@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import warnings
 from bisect import insort
 from contextlib import nullcontext, suppress
 from dataclasses import replace
@@ -12,6 +13,7 @@ from weakref import WeakKeyDictionary
 
 from stemedb.acts import Act, Actor
 from stemedb.answers import Answer, Answers, Claim, Conflict, Receipt
+from stemedb.embedders import Embedder, EmbeddingError
 from stemedb.errors import StemeError
 from stemedb.feed import cluster_time, follow_claims
 from stemedb.keys import AgentKey, LocalNames, find_key
@@ -19,9 +21,9 @@ from stemedb.local import LocalNode, is_path
 from stemedb.nodes import Nodes, default_access_key, find_nodes, forget_closed
 from stemedb.reads import Reads
 from stemedb.searches import find_by_meaning, find_by_words
-from stemedb.signing import ClaimClock, verify_receipt, verify_record
+from stemedb.signing import ClaimClock, now_ms, sign, verify_receipt, verify_record
 from stemedb.tables import Table, count_groups, count_rows
-from stemedb.values import Value, nfc, to_time, to_values, to_vector
+from stemedb.values import Value, nfc, to_text, to_time, to_values, to_vector, to_whole_numbers
 
 if TYPE_CHECKING:
     from collections import Counter
@@ -36,6 +38,7 @@ __all__ = ["AsyncMemory", "verify_receipt", "verify_record"]
 
 _CHECKED_CLAIMS = 20
 """The check of a write first reads this many claims besides its own, and not the whole history."""
+_NO_VECTOR = "the claim has no vector until `embed_missing` adds it"
 
 
 class AsyncMemory:
@@ -52,15 +55,16 @@ class AsyncMemory:
         url: str | PathLike[str] | Sequence[str] | None = None,
         key: AgentKey | None = None,
         access_key: str | None = None,
-        embed: Callable[[str], Iterable[float]] | None = None,
+        embed: Callable[[str], Iterable[float]] | bool | None = None,
         ack: str | None = None,
         transport: httpx.AsyncBaseTransport | None = None,
     ) -> None:
         """Make the memory of the agent `name`, whose key is made on first use.
 
         `url` has one or more nodes; the variables of the command `stemedb` count here, too. `embed`
-        makes vectors of texts, so that claims are found by what they mean. `ack` says what writes
-        wait for, such as `zones` or `local`, in place of the cluster's setting.
+        makes vectors of texts, so that claims are found by what they mean. It is `True` for a
+        local model, an `EmbeddingService`, another `Embedder`, or a function. `ack` says what
+        writes wait for, such as `zones` or `local`, in place of the cluster's setting.
 
         A folder, such as `./memory`, needs no server. Give it as `url`, or in place of `name`.
         """
@@ -68,6 +72,7 @@ class AsyncMemory:
             name, url = None, name
         if isinstance(name, PathLike):
             raise TypeError("give either a folder or `url`")
+        self.embed = _local_model() if embed is True else None if embed is False else embed
         nodes, keys = find_nodes(url), None
         if isinstance(nodes, LocalNode):
             keys = nodes.lease.key_dir
@@ -75,7 +80,6 @@ class AsyncMemory:
             access_key = access_key or default_access_key()
         self.key = key or find_key(name, keys)
         self._nodes = Nodes(nodes, access_key, transport, ack)
-        self.embed = embed
         self._names = LocalNames(self.key, keys)
         self._reads = Reads(self._nodes, self._names)
         self._clock = ClaimClock()
@@ -169,6 +173,10 @@ class AsyncMemory:
         async for reader, answer in self._reads.pages("/v1/query", **terms):
             yield reader.answer(answer)
 
+    def ending_in(self, tail: str, **terms: Any) -> AsyncIterator[Answer]:
+        """Yield all that is known of subjects that end in these segments, like `tls/verify`."""
+        return self.known(tail=tail, **terms)
+
     async def table(self, prefix: str = "", *, columns: Sequence[str] = (), **terms: Any) -> Table:
         """Return the values that hold, with a row for each subject and period.
 
@@ -187,8 +195,10 @@ class AsyncMemory:
 
     async def search(self, words: str, *, limit: int = 10, **terms: Any) -> Answers[Answer]:
         """Find questions by the words of their claims, and with `embed` also by meaning."""
-        vector = await self._vector(words) if self.embed and words.strip() else []
-        return await find_by_words(self._reads, words, vector, limit, terms)
+        meaning: dict[str, Any] = {"vector": [], "model": self._model}
+        if self.embed and words.strip():
+            meaning["vector"] = await self._vector_or_warn(words, "the search goes by words alone")
+        return await find_by_words(self._reads, words, meaning, limit, terms)
 
     async def similar(
         self, text: str | Sequence[float], *, limit: int = 10, similarity: float = 0.3, **terms: Any
@@ -197,8 +207,24 @@ class AsyncMemory:
         if not self.embed:
             raise ValueError("this memory has no `embed`, which makes vectors of texts")
         vector = await self._vector(text) if isinstance(text, str) else to_vector(text)
-        terms |= {"similarity": str(similarity)}
+        terms = {"model": self._model, "similarity": str(similarity)} | terms
         return await find_by_meaning(self._reads, vector, limit, terms)
+
+    async def embed_missing(self, prefix: str = "") -> int:
+        """Add a vector to each claim that has none of this model. Return how many were added."""
+        if not self._model:
+            raise ValueError("the `embed` of this memory names no model: pass an `Embedder`")
+        terms = {"model": self._model} | ({"prefix": nfc(prefix)} if prefix else {})
+        added = 0
+        while True:
+            page = await self._nodes.get("/v1/unembedded", terms)
+            if page.get("index_behind"):
+                warnings.warn("recent claims may get no vector: an index is behind", stacklevel=2)
+            records = [await self._embedding(claim) for claim in page["claims"]]
+            added += len(await asyncio.gather(*map(self._actor().writes.write, records)))
+            if not page["cursor"]:
+                return added
+            terms["cursor"] = page["cursor"]
 
     async def history(
         self, subject: str, predicate: str | None = None, **terms: Any
@@ -313,9 +339,13 @@ class AsyncMemory:
 
             async def vector(at: int, stated: Value) -> list[float] | None:
                 one, meant = texts[at] if at >= 0 else (stated, shared)
-                text = f"{subject} {predicate} {one}" if meant is None else meant
-                return await self._vector(text) if text else None
+                text = f"{subject} {predicate} {one}"
+                if self._model:
+                    text = nfc(f"{subject} {predicate} {to_text(stated)}")
+                text = text if meant is None else meant
+                return await self._vector_or_warn(text, _NO_VECTOR) if text else None
 
+            act.model = self._model
             act.vector = vector if self.embed and "vector" not in act.extras else None
             done = await (actor.say_unread if is_unread else actor.perform)(act, signed=signed)
         valid_at = done.drafts.get("valid_at")
@@ -343,11 +373,41 @@ class AsyncMemory:
             self._actors[loop] = Actor(self._nodes, self.key)
         return self._actors[loop]
 
+    @property
+    def _model(self) -> str | None:
+        return self.embed.model if isinstance(self.embed, Embedder) else None
+
+    async def _embedding(self, claim: dict[str, str]) -> str:
+        """Sign the vector of a claim that has none."""
+        body = {
+            "kind": "embedding",
+            "model": self._model,
+            "subject": claim["subject"],
+            "target": claim["id"],
+            "timestamp": now_ms(),
+            "vector": to_whole_numbers(await self._vector(claim["text"])),
+        }
+        return sign(body, self.key)
+
+    async def _vector_or_warn(self, text: str, consequence: str) -> list[float]:
+        """Return no numbers if a named model fails, since its vectors can be added later."""
+        try:
+            return await self._vector(text)
+        except EmbeddingError as error:
+            warnings.warn(f"{consequence}: {error}", stacklevel=2)
+            return []
+
     async def _vector(self, text: str) -> list[float]:
         """Have the model look at a text, one after the other, while everything else goes on."""
         assert self.embed
         async with self._actor().embedding:
             return to_vector(await asyncio.to_thread(self.embed, text))
+
+
+def _local_model() -> Callable[[str], Iterable[float]]:
+    from stemedb.local_model import LocalModel  # noqa: PLC0415, it needs an extra
+
+    return LocalModel()
 
 
 def _is_list(value: object) -> bool:

@@ -20,17 +20,19 @@ _ANSWER_TERMS = ("lens", "as_of", "valid_at", "half_life", "compare", "tolerance
 
 
 async def find_by_words(
-    reads: Reads, words: str, vector: list[float], limit: int, terms: dict[str, Any]
+    reads: Reads, words: str, meaning: dict[str, Any], limit: int, terms: dict[str, Any]
 ) -> Answers[Answer]:
-    """Search by words, and also by their vector if there is one and the node can."""
+    """Search by words, and also by the `vector` and `model` in `meaning` if the node can."""
     # Only the first words count, and nodes refuse a long text.
     terms = terms | {"q": nfc(words).encode()[:_WORDS_BYTES_MAX].decode(errors="ignore")}
-    if any(vector):
+    if any(meaning["vector"]):
         try:
-            return await _hits(reads, limit, {"vector": vector, "similarity": _SIMILARITY} | terms)
-        except UnavailableError as error:
+            return await _hits(reads, limit, meaning | {"similarity": _SIMILARITY} | terms)
+        except StemeError as error:
             if not error.problem:
                 raise  # no node answers
+            if not isinstance(error, UnavailableError) and error.problem.get("field") != "model":
+                raise
             warnings.warn(f"the search goes by words alone: {error}", stacklevel=2)
     if "vector" not in terms:
         terms.pop("similarity", None)

@@ -122,6 +122,17 @@ def from_ms(ms: int) -> datetime:
     return datetime(1970, 1, 1, tzinfo=UTC) + timedelta(milliseconds=ms)
 
 
+def to_text(value: Value) -> str:
+    """Return a value as a named model is given it: a number or a boolean is spelt as in JSON."""
+    return value if isinstance(value, str) else json.dumps(value).removesuffix(".0")
+
+
+def to_whole_numbers(vector: list[float]) -> list[int]:
+    """Scale a vector to numbers up to 127, as a node's index does, which keeps records small."""
+    largest = max(map(abs, vector))
+    return [round(element / largest * 127) for element in vector]
+
+
 def to_vector(numbers: Iterable[float]) -> list[float]:
     """Return a vector as claims have it: each number is a 32-bit float."""
     exact = [float(number) for number in numbers]
