@@ -926,11 +926,11 @@ function askedClaim(request, follows, draft, at) {
   const [notes, list] = [draft.meta ?? {}, act === "add" ? follows : undefined];
   const reasons = follows?.meta?.decision ? [reason, follows.meta.decision] : [];
   const decision = act === "decide" ? reason : among(notes.decision, undefined, ...reasons);
-  const roles = act === "add" ? /^addition$/ : /^whole [0-9a-f]{16}$/;
+  const roles = act === "add" ? /^addition [0-9a-f]{16}$/ : /^whole [0-9a-f]{16}$/;
   const role = notes["stemedb.statement"]?.match(roles)?.[0];
   const isUndated = (request.period ?? request.valid_from ?? request.valid_to) === undefined;
   const spared = isUndated ? ["past", "past_and_future"] : [];
-  const sharesUnit = (decision || role === "addition" && !list) &&
+  const sharesUnit = (decision || role && act === "add" && !list) &&
     request.values[at].object.type === "Number";
   const listed = at < request.adopted.length ? {} : list?.meta ?? request.adopted.at(-1);
   const implied = sharesUnit ? notes.unit : among(notes.unit, undefined, listed?.unit);

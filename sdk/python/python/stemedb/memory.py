@@ -112,7 +112,7 @@ class AsyncMemory:
         `meaning` is what `embed` makes a vector of, if that is not the claim itself; with an empty
         one there is none; a list has one for each value. With `check` the receipt says whether the
         claim holds, which costs a read. `fields` are `period`, `unit`, and others of the claim.
-        Without a period, the claims on past and future periods stay.
+        Without a period, the claims on past periods stay, and with `check` those on future ones.
         """
         fields |= {"confidence": confidence, "signed": signed, "meaning": meaning, "check": check}
         return await self._state("say", subject, predicate, value, fields)
