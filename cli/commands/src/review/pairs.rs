@@ -45,9 +45,18 @@ impl PairReview<'_> {
             kind: AliasKind::Subject,
         };
         let mut matches = search.run(self.client, console)?;
-        self.prefer_as_merged(&mut matches.rows);
-        let (sure, doubtful): (Vec<_>, Vec<_>) =
-            matches.rows.iter().partition(|it| it.score >= SCORE_SURE);
+        let listed = self.left_by_merge(&matches.rows);
+        let is_listed =
+            |from: &str, to: &str| listed.contains([from.to_owned(), to.to_owned()].as_slice());
+        // A merge prefers the row of its earlier file, which then keeps its id.
+        for ProposedAlias { from, to, .. } in &mut matches.rows {
+            if is_listed(to, from) {
+                std::mem::swap(from, to);
+            }
+        }
+        // A plan may ask for a higher score than that of a sure pair.
+        let is_sure = |it: &&ProposedAlias| it.score >= SCORE_SURE && !is_listed(&it.from, &it.to);
+        let (sure, doubtful): (Vec<_>, Vec<_>) = matches.rows.iter().partition(is_sure);
         if console.is_json {
             return Ok(console.json(&json!({"pairs": doubtful, "sure": sure.len()}))?);
         }
@@ -113,14 +122,13 @@ impl PairReview<'_> {
         Ok(())
     }
 
-    /// Turns the pairs that a merge has listed the other way round. It prefers the row of its
-    /// earlier file, which then keeps its id.
-    fn prefer_as_merged(&self, pairs: &mut [ProposedAlias]) {
+    /// The doubtful pairs of the merge to which `pairs` belong, if there is one.
+    fn left_by_merge(&self, pairs: &[ProposedAlias]) -> BTreeSet<Vec<String>> {
         let scheme = pairs
             .first()
             .and_then(|it| it.to.split_inclusive("://").next());
         let Some(prefix) = self.command.prefix.as_deref().or(scheme) else {
-            return;
+            return BTreeSet::new();
         };
         // An earlier release, or a key for fewer subjects, gets no history.
         let reply = self
@@ -129,12 +137,7 @@ impl PairReview<'_> {
         let run = reply
             .ok()
             .and_then(|it| it.parsed::<MergeState>().ok()?.last_run);
-        let listed = BTreeSet::from_iter(run.into_iter().flat_map(|it| it.pairs));
-        for ProposedAlias { from, to, .. } in pairs {
-            if listed.contains([to.clone(), from.clone()].as_slice()) {
-                std::mem::swap(from, to);
-            }
-        }
+        run.into_iter().flat_map(|it| it.pairs).collect()
     }
 
     /// Creates a writer with the current time, so that repeating an undone verdict gives a new
