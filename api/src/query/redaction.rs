@@ -45,8 +45,8 @@ fn is_kept(path: &str, name: &str, value: &str) -> bool {
         "subject" | "prefix" | "context" | "predicate" | "columns" | "group" | "order" => true,
         // The ids of agents and records, the names of keys, and the hashes of tables' names.
         "agent" | "author" | "curator" | "epoch" | "id" | "key" | "source" | "table" => true,
-        // The ends of subjects and the names of models, which a replay needs.
-        "model" | "tail" => true,
+        // The name of a model. A `tail` is hidden, since no erasure could tell whom it names.
+        "model" => true,
         // Times and durations.
         "as_of" | "half_life" | "max_staleness" | "since" | "to" | "until" | "valid_at"
         | "wait_ms" | "now" | "tz" => true,
@@ -121,6 +121,7 @@ mod tests {
                 "/v1/terms?by=subject&after=a",
                 "/v1/terms?by=subject&after=*",
             ),
+            ("/v1/query?tail=ada&limit=1", "/v1/query?tail=*&limit=1"),
             (
                 "/v1/table.csv?columns=a&where=a%3Dada",
                 "/v1/table.csv?columns=a&where=*",

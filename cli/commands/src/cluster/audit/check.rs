@@ -55,11 +55,13 @@ pub(crate) fn ask_again(
 ) -> Result<Option<AuditVerdict>, CommandFailure> {
     let (path, parameters) = audited.question.split_once('?').unwrap_or_default();
     // An erased query has only one parameter, whose value is hidden. Every other query also has
-    // `as_of` or a cursor.
+    // `as_of` or a cursor. A tail is always hidden.
     let is_erased = parameters
         .split('&')
         .filter_map(|pair| pair.split_once('='))
-        .any(|(name, value)| value == HIDDEN && (name == "cursor" || !parameters.contains('&')));
+        .any(|(name, value)| {
+            value == HIDDEN && (name == "cursor" || name == "tail" || !parameters.contains('&'))
+        });
     if UNREPEATABLE.iter().any(|route| path.starts_with(route))
         || is_erased
         || audited.is_withheld()
