@@ -79,6 +79,7 @@ mod rules;
 mod rust_client;
 mod search;
 mod serve;
+mod sets;
 mod shaping;
 mod source_names;
 mod supervisor;
