@@ -109,13 +109,18 @@ pub(crate) struct SourceSet(Vec<u32>);
 
 impl StatedValue<'_> {
     /// The value's number. A text has one if it consists of digits, or if a remark in brackets
-    /// follows a number, as in `1.008(4)`.
+    /// follows a number, as in `1.008(4)`, and no digit follows the remark.
     fn number(self) -> Option<f64> {
         let text = match self {
             Self::Number(number) => return Some(number),
             Self::Text(text) => text,
         };
         let (numeral, remark) = text.split_once('(').unzip();
+        if let Some((_, rest)) = remark.and_then(|it| it.split_once(')'))
+            && rest.contains(|it: char| it.is_ascii_digit())
+        {
+            return None;
+        }
         let numeral = numeral.unwrap_or(text).trim();
         let is_plain = |it: u8| it.is_ascii_digit() || it == b'.' && remark.is_some();
         let is_number = numeral.len() <= EXACT_DIGITS_MAX && numeral.bytes().all(is_plain);
@@ -334,4 +339,15 @@ fn numbered<Name: Ord + ToOwned<Owned: Ord> + ?Sized>(
     let next = u32::try_from(numbers.len()).unwrap_or(u32::MAX);
     numbers.insert(name.to_owned(), next);
     next
+}
+
+#[test]
+fn the_area_code_of_a_phone_number_is_no_remark() {
+    for (text, expected) in [
+        ("007", Some(7.0)),
+        ("1.008(4)", Some(1.008)),
+        ("1 (212) 555-0100", None),
+    ] {
+        assert_eq!(StatedValue::Text(text).number(), expected, "{text}");
+    }
 }
