@@ -45,6 +45,12 @@ pub fn bare_phone_number(text: &str) -> Option<String> {
         Some(rest) => ("+", rest.replace("(0)", "")),
         None => ("", text.to_owned()),
     };
+    // A slash after a whole number begins another one, as in 7946 0211/12.
+    if let Some((before, _)) = rest.split_once('/')
+        && before.bytes().filter(u8::is_ascii_digit).count() >= *PHONE_DIGITS.start()
+    {
+        return None;
+    }
     let digits = rest.replace([' ', '\u{a0}', '-', '.', '/', '(', ')'], "");
     let is_number = is_digits(&digits) && PHONE_DIGITS.contains(&digits.len());
     (is_number && !is_fraction && !text.starts_with('-') && dates::day(text, None).is_none())
@@ -63,6 +69,9 @@ fn only_a_whole_date_or_phone_number_is_rewritten() {
         ),
         (ColumnType::Phone, "(020) 7946 0211", Some("02079460211")),
         (ColumnType::Phone, "555 0100 ext. 4", None),
+        (ColumnType::Phone, "030/1234567", Some("0301234567")),
+        (ColumnType::Phone, "555 0100 / 555 0101", None),
+        (ColumnType::Phone, "020 7946 0211/12", None),
         (ColumnType::Phone, "1234567.5", None),
         (ColumnType::Phone, "2026-12-22", None),
     ] {
