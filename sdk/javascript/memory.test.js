@@ -325,7 +325,31 @@ test("early years are signed, verified and found", async (context) => {
   await assert.rejects(ann.similar([1, 0]), ({ problem }) => problem.field === "vector");
 });
 
+/** Has acts drafted as before format version 4, when an addition adopts the values of others. */
+function withoutMarks(context) {
+  const send = fetch;
+  const unmarked = (url, options) => send(String(url).replace("?marks=true", ""), options);
+  context.mock.method(globalThis, "fetch", unmarked);
+}
+
+test("an agent removes its own item after another has added one", async (context) => {
+  const { ann, bob } = await startNode(context);
+  const question = ["person://ada", "allergy"];
+  await ann.say(...question, ["peanuts", "milk"]);
+  assert.equal((await bob.add(...question, "penicillin")).holds, true);
+  assert.equal(await ann.remove(...question, "peanuts"), 1);
+  assert.deepEqual((await ann.ask(...question)).list, ["milk", "penicillin"]);
+});
+
+test("the history shows that each year's figure counts", async (context) => {
+  const { bob } = await startNode(context);
+  for (const period of ["2019", "2020"]) await bob.say("town://a", "births", 7, { period });
+  const states = (await bob.history("town://a")).map(({ state }) => state);
+  assert.deepEqual(states, ["counts", "counts"]);
+});
+
 test("an addition to the set of another keeps its units", async (context) => {
+  withoutMarks(context);
   const { ann, bob } = await startNode(context);
   const question = ["set://flour", "bags"];
   await ann.say(...question, [1, 5], { unit: "kg", meta: { order: "any" } });
@@ -336,6 +360,7 @@ test("an addition to the set of another keeps its units", async (context) => {
 });
 
 test("the meanings of an addition go to the added values", async (context) => {
+  withoutMarks(context);
   const { url, bob } = await startNode(context);
   await bob.say("s://a", "has", "fur");
   const texts = [];
@@ -411,7 +436,7 @@ test("a tail finds the subjects that end in its whole segments", async (context)
   const subjects = ["code://app/tls/verify", "rfc://5246/tls/verify"];
   for (const subject of [...subjects, "code://mtls/verify"]) await bob.say(subject, "is", true);
   const found = [];
-  for await (const { subject } of bob.endingIn("tls/verify", { limit: 1 })) found.push(subject);
+  for await (const { subject } of bob.endingIn("tls/verify")) found.push(subject);
   assert.deepEqual(found, subjects);
 });
 

@@ -693,8 +693,8 @@ export class Memory {
       const stored = await this.#sendAll("/v1/assert", claims);
       done.stored.push(...stored.filter((_, at) => !drafts.claims[at].repeated));
       await this.#sendAll("/v1/retract", retractions);
-      for (const { target } of drafts.retractions) {
-        if (named?.includes(canonical(target.object)) ?? true) done.retracted += 1;
+      for (const { target, repeated } of drafts.retractions) {
+        if (!repeated && (named?.includes(canonical(target.object)) ?? true)) done.retracted += 1;
       }
       done.ended += drafts.effect.ended.count;
       done.first ??= drafts;

@@ -148,6 +148,8 @@ mod tests {
             ("review", query::ReviewQuery::NAMES),
             ("statements", query::StatementsQuery::NAMES),
         ] {
+            // A query by tail is never replayed.
+            let names = Vec::from_iter(names.iter().copied().filter(|name| *name != "tail"));
             let request = format!("/v1/{route}?{}=1", names.join("=1&"));
             let logged = without_words(&request);
             assert!(matches!(logged, Cow::Borrowed(_)), "{logged}");

@@ -134,6 +134,7 @@ def write_and_read(generated: GeneratedClient) -> None:
     assert told("aliases")["aliases"][0]["kind"] == "subject"
     for name in ("predicates", "terms", "search", "health", "ready", "openapi"):
         told(name)
+    told("unembedded", model="m")
     told("export")
     assert told("own_rights")["open"]
     assert told("cluster_overview")["nodes"]

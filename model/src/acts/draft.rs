@@ -5,6 +5,7 @@ use crate::basis::DecisionBasis;
 use crate::canonical::canonical_bytes;
 use crate::record::Retraction;
 use crate::{Assertion, Envelope, RecordId, Stamp};
+use std::collections::BTreeSet;
 
 /// The unsigned records of an act. Send the claims first and then the retractions, both in order,
 /// so that an interruption never restores a replaced claim.
@@ -17,6 +18,8 @@ pub struct ActDraft {
     pub adopted: Vec<ActValue>,
     /// The unsigned retractions by which the act withdraws earlier claims.
     pub retractions: Vec<DraftedRetraction>,
+    /// The targets of those retractions that only repeat an item of the agent's list.
+    pub repeated_targets: BTreeSet<RecordId>,
     /// The agent's signed claim from which the new claims inherit fields: the last item of the list
     /// that they extend, or the decision that they correct.
     pub follows: Option<Envelope>,
@@ -109,6 +112,7 @@ impl ActDraft {
     /// Merges in the retractions drafted for another question on the same subject.
     pub fn append(&mut self, other: Self) {
         self.retractions.extend(other.retractions);
+        self.repeated_targets.extend(other.repeated_targets);
         self.effect.ended.append(other.effect.ended);
         self.effect.kept.append(other.effect.kept);
         self.effect.restored.append(other.effect.restored);

@@ -38,6 +38,8 @@ pub(super) struct AgentView<'a> {
     pub signed: ClaimSet,
     /// The unretracted claims that the agent signed alone.
     pub own: ClaimSet,
+    /// The additions of items that their authors already state.
+    pub repeated: ClaimSet,
 }
 
 impl<'a> AgentView<'a> {
@@ -47,6 +49,7 @@ impl<'a> AgentView<'a> {
             upheld: (0..question.claims.len()).collect(),
             signed: ClaimSet::new(),
             own: ClaimSet::new(),
+            repeated: ClaimSet::new(),
         };
         let agent = question.context.standing.identities.identity(agent);
         let is_signed =
@@ -58,6 +61,9 @@ impl<'a> AgentView<'a> {
         for excluded in sifted.excluded {
             if !excluded.reason.depends_on_period() {
                 view.upheld.remove(&excluded.claim);
+            }
+            if excluded.reason == ExclusionReason::Repeated {
+                view.repeated.insert(excluded.claim);
             }
             if matches!(
                 excluded.reason,

@@ -66,6 +66,8 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
         draft.retract(act.retraction(target)?);
         retracted.insert(at);
     }
+    let repeated = &(&retracted & &view.repeated) - &before;
+    draft.repeated_targets = view.each(&repeated).map(|(_, claim)| claim.id).collect();
     draft.effect = view.effect(&before, &view.after(period, &[], &retracted));
     Ok(draft)
 }

@@ -51,6 +51,12 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
     let is_unmarked_addition = act.kind == ActKind::Add && !is_marked;
     let last = match is_unmarked_addition {
         true => format_3::joined_claim(act, view, &followed),
+        // A client checks an implied period against that of the claim which is followed.
+        false if act.kind == ActKind::Add && act.period == ActPeriod::Unnamed => {
+            let period_of = |at| Some(NamedPeriod::of(&view.decoded(at)?.body));
+            let mut list = view.in_order(&followed).into_iter();
+            list.rfind(|at| period_of(*at).as_ref() == Some(&period))
+        }
         false => view.in_order(&followed).pop(),
     };
     let last = last.and_then(|at| view.decoded(at));
@@ -121,10 +127,11 @@ fn sources<'a>(view: &AgentView<'a>) -> QuestionSources<'a> {
     QuestionSources::new(claims, question.context)
 }
 
-/// The default period of an `Add`: that of the agent's currently valid list, if it has one.
+/// The default period of an `Add`: that of the agent's currently valid statement, if it has one.
 fn period_of_list(act: &Act, view: &AgentView<'_>) -> Option<NamedPeriod> {
     let now = (act.kind == ActKind::Add).then_some(ValidTime::from(act.now))?;
-    let last = view.in_order(&view.list_at(now)).pop()?;
+    let stated = view.those(&view.list_at(now), |claim| !claim.marks.is_addition());
+    let last = view.in_order(&stated).pop()?;
     Some(NamedPeriod::of(&view.decoded(last)?.body))
 }
 

@@ -1,13 +1,13 @@
 //! Finds the undated claims that give way to a claim for a certain period.
 //!
 //! "Ada works at Acme" does not correct "Ada worked at Helio from 2018 to 2021". A claim that
-//! [spares](crate::record::SparedPeriods) such periods is not valid within them. It gives way to
+//! [spares](SparedPeriods) such periods is not valid within them. It gives way to
 //! its own author, and to the statements of other authors whose tier is at least as strong.
 
 use super::Cardinality;
 use super::order::OrderedClaim;
 use super::statements::{is_active, replacements};
-use crate::record::Validity;
+use crate::record::{SparedPeriods, Validity};
 use std::collections::BTreeMap;
 
 /// Removes the claims that give way, and returns them. All `claims` must be valid at one moment,
@@ -21,9 +21,20 @@ pub(super) fn take_yielding<'c, 'a>(
         return Vec::new();
     }
     let others = Vec::from_iter(claims.iter().filter(|it| !spares_some(it)).copied());
-    let own = shared_periods(&others, cardinality, |it| Some(it.claim.authors));
+    let stated = shared_periods(&others, cardinality, |it| {
+        (!it.is_addition()).then_some(it.claim.authors)
+    });
+    let added = shared_periods(&others, cardinality, |it| {
+        it.is_addition().then_some(it.claim.authors)
+    });
     let mut yielding = Vec::from_iter(claims.extract_if(.., |it| {
-        (own.get(it.claim.authors)).is_some_and(|period| spares(it, *period))
+        // An item that is added for tomorrow does not freeze tomorrow's list.
+        let is_past = |period: &&Validity| SparedPeriods::Past.include(**period, it.clamped.into());
+        let own = [
+            stated.get(it.claim.authors),
+            added.get(it.claim.authors).filter(is_past),
+        ];
+        own.into_iter().flatten().any(|period| spares(it, *period))
     }));
     let by_tier = shared_periods(claims, cardinality, |it| {
         (!it.is_addition()).then(|| it.tier())

@@ -102,12 +102,14 @@ fn written(file: &Json) -> String {
 fn lenses_answer_as_the_vector_files_say() {
     check("vectors/lenses.json", LensVersion::V5);
     check("vectors/lenses-6.json", LensVersion::V6);
+    check("vectors/lenses-7.json", LensVersion::V7);
 }
 
 #[test]
-fn version_7_answers_a_single_question_like_version_6() {
+fn version_7_answers_a_question_without_lists_like_version_6() {
     let file: Json = include_str!("../../vectors/lenses-6.json").parse().unwrap();
-    for case in file["cases"].as_array().unwrap() {
+    let cases = file["cases"].as_array().unwrap().iter();
+    for case in cases.filter(|it| !it["claims"].to_string().contains("position")) {
         assert_eq!(answered(case.clone(), LensVersion::V7), *case);
     }
 }

@@ -26,9 +26,10 @@ def test_an_addition_to_the_set_of_another_keeps_its_units(ann: Memory, bob: Mem
     question = ("set://flour", "bags")
     ann.say(*question, [1, 5], unit="kg", meta={"order": "any"})
     bob.add(*question, 500, unit="g")
-    his = bob.ask(*question, agent=bob.key.id)
-    assert [(one.value, one.unit) for one in his.claims] == [(1, "kg"), (5, "kg"), (500, "g")]
-    assert not his.ordered
+    assert bob.ask(*question, agent=bob.key.id).values == [500]
+    both = bob.ask(*question)
+    assert [(one.value, one.unit) for one in both.claims] == [(1, "kg"), (5, "kg"), (500, "g")]
+    assert not both.ordered
 
 
 def test_a_vector_finds_past_years_and_one_of_another_length_is_refused() -> None:
@@ -69,3 +70,12 @@ def test_an_older_node_is_named_as_the_cause() -> None:
     for call in (memory.say("a://b", "is", 1), memory.ask("a://b", "is")):
         with pytest.raises(RefusedError, match="needs a newer node"):
             asyncio.run(call)
+
+
+def test_an_unchecked_fact_leaves_past_years_alone_and_all_of_them_count(ann: Memory) -> None:
+    question = ("person://unchecked", "employer")
+    ann.say(*question, "Borel", period="2015")
+    ann.say(*question, "Helio", period="2018-2021")
+    ann.say(*question, "Acme", check=False)
+    assert [ann.ask(*question, valid_at=at).value for at in ("2019", "now")] == ["Helio", "Acme"]
+    assert [claim.state for claim in ann.history(*question)] == ["counts"] * 3

@@ -87,6 +87,9 @@ pub struct RetractionDraft {
     /// The claim being retracted, without `signatures`.
     #[schema(value_type = Object)]
     pub target: Box<RawValue>,
+    /// Whether that claim only repeats an item of the agent's list.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub repeated: bool,
 }
 
 impl ActDrafts {
@@ -106,6 +109,7 @@ impl ActDrafts {
             record: unsigned(it.claim),
         });
         let retractions = draft.retractions.into_iter().map(|it| RetractionDraft {
+            repeated: draft.repeated_targets.contains(&it.retraction.target),
             record: unsigned(it.retraction),
             target: unsigned(it.target),
         });
@@ -157,7 +161,7 @@ impl ActDrafts {
                 is_repeated: *repeated,
             });
         }
-        for RetractionDraft { record, target } in &self.retractions {
+        for RetractionDraft { record, target, .. } in &self.retractions {
             let RecordBody::Retraction(retraction) = parse_body(record.get().as_bytes())? else {
                 return Err(other_kind("`retraction`"));
             };

@@ -83,3 +83,10 @@ fn a_correction_of_several_periods_must_name_one() {
     let refusal = ActScene::marked("say a @10; say b @20").draft(&act("correct c"));
     assert!(matches!(refusal, Err(ActRefusal::AmbiguousPeriod(_))));
 }
+
+#[test]
+fn the_period_of_an_added_item_is_not_that_of_its_list() {
+    check("say a; add b @50; add c", ["a c", "a b c", "a c"]);
+    check("say a; add b @60; add c", ["a c", "a c", "a b c"]);
+    check("say a @50; add b @all; add c", ["b", "a b c", "b"]);
+}

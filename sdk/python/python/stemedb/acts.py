@@ -158,7 +158,7 @@ class Actor:
         done.receipts += [receipt for draft, receipt in stored if not draft.get("repeated")]
         await asyncio.gather(*map(self.writes.write, retractions))
         named = [one["object"] for one in act.request.get("values", ())]
-        targets = (one["target"]["object"] for one in drafts["retractions"])
+        targets = (it["target"]["object"] for it in drafts["retractions"] if not it.get("repeated"))
         done.retracted += sum(not named or target in named for target in targets)
         done.ended += drafts["effect"]["ended"]["count"]
         done.drafts = done.drafts or drafts
