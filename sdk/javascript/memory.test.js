@@ -490,3 +490,19 @@ test("a named model finds only its own vectors, and adds the missing ones", asyn
   assert.deepEqual(await found(ann, "puppy"), ["a://unnamed"]);
   assert.equal(await cyd.embedMissing(), 0);
 });
+
+test("a refused text is skipped, unless every text is refused", async (context) => {
+  const { url, ann, indexed, warnings } = await startNode(context);
+  for (const name of ["one", "bad", "two"]) await ann.say(`a://${name}`, "is", name);
+  await indexed();
+  let refused = "bad";
+  const cyd = new Memory(url, await AgentKey.create(), {
+    model: "picky",
+    embed: (text) => text.includes(refused) ? Promise.reject(new Error("refused")) : [1],
+    onWarning: (text) => warnings.push(text),
+  });
+  assert.equal(await cyd.embedMissing(), 2);
+  assert.match(warnings.join(), /skipped the claim \w+ on "a:..bad"/);
+  refused = "";
+  await assert.rejects(cyd.embedMissing(), /refused/);
+});

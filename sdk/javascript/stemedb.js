@@ -591,7 +591,12 @@ export class Memory {
       const page = await this.#nodes.request(`/v1/unembedded?${queryOf(terms)}`);
       if (page.index_behind) this.#warn("the latest claims may get no vector: an index is behind");
       for (const { id: target, subject, text } of page.claims) {
-        const vector = inWholeNumbers(await this.#vector(text));
+        const vector = await this.#vector(text).then(inWholeNumbers, async (error) => {
+          // A model that fails on a plain word too is itself at fault, so that error is thrown.
+          await this.#vector("hello");
+          this.#warn(`skipped the claim ${target} on ${JSON.stringify(subject)}: ${error}`);
+        });
+        if (!vector) continue;
         const body = { kind: "embedding", model, subject, target, timestamp: Date.now(), vector };
         const line = JSON.stringify(await sign(body, this.#key));
         const result = await this.#nodes.request(address, line, headers);

@@ -95,7 +95,9 @@ pub fn with_stated_names(who: String, claim: &Claim) -> String {
 pub fn other_periods(answer: &Answer) -> BTreeSet<ClaimPeriod> {
     let excluded = answer.excluded().iter();
     let others = excluded.filter(|excluded| excluded.reason == "not_valid");
-    others.map(|other| ClaimPeriod::of(&other.claim)).collect()
+    let periods = others.map(|other| ClaimPeriod::of(&other.claim));
+    // An undated claim can be excluded too, but it has no period to name.
+    periods.filter(ClaimPeriod::is_bounded).collect()
 }
 
 /// Formats a list of periods. A long list is shortened to its count, first and last.

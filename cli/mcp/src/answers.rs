@@ -2,7 +2,7 @@
 //! Record ids are omitted, since no tool takes one.
 
 use super::authors::AuthorNames;
-use super::lists::{ClaimList, RankedLists, by_author, said_at};
+use super::lists::{ClaimList, RankedLists, by_author, is_addition, said_at};
 use super::size::{BYTES_MAX, MENTION_BYTES_MAX, fitted, page};
 use super::values::{period, values};
 use answers::certainty;
@@ -43,6 +43,7 @@ impl AgentReply<'_> {
                 .map_or_else(|| "nothing holds".to_owned(), |it| line("holds", it)),
         );
         lines.extend(held.map(|list| line("holds as well", list)));
+        lines.extend(ranked.held.iter().filter_map(|list| self.additions(list)));
         // Put the reasons before the lists, which may be long and get truncated.
         if let Some(decided) = answer.decided().filter(|it| needs_reasons(it)) {
             lines.push(self.why(decided));
@@ -69,6 +70,13 @@ impl AgentReply<'_> {
             ));
         }
         lines
+    }
+
+    /// Says who added which items, if a list has several authors.
+    fn additions(self, list: &[&Claim]) -> Option<String> {
+        let added = by_author(list.iter().copied().filter(|it| is_addition(it)));
+        let is_shared = by_author(list.iter().copied()).len() > 1;
+        (is_shared && !added.is_empty()).then(|| format!("added: {}", self.mention(&added)))
     }
 
     /// Formats an answer as one line.

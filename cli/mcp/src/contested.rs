@@ -2,7 +2,7 @@
 
 use super::arguments::ToolArguments;
 use super::call::{ToolCall, about};
-use super::lists::{ClaimList, by_author};
+use super::lists::{ClaimList, by_author, is_addition};
 use super::notes::{INCOMPLETE, more, with_notes};
 use super::size::{MENTION_BYTES_MAX, page};
 use super::values::{period, values};
@@ -79,13 +79,15 @@ fn line(call: &ToolCall<'_>, answer: &Contested) -> Result<String, CommandFailur
         decision,
         ..
     } = answer;
-    let statements = sides(conflict);
+    let (additions, statements): (Vec<_>, Vec<_>) = sides(conflict)
+        .into_iter()
+        .partition(|(_, claims)| !claims.is_empty() && claims.iter().copied().all(is_addition));
     // A conflict has no author names, so get them from a query.
     let mut terms = about(subject, Some(predicate));
     terms.extend([("lens", "none".to_owned()), ("valid_at", "any".to_owned())]);
     let meta = call.query(terms)?.meta;
     let names = call.reply(&meta).0;
-    let shown = statements.iter().take(SHOWN_MAX).map(|(values, claims)| {
+    let side = |(values, claims): &(String, ClaimList<'_>)| {
         let mut who: Vec<_> = claims
             .iter()
             .take(SHOWN_MAX)
@@ -95,9 +97,17 @@ fn line(call: &ToolCall<'_>, answer: &Contested) -> Result<String, CommandFailur
             (claims.len() > SHOWN_MAX).then(|| format!("{} more", claims.len() - SHOWN_MAX)),
         );
         format!("{values} ({})", who.join(", "))
-    });
-    let others = (statements.len() > SHOWN_MAX).then(|| "others".to_owned());
-    let shown = shown.chain(others).collect::<Vec<_>>().join(" against ");
+    };
+    let listed = |sides: &[(String, ClaimList<'_>)], separator: &str| {
+        let mut shown = Vec::from_iter(sides.iter().take(SHOWN_MAX).map(side));
+        shown.extend((sides.len() > SHOWN_MAX).then(|| "others".to_owned()));
+        shown.join(separator)
+    };
+    let parts = [
+        (!statements.is_empty()).then(|| listed(&statements, " against ")),
+        (!additions.is_empty()).then(|| format!("added: {}", listed(&additions, ", "))),
+    ];
+    let shown = Vec::from_iter(parts.into_iter().flatten()).join("; ");
     let since = match decision.as_ref().map(|it| it.sources_changed) {
         Some(true) => "; the sources have changed since a curator decided",
         Some(false) => "; a curator's decision is challenged",
@@ -117,7 +127,12 @@ fn sides(conflict: &Conflict) -> Vec<(String, ClaimList<'_>)> {
                 .iter()
                 .filter_map(|id| claims.get(id).copied()),
         );
-        let firsts = Vec::from_iter(authors.iter().filter_map(|it| it.first().copied()));
+        // An author who stated a list and then added to it is still a side of the dispute.
+        let firsts = Vec::from_iter(
+            authors
+                .iter()
+                .filter_map(|list| list.iter().copied().min_by_key(|it| is_addition(it))),
+        );
         let during = period(firsts.first().and_then(|it| it.period.as_ref()));
         let shown = values(&Vec::from_iter(&statement.values), MENTION_BYTES_MAX);
         let more = (statement.values_left_out).map(|count| format!(" and {count} further values"));

@@ -57,6 +57,11 @@ pub(super) fn in_order(mut list: ClaimList<'_>) -> ClaimList<'_> {
     list
 }
 
+/// Whether a claim adds an item to a list, instead of stating the whole list.
+pub(super) fn is_addition(claim: &Claim) -> bool {
+    claim.statement.as_deref() == Some("addition")
+}
+
 /// When a claim was made, in milliseconds.
 pub(super) fn said_at(claim: &Claim) -> u64 {
     noted(claim, ADDED_META_KEY).unwrap_or(claim.timestamp)

@@ -80,17 +80,23 @@ impl AgentEmbedder {
 
     /// Adds missing vectors for a moment, newest claims first. Returns a note if some may be left.
     pub(super) fn fill_in(&self, call: &ToolCall<'_>, prefix: Option<String>) -> Option<String> {
-        match self.fill_pages(call, prefix) {
+        let mut skipped = 0;
+        match self.fill_pages(call, prefix, &mut skipped) {
+            Ok(false) if skipped > 0 => Some(format!(
+                "The embeddings service refuses {skipped} of the claims, which only words can \
+                 find. `stemedb record embed` names them."
+            )),
             Ok(has_more) => has_more.then(|| SOME_LACK_VECTORS.to_owned()),
             Err(failure) => Some(format!("Some claims may have no vector: {failure}.")),
         }
     }
 
-    /// Returns whether more pages are left.
+    /// Returns whether more pages are left, and counts the claims that the service refuses.
     fn fill_pages(
         &self,
         call: &ToolCall<'_>,
         prefix: Option<String>,
+        skipped: &mut usize,
     ) -> Result<bool, CommandFailure> {
         let until = self.clock.monotonic() + FILLING_MAX;
         let model = self.service.model();
@@ -103,7 +109,10 @@ impl AgentEmbedder {
                 page => page?,
             };
             let texts = Vec::from_iter(page.claims.iter().map(|claim| claim.text.as_str()));
-            let vectors = page.claims.iter().zip(self.embed(&texts)?);
+            let vectors = self.unless_paused(|| self.service.embed_or_skip(&texts))?;
+            *skipped += vectors.iter().filter(|it| it.is_none()).count();
+            let vectors = page.claims.iter().zip(vectors);
+            let vectors = vectors.filter_map(|(claim, vector)| Some((claim, vector?)));
             call.client
                 .add_vectors(model, vectors, &call.memory.key.secret, call.now())?;
             if page.cursor.is_none() || self.clock.monotonic() >= until {
@@ -114,9 +123,16 @@ impl AgentEmbedder {
     }
 
     fn embed(&self, texts: &[impl AsRef<str>]) -> Result<Vec<Vector>, CommandFailure> {
+        self.unless_paused(|| self.service.embed(texts))
+    }
+
+    fn unless_paused<T>(
+        &self,
+        request: impl FnOnce() -> Result<T, EmbeddingError>,
+    ) -> Result<T, CommandFailure> {
         let began = self.clock.monotonic();
         host::lock(&self.pause).must_be_over(began)?;
-        let vectors = self.service.embed(texts);
+        let vectors = request();
         if let Err(error) = &vectors {
             host::lock(&self.pause).note(error, began, self.clock.monotonic());
         }

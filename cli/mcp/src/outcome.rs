@@ -41,6 +41,9 @@ pub(super) fn outcome(
         .find(|it| new.contains(&it.claim.id));
     let is_listed = new.is_empty() || own.iter().any(|claim| new.contains(&claim.id));
 
+    let (new_lost, old_lost): (Vec<&Claim>, Vec<&Claim>) =
+        lost.iter().copied().partition(|it| new.contains(&it.id));
+
     let done = if new.is_empty() {
         "Already stored"
     } else {
@@ -51,7 +54,18 @@ pub(super) fn outcome(
         None if !is_listed => "but it is not among the claims that count.".to_owned(),
         None if lost.is_empty() => "and it holds.".to_owned(),
         None if lost.len() == own.len() => "but it does not hold.".to_owned(),
-        None => format!("but {} does not hold.", mention(&lost)),
+        None if new.is_empty() || old_lost.is_empty() => {
+            format!("but {} does not hold.", mention(&lost))
+        }
+        None if new_lost.is_empty() => format!(
+            "and it holds. Your earlier {} does not.",
+            mention(&old_lost)
+        ),
+        None => format!(
+            "but {} does not hold. Nor does your earlier {}.",
+            mention(&new_lost),
+            mention(&old_lost)
+        ),
     };
     let mut lines = vec![format!("{done}, {verdict}")];
     if !is_listed || !lost.is_empty() {
@@ -103,16 +117,27 @@ pub(super) fn outcome(
     let (wider, replaced): (Vec<_>, Vec<_>) =
         ended.partition(|old| period.is_some_and(|it| reaches_beyond(old, it)));
     if is_listed && !replaced.is_empty() {
-        let replaced = values(&replaced, MENTION_BYTES_MAX);
-        lines.push(format!(
-            "It replaces your {replaced}. If that is true too, `add` it again."
-        ));
+        lines.push(replacement(&replaced, period.is_none()));
     }
     if is_listed && !wider.is_empty() {
         let wider = values(&wider, MENTION_BYTES_MAX);
         lines.push(format!("Outside that period, your {wider} stays."));
     }
     lines
+}
+
+/// Names the replaced values, and says how to keep them.
+fn replacement(replaced: &[&AffectedClaim], is_undated: bool) -> String {
+    let mut periods = replaced.iter().filter_map(|it| it.period.as_ref());
+    let hint = match is_undated && periods.any(|it| it.valid_to.is_none()) {
+        true => {
+            "If that was true until now, `forget` the new value and remember it with the period \
+             `since today`."
+        }
+        false => "If that is true too, `add` it again.",
+    };
+    let replaced = values(replaced, MENTION_BYTES_MAX);
+    format!("It replaces your {replaced}. {hint}")
 }
 
 /// Whether a claim is also valid outside `period`.

@@ -109,3 +109,62 @@ fn an_unsigned_claim_is_told_how_to_sign() {
     let (_, said) = post(&client(), &format!("{}/v1/assert", node.0.url), body).unwrap();
     assert!(said.contains("records are signed"), "{said}");
 }
+
+#[test]
+fn additions_are_told_apart_from_whole_lists() {
+    let node = MemoryNode::start();
+    let [ann, bob, cyd] = ["ann", "bob", "cyd"].map(|name| node.agent(name));
+    let add = |it: &str| json!({"subject": "a", "property": "b", "value": it, "add": true});
+    bob.learns("a", "b", json!("milk"));
+    let sure = json!({"subject": "a", "property": "b", "value": "fish", "confidence": 1});
+    ann.says("remember", sure, "it holds");
+    cyd.says("remember", add("egg"), "it holds");
+    let added = r#"added: "egg" (cyd)"#;
+    ann.says("ask", json!({"subject": "a", "property": "b"}), added);
+    ann.says("contested", json!({}), added);
+    bob.says(
+        "remember",
+        add("pen"),
+        r#"it holds. Your earlier "milk" does not."#,
+    );
+
+    node.run("keygen");
+    node.run("keygen --out curator.key --name curator");
+    node.run("agent curator add curator.key");
+    node.run("decide a b fish --reason tested --key curator.key");
+    let output = node.command("record value add a b soy").output();
+    let note = String::from_utf8(output.unwrap().stderr).unwrap();
+    assert!(note.contains("does not hold: a curator"), "{note}");
+}
+
+#[test]
+fn the_hint_for_a_replaced_open_period_brings_the_past_back() {
+    let node = MemoryNode::start();
+    let ann = node.agent("ann");
+    let dated =
+        |it: u8, at: &str| json!({"subject": "a", "property": "b", "value": it, "period": at});
+    ann.says("remember", dated(1, "since 2018"), "it holds");
+    let undated = json!({"subject": "a", "property": "b", "value": 2});
+    ann.says("remember", undated.clone(), "`since today`");
+    ann.says("forget", undated, "Forgot");
+    ann.says("remember", dated(2, "since today"), "it holds");
+    ann.says(
+        "ask",
+        json!({"subject": "a", "valid_at": "2019"}),
+        "holds: 1",
+    );
+}
+
+#[test]
+fn an_undated_claim_is_not_listed_as_a_period() {
+    let node = MemoryNode::start();
+    let ann = node.agent("ann");
+    for period in ["2018-2021", "since 2999"] {
+        let fact = json!({"subject": "a", "property": "b", "value": period, "period": period});
+        ann.says("remember", fact, "Stored");
+    }
+    let undated = json!({"subject": "a", "property": "b", "value": 2});
+    ann.says("remember", undated, "Stored");
+    let said = node.run("query a b --valid-at 2019");
+    assert!(said.contains("There are claims for since 2999"), "{said}");
+}

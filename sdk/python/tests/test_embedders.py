@@ -87,3 +87,13 @@ def test_a_tail_finds_the_subjects_that_end_in_its_whole_segments(ann: Memory) -
     subjects = ["code://app/tls/verify", "rfc://5246/tls/verify"]
     ann.say_all([(subject, "is", True) for subject in [*subjects, "code://mtls/verify"]])
     assert [answer.subject for answer in ann.ending_in("tls/verify")] == subjects
+
+
+def test_a_refused_text_is_skipped_unless_every_text_is_refused(ann: Memory) -> None:
+    ann.say_all([(f"refused://{it}", "is", it) for it in ("one", "bad", "two")])
+    wait_for_index()
+    picky = Embedder("picky", lambda text: [float("bad" not in text)])
+    with Memory("bob", embed=picky) as bob, pytest.warns(UserWarning, match="refused://bad"):
+        assert bob.embed_missing("refused://") == 2
+    with Memory("bob", embed=Embedder("dead", lambda _: [])) as bob, pytest.raises(EmbeddingError):
+        bob.embed_missing("refused://")

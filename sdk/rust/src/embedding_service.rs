@@ -23,6 +23,8 @@ const BATCH_TEXTS_MAX: usize = 32;
 const REPLY_BYTES_MAX: usize = 8 << 20;
 /// Every model takes a text of this length, so that a refusal must have another reason.
 const SHORT_TEXT_BYTES: usize = 128;
+/// A service that refuses this text refuses every text.
+const PLAIN_TEXT: &str = "hello";
 /// Maximum length of the service's own message in an error.
 const MESSAGE_CHARS_MAX: usize = 200;
 
@@ -59,6 +61,19 @@ pub enum EmbeddingError {
     /// The response does not have one usable vector for each text. Check the address.
     #[error("cannot use the answer of the embeddings service")]
     Malformed(#[source] Cause),
+}
+
+impl EmbeddingError {
+    /// Whether the service might accept another text.
+    fn may_be_due_to_text(&self) -> bool {
+        matches!(
+            self,
+            Self::Refused {
+                status: 400 | 413 | 422 | 500,
+                ..
+            }
+        )
+    }
 }
 
 #[derive(Deserialize)]
@@ -133,6 +148,19 @@ impl EmbeddingService {
         Ok(vectors)
     }
 
+    /// Like [`Self::embed`], but returns `None` for each text that the service refuses.
+    ///
+    /// # Errors
+    ///
+    /// [`EmbeddingError`] if the service fails in another way, or refuses even a plain word.
+    pub fn embed_or_skip(&self, texts: &[&str]) -> Result<Vec<Option<Vector>>, EmbeddingError> {
+        let mut vectors = Vec::new();
+        for batch in texts.chunks(BATCH_TEXTS_MAX) {
+            vectors.extend(skipping_refused(batch, &|texts| self.embed(texts))?);
+        }
+        Ok(vectors)
+    }
+
     fn request(&self, texts: &[&str]) -> Result<Vec<Vector>, EmbeddingError> {
         let body = json!({"model": self.model.as_str(), "input": texts}).to_string();
         let wait = self
@@ -200,10 +228,7 @@ fn shortened_to_fit(
 ) -> Result<Vec<Vector>, EmbeddingError> {
     let has_long_text = texts.iter().any(|text| text.len() > SHORT_TEXT_BYTES);
     match request(texts) {
-        Err(EmbeddingError::Refused {
-            status: 400 | 413 | 422 | 500,
-            ..
-        }) if has_long_text => {}
+        Err(error) if error.may_be_due_to_text() && has_long_text => {}
         outcome => return outcome,
     }
     if let [text] = texts {
@@ -213,6 +238,24 @@ fn shortened_to_fit(
     let (first, second) = texts.split_at(texts.len() / 2);
     let mut vectors = shortened_to_fit(first, request)?;
     vectors.extend(shortened_to_fit(second, request)?);
+    Ok(vectors)
+}
+
+/// Embeds a batch, and halves it to find the texts that are refused.
+fn skipping_refused(
+    texts: &[&str],
+    embed: &impl Fn(&[&str]) -> Result<Vec<Vector>, EmbeddingError>,
+) -> Result<Vec<Option<Vector>>, EmbeddingError> {
+    match embed(texts) {
+        Err(error) if error.may_be_due_to_text() => {}
+        outcome => return Ok(outcome?.into_iter().map(Some).collect()),
+    }
+    if texts.len() <= 1 {
+        return embed(&[PLAIN_TEXT]).map(|_| vec![None]);
+    }
+    let (first, second) = texts.split_at(texts.len() / 2);
+    let mut vectors = skipping_refused(first, embed)?;
+    vectors.extend(skipping_refused(second, embed)?);
     Ok(vectors)
 }
 
@@ -292,6 +335,25 @@ mod tests {
         };
         assert_eq!(embedded(500), Some(vec![400.0, 300.0]));
         assert_eq!(embedded(0), None);
+    }
+
+    #[test]
+    fn a_refused_text_is_skipped_unless_every_text_is_refused() {
+        let embedded = |refused: &str| {
+            let vector = |text: &&str| match text.contains(refused) {
+                true => Err(EmbeddingError::Refused {
+                    status: 400,
+                    message: String::new(),
+                }),
+                false => Ok(Vector::default()),
+            };
+            let vectors = skipping_refused(&["a", "b", "c"], &|texts| {
+                texts.iter().map(vector).collect()
+            });
+            Some(Vec::from_iter(vectors.ok()?.iter().map(Option::is_some)))
+        };
+        assert_eq!(embedded("b"), Some(vec![true, false, true]));
+        assert_eq!(embedded(""), None);
     }
 
     #[test]

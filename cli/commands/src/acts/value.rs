@@ -1,11 +1,13 @@
 //! `stemedb record value`: corrects, adds, removes and forgets one's own values.
 
 use super::{ActOptions, TypedAct, shown};
+use answers::{ClaimPlace, placed};
+use host::text_input::composed;
 use model::acts::ActKind;
 use serde_json::json;
 use std::path::Path;
 use stemedb_client::{ActReceipt, NodeClient};
-use terminal::console::CommandConsole;
+use terminal::console::{CommandConsole, tell};
 use terminal::failure::CommandFailure;
 use terminal::text::{grouped, harmless};
 
@@ -64,8 +66,36 @@ impl ValueCommand {
             reason: given.reason.as_deref().unwrap_or_default(),
             options: &given.options,
         };
-        show(&act, &act.run(client, keys, console.now)?, console)
+        let done = act.run(client, keys, console.now)?;
+        show(&act, &done, console)?;
+        if matches!(self, Self::Add(_)) {
+            for item in overruled(client, &given.subject, &done).unwrap_or_default() {
+                tell(format!(
+                    "{item} does not hold: a curator has decided this question."
+                ));
+            }
+        }
+        Ok(())
     }
+}
+
+/// The stated values that a curator's decision overrules. The act is stored, so a failed query
+/// only costs this note.
+fn overruled(client: &NodeClient, subject: &str, done: &ActReceipt) -> Option<Vec<String>> {
+    let subject = composed(subject);
+    let valid_at = done.period.as_ref().map_or("now", |it| &it.valid_at);
+    let terms = [
+        ("subject", subject.as_str()),
+        ("predicate", done.stated.first()?.predicate.as_str()),
+        ("valid_at", valid_at),
+    ];
+    let page = client.query(&terms).ok()?;
+    let answer = page.result.answers.first()?;
+    let decided = answer.decision().and(answer.decided())?;
+    let lost = done.stated.iter().filter(|new| {
+        placed(decided).any(|(it, place)| it.id == new.id && place == ClaimPlace::Opposing)
+    });
+    Some(lost.map(shown).collect())
 }
 
 /// Prints the claims that an act stated or retracted. Fails if a retraction matched no claim.

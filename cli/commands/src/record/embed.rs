@@ -6,10 +6,10 @@ use signing::key_folder::KeyFolder;
 use std::path::Path;
 use std::time::Duration;
 use stemedb_client::NodeClient;
-use terminal::console::CommandConsole;
+use terminal::console::{CommandConsole, tell};
 use terminal::embedding_flags::EmbeddingFlags;
 use terminal::failure::CommandFailure;
-use terminal::text::grouped;
+use terminal::text::{grouped, harmless};
 
 /// Timeout of a request to the service, which may have to load its model first.
 const SERVICE_WAIT: Duration = Duration::from_secs(120);
@@ -50,13 +50,25 @@ impl EmbedCommand {
         let mut terms = Vec::from_iter(self.prefix.as_deref().map(|it| ("prefix", composed(it))));
         let progress = console.spinner("Embedding claims");
         let mut added = 0;
+        let mut skipped = 0_u64;
         let mut is_behind = false;
         loop {
             let page = client.unembedded(model, &terms)?;
             let texts = Vec::from_iter(page.claims.iter().map(|claim| claim.text.as_str()));
-            let vectors = page.claims.iter().zip(service.embed(&texts)?);
+            let mut vectors = Vec::new();
+            for (claim, vector) in page.claims.iter().zip(service.embed_or_skip(&texts)?) {
+                if let Some(vector) = vector {
+                    vectors.push((claim, vector));
+                } else {
+                    skipped += 1;
+                    let named = harmless(&format!("{} on {}", claim.id, claim.subject));
+                    tell(format!(
+                        "Skipped the claim {named}: the service refuses its text."
+                    ));
+                }
+            }
+            added += vectors.len() as u64;
             client.add_vectors(model, vectors, &key.secret, console.now)?;
-            added += texts.len() as u64;
             is_behind |= page.index_behind;
             progress.set_message(format!("Embedded {} claims", grouped(added)));
             let Some(cursor) = page.cursor else {
@@ -68,11 +80,16 @@ impl EmbedCommand {
         progress.finish_and_clear();
         if console.is_json {
             let model = model.as_str();
-            let result = json!({"model": model, "embedded": added, "index_behind": is_behind});
+            let result = json!({
+                "model": model,
+                "embedded": added,
+                "skipped": skipped,
+                "index_behind": is_behind,
+            });
             return Ok(console.json(&result)?);
         }
         console.line(match added {
-            0 => format!("No claim lacks a vector of {model}."),
+            0 if skipped == 0 => format!("No claim lacks a vector of {model}."),
             1 => format!("Added 1 vector of {model}."),
             _ => format!("Added {} vectors of {model}.", grouped(added)),
         })?;

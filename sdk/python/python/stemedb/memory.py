@@ -38,6 +38,8 @@ __all__ = ["AsyncMemory", "verify_receipt", "verify_record"]
 
 _CHECKED_CLAIMS = 20
 """The check of a write first reads this many claims besides its own, and not the whole history."""
+_PLAIN_TEXT = "hello"
+"""A model that fails on this text fails on every text."""
 _NO_VECTOR = "the claim has no vector until `embed_missing` adds it"
 
 
@@ -220,7 +222,14 @@ class AsyncMemory:
             page = await self._nodes.get("/v1/unembedded", terms)
             if page.get("index_behind"):
                 warnings.warn("recent claims may get no vector: an index is behind", stacklevel=2)
-            records = [await self._embedding(claim) for claim in page["claims"]]
+            records = []
+            for claim in page["claims"]:
+                try:
+                    records.append(await self._embedding(claim))
+                except EmbeddingError as error:
+                    await self._vector(_PLAIN_TEXT)  # Raises if the model itself is at fault.
+                    named = f"{claim['id']} on {claim['subject']!r}"
+                    warnings.warn(f"skipped the claim {named}: {error}", stacklevel=2)
             added += len(await asyncio.gather(*map(self._actor().writes.write, records)))
             if not page["cursor"]:
                 return added
