@@ -17,7 +17,17 @@ pub(super) fn unify_spellings(
     prefix: &str,
     known: &KnownRows,
 ) -> BTreeMap<String, String> {
-    let value_of = |key: &str| key_value(key.strip_prefix(prefix).unwrap_or(key));
+    let is_composite = files
+        .iter()
+        .any(|it| it.shares_subjects && it.key_predicates.len() > 1);
+    let value_of = |key: &str| {
+        let key = key.strip_prefix(prefix).unwrap_or(key);
+        match is_composite {
+            // Three numbers of three columns are no date.
+            true => Vec::from_iter(key.split('/').map(key_value)).join("/"),
+            false => key_value(key),
+        }
+    };
     let is_own = |subject: &str| {
         let mut own = files.iter().filter(|it| !it.shares_subjects);
         own.any(|it| subject.starts_with(&it.prefix))

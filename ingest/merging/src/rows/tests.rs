@@ -103,6 +103,16 @@ fn a_key_of_two_columns_matches_by_value_under_any_of_its_names() {
 }
 
 #[test]
+fn a_key_of_three_numbers_is_no_date() {
+    let files = [
+        ("a.csv", "shop,shelf,item,x\n13,1,2026,5\n"),
+        ("b.csv", "shop,shelf,item,y\n1,13,2026,6\n"),
+    ];
+    let expected = "a | 1 | 13/1/2026\nb | 1 | 1/13/2026\n";
+    assert_eq!(places("shop,shelf,item", &files), expected);
+}
+
+#[test]
 fn spellings_that_one_file_tells_apart_are_different_keys() {
     let files = [("a.csv", "id,x\naB,1\nAb,2\n"), ("b.csv", "id,y\nAb,3\n")];
     expect![[r#"
