@@ -494,10 +494,12 @@ export class Memory {
     for await (const page of this.#nodes.pages("/v1/query", asked)) pages.push(historyOf(page));
     const claims = pages.flat().sort((one, other) => saidAt(other) - saidAt(one));
     const hasPeriods = claims.some((one) => (one.valid_from ?? one.valid_to) !== undefined);
-    if (terms.valid_at || !hasPeriods) return claims;
+    const isNarrow = terms.valid_at || terms.quarantined || terms.vector || terms.visual_hash;
+    if (isNarrow || !hasPeriods) return claims;
     // A claim on one period does not replace those on the others.
     const counting = new Map();
-    for await (const page of this.#nodes.pages("/v1/query", { ...asked, valid_at: "each" })) {
+    const periods = { ...asked, valid_at: "each", limit: undefined };
+    for await (const page of this.#nodes.pages("/v1/query", periods)) {
       for (const one of historyOf(page)) if (one.state === "counts") counting.set(one.id, one);
     }
     return claims.map((one) => counting.get(one.id) ?? one);

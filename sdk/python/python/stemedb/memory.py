@@ -243,10 +243,11 @@ class AsyncMemory:
         asked |= {"predicate": predicate} if predicate else {}
         pages = self._reads.pages("/v1/query", **asked)
         claims = [claim async for reader, one in pages for claim in reader.history(one)]
-        if "valid_at" in terms or not any(it.valid_from or it.valid_to for it in claims):
+        is_narrow = any(it in terms for it in ("valid_at", "quarantined", "vector", "visual_hash"))
+        if is_narrow or not any(it.valid_from or it.valid_to for it in claims):
             return Answers(claims)
         # A claim on one period does not replace those on the others.
-        periods = self._reads.pages("/v1/query", **asked | {"valid_at": "each"})
+        periods = self._reads.pages("/v1/query", **asked | {"valid_at": "each", "limit": None})
         counting = {claim["id"] async for _, one in periods for claim in one["candidates"]}
         return Answers(
             replace(it, state="counts", why_not="") if it.id in counting else it for it in claims
