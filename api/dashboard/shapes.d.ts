@@ -50,6 +50,7 @@ export interface Claim extends Stated {
   timestamp: number;
   source_hash?: string;
   cites?: boolean;
+  addition?: boolean;
   period?: Period;
   effective_tier: string;
   confidence: number;
