@@ -44,7 +44,9 @@ def test_lists_and_forgetting_reach_the_other_names(start_node: Start) -> None:
         assert ann.add("person://lovelace", "allergy", ["dust", "cats"]).holds
         assert ann.remove("person://lovelace", "allergy", "nuts") == 1
         assert ann.ask("person://ada", "allergy").values == ["dust", "cats"]
-        assert ann.forget("person://lovelace", aliases="ignore") == 1
+        # Both items were added under this name, and dust is also stated under the other.
+        assert ann.forget("person://lovelace", aliases="ignore") == 2
+        assert ann.ask("person://ada", "allergy").values == ["dust"]
         assert ann.forget("person://lovelace") == 1
         assert not ann.ask("person://ada", "allergy")
 

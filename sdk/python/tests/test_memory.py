@@ -386,6 +386,8 @@ class CutOffZone(httpx.AsyncHTTPTransport):
     async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
         """Ask the node, and add to its answer."""
         reply = json.loads(await (await super().handle_async_request(request)).aread())
+        if request.url.path == "/v1/acts":
+            return httpx.Response(200, json=reply)
         if request.method == "POST":
             reply["ack"] = request.url.params["ack"]
         else:

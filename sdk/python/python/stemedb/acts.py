@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
@@ -127,7 +128,8 @@ class Actor:
         """Draft with the code of the nodes, which saves a request but sees no earlier claim."""
         async with self._first_act:
             if self._has_marks is None:  # only a node knows whether its cluster accepts marks
-                await self._drafts(act.request)
+                with suppress(RefusedError):  # a node without acts still takes the claims
+                    await self._drafts(act.request)
         with refusing(act.request):
             drafts = json.loads(_model.draft_unread(json.dumps(act.request), bool(self._has_marks)))
         return await self._send(act, drafts, Outcome(), signed=signed)
