@@ -95,7 +95,7 @@ impl Mapping {
             true => aligned(shared, earlier_keys),
             false => guessed.columns().collect(),
         };
-        if mapping.period.is_some() && !mapping.has_row_for_each_thing() {
+        if !mapping.has_row_for_each_thing() {
             match series_dimensions(&mapping, table, &key) {
                 Some(more) if more.is_empty() || !is_shared => key.extend(more),
                 // The rows are events, such as orders, and their year is a column like the others.

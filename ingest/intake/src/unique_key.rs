@@ -58,8 +58,8 @@ pub(crate) fn unique_key<'t>(mapping: &Mapping, table: &'t Table) -> Vec<&'t str
     names
 }
 
-/// Finds the further columns that `key` needs to tell nearly all rows of one period apart. `None`
-/// if no columns do, as in a list of events.
+/// Finds the further columns that `key` needs to tell nearly all rows of one predicate and period
+/// apart. `None` if no columns do, as in a list of events.
 pub(crate) fn series_dimensions<'t>(
     mapping: &Mapping,
     table: &'t Table,

@@ -81,7 +81,7 @@ pub(super) fn survey_files(
             rows,
         } = profiler.profile(tables, mapping, naming)?;
         place.header = place.header.or((!draft.has_header).then_some(0));
-        if mapping.is_none() && draft.mapping.predicate.is_none() {
+        if mapping.is_none() {
             place.repeated_keys = Some(RepeatedKeys::Apart);
         }
         files.push(DraftedFile {

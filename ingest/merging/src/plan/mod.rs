@@ -72,7 +72,7 @@ pub struct PlannedFile {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum RepeatedKeys {
-    /// The rows get subjects of their own, unless they are about different periods.
+    /// The rows get subjects of their own, unless they are about different predicates or periods.
     Apart,
     /// The rows become one, whose cells list their values.
     Lists,

@@ -3,6 +3,7 @@
 use crate::plan::{MergeSettings, PlannedFile, RepeatedKeys};
 use crate::profile::cells::HeldCell;
 use crate::profile::{InputRow, RowContent, RowOmission};
+use intake::{Mapping, PeriodRule};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Stands between a repeated key and the number that tells its rows apart.
@@ -131,48 +132,76 @@ impl SourceThing {
 
 /// Numbers the things in the order of their first rows, and returns the thing of each row.
 ///
-/// Where the plan keeps rows apart, a thing has one row for each period. Equal rows stay apart too,
+/// Where the plan keeps rows apart, a thing has one row for each slot. Equal rows stay apart too,
 /// as two orders may be for one amount. They are one thing only if the plan joins duplicates, and
-/// no key has different rows.
+/// no slot has different rows.
 fn thing_indexes(file: &PlannedFile, settings: &MergeSettings, rows: &[InputRow]) -> Vec<usize> {
     let mapping = &file.mapping;
     let keyless = mapping.keyless_subject();
     let is_keyless = |row: &RowContent| keyless.as_ref() == Some(&row.key);
-    // A row of a series that has nothing but undated cells takes up no period.
-    let period = |row: &RowContent| match mapping.row_period() {
-        Some(_) => row
-            .cells
-            .iter()
-            .map(|it| it.period)
-            .find(|it| *it != [None; 2]),
-        None => Some([None; 2]),
-    };
     let contents = || rows.iter().map(|row| row.content.as_ref().ok());
     let mut firsts = BTreeMap::new();
     let has_only_duplicates = settings.within_sources
-        && (contents().flatten().filter(|it| !is_keyless(it)))
-            .all(|it| *firsts.entry((&it.key, period(it))).or_insert(&it.cells) == &it.cells);
-    let are_apart = file.place.repeated_keys == Some(RepeatedKeys::Apart)
-        && mapping.predicate.is_none()
-        && !has_only_duplicates;
-    let mut repeats = BTreeMap::<_, usize>::new();
+        && (contents().flatten().filter(|it| !is_keyless(it))).all(|row| {
+            (slots(mapping, row).into_iter())
+                .all(|slot| *firsts.entry(slot).or_insert(&row.cells) == &row.cells)
+        });
+    let are_apart = file.place.repeated_keys == Some(RepeatedKeys::Apart) && !has_only_duplicates;
+    // For each slot, the number of the next thing of its key that has the slot free.
+    let mut next_free = BTreeMap::<RowSlot<'_>, usize>::new();
     let mut things = BTreeMap::new();
     let indexes = contents().map(|content| {
         let row = content?;
-        let period = match is_keyless(row) {
-            true => Some([None; 2]),
-            false => period(row).filter(|_| are_apart),
+        let filled = match is_keyless(row) {
+            true => vec![RowSlot::whole(row)],
+            false if are_apart => slots(mapping, row),
+            false => Vec::new(),
         };
-        let repeat = period.map_or(0, |period| {
-            *repeats
-                .entry((&row.key, period))
-                .and_modify(|it| *it += 1)
-                .or_default()
-        });
+        let numbers = filled.iter().filter_map(|it| next_free.get(it).copied());
+        let repeat = numbers.max().unwrap_or(0);
+        next_free.extend(filled.into_iter().map(|it| (it, repeat + 1)));
         let next = things.len();
         Some(*things.entry((&row.key, repeat)).or_insert(next))
     });
     indexes.map(Option::unwrap_or_default).collect()
+}
+
+/// The part of a thing that only one input row may fill.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct RowSlot<'r> {
+    key: &'r str,
+    /// `None` if the row stands for all predicates.
+    predicate: Option<&'r str>,
+    period: [Option<i64>; 2],
+}
+
+impl<'r> RowSlot<'r> {
+    fn whole(row: &'r RowContent) -> Self {
+        Self {
+            key: &row.key,
+            predicate: None,
+            period: [None; 2],
+        }
+    }
+}
+
+/// The slots that a row fills. The undated cells of a series fill none, since its rows repeat them.
+fn slots<'r>(mapping: &Mapping, row: &'r RowContent) -> Vec<RowSlot<'r>> {
+    if mapping.has_row_for_each_thing() {
+        return vec![RowSlot::whole(row)];
+    }
+    let is_series = matches!(
+        mapping.period,
+        Some(PeriodRule::Rows(_) | PeriodRule::Columns)
+    );
+    let cells = (row.cells.iter()).filter(|it| !is_series || it.period != [None; 2]);
+    let mut slots = Vec::from_iter(cells.map(|cell| RowSlot {
+        key: &row.key,
+        predicate: mapping.predicate.is_some().then_some(&*cell.predicate),
+        period: cell.period,
+    }));
+    slots.dedup();
+    slots
 }
 
 fn copies(things: &[SourceThing], keyless: Option<&String>) -> BTreeMap<usize, Vec<usize>> {

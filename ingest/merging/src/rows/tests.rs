@@ -611,3 +611,40 @@ fn an_order_and_its_customer_each_keep_their_column_of_one_name() {
         assert!(matched.files[1].things.iter().all(|it| it.hosts.len() == 3));
     }
 }
+
+#[test]
+fn rows_that_repeat_a_predicate_or_a_column_of_years_stay_apart() {
+    for table in [
+        "name,predicate,value\nC1,amount,50\nC1,amount,20\nC1,amount,20\nC1,age,7\n",
+        "name,predicate,period,value\nC1,amount,2024,50\nC1,amount,2024,20\nC1,amount,2024,20\n\
+         C1,amount,2025,7\n",
+        "name,indicator,2024,2025\nC1,amount,50,1\nC1,amount,20,\nC1,amount,20,\nC1,age,7,8\n",
+        "name,2023,2024,2025\nC1,1,50,\nC1,,20,\nC1,,20,\nC1,,,7\n",
+    ] {
+        let files = [("a.csv", table)];
+        assert_eq!(ids("", &files), "a/C1 a/C1~2 a/C1~3 a/C1", "{table}");
+        assert_eq!(ids("name", &files), "C1 C1~2 C1~3 C1", "{table}");
+    }
+}
+
+#[test]
+fn the_key_of_rows_that_name_their_predicates_has_all_its_dimensions() {
+    let table = "name,site,predicate,value\nOat,Hill,yield,5\nOat,Vale,yield,6\nOat,Vale,rain,9\n";
+    assert_eq!(
+        ids("", &[("a.csv", table)]),
+        "a/Oat/Hill a/Oat/Vale a/Oat/Vale"
+    );
+}
+
+#[test]
+fn an_older_plan_lists_the_values_of_a_repeated_predicate() {
+    let folder = PlanFolder::on("");
+    let files = [(
+        "a.csv",
+        "name,predicate,value\nC1,amount,50\nC1,amount,20\n",
+    )];
+    folder.plan(&files).unwrap();
+    folder.edit_plan("repeated_keys = \"apart\"\n", "");
+    let matched = folder.merge(&files, &mut KnownRows::default());
+    assert_eq!(crosswalk(&matched, &[2]), "a/C1\na/C1\n");
+}
