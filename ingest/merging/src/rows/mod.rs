@@ -151,21 +151,21 @@ impl MatchedRows {
         known.earlier.0.values_mut().for_each(|it| *it = Vec::new());
         let terms = known.terms(settings);
         let mut table = RowTable::default();
-        let mut planned = PlannedLookUps::default();
+        let planned = PlannedLookUps::of(&files, known);
         if settings.accept_above <= 1.0 {
-            planned = PlannedLookUps::of(&files, known);
             fill(&mut table, &mut files, &terms.columns.same);
         }
         let mut matches = table.find_matches(&terms, candidates);
         matches.rows.retain(|it| !planned.overrules(it));
         matches.look_ups.retain(|it| !planned.overrules(it));
-        matches.look_ups.extend(planned.pairs);
 
         let is_accepted = |it: &ProposedAlias| it.score >= settings.accept_above;
         let (mut joins, mut doubtful): (Vec<_>, Vec<_>) =
             matches.rows.into_iter().partition(is_accepted);
         let (mut look_ups, open): (Vec<_>, Vec<_>) =
             matches.look_ups.into_iter().partition(is_accepted);
+        // The plan asks for these look-ups, so no minimum score applies to them.
+        look_ups.extend(planned.pairs);
         copies::follow_originals(&files, known, &mut joins, &mut look_ups);
         let groups = RowGroups::of(&files, &terms.rows.same, &mut joins);
         doubtful.extend(open);

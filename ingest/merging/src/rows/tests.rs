@@ -648,3 +648,15 @@ fn an_older_plan_lists_the_values_of_a_repeated_predicate() {
     let matched = folder.merge(&files, &mut KnownRows::default());
     assert_eq!(crosswalk(&matched, &[2]), "a/C1\na/C1\n");
 }
+
+#[test]
+fn a_planned_look_up_holds_when_the_files_are_stacked() {
+    let folder = PlanFolder::on("");
+    let orders = "id,customer_id,amount\n1,2,50\n2,2,20\n3,2,20\n4,1,7\n";
+    let names = "id,name\n1,Alder Tools\n2,Birch Foods\n3,Cedar Press\n";
+    let files = [("orders.csv", orders), ("customers.csv", names)];
+    folder.plan(&files).unwrap();
+    folder.edit_plan("accept_above = 0.8", "accept_above = 2");
+    let matched = folder.merge(&files, &mut KnownRows::default());
+    assert_eq!(id(&matched, "customers", 1), "orders/4");
+}
