@@ -4,6 +4,7 @@
 //! neither would be joined.
 
 use super::KnownRows;
+use super::crosswalk::JOINED_BY_PERSON;
 use super::source::SourceRows;
 use crate::aliases::{AliasKind, names};
 use matching::{JoinedNames, ProposedAlias};
@@ -46,7 +47,7 @@ pub(super) fn hide(file: &mut SourceRows) {
 }
 
 /// Adds the pairs of the hidden copies. Those of joined rows are joined in their order, and each
-/// looks up the partners of its original.
+/// looks up the partners of its original, including those that a person has confirmed.
 pub(super) fn follow_originals(
     files: &[SourceRows],
     known: &KnownRows,
@@ -79,14 +80,24 @@ pub(super) fn follow_originals(
     for pair in look_ups.clone() {
         look_ups.extend(copies_of(&pair.to).filter_map(|it| like(&pair, [&pair.from, it])));
     }
-    let originals = joins.clone();
+    let confirmed = || names(&known.joined, AliasKind::Subject);
+    // A copy that a person has joined to a row takes no other partner.
+    let settled = BTreeSet::from_iter(confirmed().flatten());
+    let mut originals = joins.clone();
+    originals.extend(confirmed().map(|[from, to]| ProposedAlias {
+        from: from.to_owned(),
+        to: to.to_owned(),
+        score: 1.0,
+        reason: JOINED_BY_PERSON.to_owned(),
+    }));
     let groups: JoinedNames = originals.iter().map(|it| [&*it.from, &*it.to]).collect();
     let mut seen = BTreeSet::new();
     let mut firsts = BTreeMap::new();
     for pair in &originals {
         let sides = [[&pair.to, &pair.from], [&pair.from, &pair.to]];
         for [original, partner] in sides.into_iter().filter(|[it, _]| seen.insert(*it)) {
-            for (place, copy) in copies_of(original).enumerate() {
+            let open = copies_of(original).filter(|it| !settled.contains(it));
+            for (place, copy) in open.enumerate() {
                 let first = *firsts.entry((groups.root(original), place)).or_insert(copy);
                 match first == copy {
                     true => look_ups.extend(like(pair, [partner, copy])),

@@ -9,6 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use terminal::escaping::csv_cell;
 
+/// The reason for a join that a person has made or confirmed.
+pub(super) const JOINED_BY_PERSON: &str = "joined by a person";
+
 const COLUMNS: [&str; 7] = [
     "file",
     "row",
@@ -189,7 +192,7 @@ impl<'a> RowReasons<'a> {
             Some(pair) if host != subject => (pair.score, format!("looked up: {}", pair.reason)),
             Some(pair) => (pair.score, pair.reason.clone()),
             None if file.shares_subjects => (1.0, "the same key".to_owned()),
-            None => (1.0, "joined by a person".to_owned()),
+            None => (1.0, JOINED_BY_PERSON.to_owned()),
         };
         (
             Some(score),

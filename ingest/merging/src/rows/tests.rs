@@ -660,3 +660,26 @@ fn a_planned_look_up_holds_when_the_files_are_stacked() {
     let matched = folder.merge(&files, &mut KnownRows::default());
     assert_eq!(id(&matched, "customers", 1), "orders/4");
 }
+
+#[test]
+fn a_copy_follows_a_confirmed_pair_unless_a_person_gave_it_a_partner() {
+    let files = [
+        ("a.csv", "name,size\nAnn,20\nAnn,20\n"),
+        ("b.csv", "title,kind\nOak,tree\nRye,grass\n"),
+    ];
+    let known = &mut KnownRows::default();
+    let mut places_of_oak = |from: &str, to: &str| {
+        known.joined.insert(NamePair {
+            kind: AliasKind::Subject,
+            from: format!("merged://{from}"),
+            to: format!("merged://{to}"),
+        });
+        let matched = PlanFolder::on("").plan(&files).unwrap().match_rows(known);
+        matched.files[1].things[0].stored_under().to_vec()
+    };
+    assert_eq!(
+        places_of_oak("b/Oak", "a/Ann"),
+        ["merged://a/Ann~2", "merged://b/Oak"]
+    );
+    assert_eq!(places_of_oak("b/Rye", "a/Ann~2"), ["merged://b/Oak"]);
+}
