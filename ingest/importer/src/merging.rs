@@ -9,8 +9,8 @@ use crate::table::{HeaderLine, ReadTable, TableOptions, unfit};
 use crate::units::is_unit;
 use crate::{ImportCommand, ImportInputs, lock, shares};
 use intake::{
-    CellCounts, ClaimedColumn, ColumnProfile, ColumnSurvey, ColumnType, MappedClaim, Mapping,
-    MappingFault, RowMapper, RowNaming, RowRefusal, Table, TableError, TableLayout,
+    CellCounts, ClaimedColumn, ColumnProfile, ColumnSurvey, ColumnType, Mapping, MappingFault,
+    RowClaim, RowMapper, RowNaming, RowRefusal, Table, TableError, TableLayout,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -54,7 +54,7 @@ pub struct MappedRow {
     /// Whether the row meets the conditions of the mapping.
     pub is_kept: bool,
     /// The row's claims, or why it is refused.
-    pub claims: Result<Vec<MappedClaim>, RowRefusal>,
+    pub claims: Result<Vec<RowClaim>, RowRefusal>,
 }
 
 /// The result of importing one source of a merge.
@@ -281,7 +281,7 @@ fn map_rows(
             number: counter.number(row.place),
             place: row.place,
             is_kept: mapper.keeps(&row),
-            claims: mapper.claims(&row),
+            claims: mapper.row_claims(&row),
         })
     })
 }

@@ -9,7 +9,7 @@ use super::preview::{self, FirstRows};
 use super::units::is_unit;
 use host::text_input;
 use intake::{
-    CellCounts, ColumnType, DateOrder, MappedClaim, Mapping, MappingFault, PeriodRule, RowCounter,
+    CellCounts, ColumnType, DateOrder, Mapping, MappingFault, PeriodRule, RowClaim, RowCounter,
     RowMapper, ScaleFactor, Table, TableError, TableLayout, Template,
 };
 use std::io::{self, Write as _};
@@ -635,18 +635,20 @@ impl TableClaims {
         };
         let place = row.place;
         let number = row.left_out.is_none().then(|| self.rows.number(place));
-        let mut claims = match self.mapper.claims(&row) {
+        let mut claims = match self.mapper.row_claims(&row) {
             Ok(claims) => claims,
             Err(refusal) => return vec![Ok((place, InputLine::Refused(refusal)))],
         };
-        let line = |claim: &MappedClaim| Ok((place, InputLine::Bytes(claim.to_string().into())));
+        let line = |claim: &RowClaim| -> io::Result<_> {
+            Ok((place, InputLine::Bytes(serde_json::to_vec(claim)?)))
+        };
         let Some(subjects) = number.and_then(|it| self.subjects.get(&it)) else {
             return claims.iter().map(line).collect();
         };
         let mut lines = Vec::new();
         for subject in subjects {
-            for field in claims.iter_mut().filter_map(|it| it.get_mut("subject")) {
-                *field = subject.as_str().into();
+            for claim in &mut claims {
+                claim.set_subject(subject);
             }
             lines.extend(claims.iter().map(line));
         }

@@ -56,7 +56,7 @@ pub use column_survey::{ClaimedColumn, ColumnSurvey, PREDICATES_SURVEYED_MAX, Pr
 pub use columnar::{is_parquet, read_parquet};
 pub use dates::{DateOrder, ReadDay, day as read_day, day_start_ms};
 pub use json_fault::json_fault;
-pub use mapper::{ColumnProfile, RowMapper, TextProposal, TextReason};
+pub use mapper::{ColumnProfile, RowClaim, RowMapper, TextProposal, TextReason};
 pub use mapping::{
     ColumnRule, ColumnType, MappedClaim, Mapping, MappingFault, PeriodRule, RowRefusal,
 };

@@ -4,11 +4,14 @@
 //! That is inferred from the rows read ahead; if those are not the whole table, each later row
 //! updates it.
 
+mod claim;
 mod doubts;
 mod types;
 
+pub use claim::RowClaim;
 pub use types::{ColumnProfile, TextProposal, TextReason};
 
+use self::claim::{CellClaimFields, CellObject, RowClaimForm};
 use self::types::TypeEvidence;
 use crate::cell::{CellContext, CellReading, parts};
 use crate::cell_counts::{CellCounts, count};
@@ -124,13 +127,14 @@ impl RowMapper {
     /// # Errors
     ///
     /// [`RowRefusal`] if a cell cannot be parsed, or the row lacks its subject, source or period.
-    pub fn claims(&mut self, row: &Row) -> Result<Vec<MappedClaim>, RowRefusal> {
+    pub fn row_claims(&mut self, row: &Row) -> Result<Vec<RowClaim>, RowRefusal> {
         if row.left_out.is_some() {
             return Ok(Vec::new());
         }
         let is_kept = self.keeps(row);
         if let Some(claim) = row.claim.as_ref().filter(|_| is_kept) {
-            return Ok(vec![self.filled_in(claim.clone(), row)?]);
+            let claim = self.filled_in(claim.clone(), row)?;
+            return Ok(vec![RowClaim(RowClaimForm::ReadyMade(claim))]);
         }
         let cells = row.cells.len().max(self.plan.width()) as u64;
         self.counts.total += cells;
@@ -140,6 +144,15 @@ impl RowMapper {
         }
         let claims = self.read(row).and_then(|reading| self.claim(row, reading));
         claims.inspect_err(|_| self.counts.refused += cells)
+    }
+
+    /// Converts a row to claims as JSON trees, which is slower than [`Self::row_claims`].
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`Self::row_claims`].
+    pub fn claims(&mut self, row: &Row) -> Result<Vec<MappedClaim>, RowRefusal> {
+        Ok(self.row_claims(row)?.iter().map(|it| json!(it)).collect())
     }
 
     /// The mapping in use, including the detected decimal mark and date order.
@@ -315,7 +328,7 @@ impl RowMapper {
     }
 
     /// Builds the claims of a parsed row, and counts its cells unless the row is refused.
-    fn claim(&mut self, row: &Row, reading: RowReading) -> Result<Vec<MappedClaim>, RowRefusal> {
+    fn claim(&mut self, row: &Row, reading: RowReading) -> Result<Vec<RowClaim>, RowRefusal> {
         let mut counts = reading.counts;
         if reading.statements.is_empty() {
             counts.unused = std::mem::take(&mut counts.used) + std::mem::take(&mut counts.notes);
@@ -369,22 +382,19 @@ impl RowMapper {
                 counts.note_period(period.valid_from_ms, &period.text);
             }
             let meta = meta(&reading.notes, statement.notes.into_iter().chain(named))?;
-            let mut claim = json!({
-                "subject": subject,
-                "predicate": statement.predicate,
-                "object": {"type": type_of(&statement.value), "value": statement.value},
-                "source": source,
-            });
-            let more = [
-                ("published", date.clone().map(Value::from)),
-                ("confidence", mapping.confidence.map(Value::from)),
-                ("v", period.and_then(ClaimPeriod::body_version)),
-                ("valid_from", period.map(|one| one.valid_from_ms.into())),
-                ("valid_to", period.map(|one| one.valid_to_ms.into())),
-                ("meta", (!meta.is_empty()).then(|| meta.into())),
-            ];
-            fill_in(&mut claim, more);
-            Ok(claim)
+            let fields = CellClaimFields {
+                confidence: mapping.confidence,
+                meta,
+                object: CellObject::of(statement.value),
+                predicate: statement.predicate,
+                published: date.clone(),
+                source: source.clone(),
+                subject: subject.clone(),
+                body_version: period.and_then(ClaimPeriod::body_version),
+                valid_from: period.map(|one| one.valid_from_ms),
+                valid_to: period.map(|one| one.valid_to_ms),
+            };
+            Ok(RowClaim(RowClaimForm::Cell(Box::new(fields))))
         });
         let claims = claims.collect::<Result<_, RowRefusal>>()?;
         self.counts.add(counts);
@@ -560,14 +570,6 @@ fn is_written_as(value: &Value, text: &str) -> bool {
     match value.as_f64() {
         Some(number) => number.to_string() == text.trim(),
         None => value.as_str() == Some(text.trim()) || plain(value) == text.trim(),
-    }
-}
-
-fn type_of(value: &Value) -> &'static str {
-    match value {
-        Value::Bool(_) => "Boolean",
-        Value::Number(_) => "Number",
-        Value::Null | Value::String(_) | Value::Array(_) | Value::Object(_) => "Text",
     }
 }
 

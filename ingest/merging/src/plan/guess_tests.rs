@@ -30,8 +30,8 @@ fn claimed_in(folder: &PlanFolder, csv: &str, records: &Value, predicate: &str) 
             let mut values = Vec::new();
             let drafted = tables.draft(Some(&file.mapping), naming, |row| {
                 let claims = row.claims.unwrap().into_iter();
-                for claim in claims.filter(|it| it["predicate"] == predicate) {
-                    let value = &claim["object"]["value"];
+                for claim in claims.filter(|it| it.predicate() == Some(predicate)) {
+                    let value = claim.value().unwrap();
                     values.push(value.as_f64().map_or_else(|| value.clone(), Value::from));
                 }
                 true

@@ -1,7 +1,7 @@
 //! The cells of a row, as a merge holds them in memory. No I/O.
 
 use super::column_values::quantity;
-use intake::{MappedClaim, parsed_text};
+use intake::{RowClaim, parsed_text};
 use matching::{RowTable, StatedCell, StatedValue};
 use model::comparison::UNIT_META_KEY;
 use serde_json::Value;
@@ -56,14 +56,12 @@ impl HeldValue {
 }
 
 impl HeldCell {
-    pub(crate) fn of(claim: &MappedClaim, names: &mut SharedNames) -> Option<Self> {
-        let unit = claim
-            .get("meta")
-            .and_then(|it| it.get(UNIT_META_KEY)?.as_str());
+    pub(crate) fn of(claim: &RowClaim, names: &mut SharedNames) -> Option<Self> {
+        let unit = claim.meta(UNIT_META_KEY).and_then(Value::as_str);
         Some(Self {
-            predicate: names.of(claim.get("predicate")?.as_str()?),
-            period: ["valid_from", "valid_to"].map(|end| claim.get(end)?.as_i64()),
-            value: HeldValue::of(claimed_value(claim)?)?,
+            predicate: names.of(claim.predicate()?),
+            period: claim.period(),
+            value: HeldValue::of(claim.value()?)?,
             unit: names.of(unit.unwrap_or_default()),
         })
     }
@@ -79,10 +77,6 @@ impl HeldCell {
             unit: &self.unit,
         }
     }
-}
-
-pub(crate) fn claimed_value(claim: &MappedClaim) -> Option<&Value> {
-    claim.get("object")?.get("value")
 }
 
 /// Adds a cell to `table`, parsing text as a number, boolean, date or quantity so that it matches

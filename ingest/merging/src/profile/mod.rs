@@ -4,11 +4,11 @@
 pub(crate) mod cells;
 pub(crate) mod column_values;
 
-use cells::{HeldCell, SharedNames, claimed_value};
+use cells::{HeldCell, SharedNames};
 use column_values::ColumnValues;
 use host::text_input::composed;
 use importer::{MappedRow, SourceTables, TableDraft, in_plan_terms};
-use intake::{Mapping, PREDICATES_SURVEYED_MAX, RowNaming};
+use intake::{Mapping, PREDICATES_SURVEYED_MAX, RowClaim, RowNaming};
 use matching::{CELLS_MAX, SUBJECTS_MAX};
 use model::lens::POSITION_META_KEY;
 use serde_json::Value;
@@ -115,7 +115,7 @@ impl SourceProfiler {
             let expected = in_plan_terms(refusal.expected);
             RowOmission::Refused(format!("{}: expected {expected}", refusal.field))
         })?;
-        let Some(key) = claims.first().and_then(|it| it.get("subject")?.as_str()) else {
+        let Some(key) = claims.first().and_then(RowClaim::subject) else {
             return Err(match row.is_kept {
                 true => RowOmission::WithoutValue,
                 false => RowOmission::Filtered,
@@ -130,9 +130,8 @@ impl SourceProfiler {
                 values.insert(cell.predicate.to_string(), ColumnValues::default());
             }
             if let Some(column) = values.get_mut(&*cell.predicate) {
-                column.note(&cell, claimed_value(claim).is_some_and(Value::is_boolean));
-                let position = claim.get("meta").and_then(|it| it.get(POSITION_META_KEY));
-                column.has_arrays |= position.is_some();
+                column.note(&cell, claim.value().is_some_and(Value::is_boolean));
+                column.has_arrays |= claim.meta(POSITION_META_KEY).is_some();
             }
             cells.push(cell);
         }
