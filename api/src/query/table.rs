@@ -14,7 +14,7 @@ use crate::database::{ReviewPlan, TablePlan, TableProduct, ValidAt};
 use crate::problem::RequestFault;
 use api_types::time;
 use model::lens::Rule;
-use model::table::{parse_columns, parse_conditions, parse_order};
+use model::table::{TableColumn, parse_columns, parse_conditions, parse_order};
 use model::{RefusalCode, Stamp};
 use tabular::CellDetails;
 
@@ -116,13 +116,13 @@ pub(crate) fn table(query: Option<String>, names: &[&str]) -> Result<TableReques
         after,
         query: query.unwrap_or_default(),
     };
-    // An owner of an earlier release would compare these operands as texts. It declines a query
+    // An owner of an earlier release would compare words and periods as texts. It declines a query
     // with a zone, and the coordinator then resolves that owner's rows.
-    let has_words = plan
-        .conditions
-        .iter()
-        .any(|it| it.ordering_word().is_some());
-    if parameters.text(ZONE).is_none() && (has_words || names_day(&parameters, "where")) {
+    let needs_dates = plan.conditions.iter().any(|it| {
+        it.ordering_word().is_some()
+            || (it.column == TableColumn::Period && !it.operands().is_empty())
+    });
+    if parameters.text(ZONE).is_none() && (needs_dates || names_day(&parameters, "where")) {
         plan.query.extend(["&", ZONE, "=UTC"]);
     }
     Ok(TableRequest { plan, parameters })

@@ -3,12 +3,12 @@
 //! A list meets it if one of its values does, and the negation if none does. As in SQL, an empty
 //! cell meets no comparison, negated or not.
 
-use super::{CellView, DateOperand, TableColumn, ValueFingerprint};
+use super::{CellView, DateOperand, TableColumn, ValueFingerprint, row_period};
 use crate::comparison::{
     DatePrecision, Quantity, ValueComparison, WrittenDate, with_folded_letters,
 };
 use crate::lens::ClaimValue;
-use crate::record::Subject;
+use crate::record::{Subject, Validity};
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -55,13 +55,16 @@ impl ColumnCondition {
             CellTest::Value(test) => {
                 let predicate = self.column.predicate_name();
                 any(cell.values.iter().map(|&quantity| {
-                    TestedValue {
+                    let value = TestedValue {
                         quantity,
                         predicate,
                         is_exact: cell.is_exact,
                         dates: &self.dates,
+                    };
+                    match cell.period {
+                        Some(period) => value.passes_as_period(period, test),
+                        None => value.passes(test),
                     }
-                    .passes(test)
                 }))?
             }
         };
@@ -89,8 +92,10 @@ impl ColumnCondition {
             let number = plain_number(operand).map(ClaimValue::Number);
             all.extend(number.map(ValueFingerprint::of));
             all.extend(WrittenDate::read(operand).map(|_| ValueFingerprint::INSTANT));
-            if let Some(DateOperand { days, .. }) = self.dates.get(operand) {
-                let ends = [&days.start, &days.end];
+            if let Some(date) = self.dates.get(operand) {
+                let year = date.year().filter(|_| is_clock_word(operand));
+                all.extend(year.map(ClaimValue::Number).map(ValueFingerprint::of));
+                let ends = [&date.days.start, &date.days.end];
                 all.extend(ends.map(|day| ValueFingerprint::of(ClaimValue::Text(day))));
                 all.insert(ValueFingerprint::INSTANT);
             }
@@ -110,13 +115,11 @@ impl ColumnCondition {
     /// Gives operands their meaning as dates; `read` must return at most a year. ISO dates are left
     /// as they are unless the user has a zone: a time then counts for the day that it names.
     pub fn read_dates(&mut self, has_zone: bool, read: impl Fn(&str) -> Option<DateOperand>) {
-        // `period = 2019-Q1` selects the rows with that label, and not those of its months.
-        let is_label = self.column == TableColumn::Period
-            && matches!(self.test, CellTest::Value(ValueTest::OneOf(_)));
+        // A period is compared by its bounds, so it needs those of every date.
+        let reads_all = has_zone || self.column == TableColumn::Period;
         let operands = self.operands().iter();
         let dates = operands
-            .filter(|it| has_zone || WrittenDate::read(it).is_none())
-            .filter(|it| !(is_label && begins_with_year(it)))
+            .filter(|it| reads_all || WrittenDate::read(it).is_none())
             .filter_map(|it| Some((it.clone(), read(it)?)));
         self.dates = dates.collect();
     }
@@ -126,14 +129,18 @@ impl ColumnCondition {
         self.dates.keys().any(|it| it.eq_ignore_ascii_case("now"))
     }
 
-    /// When a value next compares differently with the operand `now`, in milliseconds since the
-    /// Unix epoch. It is `None` if that happens only at a midnight, or never.
-    pub fn next_change_ms(&self, value: ClaimValue<'_>) -> Option<u64> {
+    /// When a claim's value or period next compares differently with the operand `now`, in
+    /// milliseconds since the Unix epoch. It is `None` if that happens only at a midnight, or
+    /// never.
+    pub fn next_change_ms(&self, value: ClaimValue<'_>, period: Validity) -> Option<u64> {
         let (_, now) = self
             .dates
             .iter()
             .find(|(it, _)| it.eq_ignore_ascii_case("now"))?;
-        let second = now.next_change_second(Quantity { value, unit: "" })?;
+        let second = match self.column == TableColumn::Period {
+            true => row_period::next_change_second(period, now)?,
+            false => now.next_change_second(Quantity { value, unit: "" })?,
+        };
         u64::try_from(second * 1000).ok()
     }
 
@@ -215,6 +222,44 @@ impl TestedValue<'_> {
         }
     }
 
+    /// Tests a row's period, whose label is this value. An operand that is no date is compared with
+    /// the label.
+    fn passes_as_period(&self, period: Validity, test: &ValueTest) -> Option<bool> {
+        let no_dates = BTreeMap::new();
+        let label = TestedValue {
+            quantity: self.quantity,
+            predicate: self.predicate,
+            is_exact: self.is_exact,
+            dates: &no_dates,
+        };
+        let text = self.quantity.value.typed();
+        match test {
+            ValueTest::OneOf(operands) => any(operands.iter().map(|operand| {
+                Some(self.period_equals(period, operand) || label.equals(operand)?)
+            })),
+            ValueTest::Ordered(wanted, operand) => match self.dates.get(operand) {
+                Some(date) => Some(row_period::reaches(period, wanted, date)),
+                // `until 2010` would sort after `2015-2020`.
+                None if begins_with_year(operand) && text.starts_with(char::is_alphabetic) => None,
+                None => label.passes(test),
+            },
+            ValueTest::Contains(_) | ValueTest::RefersTo(_) => label.passes(test),
+        }
+    }
+
+    fn period_equals(&self, period: Validity, operand: &str) -> bool {
+        let Some(date) = self.dates.get(operand) else {
+            return false;
+        };
+        // `period = 2019-Q1` selects that quarter of a series, and neither its months nor its year.
+        let selects_unit = !(is_clock_word(operand) || date.is_instant())
+            && row_period::is_calendar_unit(period, &self.quantity.value.typed());
+        match selects_unit {
+            true => row_period::coincides(period, date),
+            false => row_period::reaches(period, &(Ordering::Equal..=Ordering::Equal), date),
+        }
+    }
+
     fn equals(&self, operand: &str) -> Option<bool> {
         let value = self.quantity.value;
         let is_equal = || self.order(operand).map(Ordering::is_eq);
@@ -222,7 +267,7 @@ impl TestedValue<'_> {
             ClaimValue::Boolean(_) => Some(value.typed().eq_ignore_ascii_case(operand)),
             ClaimValue::Reference(_) => Some(value == ClaimValue::Reference(operand)),
             ClaimValue::Number(_) if amount(operand).is_some() => is_equal(),
-            ClaimValue::Number(_) => Some(false),
+            ClaimValue::Number(_) => Some(self.order_of_years(operand) == Some(Ordering::Equal)),
             ClaimValue::Text(_) if self.is_exact => {
                 let is_that_date = WrittenDate::read(operand).is_none()
                     && self.order_of_dates(operand) == Some(Ordering::Equal);
@@ -240,7 +285,8 @@ impl TestedValue<'_> {
     }
 
     fn order(&self, operand: &str) -> Option<Ordering> {
-        if let Some(order) = self.order_of_dates(operand) {
+        let of_years = self.order_of_years(operand);
+        if let Some(order) = of_years.or_else(|| self.order_of_dates(operand)) {
             return Some(order);
         }
         match (self.quantity.value, amount(operand)) {
@@ -275,6 +321,16 @@ impl TestedValue<'_> {
         }
     }
 
+    /// Compares a year number with the year of a word such as `today`.
+    fn order_of_years(&self, operand: &str) -> Option<Ordering> {
+        let date = self.dates.get(operand).filter(|_| is_clock_word(operand))?;
+        let ClaimValue::Number(year) = self.quantity.value else {
+            return None;
+        };
+        WrittenDate::of(self.quantity)?;
+        year.partial_cmp(&date.year()?)
+    }
+
     /// Compares the value with `operand` as dates. A day equals an operand that is its year, but a
     /// year compared with one of its days gives `None`.
     fn order_of_dates(&self, operand: &str) -> Option<Ordering> {
@@ -300,6 +356,11 @@ impl TestedValue<'_> {
 /// Whether a text is an ISO date with at least a month. Four digits may also be a name or a code.
 fn is_surely_date(text: &str) -> bool {
     WrittenDate::read(text).is_some_and(|date| date.precision > DatePrecision::Year)
+}
+
+/// Whether an operand that was read as a date is a word such as `today`, and not a written date.
+fn is_clock_word(operand: &str) -> bool {
+    operand.chars().all(char::is_alphabetic)
 }
 
 fn begins_with_year(text: &str) -> bool {

@@ -42,6 +42,16 @@ impl DateOperand {
         }
     }
 
+    /// Whether this is a time of day, such as `now`.
+    pub(super) fn is_instant(&self) -> bool {
+        self.seconds.end - self.seconds.start == 1
+    }
+
+    /// The year of the first day.
+    pub(super) fn year(&self) -> Option<f64> {
+        self.days.start.get(..4)?.parse().ok()
+    }
+
     /// For the operand `now`, the next second at which a time compares differently with it.
     pub(super) fn next_change_second(&self, value: Quantity<'_>) -> Option<i64> {
         let (second, range) = self.instant(value)?;

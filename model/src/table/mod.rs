@@ -4,6 +4,7 @@ mod condition;
 mod date_operand;
 mod fingerprint;
 mod order;
+mod row_period;
 mod syntax;
 #[cfg(test)]
 mod tests;
@@ -15,7 +16,7 @@ pub use order::ColumnOrder;
 pub use syntax::{parse_columns, parse_conditions, parse_order, quoted_column};
 
 use crate::comparison::Quantity;
-use crate::record::Predicate;
+use crate::record::{Predicate, Validity};
 
 /// A column of the table.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,6 +34,8 @@ pub enum TableColumn {
 pub struct CellView<'a> {
     /// The values that hold, in the order of their list.
     pub values: Vec<Quantity<'a>>,
+    /// In the column `period`, the bounds of the period whose label is the value.
+    pub period: Option<Validity>,
     /// Whether different spellings are different values.
     pub is_exact: bool,
     /// Whether the cell's value is disputed and awaits a curator's decision.

@@ -1,5 +1,6 @@
 use super::*;
 use crate::lens::ClaimValue;
+use crate::record::Validity;
 use proptest::prelude::*;
 
 /// Parses a test cell: `5:kg` is a number, `>x` a reference, and `a;b` a list.
@@ -103,16 +104,16 @@ fn now_is_compared_with_dates_of_every_precision() {
             Some(true),
         ),
         (
-            "1970-01-02|1970-02|1970-01-01T23:01Z|2099-05-01",
+            "1970|1970-01-02|1970-02|1970-01-01T23:01Z|2099-05-01",
             Some(false),
         ),
-        ("1970|1970-01|later|5", None),
+        ("\"1970\"|1970-01|later|5", None),
     ] {
         for text in cells.split('|') {
             assert_eq!(condition.is_met(&cell(text)), expected, "{text}");
         }
     }
-    let changes = |text| condition.next_change_ms(ClaimValue::Text(text));
+    let changes = |text| condition.next_change_ms(ClaimValue::Text(text), Validity::default());
     assert_eq!(changes("1970-01-02 01:01"), Some(82_860_000));
     assert_eq!(changes("1970-01-01T23:00Z"), Some(82_801_000));
     assert_eq!(changes("1970-01-01T22:00Z"), None);

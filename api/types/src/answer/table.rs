@@ -196,8 +196,13 @@ impl ResolvedRow {
                     .unwrap_or_default();
             }
         };
+        let period = self
+            .period
+            .as_ref()
+            .filter(|_| *column == TableColumn::Period);
         CellView {
             values: Vec::from_iter(value.map(|value| Quantity { value, unit: "" })),
+            period: period.and_then(ShownPeriod::validity),
             ..CellView::default()
         }
     }
@@ -230,6 +235,7 @@ impl ResolvedCell {
     fn view(&self) -> CellView<'_> {
         CellView {
             values: self.quantities().collect(),
+            period: None,
             is_exact: self.exact,
             is_contested: self.contested,
             is_tie: self.tie,

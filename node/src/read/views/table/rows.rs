@@ -235,7 +235,7 @@ impl<'a> RowMaker<'a> {
             .filter(|it| it.follows_clock())
         {
             let claims = questions.iter().flat_map(|it| &it.claims);
-            let changes = claims.filter_map(|it| condition.next_change_ms(it.value));
+            let changes = claims.filter_map(|it| condition.next_change_ms(it.value, it.validity));
             self.stretch.expires_ms = changes.chain(self.stretch.expires_ms).min();
         }
         Ok(questions)
