@@ -134,6 +134,19 @@ fn a_file_with_an_access_key_is_fit_for_a_header() {
     }
 }
 
+#[test]
+fn an_unknown_time_zone_gets_a_warning() {
+    let folder = tempfile::tempdir().unwrap();
+    let warns = |zone: &str| {
+        let told = errors(command(folder.path(), "show completions bash").env("TZ", zone));
+        told.contains("names no time zone")
+    };
+    assert!(warns("Europe/Berln"));
+    for zone in ["Europe/Berlin", ":Asia/Tokyo", "JST-9", "UTC", ""] {
+        assert!(!warns(zone), "{zone}");
+    }
+}
+
 fn command(folder: &Path, words: &str) -> Command {
     let mut command = Command::new(program());
     command

@@ -109,6 +109,15 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>, node: NodeFunctions) -
             return ExitCode::from(u8::try_from(message.exit_code()).unwrap_or(2));
         }
     };
+    // A node's own zone plays no part, and its standard error is a structured log.
+    if !matches!(arguments.command, CliCommand::Serve(_))
+        && let Some(name) = stemedb_client::unknown_zone()
+    {
+        terminal::console::warn(&format!(
+            "TZ={name:?} names no time zone, so days are read in UTC; use a name such as \
+             Europe/Berlin"
+        ));
+    }
     // Standard output is not locked, because `mcp` writes to it from another thread.
     let mut out = io::BufWriter::new(io::stdout());
     let result = act(arguments, node, &mut CommandConsole::of_process(&mut out));

@@ -45,5 +45,5 @@ pub use notice::ClientNotice;
 pub use patience::in_turn;
 pub use reply::{AnswerMark, NodeReply, describe};
 pub use session::WriteSession;
-pub use zone::system_zone;
+pub use zone::{system_zone, unknown_zone};
 pub use {api_types, model};

@@ -2,6 +2,7 @@
 
 use api_types::time::UserZone;
 use jiff::Zoned;
+use jiff::tz::TimeZone;
 
 /// Returns the zone that `TZ` or the system names, or else UTC. A zone without an IANA name is
 /// replaced by its present offset.
@@ -9,4 +10,12 @@ pub fn system_zone() -> UserZone {
     let now = Zoned::now();
     let name = now.time_zone().iana_name().unwrap_or_default();
     UserZone::parse(&format!("{name},{}", now.strftime("%:z"))).unwrap_or_default()
+}
+
+/// Returns the value of `TZ` if it names no zone, so that [`system_zone`] falls back to UTC.
+pub fn unknown_zone() -> Option<String> {
+    let name = std::env::var_os("TZ")?;
+    TimeZone::try_system()
+        .is_err()
+        .then(|| name.to_string_lossy().into_owned())
 }
