@@ -72,7 +72,7 @@ impl SimilarityQuery {
     }
 
     /// An added vector's similarity to the query, as `likeness` computes it.
-    pub fn likeness_of_embedding(&self, embedding: &Embedding) -> Option<Millionths> {
+    pub fn similarity_of_embedding(&self, embedding: &Embedding) -> Option<Millionths> {
         self.measure(embedding_parts(embedding))
     }
 

@@ -170,7 +170,7 @@ pub struct FoundClaim {
     /// True if a search word matched only as a prefix or with typos.
     pub is_guess: bool,
     /// The similarity to the search vector, computed from the rounded vectors of the index.
-    pub likeness: Option<Millionths>,
+    pub similarity: Option<Millionths>,
 }
 
 /// How loosely a search word is matched. A search uses the first mode in which any claim matches.

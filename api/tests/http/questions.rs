@@ -308,7 +308,7 @@ async fn a_hit_has_its_score_its_claim_and_its_answer() {
             },
             accepted: Stamp::ZERO,
             is_guess: false,
-            likeness: None,
+            similarity: None,
         };
         *http.fake.found.lock().unwrap() = vec![found];
     };

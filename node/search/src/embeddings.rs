@@ -58,7 +58,7 @@ impl ClaimFinder {
                             },
                             accepted: claim.accepted,
                             is_guess: false,
-                            likeness: None,
+                            similarity: None,
                         };
                         newest.insert(order, found);
                     }

@@ -183,7 +183,7 @@ impl SegmentRanking<'_> {
                     rank,
                     accepted: Stamp::from_bits(accepted),
                     is_guess: claim.is_guess,
-                    likeness: claim.likeness.map(|it| millionths(it.into())),
+                    similarity: claim.similarity.map(|it| millionths(it.into())),
                 };
                 all.offer(rank, question, found);
             }

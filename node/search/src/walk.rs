@@ -36,7 +36,7 @@ pub(crate) struct ScoredClaim {
     /// Whether some search word matched only by a guess (a prefix or typo match).
     pub(crate) is_guess: bool,
     /// The similarity to the search's vector or image, if the claim has a comparable one.
-    pub(crate) likeness: Option<f32>,
+    pub(crate) similarity: Option<f32>,
 }
 
 /// One pass over a segment: over the claims that match every word if `is_whole`, otherwise over the
@@ -209,21 +209,21 @@ impl SegmentWalk<'_> {
         if (matched == self.words.len()) != self.is_whole {
             return None;
         }
-        let mut likeness = None;
+        let mut similarity = None;
         if let Some(wanted) = &self.search.likeness {
             let has_vector = self.compared_from(document) == Some(document);
             let compared = self.compared.as_ref().filter(|_| has_vector);
-            likeness = compared.and_then(|(claims, at)| claims.likeness(*at));
-            if matched == 0 && likeness < Some(wanted.least) {
+            similarity = compared.and_then(|(claims, at)| claims.likeness(*at));
+            if matched == 0 && similarity < Some(wanted.least) {
                 return None;
             }
-            score = score.saturating_add(likeness.map_or(0, likeness_score));
+            score = score.saturating_add(similarity.map_or(0, likeness_score));
         }
         Some(ScoredClaim {
             document,
             score,
             is_guess,
-            likeness,
+            similarity,
         })
     }
 }

@@ -317,7 +317,7 @@ impl Message for FindReply {
             accepted: found.accepted.to_bits(),
             time: Some(found.rank.time),
             guess: found.is_guess,
-            likeness: found.likeness,
+            similarity: found.similarity,
         };
         let word = |count: Option<WordCount>| {
             count.map_or_else(wire::WordCount::default, |count| wire::WordCount {
@@ -366,7 +366,7 @@ impl Message for FindReply {
                 },
                 accepted: Stamp::from_bits(found.accepted),
                 is_guess: found.guess,
-                likeness: found.likeness,
+                similarity: found.similarity,
             })
         };
         within(wire.words.len(), SearchWeights::WORDS_MAX, "words")?;
@@ -514,7 +514,7 @@ mod tests {
             question: Question { subject, predicate },
             rank: rank(id, fit.0, fit.1),
             is_guess: !fit.0,
-            likeness: fit.0.then_some(7),
+            similarity: fit.0.then_some(7),
             accepted,
         });
         let replies = (vec(found, 0..4), vec(("[a-z]{0,9}", any::<u64>()), 0..4));

@@ -1956,7 +1956,7 @@ pub struct FoundClaim {
     pub guess: bool,
     /// The similarity to the search vector, in millionths.
     #[prost(uint64, optional, tag = "8")]
-    pub likeness: ::core::option::Option<u64>,
+    pub similarity: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct NameCount {

@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 /// The least cosine of a claim without the search words. With 0, nearly all claims would match.
 const SIMILARITY: &str = "0.3";
 
-/// What the words of a search mean, according to one model.
+/// The vector of a search's words, with the name of its model.
 #[derive(Clone, Debug)]
 pub struct MeaningSearch {
     /// The model that made the vector.

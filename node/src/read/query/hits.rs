@@ -173,19 +173,21 @@ impl PageRequest<'_> {
             .flat_map(|it| &it.claims)
             .find(|claim| claim.id == shown);
         let near = self.plan.search.near.as_ref().zip(claim);
-        let likeness = near.and_then(|(near, claim)| near.likeness(&claim.assertion));
+        let similarity = near.and_then(|(near, claim)| near.likeness(&claim.assertion));
         // Only the index has compared a vector that was added to the claim later.
-        let likeness = likeness.or(best.likeness);
-        if let Some(SimilarityQuery::Vector { similarity, .. }) = &self.plan.search.near
+        let similarity = similarity.or(best.similarity);
+        if let Some(SimilarityQuery::Vector {
+            similarity: least, ..
+        }) = &self.plan.search.near
             && !self.plan.search.has_words()
-            && likeness < Some(*similarity)
+            && similarity < Some(*least)
         {
             return Ok(None);
         }
         Ok(Some(AnsweredMatch {
             best,
             shown,
-            likeness,
+            likeness: similarity,
             page,
         }))
     }

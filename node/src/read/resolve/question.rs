@@ -371,7 +371,7 @@ fn view(
         confirmed: None,
         signed_by: Vec::new(),
         likeness: near.and_then(|near| match added_vectors.get(&record.id()) {
-            Some(added) => near.likeness_of_embedding(added),
+            Some(added) => near.similarity_of_embedding(added),
             None => near.likeness(&assertion),
         }),
         id: record.id(),

@@ -81,10 +81,10 @@ pub(crate) fn nearest_questions(
 /// Returns a claim's similarity and question, or `None` if it is not similar enough.
 fn measured(record: &StoredRecord, near: &SimilarityQuery) -> Option<(f32, Question)> {
     let claim = &record.assertion()?.body;
-    let likeness = near
+    let similarity = near
         .likeness_of_stored(claim)
         .filter(|_| near.fits(claim))?;
-    Some((likeness as f32 / 1e6, question_of(record)?))
+    Some((similarity as f32 / 1e6, question_of(record)?))
 }
 
 /// Returns the similarity and question of each embedding after `from` that is similar enough.
@@ -99,8 +99,8 @@ fn measured_embeddings(
             .view::<Embedding>()
             .filter(|it| near.fits_embedding(it))
         {
-            let likeness = near.likeness_of_embedding(&added).unwrap_or(0);
-            targets.push((likeness as f32 / 1e6, added.target, added.subject));
+            let similarity = near.similarity_of_embedding(&added).unwrap_or(0);
+            targets.push((similarity as f32 / 1e6, added.target, added.subject));
         }
     };
     let referring = (ReferenceAnchor::LIKENESS, ReferenceKind::Embedding);
@@ -110,10 +110,10 @@ fn measured_embeddings(
         return Err(ScanError::LoadingVectors);
     }
     let mut found = Vec::new();
-    for (likeness, target, subject) in targets {
+    for (similarity, target, subject) in targets {
         if let IdLookup::Found(claim) = reader.get(&target)? {
             let question = question_of(&claim).filter(|it| it.subject == subject);
-            found.extend(question.map(|question| (likeness, question)));
+            found.extend(question.map(|question| (similarity, question)));
         }
     }
     Ok(found)
