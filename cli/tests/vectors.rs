@@ -1,11 +1,12 @@
 //! Vectors that are added to claims later, in a cluster.
 
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
-use crate::support::{claim, key};
+use crate::support::{NodeServer, claim, key};
+use api_types::answer::UnembeddedClaim;
 use model::Timestamp;
 use model::record::{ModelName, Vector};
 use serde_json::Value;
-use stemedb_client::NodeClient;
+use stemedb_client::{NodeClient, sign};
 
 /// Waits until searches and queries with a vector of `model` both find this many questions.
 fn finds(client: &NodeClient, model: Option<&str>, count: usize) {
@@ -19,6 +20,33 @@ fn finds(client: &NodeClient, model: Option<&str>, count: usize) {
             (found == Some(count)).then_some(()).ok_or(page)
         });
     }
+}
+
+fn model_name() -> ModelName {
+    ModelName::new("m").unwrap()
+}
+
+/// Waits until `count` claims lack a vector of this length, and returns them.
+fn lacking(client: &NodeClient, dimensions: usize, count: usize) -> Vec<UnembeddedClaim> {
+    let mut claims = Vec::new();
+    until("the list is current", || {
+        match client.unembedded(&model_name(), dimensions, &[]) {
+            Ok(page) if page.claims.len() == count => {
+                claims = page.claims;
+                Ok(())
+            }
+            other => Err(format!("{other:?}")),
+        }
+    });
+    claims
+}
+
+/// Gives each of the claims the same vector.
+fn add(client: &NodeClient, claims: &[UnembeddedClaim], elements: &[f64]) {
+    let vectors = claims.iter().map(|it| (it, Vector::new(elements).unwrap()));
+    client
+        .add_vectors(&model_name(), vectors, &key(2), Timestamp::EPOCH)
+        .unwrap();
 }
 
 /// Returns the ids of the embeddings on a subject.
@@ -54,26 +82,10 @@ fn a_later_vector_changes_no_answer_serves_one_model_and_is_erased_with_its_clai
     }
     let answers = || client.get("/v1/query", &[]).unwrap().taken().unwrap()["result"].take();
     let before = answers();
-    let model = ModelName::new("m").unwrap();
-    let lacks = |count: usize| {
-        until("the list is current", || {
-            match client.unembedded(&model, &[]) {
-                Ok(page) if page.claims.len() == count => Ok(()),
-                other => Err(format!("{other:?}")),
-            }
-        });
-    };
-    lacks(4);
-    let page = client.unembedded(&model, &[]).unwrap();
-    assert_eq!(page.claims[0].text, "a://3 is here");
-    let vectors = page
-        .claims
-        .iter()
-        .map(|it| (it, Vector::new(&[0.5, 0.0]).unwrap()));
-    client
-        .add_vectors(&model, vectors, &key(2), Timestamp::EPOCH)
-        .unwrap();
-    lacks(0);
+    let listed = lacking(client, 2, 4);
+    assert_eq!(listed[0].text, "a://3 is here");
+    add(client, &listed, &[0.5, 0.0]);
+    lacking(client, 2, 0);
     assert_eq!(answers(), before);
     for client in &cluster.clients {
         finds(client, Some("m"), 4);
@@ -98,6 +110,31 @@ fn a_later_vector_changes_no_answer_serves_one_model_and_is_erased_with_its_clai
     let are_gone = subjects.map(|subject| embeddings(client, subject).is_empty());
     assert_eq!(are_gone, [true, true, true, false]);
     finds(client, Some("m"), 1);
-    lacks(1);
+    lacking(client, 2, 1);
     cluster.stop();
+}
+
+#[test]
+fn a_claim_has_a_vector_for_each_length_of_a_model() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = NodeServer::start(folder.path(), &[]);
+    let client = NodeClient::new(&server.url).unwrap();
+    let plain = claim(&key(1), "a://0", "is", "here", 1);
+    let mut with_vector = plain.envelope().body().assertion().unwrap().clone();
+    with_vector.vector = Vector::new(&[1.0]).unwrap();
+    with_vector.meta.set_model(&model_name());
+    client.submit(&sign(with_vector, &key(1)).unwrap()).unwrap();
+
+    add(&client, &lacking(&client, 2, 1), &[1.0, 0.0]);
+    add(&client, &lacking(&client, 3, 1), &[0.0, 0.0, 1.0]);
+    for dimensions in [3, 2, 1] {
+        lacking(&client, dimensions, 0);
+    }
+    finds(&client, Some("m"), 1);
+    for dimensions in [0, Vector::COUNT_MAX + 1] {
+        client
+            .unembedded(&model_name(), dimensions, &[])
+            .unwrap_err();
+    }
+    server.terminate();
 }

@@ -485,10 +485,29 @@ test("a named model finds only its own vectors, and adds the missing ones", asyn
   assert.match(warnings.join(), /has no vector.*by words alone/s);
   service.status = 200;
   assert.deepEqual(await found(cyd, "puppy"), ["a://named"]);
+  assert.match(warnings.join(), /only words find some claims/);
   assert.equal(await cyd.embedMissing(), 2);
   assert.deepEqual(await found(cyd, "puppy"), ["a://later", "a://named", "a://unnamed"]);
   assert.deepEqual(await found(ann, "puppy"), ["a://unnamed"]);
   assert.equal(await cyd.embedMissing(), 0);
+});
+
+test("claims get new vectors after their model's length has changed", async (context) => {
+  const { url, indexed, warnings } = await startNode(context);
+  const vector = [1];
+  const cyd = new Memory(url, await AgentKey.create(), {
+    model: "resized",
+    embed: () => vector,
+    onWarning: (text) => warnings.push(text),
+  });
+  await cyd.say("a://old", "is", "a dog");
+  await indexed();
+  vector.push(1);
+  assert.equal((await cyd.search("puppy")).length, 0);
+  assert.match(warnings.join(), /words/);
+  assert.equal(await cyd.embedMissing(), 1);
+  await indexed();
+  assert.equal((await cyd.search("puppy")).length, 1);
 });
 
 test("a refused text is skipped, unless every text is refused", async (context) => {

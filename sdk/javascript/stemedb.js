@@ -550,7 +550,9 @@ export class Memory {
     const similarity = terms.similarity ?? SIMILARITY;
     const asked = { q, vector, model: this.#model, ...terms, similarity };
     return await this.#hits(asked).catch((error) => {
-      if (!(error.problem?.status >= 500 || error.problem?.field === "model")) throw error;
+      // A named model may have changed its length since the stored vectors were made.
+      const isOfModel = asked.model && ["model", "vector"].includes(error.problem?.field);
+      if (!(error.problem?.status >= 500 || isOfModel)) throw error;
       this.#warn(`the search goes by words alone: ${error.message}`);
       return this.#hits({ q, ...terms, similarity: undefined });
     });
@@ -587,7 +589,9 @@ export class Memory {
     if (!model) throw new TypeError("this memory has no `model`, which names its vectors");
     const address = `/v1/records?${queryOf({ ack: this.#ack })}`;
     const headers = { "content-type": "application/x-ndjson" };
-    const terms = { model, prefix: prefix || undefined, cursor: undefined };
+    const dimensions = (await this.#vector("hello")).length;
+    const wanted = { model, dimensions, writable: true };
+    const terms = { ...wanted, prefix: prefix || undefined, cursor: undefined };
     let added = 0;
     do {
       const page = await this.#nodes.request(`/v1/unembedded?${queryOf(terms)}`);
@@ -771,7 +775,21 @@ export class Memory {
     if (isBehind && "q" in terms) {
       this.#warn("the search may miss the latest claims: an index is behind");
     }
+    if (terms.model) await this.#warnOfMissingVectors(terms);
     return hitsOf(hits, isBehind);
+  }
+
+  /** Warns if a claim on a search's subjects has no vector of its model and length.
+   * @param {RequestTerms} terms */
+  async #warnOfMissingVectors({ model, vector, subject, prefix, wait }) {
+    const dimensions = String(vector).split(",").length;
+    const query = queryOf({ model, dimensions, subject, prefix, wait, limit: 1 });
+    const page = await this.#nodes.request(`/v1/unembedded?${query}`).catch((error) => {
+      this.#warn(`some claims may have no vector: ${error.message}`);
+    });
+    if (page?.claims.length || page?.cursor) {
+      this.#warn("only words find some claims until `embedMissing` adds their vectors");
+    }
   }
 
   /** Queries by a vector. That resolves only the near claims, so each question is asked again.

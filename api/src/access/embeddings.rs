@@ -6,18 +6,22 @@ use crate::problem::RequestFault;
 use model::search::SubjectPart;
 
 impl GuardedDatabase<'_> {
-    /// Calls [`crate::database::DatabaseReads::unembedded`] for the subjects that the key may both
-    /// read and write, since it could store no embedding of another claim.
+    /// Calls [`crate::database::DatabaseReads::unembedded`] for the subjects that the key may
+    /// read. A client that adds vectors asks only for those that it may also write.
     pub(crate) async fn unembedded(
         self,
         mut plan: UnembeddedPlan,
     ) -> Result<UnembeddedPage, RequestFault> {
-        self.must_write()?;
+        if plan.is_writable_only {
+            self.must_write()?;
+        }
         if self.narrows_to_nothing(&mut plan.search)? {
             return Ok(UnembeddedPage::default());
         }
         let writes = self.writes();
-        if let Some(writable) = writes.parts(None) {
+        if plan.is_writable_only
+            && let Some(writable) = writes.parts(None)
+        {
             let narrowed = |part: &SubjectPart| match part {
                 SubjectPart::One(subject) => {
                     Vec::from_iter(writes.contains(subject).then(|| part.clone()))

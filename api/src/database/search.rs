@@ -101,6 +101,12 @@ pub struct CountPage {
 pub struct UnembeddedPlan {
     /// The model whose vectors are wanted.
     pub model: ModelName,
+    /// The length of the wanted vectors; `None` if any length counts.
+    pub dimensions: Option<u32>,
+    /// Whether to list only subjects that the access key may also write.
+    pub is_writable_only: bool,
+    /// Whether to wait briefly for the index to take in the latest records.
+    pub waits: bool,
     /// The subjects of the claims, and where the page begins.
     pub search: ClaimSearch,
     /// The maximum number of claims to return.

@@ -87,7 +87,7 @@ parameters_of! {
         "as_of" "valid_at" "half_life" "detail" "claims" "names" "limit" "cursor" "compare"
         "tolerance" "aliases" "vector" "similarity" "wait" "statements" "model";
     /// The parameters of `GET /v1/unembedded`.
-    UnembeddedQuery: "model" "subject" "prefix" "limit" "cursor";
+    UnembeddedQuery: "model" "dimensions" "subject" "prefix" "writable" "wait" "limit" "cursor";
     /// The parameters of `GET /v1/terms`.
     CountQuery: "by" "q" "subject" "prefix" "predicate" "agent" "source" "min" "max" "since" "after"
         "limit" "wait";
@@ -372,6 +372,17 @@ const PARAMETERS: &[Described] = &[
         takes: Takes::Text { bytes_max: 256 },
         what: "The name of an embedding model. `vector` is compared only with vectors of this \
                model or, if it is not given, with vectors that name no model.",
+    },
+    Described {
+        name: "dimensions",
+        takes: Takes::Pattern("^[0-9]{1,4}$"),
+        what: "The length of the model's vectors, 1 to 4096. A claim whose vectors of the model \
+               all have other lengths is listed too.",
+    },
+    Described {
+        name: "writable",
+        takes: Takes::Words(TRUTH),
+        what: "With `true`, only claims on subjects that the access key may also write.",
     },
     Described {
         name: "aliases",

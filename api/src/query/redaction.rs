@@ -51,8 +51,8 @@ fn is_kept(path: &str, name: &str, value: &str) -> bool {
         "as_of" | "half_life" | "max_staleness" | "since" | "to" | "until" | "valid_at"
         | "wait_ms" | "now" | "tz" => true,
         // Numbers that tune a request.
-        "bits" | "claims" | "claims_from" | "limit" | "questions" | "seed" | "similarity"
-        | "tolerance" => true,
+        "bits" | "claims" | "claims_from" | "dimensions" | "limit" | "questions" | "seed"
+        | "similarity" | "tolerance" => true,
         // Words from a fixed list.
         "ack" | "aliases" | "answer" | "by" | "compare" | "consistency" | "damaged" | "detail"
         | "format" | "kind" | "lens" | "lifecycle" | "only" | "open" | "role" | "scope"
@@ -60,7 +60,7 @@ fn is_kept(path: &str, name: &str, value: &str) -> bool {
         // Booleans.
         "dated" | "dry_run" | "effect" | "follow" | "marks" | "migrated" | "names"
         | "proposals" | "quarantined" | "raw" | "refused" | "signed" | "sources" | "statements"
-        | "values" | "wait" => true,
+        | "values" | "wait" | "writable" => true,
         // A stream may also begin at a cursor, which contains subjects.
         "from" => {
             let clock = time::UserClock::new(time::UserZone::default(), 0);

@@ -11,7 +11,7 @@ use api_types::access::SubjectScope;
 use api_types::time;
 use dates::ReadDay;
 use model::comparison::{AmountRange, Quantity};
-use model::record::{ModelName, Predicate, Subject};
+use model::record::{ModelName, Predicate, Subject, Vector};
 use model::search::{ClaimSearch, CountedField, SubjectPart};
 use model::{AgentId, RecordId, RefusalCode, Stamp};
 use std::num::NonZeroUsize;
@@ -130,6 +130,14 @@ pub(crate) fn unembedded(
     };
     let plan = UnembeddedPlan {
         model: model.ok_or_else(missing)?,
+        dimensions: parameters.get(
+            "dimensions",
+            RefusalCode::OutOfRange,
+            "1 to 4096",
+            dimensions,
+        )?,
+        is_writable_only: parameters.is_wanted("writable")?,
+        waits: waits(&parameters)?,
         search: ClaimSearch {
             subjects: subjects(&parameters)?,
             below: cursor.map(|cursor| cursor.below),
@@ -138,6 +146,13 @@ pub(crate) fn unembedded(
         limit: limit(&parameters, settings)?,
     };
     Ok((plan, digest))
+}
+
+fn dimensions(text: &str) -> Option<u32> {
+    let count: u32 = text.parse().ok()?;
+    (1..=Vector::COUNT_MAX)
+        .contains(&(count as usize))
+        .then_some(count)
 }
 
 fn waits(parameters: &QueryParameters) -> Result<bool, RequestFault> {

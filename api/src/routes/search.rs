@@ -162,7 +162,7 @@ fn shown_hit(
 /// List the claims that have no vector of a model, with the texts to embed.
 ///
 /// Send a record of the kind `embedding` for each to `POST /v1/records`. Retracted claims are left
-/// out, and so are those on subjects that the key may not both read and write.
+/// out, and so are those on subjects that the key may not read.
 #[utoipa::path(
     get, path = "/v1/unembedded", tag = "read", params(UnembeddedQuery),
     responses(

@@ -16,7 +16,7 @@ use std::path::Path;
 use stemedb_client::typed::understood;
 use stemedb_client::{EmbeddingService, MeaningSearch, NodeClient};
 use terminal::console::{CommandConsole, TextTone, tell};
-use terminal::embedding_flags::{EmbeddingFlags, SOME_LACK_VECTORS, words_only};
+use terminal::embedding_flags::{EmbeddingFlags, lacking_note, words_only};
 use terminal::failure::CommandFailure;
 use terminal::text::harmless;
 use terminal::time_flags;
@@ -204,12 +204,9 @@ fn by_meaning(
         vector: service.embed(&[words])?.pop().unwrap_or_default(),
     };
     let answer = client.search_by_meaning(&meaning, parameters)?.taken()?;
-    let mut terms = parameters.to_vec();
-    terms.retain(|(name, _)| matches!(*name, "subject" | "prefix"));
-    terms.push(("limit", "1".to_owned()));
-    let lacking = client.unembedded(&meaning.model, &terms);
-    if lacking.is_ok_and(|page| !page.claims.is_empty()) {
-        tell(SOME_LACK_VECTORS);
+    let are_lacking = client.lacks_vectors(&meaning, parameters);
+    if let Some(note) = lacking_note(are_lacking.map_err(CommandFailure::from)) {
+        tell(harmless(&note));
     }
     Ok(answer)
 }

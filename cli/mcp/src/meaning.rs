@@ -1,6 +1,6 @@
 //! The vectors of `remember` and `search`. No tool fails because the embeddings service does.
 
-use super::call::{ToolCall, with};
+use super::call::{RequestTerms, ToolCall, with};
 use host::clock::NodeClock;
 use model::acts::DraftedClaim;
 use model::canonical::canonical_bytes;
@@ -9,7 +9,7 @@ use model::record::{BODY_BYTES_MAX, Embedding, OpaqueKind as _, Vector};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use stemedb_client::{ClientError, EmbeddingError, EmbeddingService, MeaningSearch};
-use terminal::embedding_flags::SOME_LACK_VECTORS;
+use terminal::embedding_flags::lacking_note;
 use terminal::failure::CommandFailure;
 
 /// A failure that took this long shows that the service hangs.
@@ -79,15 +79,26 @@ impl AgentEmbedder {
     }
 
     /// Adds missing vectors for a moment, newest claims first. Returns a note if some may be left.
-    pub(super) fn fill_in(&self, call: &ToolCall<'_>, prefix: Option<String>) -> Option<String> {
+    pub(super) fn fill_in(
+        &self,
+        call: &ToolCall<'_>,
+        meaning: &MeaningSearch,
+        prefix: Option<String>,
+    ) -> Option<String> {
+        let subjects = Vec::from_iter(prefix.map(|prefix| ("prefix", prefix)));
+        let are_lacking = || call.client.lacks_vectors(meaning, &subjects);
+        if matches!(are_lacking(), Ok(false)) {
+            return None;
+        }
         let mut skipped = 0;
-        match self.fill_pages(call, prefix, &mut skipped) {
+        match self.fill_pages(call, meaning, subjects.clone(), &mut skipped) {
             Ok(false) if skipped > 0 => Some(format!(
                 "The embeddings service refuses {skipped} of the claims, which only words can \
                  find. `stemedb record embed` names them."
             )),
-            Ok(has_more) => has_more.then(|| SOME_LACK_VECTORS.to_owned()),
-            Err(failure) => Some(format!("Some claims may have no vector: {failure}.")),
+            // The key may read claims to which it cannot add a vector.
+            Ok(false) => lacking_note(are_lacking().map_err(CommandFailure::from)),
+            has_more => lacking_note(has_more),
         }
     }
 
@@ -95,15 +106,17 @@ impl AgentEmbedder {
     fn fill_pages(
         &self,
         call: &ToolCall<'_>,
-        prefix: Option<String>,
+        meaning: &MeaningSearch,
+        mut terms: RequestTerms,
         skipped: &mut usize,
     ) -> Result<bool, CommandFailure> {
         let until = self.clock.monotonic() + FILLING_MAX;
-        let model = self.service.model();
-        let mut terms = vec![("limit", FILLED_AT_ONCE.to_string())];
-        terms.extend(prefix.map(|prefix| ("prefix", prefix)));
+        let model = &meaning.model;
+        let dimensions = meaning.vector.as_slice().len();
+        terms.push(("limit", FILLED_AT_ONCE.to_string()));
+        terms.push(("writable", "true".to_owned()));
         loop {
-            let page = match call.client.unembedded(model, &terms) {
+            let page = match call.client.unembedded(model, dimensions, &terms) {
                 // An agent that may only read relies on the vectors of others.
                 Err(ClientError::Problem { status: 403, .. }) => return Ok(false),
                 page => page?,

@@ -26,7 +26,7 @@ pub(super) fn search(call: &ToolCall<'_>, given: &ToolArguments) -> Result<Strin
     let by_meaning = embedder.meaning_of(&words).and_then(|meaning| {
         // New vectors would shift the ranks between two pages.
         let lacking = match given.text("cursor") {
-            None => embedder.fill_in(call, given.text("prefix")),
+            None => embedder.fill_in(call, &meaning, given.text("prefix")),
             Some(_) => None,
         };
         Ok(with_notes(find(call, given, Some(&meaning))?, lacking))

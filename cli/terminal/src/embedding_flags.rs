@@ -7,8 +7,9 @@ use stemedb_client::{EmbeddingError, EmbeddingService};
 const API_KEY_VARIABLE: &str = "STEMEDB_EMBED_API_KEY";
 
 /// The note for a search by meaning while claims lack a vector.
-pub const SOME_LACK_VECTORS: &str = "Some claims have no vector yet, and are found only by their \
-    words. `stemedb record embed`, with the same --embed-url and --embed-model, adds the vectors.";
+const SOME_LACK_VECTORS: &str = "Some claims have no vector yet, and are found only by their \
+    words. `stemedb record embed`, with the same --embed-url and --embed-model and a key that may \
+    write, adds the vectors.";
 
 /// The embeddings service with which claims are found by their meaning.
 #[allow(rustdoc::bare_urls, reason = "the comments are the help")]
@@ -50,6 +51,14 @@ impl EmbeddingFlags {
     pub fn incomplete() -> CommandFailure {
         let what = "an embeddings service needs both --embed-url and --embed-model";
         CommandFailure::Usage(what.to_owned())
+    }
+}
+
+/// The note, if any, for a search by meaning, given whether some claims lack a vector.
+pub fn lacking_note(are_lacking: Result<bool, CommandFailure>) -> Option<String> {
+    match are_lacking {
+        Ok(are_lacking) => are_lacking.then(|| SOME_LACK_VECTORS.to_owned()),
+        Err(failure) => Some(format!("Some claims may have no vector: {failure}.")),
     }
 }
 

@@ -95,6 +95,7 @@ fn tails_and_later_vectors_stay_within_the_prefixes_of_a_key() {
     }
     node.run("key add root --root --out root.key");
     node.run("key add team --read code:// --read rfc:// --write code:// --out team.key");
+    node.run("key add reader --read code:// --read rfc:// --out reader.key");
     let bob = node.agent(&format!("bob {flags} --access-key team.key"));
     let said = awaited("rfc://", || {
         bob.call(&[], "ask", &json!({"tail": "tls/verify"}))
@@ -106,8 +107,16 @@ fn tails_and_later_vectors_stay_within_the_prefixes_of_a_key() {
     let said = awaited("code://", || {
         bob.call(&[], "search", &json!({"words": "dog"}))
     });
-    for absent in ["rfc://", "secret", "vector"] {
+    for absent in ["rfc://", "secret"] {
         assert!(!said.contains(absent), "{said}");
+    }
+    assert!(said.contains("have no vector yet"), "{said}");
+
+    // A key that may only read is told of missing vectors, but not of those on hidden subjects.
+    let reader = node.agent(&format!("cyd {flags} --access-key reader.key"));
+    for (prefix, is_told) in [("rfc://", true), ("code://", false), ("secret://", false)] {
+        let said = reader.call(&[], "search", &json!({"words": "dog", "prefix": prefix}));
+        assert_eq!(said.contains("no vector"), is_told, "{said}");
     }
 }
 

@@ -65,7 +65,7 @@ pub struct ClaimText<'a> {
     pub vector: Vec<f32>,
     /// The model of `vector`, if the claim names one.
     pub model: Option<&'a str>,
-    /// The vectors that were added to the claim, with their ids. Each is of a further model.
+    /// The vectors that were added to the claim, with their ids. Each has another model or length.
     pub embeddings: Vec<(RecordId, Embedding)>,
     /// The perceptual hash of the claim's image, if any.
     pub image: Option<[u8; 8]>,

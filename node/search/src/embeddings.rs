@@ -11,7 +11,8 @@ use std::collections::BTreeMap;
 
 impl ClaimFinder {
     /// Finds the newest `wanted` claims that pass the filters of `search`, are not retracted, and
-    /// have no vector of `model`. Costs one pass over the claims that pass the filters.
+    /// have no vector of `model`. With `dimensions`, only vectors of that length count. Costs one
+    /// pass over the claims that pass the filters.
     ///
     /// # Errors
     ///
@@ -19,7 +20,7 @@ impl ClaimFinder {
     pub fn unembedded(
         &self,
         search: &ClaimSearch,
-        model: &ModelName,
+        (model, dimensions): (&ModelName, Option<u32>),
         scope: SearchScope<'_>,
         wanted: usize,
     ) -> Result<Vec<FoundClaim>, SearchError> {
@@ -33,8 +34,10 @@ impl ClaimFinder {
                 let segment = part.segment;
                 let mut lacking =
                     Vec::from_iter(prepared.walk(segment, true)?.map(|it| it.document));
-                for (_, embedded) in segment.vectors.by_length(Some(model)) {
-                    lacking.retain(|document| embedded.binary_search(document).is_err());
+                for (length, embedded) in segment.vectors.by_length(Some(model)) {
+                    if dimensions.is_none_or(|it| it as usize == length) {
+                        lacking.retain(|document| embedded.binary_search(document).is_err());
+                    }
                 }
                 // In this order, few claims displace one that was taken before.
                 for document in lacking.into_iter().rev().filter(|it| part.has(*it)) {

@@ -1,4 +1,4 @@
-//! Reads the vectors that were added to a claim, and chooses one for each model.
+//! Reads the vectors that were added to a claim, and chooses one for each model and length.
 
 use model::near::own_model;
 use model::record::Embedding;
@@ -30,8 +30,8 @@ pub(crate) fn read_embeddings(
     Ok(found?.records)
 }
 
-/// Chooses among the embeddings of a claim the one of each model that was accepted last. None
-/// replaces the vector that the claim's authors signed.
+/// Chooses among the embeddings of a claim the one of each model and length that was accepted last.
+/// None replaces the vector that the claim's authors signed.
 pub(crate) fn embeddings_in_force(
     claim: &StoredRecord,
     mut records: Vec<StoredRecord>,
@@ -40,12 +40,13 @@ pub(crate) fn embeddings_in_force(
         return Vec::new();
     };
     let own = own_model(claim).filter(|_| claim.vector.elements().any(f32::is_normal));
-    let mut models = BTreeSet::from_iter(own.map(str::to_owned));
+    let own = own.map(|model| (model.to_owned(), claim.vector.elements().len()));
+    let mut taken = BTreeSet::from_iter(own);
     records.sort_by_key(|record| Reverse((record.stamp(), record.id())));
     let in_force = |record: &StoredRecord| {
         let added = record.view::<Embedding>()?;
         let counts = added.subject.as_str() == claim.subject.as_str()
-            && models.insert(added.model.to_string());
+            && taken.insert((added.model.to_string(), added.vector.elements().len()));
         counts.then_some((record.id(), added))
     };
     records.iter().filter_map(in_force).collect()

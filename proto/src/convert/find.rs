@@ -42,8 +42,9 @@ pub enum FindTask {
     Weigh,
     /// Claim counts grouped by this field, for the names after the given one.
     Count(CountedField, String),
-    /// The claims without a vector of this model, newest first. Needs format version 4.
-    Unembedded(ModelName),
+    /// The claims without a vector of this model and, if given, this length, newest first. Needs
+    /// format version 4.
+    Unembedded(ModelName, Option<u32>),
     /// The subjects with this tail, from the given subject on. Needs format version 4.
     Tail(SubjectTail, Option<Subject>),
     /// The embeddings of this claim, in any partition. Needs format version 4.
@@ -199,7 +200,10 @@ fn task_into_wire(task: FindTask) -> wire::FindRequest {
                 wire.prefix_bytes = bytes.into();
             }
         }
-        FindTask::Unembedded(model) => wire.lacking_model = model.to_string(),
+        FindTask::Unembedded(model, dimensions) => {
+            wire.lacking_model = model.to_string();
+            wire.lacking_dimensions = dimensions.unwrap_or(0);
+        }
         FindTask::Tail(tail, first) => {
             wire.tail = tail.as_str().to_owned();
             wire.first_subject = first.map_or_else(String::new, |first| first.to_string());
@@ -211,7 +215,8 @@ fn task_into_wire(task: FindTask) -> wire::FindRequest {
 
 fn task_from_wire(wire: &wire::FindRequest) -> Result<FindTask, MalformedMessage> {
     if let Some(model) = model_from_wire(&wire.lacking_model)? {
-        return Ok(FindTask::Unembedded(model));
+        let dimensions = Some(wire.lacking_dimensions).filter(|it| *it > 0);
+        return Ok(FindTask::Unembedded(model, dimensions));
     }
     if let Some(claim) = optional(&wire.embedded_claim, "embedded_claim")? {
         return Ok(FindTask::Embeddings(RecordId(claim)));
@@ -550,7 +555,8 @@ mod tests {
     fn the_tasks_of_format_version_4_read_back() {
         let tail = SubjectTail::new("b/c").unwrap();
         for task in [
-            FindTask::Unembedded(ModelName::new("m").unwrap()),
+            FindTask::Unembedded(ModelName::new("m").unwrap(), None),
+            FindTask::Unembedded(ModelName::new("m").unwrap(), Some(384)),
             FindTask::Tail(tail.clone(), None),
             FindTask::Tail(tail, Subject::new("a://b/c").ok()),
             FindTask::Embeddings(RecordId([7; 32])),

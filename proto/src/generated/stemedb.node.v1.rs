@@ -1861,6 +1861,9 @@ pub struct FindRequest {
     /// If set, the embeddings of the claim with this id are listed, 32 bytes.
     #[prost(bytes = "vec", tag = "67")]
     pub embedded_claim: ::prost::alloc::vec::Vec<u8>,
+    /// With `lacking_model`, only vectors of this length count; 0 for any length.
+    #[prost(uint32, tag = "68")]
+    pub lacking_dimensions: u32,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SubjectSpan {

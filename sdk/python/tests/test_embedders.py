@@ -32,11 +32,25 @@ def test_a_named_model_finds_only_its_own_vectors_and_adds_the_missing_ones(no_n
             cyd.say("models://later", "is", "a hound")
         with pytest.warns(UserWarning, match="by words alone"):
             assert found(cyd, "hound") == ["later"]
-        assert found(ann, "puppy") == ["named"]
+        with pytest.warns(UserWarning, match="only words find some claims"):
+            assert found(ann, "puppy") == ["named"]
         assert ann.embed_missing("models://") == 2
         assert found(ann, "puppy") == ["later", "named", "unnamed"]
         assert found(bob, "puppy") == ["unnamed"]
         assert ann.embed_missing("models://") == 0
+
+
+def test_claims_get_new_vectors_after_their_models_length_has_changed() -> None:
+    vector = [1.0]
+    with Memory("ann", embed=Embedder("resized", lambda _: vector)) as ann:
+        ann.say("resized://old", "is", "a dog")
+        wait_for_index()
+        vector.append(1.0)
+        with pytest.warns(UserWarning, match="words"):
+            assert not ann.search("puppy", prefix="resized://")
+        assert ann.embed_missing("resized://") == 1
+        wait_for_index()
+        assert len(ann.search("puppy", prefix="resized://")) == 1
 
 
 def test_a_model_gets_the_same_text_at_once_as_later() -> None:
@@ -51,7 +65,7 @@ def test_a_model_gets_the_same_text_at_once_as_later() -> None:
     wait_for_index()
     with Memory("ann", embed=Embedder("second", noted)) as ann:
         assert ann.embed_missing("texts://") == 4
-    assert sorted(texts[:4]) == sorted(texts[4:])
+    assert sorted([*texts[:4], "hello"]) == sorted(texts[4:])
 
 
 def test_a_service_gets_its_key_and_a_shorter_text_after_a_refusal() -> None:

@@ -134,6 +134,16 @@ impl EmbeddingService {
         &self.model
     }
 
+    /// Returns the present length of the model's vectors, by embedding one word.
+    ///
+    /// # Errors
+    ///
+    /// [`EmbeddingError`] if the request fails.
+    pub fn dimensions(&self) -> Result<usize, EmbeddingError> {
+        let vector = self.embed(&[PLAIN_TEXT])?.pop().unwrap_or_default();
+        Ok(vector.as_slice().len())
+    }
+
     /// Returns a vector for each text. Only the beginning of a long text is used.
     ///
     /// # Errors

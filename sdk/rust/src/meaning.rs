@@ -45,7 +45,26 @@ impl NodeClient {
         Ok(reply)
     }
 
-    /// Fetches one page of `GET /v1/unembedded`: the claims that have no vector of `model`.
+    /// Whether a search with these parameters covers subjects on which some claim has no vector
+    /// that can be compared with `meaning`.
+    ///
+    /// # Errors
+    ///
+    /// Returns a [`ClientError`] if the node rejects the request or does not respond.
+    pub fn lacks_vectors(
+        &self,
+        meaning: &MeaningSearch,
+        parameters: &[(&str, String)],
+    ) -> Result<bool, ClientError> {
+        let mut terms = parameters.to_vec();
+        terms.retain(|(name, _)| matches!(*name, "subject" | "prefix" | "wait"));
+        terms.push(("limit", "1".to_owned()));
+        let page = self.unembedded(&meaning.model, meaning.vector.as_slice().len(), &terms)?;
+        Ok(!page.claims.is_empty() || page.cursor.is_some())
+    }
+
+    /// Fetches one page of `GET /v1/unembedded`: the claims that have no vector of `model` with
+    /// this many dimensions.
     ///
     /// # Errors
     ///
@@ -53,10 +72,12 @@ impl NodeClient {
     pub fn unembedded(
         &self,
         model: &ModelName,
+        dimensions: usize,
         parameters: &[(&str, String)],
     ) -> Result<UnembeddedClaims, ClientError> {
         let mut terms = parameters.to_vec();
         terms.push(("model", model.to_string()));
+        terms.push(("dimensions", dimensions.to_string()));
         self.get_in_turn("/v1/unembedded", &terms)?.parsed()
     }
 

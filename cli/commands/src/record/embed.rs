@@ -48,12 +48,14 @@ impl EmbedCommand {
         let model = service.model();
         let key = KeyFolder::new(keys, false).key_of(&self.name)?;
         let mut terms = Vec::from_iter(self.prefix.as_deref().map(|it| ("prefix", composed(it))));
+        terms.push(("writable", "true".to_owned()));
         let progress = console.spinner("Embedding claims");
+        let dimensions = service.dimensions()?;
         let mut added = 0;
         let mut skipped = 0_u64;
         let mut is_behind = false;
         loop {
-            let page = client.unembedded(model, &terms)?;
+            let page = client.unembedded(model, dimensions, &terms)?;
             let texts = Vec::from_iter(page.claims.iter().map(|claim| claim.text.as_str()));
             let mut vectors = Vec::new();
             for (claim, vector) in page.claims.iter().zip(service.embed_or_skip(&texts)?) {

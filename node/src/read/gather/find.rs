@@ -189,8 +189,8 @@ pub(crate) async fn find_here(
             FindTask::Count(field, after) => {
                 reply.counts = finder.count(search, scope, (*field, after, limit))?;
             }
-            FindTask::Unembedded(model) => {
-                reply.found = finder.unembedded(search.0, model, scope, limit)?;
+            FindTask::Unembedded(model, dimensions) => {
+                reply.found = finder.unembedded(search.0, (model, *dimensions), scope, limit)?;
             }
             FindTask::Tail(tail, first) => {
                 let lookup = TailLookup {

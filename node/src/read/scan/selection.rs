@@ -5,6 +5,7 @@ use crate::store::embeddings::embeddings_in_force;
 use api::database::{ClaimFilter, QueryPlan, QuestionSelection};
 use model::identities::Identities;
 use model::lens::StoredClaim;
+use model::near::SimilarityQuery;
 use model::record::Embedding;
 use model::{AgentId, RecordId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -70,18 +71,27 @@ pub(crate) fn alike(plan: &QueryPlan, found: &ScannedQuestion) -> Option<BTreeSe
     Some(records.filter(fits).map(StoredRecord::id).collect())
 }
 
-/// Returns the embeddings of the plan's model that are in force, by the ids of their claims.
+/// Returns the embeddings in force that have the model and length of the plan's vector, by the ids
+/// of their claims.
 pub(crate) fn added_vectors(
     plan: &QueryPlan,
     found: &ScannedQuestion,
 ) -> BTreeMap<RecordId, Embedding> {
-    let Some(model) = plan.selection.model() else {
+    let Some(SimilarityQuery::Vector {
+        vector,
+        model: Some(model),
+        ..
+    }) = &plan.selection.near
+    else {
         return BTreeMap::new();
     };
     let records = found.claims.iter().map(|held| &held.record);
     let mut by_claim = BTreeMap::<RecordId, Vec<StoredRecord>>::new();
     for record in records.clone() {
-        if let Some(added) = record.view::<Embedding>().filter(|it| it.model == *model) {
+        if let Some(added) = record.view::<Embedding>()
+            && added.model == *model
+            && added.vector.elements().len() == vector.elements().len()
+        {
             by_claim
                 .entry(added.target)
                 .or_default()

@@ -29,10 +29,14 @@ pub(crate) async fn list_unembedded(
         homes: HomeSet::all(),
         // One extra claim shows whether another page follows.
         limit: u32::try_from(limit + 1).unwrap_or(FOUND_MAX),
-        task: FindTask::Unembedded(plan.model),
+        task: FindTask::Unembedded(plan.model, plan.dimensions),
         weights: None,
         // Later pages have older claims, and need not wait for the vectors of the earlier pages.
-        fresh_since_ms: if is_first_page { u64::MAX } else { 0 },
+        fresh_since_ms: if is_first_page && plan.waits {
+            u64::MAX
+        } else {
+            0
+        },
     };
     let replies = find_everywhere(gatherer, request).await?;
     let is_behind = is_first_page && replies.iter().any(|reply| reply.is_behind);

@@ -217,6 +217,7 @@ class AsyncMemory:
         if not self._model:
             raise ValueError("the `embed` of this memory names no model: pass an `Embedder`")
         terms = {"model": self._model} | ({"prefix": nfc(prefix)} if prefix else {})
+        terms |= {"dimensions": str(len(await self._vector(_PLAIN_TEXT))), "writable": "true"}
         added = 0
         while True:
             page = await self._nodes.get("/v1/unembedded", terms)

@@ -41,6 +41,16 @@ class Reads:
         # A vector is too long for an address.
         return await self._nodes.get(path, asked, in_body="vector" in asked, current=current)
 
+    async def lacks_vectors(self, search: dict[str, Any]) -> bool:
+        """Whether a claim on a search's subjects has no vector of its model and length."""
+        names = ("model", "subject", "prefix", "wait")
+        asked = {name: _term(search[name]) for name in names if search.get(name) is not None}
+        dimensions = len(str(_term(search["vector"])).split(","))
+        page = await self._nodes.get(
+            "/v1/unembedded", asked | {"dimensions": dimensions, "limit": 1}
+        )
+        return bool(page["claims"] or page["cursor"])
+
     async def ranked(self, prefix: str, limit: int) -> list[dict[str, Any]] | None:
         """Return the terms that select each of the most contested questions, as a node ranks them.
 

@@ -15,6 +15,7 @@ _HITS_MAX = 100
 _WORDS_BYTES_MAX = 1024
 _SIMILARITY = "0.3"
 """The least cosine of a claim without the words. With that of nodes, 0, nearly all claims match."""
+_SOME_LACK_VECTORS = "only words find some claims until `embed_missing` adds their vectors"
 _ANSWER_TERMS = ("lens", "as_of", "valid_at", "half_life", "compare", "tolerance", "aliases")
 """The terms that say how a question is resolved. The others select the claims that match."""
 
@@ -31,7 +32,9 @@ async def find_by_words(
         except StemeError as error:
             if not error.problem:
                 raise  # no node answers
-            if not isinstance(error, UnavailableError) and error.problem.get("field") != "model":
+            # A named model may have changed its length since the stored vectors were made.
+            is_of_model = meaning["model"] and error.problem.get("field") in ("model", "vector")
+            if not isinstance(error, UnavailableError) and not is_of_model:
                 raise
             warnings.warn(f"the search goes by words alone: {error}", stacklevel=2)
     if "vector" not in terms:
@@ -66,9 +69,19 @@ async def _hits(reads: Reads, limit: int, terms: dict[str, Any]) -> Answers[Answ
         terms["cursor"] = reply["meta"]["cursor"]
         if not terms["cursor"]:
             break
+    if terms.get("model"):
+        await _warn_of_missing_vectors(reads, terms)
     if found.index_behind and "q" in terms:
         warnings.warn("the search may miss the latest claims: an index is behind", stacklevel=2)
     return found
+
+
+async def _warn_of_missing_vectors(reads: Reads, terms: dict[str, Any]) -> None:
+    try:
+        if await reads.lacks_vectors(terms):
+            warnings.warn(_SOME_LACK_VECTORS, stacklevel=2)
+    except StemeError as error:
+        warnings.warn(f"some claims may have no vector: {error}", stacklevel=2)
 
 
 async def _nearest(reads: Reads, limit: int, terms: dict[str, Any]) -> Answers[Answer]:
