@@ -26,15 +26,20 @@ fn erase(admin: &NodeClient, id: &str) -> Value {
 
 /// Lists the files below `folder` that contain `SECRET`.
 fn files_with_it(folder: &Path) -> Vec<String> {
+    files_with(folder, SECRET)
+}
+
+/// Lists the files below `folder` that contain `text`.
+pub(crate) fn files_with(folder: &Path, text: &str) -> Vec<String> {
     let mut found = Vec::new();
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
-            found.extend(files_with_it(&path));
+            found.extend(files_with(&path, text));
         } else if let Ok(bytes) = fs::read(&path)
             && bytes
-                .windows(SECRET.len())
-                .any(|window| window == SECRET.as_bytes())
+                .windows(text.len())
+                .any(|window| window == text.as_bytes())
         {
             found.push(path.display().to_string());
         }
@@ -163,7 +168,7 @@ fn restored(cluster: &ProcessCluster, backups: &Path, records: [&Record; 3]) -> 
 }
 
 /// Three nodes that keep backups in one folder, and make one only when the test asks for it.
-fn with_backups() -> (ProcessCluster, PathBuf) {
+pub(crate) fn with_backups() -> (ProcessCluster, PathBuf) {
     let mut cluster = ProcessCluster::prepare(3);
     let backups = cluster.folder().join("backups");
     for node in 0..3 {
@@ -175,7 +180,7 @@ fn with_backups() -> (ProcessCluster, PathBuf) {
     (cluster, backups)
 }
 
-fn back_up(cluster: &ProcessCluster) {
+pub(crate) fn back_up(cluster: &ProcessCluster) {
     (0..3).for_each(|node| drop(cluster.done(node, &["backup"])));
 }
 

@@ -1,5 +1,6 @@
 //! Vectors that are added to claims later, in a cluster.
 
+use crate::erasure::{back_up, files_with, with_backups};
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{NodeServer, claim, key};
 use api_types::answer::UnembeddedClaim;
@@ -107,6 +108,10 @@ fn a_later_vector_changes_no_answer_serves_one_model_and_is_erased_with_its_clai
             "--yes",
         ],
     );
+    // These vectors were being made during the erasures. One node does not own their claim.
+    for client in &cluster.clients {
+        add(client, &listed[2..], &[0.5, 0.25]);
+    }
     let are_gone = subjects.map(|subject| embeddings(client, subject).is_empty());
     assert_eq!(are_gone, [true, true, true, false]);
     finds(client, Some("m"), 1);
@@ -137,4 +142,37 @@ fn a_claim_has_a_vector_for_each_length_of_a_model() {
             .unwrap_err();
     }
     server.terminate();
+}
+
+#[test]
+fn a_backup_keeps_embeddings_until_their_claims_are_erased() {
+    let (cluster, backups) = with_backups();
+    let client = &cluster.clients[0];
+    for subject in ["a://0", "a://1"] {
+        client
+            .submit(&claim(&key(1), subject, "is", "here", 1))
+            .unwrap();
+    }
+    let listed = lacking(client, 2, 2);
+    add(client, &listed[..1], &[127.0, 11.0]);
+    add(client, &listed[1..], &[127.0, 22.0]);
+    until("every owner has the embeddings", || cluster.rested());
+    back_up(&cluster);
+    let are_kept = || ["[127,11]", "[127,22]"].map(|it| !files_with(&backups, it).is_empty());
+    let restored_node_finds = |count: usize| {
+        let folder = tempfile::tempdir_in(cluster.folder()).unwrap();
+        let from = backups.to_str().unwrap();
+        let to = folder.path().to_str().unwrap();
+        cluster.done(0, &["restore", "--from", from, "--data-dir", to]);
+        let server = NodeServer::start(folder.path(), &[]);
+        finds(&NodeClient::new(&server.url).unwrap(), Some("m"), count);
+        server.terminate();
+    };
+    assert_eq!(are_kept(), [true, true]);
+    restored_node_finds(2);
+
+    cluster.done(0, &["record", "erase", &listed[0].id, "--yes", "--backups"]);
+    assert_eq!(are_kept(), [false, true]);
+    restored_node_finds(1);
+    cluster.stop();
 }

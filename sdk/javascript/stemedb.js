@@ -606,6 +606,7 @@ export class Memory {
         const body = { kind: "embedding", model, subject, target, timestamp: Date.now(), vector };
         const line = JSON.stringify(await sign(body, this.#key));
         const result = await this.#nodes.request(address, line, headers);
+        if (result.code === "erased") continue;
         if (["refused", "failed"].includes(result.status)) {
           throw new StemeError(`a vector was not stored: ${result.detail ?? result.code}`, result);
         }

@@ -1,20 +1,70 @@
 //! Erases the embeddings of a claim, since a vector reveals much of the text that it was made of.
+//!
+//! A write checks the claim before and after it stores an embedding, and an erasure lists the
+//! embeddings before and after it erases the claim. If the two overlap, one of them sees the other.
 
 use crate::erasure::Erasures;
 use crate::erasure::records::not_ready;
 use crate::erasure::subject::not_listed;
 use crate::read::gather::find::{find_here, owners_know_format_4};
+use crate::read::gather::lookup::{KnownRecord, look_up_target};
 use api::database::EraseError;
 use futures_util::future::join_all;
-use model::RecordId;
+use futures_util::{StreamExt as _, stream};
+use model::record::Embedding;
 use model::search::ClaimSearch;
+use model::{Envelope, Home, RecordId};
 use proto::{FindRequest, FindTask, HomeSet};
 use std::collections::BTreeSet;
 
 /// Maximum number of embeddings that one request erases.
 const ERASED_AT_ONCE: u32 = 64;
+/// Maximum number of claims that one write looks up concurrently.
+const IN_FLIGHT_MAX: usize = 16;
+
+/// The claim that an embedding in a write refers to.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct EmbeddedClaim {
+    /// The index of the embedding among the records of the write.
+    pub(crate) place: usize,
+    id: RecordId,
+    home: Home,
+}
+
+/// Lists the claims of the embeddings among these records.
+pub(crate) fn embedded_claims(envelopes: &[Envelope]) -> Vec<EmbeddedClaim> {
+    let claim = |(place, envelope): (usize, &Envelope)| {
+        let embedding = envelope.body().view::<Embedding>()?;
+        Some(EmbeddedClaim {
+            place,
+            id: embedding.target,
+            home: Home::of(&embedding.subject),
+        })
+    };
+    envelopes.iter().enumerate().filter_map(claim).collect()
+}
 
 impl Erasures {
+    /// Returns those claims that are erased, as far as can be learned within the read deadline.
+    pub(crate) async fn erased_among(&self, claims: Vec<EmbeddedClaim>) -> Vec<EmbeddedClaim> {
+        let lookups = Vec::from_iter(claims.into_iter().map(|claim| self.if_erased(claim)));
+        let erased: Vec<_> = stream::iter(lookups)
+            .buffer_unordered(IN_FLIGHT_MAX)
+            .take_until(tokio::time::sleep(self.node.settings.read_deadline))
+            .collect()
+            .await;
+        erased.into_iter().flatten().collect()
+    }
+
+    /// Erases the embeddings of those claims that were erased while the embeddings were written.
+    pub(crate) async fn erase_late_embeddings(&self, claims: Vec<EmbeddedClaim>) {
+        for EmbeddedClaim { id, .. } in self.erased_among(claims).await {
+            if let Err(error) = self.erase_embeddings(id).await {
+                tracing::warn!(%id, ?error, "an erased claim has an embedding; erase it again");
+            }
+        }
+    }
+
     /// Orders the erasure of a claim's embeddings, even if the claim itself is erased already.
     ///
     /// Members that do not respond are skipped. The claim's erasure is unfinished until they do,
@@ -56,5 +106,10 @@ impl Erasures {
             return Err(not_ready(what.to_owned()));
         }
         Ok(())
+    }
+
+    async fn if_erased(&self, claim: EmbeddedClaim) -> Option<EmbeddedClaim> {
+        let known = look_up_target(&self.queries.gatherer, claim.id, claim.home).await;
+        (matches!(known, KnownRecord::Erased) || self.is_being_erased(&claim.id)).then_some(claim)
     }
 }

@@ -3,7 +3,7 @@
 //! Erasure orders are control-plane entries, so a node that is down executes them later.
 
 pub(crate) mod backups;
-mod embeddings;
+pub(crate) mod embeddings;
 mod files;
 mod history;
 pub(crate) mod mark;

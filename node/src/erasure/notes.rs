@@ -63,9 +63,7 @@ impl Erasures {
             return vec![None; envelopes.len()];
         }
         let subject_note = |subject: &Subject| RecordId::of_erased_subject(subject.as_str());
-        let claims = Vec::from_iter(envelopes.iter().map(|envelope| {
-            claim_note(envelope).or_else(|| Some(envelope.body().view::<Embedding>()?.target))
-        }));
+        let claims = Vec::from_iter(envelopes.iter().map(claim_note));
         let subjects = envelopes
             .iter()
             .flat_map(stated_subjects)

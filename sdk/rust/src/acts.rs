@@ -73,7 +73,7 @@ impl NodeClient {
                     .push(AffectedClaim::of(it.retraction.target, &it.target));
                 records.push(sign(it.retraction, key)?);
             }
-            self.submit_all(&records)?;
+            self.submit_all(&records, &[])?;
             receipt.effect = receipt.effect.then(drafts.effect);
             receipt.period = drafts.period.or(receipt.period);
             if drafts.cursor.is_none() {

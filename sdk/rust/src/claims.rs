@@ -98,8 +98,13 @@ impl NodeClient {
         line_receipt(reply.taken()?)
     }
 
-    /// Stores records in order, in batches. Fails unless the node accepts all of them.
-    pub(crate) fn submit_all(&self, records: &[Record]) -> Result<(), ClientError> {
+    /// Stores records in order, in batches. Fails if the node does not accept one of them, unless
+    /// the code of the refusal is among `ignored`.
+    pub(crate) fn submit_all(
+        &self,
+        records: &[Record],
+        ignored: &[&str],
+    ) -> Result<(), ClientError> {
         for batch in records.chunks(BATCH_RECORDS_MAX) {
             let lines: Vec<_> = batch
                 .iter()
@@ -109,9 +114,12 @@ impl NodeClient {
             let reply = self.in_turn(|| self.post(RECORDS, &[], "application/x-ndjson", &lines))?;
             let mut results = serde_json::Deserializer::from_slice(reply.accepted()?);
             for _ in batch {
-                line_receipt(
-                    Value::deserialize(&mut results).map_err(ClientError::NotUnderstood)?,
-                )?;
+                let result =
+                    Value::deserialize(&mut results).map_err(ClientError::NotUnderstood)?;
+                let code = result.get("code").and_then(Value::as_str);
+                if code.is_none_or(|code| !ignored.contains(&code)) {
+                    line_receipt(result)?;
+                }
             }
         }
         Ok(())

@@ -81,7 +81,8 @@ impl NodeClient {
         self.get_in_turn("/v1/unembedded", &terms)?.parsed()
     }
 
-    /// Signs and stores a vector of `model` for each of these claims. No answer changes.
+    /// Signs and stores a vector of `model` for each of these claims, except those that were
+    /// erased meanwhile. No answer changes.
     ///
     /// # Errors
     ///
@@ -106,7 +107,7 @@ impl NodeClient {
             };
             records.push(sign(embedding.into_opaque(), key)?);
         }
-        self.submit_all(&records)
+        self.submit_all(&records, &["erased"])
     }
 }
 

@@ -158,13 +158,22 @@ async fn ask_for(
     KnownRecord::Absent
 }
 
-/// Looks up the target of a vote. A write's receipt waits for this, so members that did not respond
-/// to their last call are skipped.
-pub(crate) async fn vote_target(gatherer: &Arc<ClaimGatherer>, vote: &Vote) -> VoteTarget {
-    let home = Home::of(&vote.subject);
+/// Looks up the target of a record that is being written. The receipt waits for this, so members
+/// that did not respond to their last call are skipped.
+pub(crate) async fn look_up_target(
+    gatherer: &Arc<ClaimGatherer>,
+    id: RecordId,
+    home: Home,
+) -> KnownRecord {
     let mut members = gatherer.node.member_ids();
     members.retain(|node| !gatherer.node.reachability().is_silent(*node));
-    match look_up_among(gatherer, members, vote.target, Some(home)).await {
+    look_up_among(gatherer, members, id, Some(home)).await
+}
+
+/// Looks up the target of a vote.
+pub(crate) async fn vote_target(gatherer: &Arc<ClaimGatherer>, vote: &Vote) -> VoteTarget {
+    let home = Home::of(&vote.subject);
+    match look_up_target(gatherer, vote.target, home).await {
         KnownRecord::Record(record) if record.home != home => VoteTarget::Misrouted,
         KnownRecord::Record(record) => {
             let target = encoding::from_wire(&record).ok();

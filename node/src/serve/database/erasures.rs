@@ -15,7 +15,10 @@ impl DatabaseErasures for SharedDatabase {
             let erasures = &self.0.services.erasures;
             Box::pin(erasures.note_erased_claim(id)).await?;
             Box::pin(erasures.erase_embeddings(id)).await?;
-            erasures.erase_everywhere(id).await
+            let receipt = erasures.erase_everywhere(id).await?;
+            // An embedding may have been stored between the two steps.
+            Box::pin(erasures.erase_embeddings(id)).await?;
+            Ok(receipt)
         })
     }
 

@@ -1,6 +1,7 @@
 //! Handles clients' writes.
 
 use super::SharedDatabase;
+use crate::erasure::embeddings::embedded_claims;
 use crate::membership::LocalNode;
 use api::database::{
     DatabaseFuture, DatabaseHealth as _, DatabaseWrites, SubmitError, SubmitTerms, WriteReceipt,
@@ -17,10 +18,20 @@ impl DatabaseWrites for SharedDatabase {
     ) -> DatabaseFuture<'_, Vec<Result<WriteReceipt, SubmitError>>> {
         Box::pin(async move {
             let services = &self.0.services;
-            let erased = match terms.refuses_erased_subjects {
+            let mut erased = match terms.refuses_erased_subjects {
                 true => Box::pin(services.erasures.refusals_of(&envelopes)).await,
                 false => Vec::new(),
             };
+            let mut embedded = embedded_claims(&envelopes);
+            if !embedded.is_empty() {
+                erased.resize(envelopes.len(), None);
+                for claim in Box::pin(services.erasures.erased_among(embedded.clone())).await {
+                    embedded.retain(|other| other.place != claim.place);
+                    if let Some(refusal) = erased.get_mut(claim.place) {
+                        refusal.get_or_insert(SubmitError::Erased);
+                    }
+                }
+            }
             let refused = take_refused(&services.node, &mut envelopes, erased);
             if envelopes.is_empty() {
                 return refused
@@ -43,6 +54,9 @@ impl DatabaseWrites for SharedDatabase {
                 .state
                 .metrics
                 .write(terms.ack, self.monotonic().saturating_sub(begun));
+            if !embedded.is_empty() && !terms.dry_run {
+                Box::pin(services.erasures.erase_late_embeddings(embedded)).await;
+            }
             let mut results = submitted.unwrap_or_else(|_| vec![Err(late()); count]);
             for (place, refusal) in refused {
                 results.insert(place, Err(refusal));

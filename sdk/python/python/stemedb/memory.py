@@ -231,7 +231,7 @@ class AsyncMemory:
                     await self._vector(_PLAIN_TEXT)  # Raises if the model itself is at fault.
                     named = f"{claim['id']} on {claim['subject']!r}"
                     warnings.warn(f"skipped the claim {named}: {error}", stacklevel=2)
-            added += len(await asyncio.gather(*map(self._actor().writes.write, records)))
+            added += sum(await asyncio.gather(*map(self._store_embedding, records)))
             if not page["cursor"]:
                 return added
             terms["cursor"] = page["cursor"]
@@ -407,6 +407,16 @@ class AsyncMemory:
         except EmbeddingError as error:
             warnings.warn(f"{consequence}: {error}", stacklevel=2)
             return []
+
+    async def _store_embedding(self, record: str) -> bool:
+        """Send an embedding. Return false if its claim was erased meanwhile."""
+        try:
+            await self._actor().writes.write(record)
+        except StemeError as error:
+            if error.problem.get("code") != "erased":
+                raise
+            return False
+        return True
 
     async def _vector(self, text: str) -> list[float]:
         """Have the model look at a text, one after the other, while everything else goes on."""
