@@ -94,6 +94,28 @@ fn a_prefix_and_a_reference_name_one_user() {
 }
 
 #[test]
+fn references_are_found_under_every_name_over_all_pages() {
+    let node = MemoryNode::start();
+    let ann = node.agent("ann");
+    ann.learns("team://0", "boss", json!("user://0"));
+    node.run("agent curator add ann");
+    for number in 1..12 {
+        let name = format!("user://{number}");
+        node.run(&format!("record add alias {name} user://0 --key ann"));
+        ann.learns(&format!("team://{number}"), "boss", json!(name));
+    }
+    let incoming = json!({"subject": "user://1", "incoming": true});
+    let first = ann.says("ask", incoming, "There is more");
+    let cursor = first.split_whitespace().next_back().unwrap();
+    let next = json!({"subject": "user://1", "incoming": true, "cursor": cursor});
+    let both = format!("{first}\n{}", ann.call(&[], "ask", &next));
+    for number in 0..12 {
+        let line = format!("team://{number} boss");
+        assert_eq!(both.matches(&line).count(), 1, "{both}");
+    }
+}
+
+#[test]
 fn a_quoted_number_supports_the_number() {
     let node = MemoryNode::start();
     node.agent("ann").learns("app://web", "port", json!(8080));
