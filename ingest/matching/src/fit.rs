@@ -55,7 +55,7 @@ pub(crate) struct ScoredPair {
     pub(crate) objection: Option<PairObjection>,
 }
 
-/// What was learned about two sources.
+/// The weights and rules that were learned for two sources.
 pub(crate) struct SourceFit {
     weights: BTreeMap<Feature, FeatureWeight>,
     objections: ObjectionRules,

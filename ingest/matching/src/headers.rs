@@ -1,4 +1,4 @@
-//! What a column's name says about its values, where the values alone cannot say it.
+//! The meanings of column names, for columns whose values alone do not show their kind.
 
 /// The meaning of a common English column name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -35,7 +35,7 @@ const CODE_WORDS: [&str; 9] = [
 ];
 const COORDINATE_WORDS: [&str; 6] = ["lat", "latitude", "lon", "lng", "long", "longitude"];
 
-/// What one value looks like.
+/// The written form of one value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ValueShape {
     WholeNumber,

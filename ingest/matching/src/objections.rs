@@ -38,7 +38,7 @@ pub(crate) enum PairObjection {
     Unidentified,
 }
 
-/// What is needed to object to pairs of two sources. The default objects to none.
+/// The rules for objecting to pairs of two sources. The default objects to none.
 #[derive(Default)]
 pub(crate) struct ObjectionRules {
     first_source: u32,
@@ -48,7 +48,7 @@ pub(crate) struct ObjectionRules {
     roles: BTreeMap<Feature, ColumnRole>,
 }
 
-/// What a column can show about the identity of a row.
+/// The kind of evidence that a column gives about the identity of a row.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ColumnRole {
     /// A given name or a date of birth.
