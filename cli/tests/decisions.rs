@@ -481,3 +481,29 @@ fn an_author_decides_a_list_to_which_only_it_adds_a_value() {
     assert_eq!(said.matches(r#""decides":1"#).count(), 1, "{said}");
     assert!(!said.contains(r#""wins":1"#), "{said}");
 }
+
+#[test]
+fn declaring_many_values_warns_of_those_that_raw_claims_replaced() {
+    let node = CuratedNode::start();
+    for value in ["a", "b"] {
+        node.says(&format!("assert t://raw tag {value}"));
+    }
+    let note = String::from_utf8(node.run_plain("predicate set tag --many").stderr).unwrap();
+    assert!(note.contains("counts again if `stemedb assert`"), "{note}");
+    assert_eq!(values(&node.answer("t://raw tag")), ["a", "b"]);
+}
+
+#[test]
+fn an_undated_raw_claim_says_how_to_keep_the_periods_that_it_replaces() {
+    let node = CuratedNode::start();
+    node.says("assert t://ada job Helio --valid-from 2018-01-01 --valid-to 2022-01-01");
+    let told = node.prints("assert t://ada job Acme");
+    assert!(told.contains("`--valid-from today`"), "{told}");
+    node.says("retract t://ada job Acme");
+    node.says("assert t://ada job Acme --valid-from today");
+    assert_eq!(
+        values(&node.answer("t://ada job --valid-at 2019")),
+        ["Helio"]
+    );
+    assert_eq!(values(&node.answer("t://ada job")), ["Acme"]);
+}

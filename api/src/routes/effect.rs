@@ -401,9 +401,25 @@ fn of_claim(claim: &Assertion, effect: Option<ClaimEffect>) -> WriteEffect {
             effect.replaced.count
         ),
     };
+    let overwrites_periods = effect.exclusion.is_none()
+        && !claim.validity.is_bounded()
+        && claim.parent_hash.is_none()
+        && effect
+            .replaced
+            .listed
+            .iter()
+            .any(|it| it.claim.validity.is_bounded());
+    let hint = match overwrites_periods {
+        true => {
+            " This claim has no dates, so it replaces your dated claims in their periods too. To \
+             keep them, retract it (`stemedb retract SUBJECT PREDICATE VALUE`) and state it again \
+             with a start (`--valid-from today`)."
+        }
+        false => "",
+    };
     WriteEffect {
         replaces,
-        ..WriteEffect::of(true, explanation)
+        ..WriteEffect::of(true, explanation + hint)
     }
 }
 

@@ -13,7 +13,7 @@ use signing::{refused, sole_author};
 use std::path::Path;
 use stemedb_client::NodeClient;
 use stemedb_client::typed::understood;
-use terminal::console::CommandConsole;
+use terminal::console::{CommandConsole, tell};
 use terminal::failure::CommandFailure;
 
 /// Defines and lists predicates: their meaning, and how many values they have
@@ -144,7 +144,15 @@ impl SetPredicate {
             )));
         }
         let body = RecordBody::Opaque(Box::new(definition.into_opaque()));
-        send(client, RecordKind::Predicate, body, &key, console)
+        send(client, RecordKind::Predicate, body, &key, console)?;
+        if self.many && before.cardinality != "many" && !console.is_json {
+            tell(
+                "With many values, a value counts again if `stemedb assert`, a write-only key or \
+                 an earlier release had replaced it. Its author can remove it with `stemedb record \
+                 value remove`, and --one undoes the change.",
+            );
+        }
+        Ok(())
     }
 
     /// Builds the policy from the given flags, and takes all other fields from `before`.
