@@ -507,3 +507,17 @@ fn an_undated_raw_claim_says_how_to_keep_the_periods_that_it_replaces() {
     );
     assert_eq!(values(&node.answer("t://ada job")), ["Acme"]);
 }
+
+#[test]
+fn the_sources_of_added_items_are_not_explained_as_rivals() {
+    let node = CuratedNode::start();
+    for name in ["a", "b", "c"] {
+        node.says(&format!("keygen --out {name}.key --name {name}"));
+        node.says(&format!(
+            "record value add t://1 tag {name} --key {name}.key"
+        ));
+    }
+    let answer = node.answer("t://1 tag").to_string();
+    let why = " and 2 more form a list from 3 sources, and no source opposes it.";
+    assert!(answer.contains(why), "{answer}");
+}

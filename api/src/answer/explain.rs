@@ -12,7 +12,7 @@ use model::lens::{
     ClaimValue, ConflictVerdict, DecidingReason, ExclusionReason, KnownRule, LensConflict,
     LensVersion, RankedClaim, Rule, RuleValue, WinnerSupport, WinningClaim, clamped,
 };
-use model::record::{Lifecycle, Object, Predicate, SourceClass};
+use model::record::{ClaimMarks, Lifecycle, Object, Predicate, SourceClass};
 use std::collections::BTreeMap;
 
 /// The most characters of a value that a sentence quotes.
@@ -348,6 +348,14 @@ fn evidence(
              third of their weight",
             quoted(rival, claims)
         ),
+        // The sources that lack the first item do not oppose it.
+        (None, None, None) if stating < support.voices && has_additions(decision, claims) => {
+            return format!(
+                "{value} and {} more form a list from {} sources, and no source opposes it.",
+                decision.beside.len(),
+                support.voices
+            );
+        }
         (None, None, _) => match outweighed(support, claims) {
             Some(outweighed) => format!("{value} is stated by {sources}. {outweighed}"),
             None => format!("{value} is stated by {sources}"),
@@ -359,6 +367,12 @@ fn evidence(
         "."
     };
     [sentence.as_str(), end, beside(decision, claims).as_str()].concat()
+}
+
+/// Whether an added item holds beside the winner.
+fn has_additions(decision: &WinningClaim, claims: NumberedClaims<'_>) -> bool {
+    let mut items = decision.beside.iter().filter_map(|it| claims.get(it.claim));
+    items.any(|(view, _)| ClaimMarks::of(view.assertion.meta.pairs()).is_addition())
 }
 
 /// Explains why the winner won although an opposing value has at least as many voices.

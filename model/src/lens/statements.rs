@@ -81,7 +81,7 @@ pub(super) fn replacements(
     replaced
 }
 
-/// Of an author's whole statements with one timestamp, keeps the one whose values sort first.
+/// Keeps the whole statement whose values sort first, if an author has several with one timestamp.
 fn replace_simultaneous(claims: &[OrderedClaim<'_, '_>], replaced: &mut [Option<RecordId>]) {
     let mut by_moment = BTreeMap::<_, BTreeMap<u64, Vec<_>>>::new();
     for (one, replacement) in claims.iter().zip(replaced) {

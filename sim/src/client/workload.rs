@@ -65,7 +65,7 @@ impl Workload {
     }
 }
 
-/// What a client does beside the background load.
+/// The work that a client does beside the background load.
 #[derive(Clone, Debug)]
 pub struct ClientRole {
     /// The client's number, from 0.
