@@ -229,6 +229,14 @@ fn added_claims(
 ) -> Result<Vec<DraftedClaim>, InputRefusal> {
     let listed = ValueIndex::of(view, &(list | &adopted.claims));
     let is_exact = view.question.context.policy.comparison.exact;
+    // Another statement may hide a listed item in a part of the period that the act names.
+    let is_divided = terms.marks.is_addition() && act.period != ActPeriod::Unnamed && {
+        let counting = view.before(terms.period.validity);
+        let dated = view.those(&counting, |it| {
+            it.validity.is_bounded() && !it.marks.is_addition()
+        });
+        !dated.is_subset(list)
+    };
     let mut seen = BTreeSet::new();
     let mut claims = Vec::new();
     let mut offset = 0;
@@ -246,9 +254,10 @@ fn added_claims(
         let is_new = at < adopted.values.len() || (is_first && same.is_empty());
         let is_repeated = is_first
             && terms.marks.is_addition()
-            && view
-                .each(&same)
-                .any(|(_, it)| (it.value, it.unit, it.validity) == (value, unit, claim.validity));
+            && view.each(&same).any(|(_, it)| {
+                (it.value, it.unit) == (value, unit)
+                    && (is_divided || it.validity == claim.validity)
+            });
         offset += u64::from(is_new);
         claims.extend((is_new || is_repeated).then_some(DraftedClaim {
             value: at,

@@ -44,6 +44,11 @@ fn an_undated_fact_leaves_closed_periods_alone() {
 }
 
 #[test]
+fn an_item_is_added_to_a_period_in_which_it_was_hidden() {
+    check("say a @10; say b; add b @10-70", ["a b", "b", "b"]);
+}
+
+#[test]
 fn it_replaces_what_holds_now_and_all_periods_if_it_says_so() {
     check("say a @10-70; say b", ["b"; 3]);
     check("say a @10; say b @all", ["b"; 3]);
