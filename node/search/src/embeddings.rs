@@ -20,7 +20,8 @@ impl ClaimFinder {
     pub fn unembedded(
         &self,
         search: &ClaimSearch,
-        (model, dimensions): (&ModelName, Option<u32>),
+        model: &ModelName,
+        dimensions: Option<u32>,
         scope: SearchScope<'_>,
         wanted: usize,
     ) -> Result<Vec<FoundClaim>, SearchError> {

@@ -50,11 +50,11 @@ fn each_model_finds_its_own_vectors_and_lacks_the_others() {
     }
     let mut search = words("");
     for (dimensions, lacking) in [(2, 2), (3, 3)] {
-        let page = finder.unembedded(&search, (&second, Some(dimensions)), ALL, 9);
+        let page = finder.unembedded(&search, &second, Some(dimensions), ALL, 9);
         assert_eq!(page.unwrap().len(), lacking);
     }
     for expected in [Some("named"), Some("unnamed"), None] {
-        let page = finder.unembedded(&search, (&second, None), ALL, 1).unwrap();
+        let page = finder.unembedded(&search, &second, None, ALL, 1).unwrap();
         assert_eq!(page.last().map(|it| it.question.subject.as_str()), expected);
         search.below = page.last().map(|it| it.rank);
     }

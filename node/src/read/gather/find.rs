@@ -190,7 +190,7 @@ pub(crate) async fn find_here(
                 reply.counts = finder.count(search, scope, (*field, after, limit))?;
             }
             FindTask::Unembedded(model, dimensions) => {
-                reply.found = finder.unembedded(search.0, (model, *dimensions), scope, limit)?;
+                reply.found = finder.unembedded(search.0, model, *dimensions, scope, limit)?;
             }
             FindTask::Tail(tail, first) => {
                 let lookup = TailLookup {
