@@ -43,6 +43,7 @@ import time
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
+from balancers.traffic import limit_faults, log_faults, parquet_faults
 from nodes import (  # it is in the folder above
     ACCESS,
     ANSWER_S_MAX,
@@ -65,7 +66,6 @@ from nodes import (  # it is in the folder above
     until,
     upload,
 )
-from traffic import limit_faults, log_faults, parquet_faults
 
 VENV = ROOT / "target/balancers-venv"
 NGINX_FILE = ROOT / "deploy/nginx/stemedb.conf"
