@@ -16,8 +16,15 @@ class Commands(Door):
     def __init__(self, user: User, program: Path) -> None:
         self.user = user
         self.program = program
+        self.dated_subjects: set[str] = set()
+
+    def offers(self, step: Step) -> bool:
+        """`correct` stands in for `say`, but is ambiguous if it is undated beside periods."""
+        return step.act != "say" or bool(step.period) or step.subject not in self.dated_subjects
 
     def act(self, step: Step) -> list[str]:
+        if step.period:
+            self.dated_subjects.add(step.subject)
         verb = "correct" if step.act == "say" else step.act
         command = [verb] if verb == "decide" else ["record", "value", verb]
         operands = [step.subject, PREDICATE, *map(str, step.values)]
