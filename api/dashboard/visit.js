@@ -22,6 +22,8 @@ export class Visit {
   title = "";
   /** The command that shows the same, if there is one. The view sets it. */
   command = "";
+  /** The headers of the view's reads. The view sets them. @type {Record<string, string>} */
+  headers = {};
   /** What the view is made of, by the address of each request. @type {Map<string, unknown>} */
   replies = new Map();
 
@@ -43,7 +45,7 @@ export class Visit {
 
   /** Asks the node for a detail. @param {string} path @param {Terms} [terms] */
   peek(path, terms = {}) {
-    return ask(withQuery(path, terms), { signal: this.signal });
+    return ask(withQuery(path, terms), { signal: this.signal, headers: this.headers });
   }
 
   /** Reads data on which a write will depend. @param {string} path @param {Terms} [terms] */

@@ -249,6 +249,8 @@ export function canonical(value: unknown): string;
 export function recordId(body: Body): string;
 /** One write token for the writes of several. */
 export function joinTokens(...tokens: (string | undefined)[]): string;
+/** The local time zone, as the header `stemedb-time-zone` takes it. */
+export function localZone(): string;
 export function sign(
   body: Body,
   ...keys: AgentKey[]

@@ -1304,7 +1304,7 @@ function queryOf(terms) {
 }
 
 /** The name of the local time zone, and its offset for nodes that do not know the name. */
-function localZone() {
+export function localZone() {
   const minutesBehind = new Date().getTimezoneOffset();
   const offset = new Date(Math.abs(minutesBehind) * 60_000).toISOString().slice(11, 16);
   const name = new Intl.DateTimeFormat().resolvedOptions().timeZone;

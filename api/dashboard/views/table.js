@@ -10,6 +10,7 @@ import { gapNotices } from "../parts/gaps.js";
 import { failure, more } from "../parts/loading.js";
 import { inOrder, mergeOf } from "../parts/merges.js";
 import { cellValues, valueList } from "../parts/values.js";
+import { localZone } from "../stemedb.js";
 
 /** @import { TableRow, Terms } from "../shapes.d.ts" */
 /** @import { Visit } from "../visit.js" */
@@ -31,6 +32,8 @@ export async function show(visit) {
   const { prefix, where, columns, valid_at, as_of, order } = visit.terms;
   const terms = { prefix, where, columns, valid_at, as_of, order };
   visit.title = "Table";
+  // A day in a condition is the reader's day, as in `show table`.
+  if (where) visit.headers["stemedb-time-zone"] = localZone();
   const chosen = columns?.split(",").map((name) => name.trim()) ?? [];
   const flags = chosen.map((predicate) => command("", [], { predicate }).replace("stemedb ", ""));
   visit.command = command("show table", [], { ...terms, columns: undefined }) + flags.join("");
@@ -166,11 +169,11 @@ function filters(visit) {
 
 /** A link would lack the access key.
  * @param {Visit} visit @param {string} format @param {Terms} terms */
-function download({ signal }, format, terms) {
+function download({ signal, headers }, format, terms) {
   const name = `table.${format.toLowerCase()}`;
   const save = async () => {
     button.disabled = true;
-    const response = await askForStream(withQuery(`v1/${name}`, terms), { signal });
+    const response = await askForStream(withQuery(`v1/${name}`, terms), { signal, headers });
     const href = URL.createObjectURL(await response.blob());
     h("a", { href, download: name }).click();
     signal.addEventListener("abort", () => URL.revokeObjectURL(href));

@@ -26,11 +26,12 @@ def launch(playwright: Playwright) -> Browser:
 class Tab:
     """A page in a profile of its own, and so with its own keys."""
 
-    def __init__(self, browser: Browser, base: str) -> None:
+    def __init__(self, browser: Browser, base: str, zone: str | None = None) -> None:
         """`base` is the dashboard's address, which ends in a slash."""
         self.base = base
         self.errors: list[str] = []
-        self.page = browser.new_context(viewport={"width": 1280, "height": 800}).new_page()
+        context = browser.new_context(viewport={"width": 1280, "height": 800}, timezone_id=zone)
+        self.page = context.new_page()
         self.page.set_default_timeout(PATIENCE_MS)
         self.page.on("pageerror", lambda error: self.errors.append(str(error)))
         self.page.on("console", self.note)

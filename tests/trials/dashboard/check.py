@@ -74,6 +74,7 @@ CHECKS: tuple[Callable[[Stage, Tab], None], ...] = (
     curating.an_alias_takes_a_subject_by_the_name_that_is_shown,
     curating.a_share_beside_an_opposing_source_is_never_a_bare_100,
     reading.who_only_cites_a_source_is_named,
+    reading.a_day_in_a_condition_is_the_readers_day,
     merged.the_owner_of_a_merge_answers_pairs_and_undoes_a_join,
     writing.learning_begins,
     operating.it_works_under_the_path_of_a_proxy,

@@ -232,3 +232,14 @@ def text_that_tries_to_be_markup_stays_text(stage: Stage, tab: Tab) -> None:
         require("\u202e" not in tab.main.inner_text(), "no claim turns the text around")
     tab.page.get_by_role("link", name="onerror").last.click()
     expect(tab.card("Who says what")).to_contain_text(MARKUP)
+
+
+def a_day_in_a_condition_is_the_readers_day(stage: Stage, tab: Tab) -> None:
+    stage.command("assert", "task://1", "due", "2026-03-01T20:00:00Z")
+    stage.wait_for("/v1/table?prefix=task://", "task://1")
+    for zone, subjects in [("Asia/Tokyo", ["task://1"]), ("America/Lima", [])]:
+        reader = Tab(stage.browser, tab.base, zone)
+        reader.open("table", prefix="task://", where="due = 2026-03-02")
+        expect(reader.main).to_contain_text(f"{len(subjects)} row")
+        expect(reader.main.get_by_role("rowheader")).to_have_text(subjects)
+        reader.close()
