@@ -233,8 +233,12 @@ pub(crate) async fn settings(
         AdminProblems,
     ),
 )]
-pub(crate) async fn authorities(app: App) -> Result<Json<CurrentAuthorities>, RequestFault> {
+pub(crate) async fn authorities(
+    app: App,
+    headers: HeaderMap,
+) -> Result<Json<CurrentAuthorities>, RequestFault> {
     let database = app.database()?.observe()?;
+    app.must_not_lag(&headers)?;
     Ok(Json(database.authorities()))
 }
 

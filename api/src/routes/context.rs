@@ -9,7 +9,7 @@ use super::table::DownloadBudget;
 use super::write_token::TokenReading;
 use crate::access::{Access, AccessDenied, GuardedDatabase, QuotaMeter};
 use crate::database::{
-    AskedQuestion, Database, HttpObservation, NodeIdentity, ServedRequest, SubmitError,
+    AskedQuestion, Database, HttpObservation, NodeIdentity, ReadError, ServedRequest, SubmitError,
     SubmitTerms, WriteReceipt,
 };
 use crate::places::{SharedPlaces, SlotClient};
@@ -182,6 +182,17 @@ impl HandlerState {
             return Err(RequestFault::Conflict(why.to_owned()));
         }
         Ok(self.database.log_in(tokens).await?)
+    }
+
+    /// Refuses a current read of keys or rulings at a lagging node, so that the client asks another
+    /// node before it changes them.
+    pub(super) fn must_not_lag(&self, headers: &HeaderMap) -> Result<(), RequestFault> {
+        if headers.contains_key(api_types::READ_HEADER) && self.database.is_laggard() {
+            let what = "this node lags, and may lack the latest keys and rulings; ask another node"
+                .to_owned();
+            return Err(RequestFault::Read(ReadError::NotReady { what }));
+        }
+        Ok(())
     }
 
     pub(crate) fn may_be_stale(&self) -> bool {

@@ -26,8 +26,9 @@ pub(super) fn routes() -> DescribedRoutes {
     get, path = "/v1/admin/keys", tag = "admin",
     responses((status = 200, description = "All keys.", body = KeyList), AdminProblems),
 )]
-pub(crate) async fn keys(app: App) -> Result<Json<KeyList>, RequestFault> {
+pub(crate) async fn keys(app: App, headers: HeaderMap) -> Result<Json<KeyList>, RequestFault> {
     let keys = app.database()?.keys()?.keys();
+    app.must_not_lag(&headers)?;
     let now = app.wall_ms();
     let meter = app.meter();
     let shape = |key| listed(key, &meter.storage, now);

@@ -73,7 +73,7 @@ pub(crate) async fn cluster_overview(
     let (status, nodes, keys) = tokio::join!(
         admin::status(app.clone()),
         admin::nodes(app.clone()),
-        keys::keys(app.clone())
+        keys::keys(app.clone(), HeaderMap::new())
     );
     Ok(Json(ClusterOverview {
         status: status?.0,

@@ -232,6 +232,23 @@ async fn a_node_that_is_cut_off_shows_its_state_and_changes_nothing_by_key() {
     assert_eq!(export.problem(), "503 not_ready -");
 }
 
+#[tokio::test]
+async fn a_lagging_node_refuses_only_current_reads_of_keys_and_rulings() {
+    let http = TestHttp::new();
+    for (lags, expected) in [(false, 200), (true, 503)] {
+        *http.fake.cut_off.lock().unwrap() = lags;
+        for path in [KEYS, "/v1/admin/authorities"] {
+            let ordinary = http.with_token(&http.admin, path, &machine(), "").await;
+            assert_eq!(ordinary.status, 200, "{path}");
+            let request = Request::get(path)
+                .header("authorization", format!("Bearer {}", machine()))
+                .header(api_types::READ_HEADER, api_types::READ_CURRENT);
+            let current = http.send(&http.admin, request.body(Body::empty()).unwrap());
+            assert_eq!(current.await.status, expected, "{path}");
+        }
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn how_long_a_404_takes_does_not_tell_whether_there_is_a_hidden_record() {
     let http = TestHttp::new();

@@ -707,6 +707,10 @@ impl DatabaseKeys for FakeDatabase {
         Arc::clone(&self.meter)
     }
 
+    fn is_laggard(&self) -> bool {
+        *self.cut_off.lock().unwrap()
+    }
+
     fn hears_of_keys(&self) -> bool {
         !*self.cut_off.lock().unwrap()
     }

@@ -33,6 +33,10 @@ pub trait DatabaseKeys: Send + Sync {
         false
     }
 
+    /// Whether the other nodes go on without this one, so that it may lack changes of keys and
+    /// rulings. Cheap.
+    fn is_laggard(&self) -> bool;
+
     /// Returns all access keys of the cluster, sorted by id.
     fn keys(&self) -> Vec<ClientKey>;
 

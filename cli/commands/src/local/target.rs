@@ -75,7 +75,7 @@ impl NodeTarget {
 
     /// A client of the node's admin listener, with the user's access key.
     pub(crate) fn admin(&self) -> Result<NodeClient, CommandFailure> {
-        self.admin_for(FolderAccess::Write)
+        Ok(self.admin_for(FolderAccess::Write)?.reading_current())
     }
 
     /// A client of the admin listener. Unless it `is_needed`, returns `None` if the listener cannot
@@ -120,11 +120,10 @@ impl NodeTarget {
     }
 
     fn admin_for(&self, access: FolderAccess) -> Result<NodeClient, CommandFailure> {
-        let admin = match &self.folder {
-            Some(folder) => self.lease(folder, access)?.admin(&self.at)?,
-            None => self.with_key(self.at.client(&self.at.admin_url)?)?,
-        };
-        Ok(admin.reading_current())
+        match &self.folder {
+            Some(folder) => self.lease(folder, access)?.admin(&self.at),
+            None => self.with_key(self.at.client(&self.at.admin_url)?),
+        }
     }
 
     /// Returns the key folder after setting up the data folder, if any. For commands that write

@@ -37,6 +37,11 @@ impl DatabaseKeys for SharedDatabase {
         self.0.services.access.may_miss_keys()
     }
 
+    fn is_laggard(&self) -> bool {
+        let node = &self.0.services.node;
+        node.is_laggard(node.id)
+    }
+
     fn keys(&self) -> Vec<ClientKey> {
         self.0.services.access.client_keys()
     }
