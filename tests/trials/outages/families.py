@@ -66,7 +66,7 @@ def check_show(it: Outage) -> None:
     it.shell.run(f"show table --prefix {shops} --count state", f"sold,{ROWS}")
     it.shell.run("show names predicates", "river", "state")
     it.shell.run(f"show report {shops}/1", "sold")
-    must_equal(it.shell.run(f"show changes --prefix {shops}").count("sold"), ROWS)
+    must_equal(last_values(it.shell.run(f"show changes --prefix {shops}")), ["sold"] * ROWS)
     must_equal(it.shell.run(f"show feed --prefix {shops} --kind assertion").count("burnt"), ROWS)
 
 
@@ -216,7 +216,7 @@ def check_key(it: Outage) -> None:
     it.shell.run(f"key add {it.name} --read {it.subject('')} --out reader.key")
     it.shell.soon(query, "Nile")
     it.shell.soon("key list", it.name)
-    it.shell.run(f"key remove {it.name}")
+    it.shell.run(f"key remove {it.name}", nodes=it.shell.longest_route)
     it.shell.soon(query, "revoked", code=3)
 
 
@@ -238,7 +238,12 @@ def check_agent(it: Outage) -> None:
 
 @family
 def check_status(it: Outage) -> None:
-    it.shell.run("status", f"node {it.sick_id}")
+    it.shell.run("status", f"node {it.sick_id}", nodes=it.healthy)
+    # The command describes the first node that answers.
+    if it.name == "hung":
+        it.shell.run("status", "the disk does not respond", code=1, nodes=[it.sick])
+    else:
+        it.shell.run("status", f"node {it.sick_id}", nodes=it.shell.longest_route)
 
 
 @family
@@ -278,7 +283,13 @@ def check_serve(it: Outage) -> None:
     until("the restarted node is ready", lambda: cluster.why_not_ready(node), cluster.processes)
     it.check_table(nodes=[node])
     changes = it.shell.run(f"show changes --prefix {it.subject('shop')}", nodes=[node])
-    must_equal(changes.count("sold"), ROWS)
+    must_equal(last_values(changes), ["sold"] * ROWS)
+
+
+def last_values(changes: str) -> list[str]:
+    """Each subject's value after all changes. A stream also has the steps since the stable time."""
+    lines = map(str.split, changes.splitlines())
+    return list({words[1]: "" if words[0] == "-" else words[-1] for words in lines}.values())
 
 
 def must_equal(actual: object, expected: object) -> None:
