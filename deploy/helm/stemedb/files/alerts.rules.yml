@@ -69,7 +69,8 @@ groups:
 
       # The delay allows for a restart, which takes seconds, or a reboot, which takes two minutes.
       # A pending pod has no address, and so no `up`. It shows when a node misses a member, and
-      # knows of more nodes than Prometheus has targets.
+      # knows of more nodes than Prometheus has targets. Gossip must miss the member too: one that
+      # only answers no calls is both alive and reported as down, and would count twice.
       - alert: StemeDBNodeDown
         expr: |
           (
@@ -79,6 +80,10 @@ groups:
             or max(
               count by (instance) (instance:stemedb_findings:last{code=~"node_down|node_unheard"})
               + max by (instance) (last_over_time(stemedb_members{state="alive"}[2m])) + 1
+              and on (instance) (
+                last_over_time(stemedb_members{state="down"}[2m]) > 0
+                or instance:stemedb_findings:last{code="node_unheard"}
+              )
             ) > count(up{job="stemedb"})
           )
           unless on () ALERTS{alertname="StemeDBNoLeader", alertstate="firing"}

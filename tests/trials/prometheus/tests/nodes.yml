@@ -98,6 +98,8 @@ tests:
         values: 1x3 stale
       - series: 'stemedb_members{instance="node-1", state="alive"}'
         values: 2x3 1x36
+      - series: 'stemedb_members{instance="node-1", state="down"}'
+        values: 0x3 1x36
       - series: 'stemedb_findings{instance="node-1", code="node_down", node="c3"}'
         values: _x4 1x36
     alert_rule_test:
@@ -115,6 +117,26 @@ tests:
                 stop writes.
               runbook: docs/runbooks/server-wont-start.md
 
+  - name: a node that gossips but answers no calls is no pending pod
+    interval: 15s
+    input_series:
+      - series: 'up{job="stemedb", instance="node-1"}'
+        values: 1x40
+      - series: 'up{job="stemedb", instance="node-2"}'
+        values: 1x40
+      - series: 'up{job="stemedb", instance="node-3"}'
+        values: 1x40
+      - series: 'stemedb_members{instance="node-1", state="alive"}'
+        values: 2x40
+      - series: 'stemedb_members{instance="node-1", state="down"}'
+        values: 0x40
+      - series: 'stemedb_findings{instance="node-1", code="node_down", node="c3"}'
+        values: _x4 1x36
+    alert_rule_test:
+      - alertname: StemeDBNodeDown
+        eval_time: 8m
+        exp_alerts: []
+
   - name: a node that both Prometheus and its peers miss raises one alert
     interval: 15s
     external_labels: { runbooks: docs/runbooks }
@@ -127,6 +149,8 @@ tests:
         values: 1x3 0x36
       - series: 'stemedb_members{instance="node-1", state="alive"}'
         values: 2x3 1x36
+      - series: 'stemedb_members{instance="node-1", state="down"}'
+        values: 0x3 1x36
       - series: 'stemedb_findings{instance="node-1", code="node_down", node="c3"}'
         values: _x4 1x36
     alert_rule_test:
