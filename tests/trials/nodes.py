@@ -516,11 +516,12 @@ def stuttering(pid, stands_s, runs_s):
     over = threading.Event()
 
     def stutter():
-        while not over.is_set():
-            os.kill(pid, signal.SIGSTOP)
-            time.sleep(stands_s)
-            os.kill(pid, signal.SIGCONT)
-            over.wait(runs_s)
+        with contextlib.suppress(ProcessLookupError):  # a runbook may stop the node
+            while not over.is_set():
+                os.kill(pid, signal.SIGSTOP)
+                time.sleep(stands_s)
+                os.kill(pid, signal.SIGCONT)
+                over.wait(runs_s)
 
     thread = threading.Thread(target=stutter)
     thread.start()
