@@ -289,6 +289,7 @@ fn dropped(import: &SourceImport, rows: &FileRowCounts) -> String {
 fn changed(import: &SourceImport, rows: &FileRowCounts) -> String {
     listed([
         (rows.repeated, "row", "combined with an earlier one"),
+        (rows.set_apart, "row", "set apart for a repeated cell"),
         (import.cells.rewritten, "cell", "in a standard format"),
         (import.converted, "cell", "in another unit"),
     ])

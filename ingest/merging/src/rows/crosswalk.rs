@@ -29,6 +29,8 @@ pub struct FileRowCounts {
     pub read: u64,
     /// Rows that are one with an earlier row of the file.
     pub repeated: u64,
+    /// Rows of a series or a long table that got another subject, since theirs has that cell.
+    pub set_apart: u64,
     /// Rows that are in the table, but lack the shared key.
     pub without_key: u64,
     /// Rows that the plan's `where` leaves out.
@@ -74,6 +76,7 @@ impl MatchedRows {
         for (file, paths) in self.files.iter().zip(paths) {
             let mut counts = FileRowCounts::default();
             let mut first_rows = BTreeMap::new();
+            let mut first_things = BTreeMap::<&String, &String>::new();
             for row in &file.inputs {
                 counts.read += 1;
                 let path = paths.get(row.table).map_or("", String::as_str);
@@ -95,6 +98,10 @@ impl MatchedRows {
                 let is_repeated = first != row.line && file.has_row_for_each_thing;
                 counts.repeated += u64::from(is_repeated);
                 counts.without_key += u64::from(file.lacks_key(thing));
+                let is_set_apart = !file.has_row_for_each_thing
+                    && !file.lacks_key(thing)
+                    && **first_things.entry(&thing.key).or_insert(&thing.subject) != thing.subject;
+                counts.set_apart += u64::from(is_set_apart);
                 let hosts = thing.stored_under().iter();
                 let hosts = Vec::from_iter(hosts.filter_map(|it| Some((it, reasons.id(it)?))));
                 if hosts.is_empty() {
@@ -105,6 +112,8 @@ impl MatchedRows {
                     let (score, mut reason) = reasons.of_thing(file, thing, host);
                     if is_repeated {
                         reason = format!("repeats line {first}; {reason}");
+                    } else if is_set_apart {
+                        reason = format!("repeats a key, predicate and period; {reason}");
                     }
                     write(id, score, &reason, &thing.subject)?;
                 }

@@ -3,7 +3,7 @@
 
 use super::KnownRows;
 use super::identity::SubjectChooser;
-use super::source::{KeyNumbers, SourceRows, without_number};
+use super::source::{KeyNumbers, SourceRows, SourceThing, without_number};
 use intake::parsed_text;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -98,7 +98,10 @@ pub(super) fn look_up(files: &mut [SourceRows], chooser: &mut SubjectChooser<'_>
         chooser.choose_within_keys(&mut things, &file.key_predicates);
         for thing in things {
             let of_key = hosts.entry(thing.key.clone()).or_default();
-            of_key.push(thing.subject.clone());
+            of_key.push(RepeatedRow {
+                subject: thing.subject.clone(),
+                periods: thing.periods(),
+            });
         }
     }
     for (index, file) in files
@@ -107,10 +110,27 @@ pub(super) fn look_up(files: &mut [SourceRows], chooser: &mut SubjectChooser<'_>
         .filter(|(_, it)| it.shares_subjects)
     {
         for thing in file.things.iter_mut().filter(|it| !repeats(index, &it.key)) {
-            thing.hosts = hosts.get(&thing.key).cloned().unwrap_or_default();
+            let rows = hosts.get(&thing.key);
+            thing.hosts = rows.map(|it| hosts_among(it, thing)).unwrap_or_default();
         }
     }
     repeating.values().filter(|it| it.len() > 1).count() as u64
+}
+
+/// One of the things of a file that have the same key.
+struct RepeatedRow {
+    subject: String,
+    periods: BTreeSet<[Option<i64>; 2]>,
+}
+
+/// The subjects that get a thing's cells. In a series, the first row of a key has all its periods.
+/// A further one must not gain periods, or the table would repeat values that no file repeats.
+fn hosts_among(rows: &[RepeatedRow], thing: &SourceThing) -> Vec<String> {
+    let periods = thing.periods();
+    let further = (rows.iter().skip(1))
+        .filter(|row| row.periods.is_empty() || periods.is_subset(&row.periods));
+    let hosts = rows.first().into_iter().chain(further);
+    hosts.map(|row| row.subject.clone()).collect()
 }
 
 /// For each key that repeats, the indexes of the files that repeat it. If a key repeated only in

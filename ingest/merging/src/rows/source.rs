@@ -121,6 +121,12 @@ impl SourceThing {
         }
     }
 
+    /// The periods of the thing's dated cells.
+    pub(super) fn periods(&self) -> BTreeSet<[Option<i64>; 2]> {
+        let periods = self.cells.iter().map(|cell| cell.period);
+        periods.filter(|it| *it != [None; 2]).collect()
+    }
+
     /// The subjects under which the thing's cells are stored.
     pub(crate) fn stored_under(&self) -> &[String] {
         match self.hosts.is_empty() {

@@ -683,3 +683,23 @@ fn a_copy_follows_a_confirmed_pair_unless_a_person_gave_it_a_partner() {
     );
     assert_eq!(places_of_oak("b/Rye", "a/Ann~2"), ["merged://b/Oak"]);
 }
+
+#[test]
+fn a_row_that_repeats_one_period_looks_up_no_other_periods() {
+    let long = "name,predicate,period,value\nC1,amount,2024,50\nC1,amount,2025,7\n\
+                C1,amount,2024,20\n";
+    for (other, expected) in [
+        ("name,2023,2024,2025\nC1,1,2,3\n", "C1 C1 C1~2 C1"),
+        (
+            "name,2023,2024,2025\nC1,,2,\nC2,1,2,3\n",
+            "C1 C1 C1~2 C1 C1~2 C2",
+        ),
+        ("name,town\nC1,Corvo\n", "C1 C1 C1~2 C1 C1~2"),
+    ] {
+        let files = [("a.csv", long), ("b.csv", other)];
+        assert_eq!(ids("name", &files), expected, "{other}");
+    }
+    let matched = PlanFolder::on("").merge(&[("a.csv", long)], &mut KnownRows::default());
+    let reasons = "no match\nno match\nrepeats a key, predicate and period; no match\n";
+    assert_eq!(crosswalk(&matched, &[4]), reasons);
+}
