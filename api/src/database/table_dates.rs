@@ -170,6 +170,18 @@ mod tests {
     }
 
     #[test]
+    fn a_period_is_not_ordered_by_a_word_that_is_no_date() {
+        for (word, is_taken) in [("soon", false), ("now", true), ("Tomorrow", true)] {
+            let query = format!("where=period%20before%20{word}");
+            assert_eq!(
+                table_feed(Some(query.as_str()), None).is_ok(),
+                is_taken,
+                "{word}"
+            );
+        }
+    }
+
+    #[test]
     fn a_year_number_is_compared_with_the_year_of_today() {
         let years = [2025.0, 2026.0, 2027.0].map(ClaimValue::Number);
         for (condition, expected) in [

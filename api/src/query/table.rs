@@ -14,8 +14,8 @@ use crate::database::{ReviewPlan, TablePlan, TableProduct, ValidAt};
 use crate::problem::RequestFault;
 use api_types::time;
 use model::lens::Rule;
-use model::table::{TableColumn, parse_columns, parse_conditions, parse_order};
-use model::{RefusalCode, Stamp};
+use model::table::{ColumnCondition, TableColumn, parse_columns, parse_conditions, parse_order};
+use model::{InputRefusal, RefusalCode, Stamp};
 use tabular::CellDetails;
 
 const ROWS_DEFAULT: usize = 100;
@@ -116,6 +116,7 @@ pub(crate) fn table(query: Option<String>, names: &[&str]) -> Result<TableReques
         after,
         query: query.unwrap_or_default(),
     };
+    plan.conditions.iter().try_for_each(must_suit_period)?;
     // An owner of an earlier release would compare words and periods as texts. It declines a query
     // with a zone, and the coordinator then resolves that owner's rows.
     let needs_dates = plan.conditions.iter().any(|it| {
@@ -126,6 +127,18 @@ pub(crate) fn table(query: Option<String>, names: &[&str]) -> Result<TableReques
         plan.query.extend(["&", ZONE, "=UTC"]);
     }
     Ok(TableRequest { plan, parameters })
+}
+
+/// Refuses a condition such as `period < soon`, which would compare the spelling of labels.
+fn must_suit_period(condition: &ColumnCondition) -> Result<(), RequestFault> {
+    let is_no_date = |word: &str| !dates::is_relative(word) && !word.contains(char::is_numeric);
+    if condition.column == TableColumn::Period && condition.ordering_word().is_some_and(is_no_date)
+    {
+        let expected = "a date such as 2023 or `today`, to compare with “period”";
+        let refusal = InputRefusal::new(RefusalCode::UnknownValue, "where", expected);
+        return Err(RequestFault::Parameter(refusal));
+    }
+    Ok(())
 }
 
 /// Reads the query string of `GET /v1/statements`.
