@@ -138,7 +138,8 @@ groups:
 
       # Covers every finding that has no alert of its own; docs/findings.md lists the codes. A
       # flapping node reports its findings only intermittently, so the rule looks back two minutes,
-      # which is longer than a restart.
+      # which is longer than a restart. A node that gossips but does not answer one peer's calls
+      # stays ready, so StemeDBNodeDown does not cover that peer's `node_down`.
       - alert: StemeDBFinding
         expr: |
           max by (code, node) (
@@ -148,6 +149,10 @@ groups:
                 code!~"node_down|node_unheard|records_damaged|records_lost|control_stalled",
                 code!="capacity_low"
               }[2m]
+            )
+            or (
+              instance:stemedb_findings:last{code="node_down"}
+              and on (instance) last_over_time(stemedb_members{state="down"}[2m]) == 0
             )
           )
           unless on () ALERTS{

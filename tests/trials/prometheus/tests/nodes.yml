@@ -117,8 +117,9 @@ tests:
                 stop writes.
               runbook: docs/runbooks/server-wont-start.md
 
-  - name: a node that gossips but answers no calls is no pending pod
+  - name: a node that gossips but answers no calls is a finding, and no pending pod
     interval: 15s
+    external_labels: { runbooks: docs/runbooks }
     input_series:
       - series: 'up{job="stemedb", instance="node-1"}'
         values: 1x40
@@ -136,6 +137,17 @@ tests:
       - alertname: StemeDBNodeDown
         eval_time: 8m
         exp_alerts: []
+      - alertname: StemeDBFinding
+        eval_time: 5m
+        exp_alerts: []
+      - alertname: StemeDBFinding
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { code: node_down, node: c3, severity: ticket }
+            exp_annotations:
+              summary: 'Node c3 is unhealthy: node_down'
+              impact: '`stemedb status` says what is wrong, what works meanwhile, and what helps.'
+              runbook: docs/runbooks/server-wont-start.md
 
   - name: a node that both Prometheus and its peers miss raises one alert
     interval: 15s
