@@ -169,6 +169,7 @@ def a_disk_that_is_too_slow(world):
     "StemeDBErrors",
     "a node cut off from the others, but for gossip",
     *BLIND,
+    "StemeDBNodeDown",  # the node reports `cut_off`, and becomes unready
     "StemeDBReplicationLagHigh",
 )
 def a_node_cut_off(world):
@@ -176,26 +177,34 @@ def a_node_cut_off(world):
         yield
 
 
+# The leader keeps hints that it cannot deliver. The follower stays ready, because it still reaches
+# the leader. Owners that had compared their records would know their lag, and
+# StemeDBReplicationLagHigh would page instead.
 @fault(
     "StemeDBUnderReplicated",
-    "the same from the start of the others on: they have compared nothing",
+    "from the start of both followers on, one takes no calls and can call only the leader",
     *BLIND,
+    "StemeDBControlStalled",  # no commit reaches that follower
     "StemeDBErrors",
 )
-def a_node_cut_off_from_the_start(world):
-    *others, node = world.cluster.by_id()
-    with cut_off(world, node):
-        for other in others:
-            world.cluster.kill(other)
-            start_again(world, other)
+def hints_that_cannot_be_delivered(world):
+    leader = world.cluster.leader()
+    with followers_apart(world) as followers, without_calls(world, [(leader, followers[0])]):
+        for node in followers:
+            world.cluster.kill(node)
+            start_again(world, node)
         yield
 
 
+# A node that is cut off from both others becomes unready, and StemeDBNodeDown pages instead.
 @fault(
-    "StemeDBRepairStalled", "a node cut off while nobody writes", "StemeDBErrors", "StemeDBFinding"
+    "StemeDBRepairStalled",
+    "two followers cut off from each other while nobody writes",
+    "StemeDBErrors",
+    "StemeDBFinding",
 )
-def a_node_cut_off_at_rest(world):
-    with without_writes(world), cut_off(world, world.cluster.by_id()[-1]):
+def two_nodes_apart_at_rest(world):
+    with without_writes(world), followers_apart(world):
         yield
 
 
@@ -231,17 +240,17 @@ def a_zone_that_runs_ahead(world):
 # --- clients
 
 
+# Under writes, this node would also fall behind, and the alerts about lag would rightly fire.
 @fault(
     "StemeDBQueriesSlow",
-    "a node gets a fiftieth of the processor",
+    "a node gets a fiftieth of the processor, while nobody writes",
     "StemeDBNodeFlapping",
     "StemeDBFsyncSlow",
     "StemeDBFinding",
 )
 def a_node_starved(world):
-    with stuttering(
-        world.cluster.pid((world.cluster.leader() + 1) % NODES), stands_s=0.7, runs_s=0.015
-    ):
+    follower = world.cluster.pid((world.cluster.leader() + 1) % NODES)
+    with without_writes(world), stuttering(follower, stands_s=0.7, runs_s=0.015):
         yield
 
 
@@ -356,17 +365,16 @@ def every_copy_lost(world):
 
 @fault("StemeDBDamageNotHealed", "the same record damaged on all nodes", "StemeDBDamageFound")
 def a_record_damaged_everywhere(world):
-    envelope = world.known[1]
-    for node in range(NODES):
-        damage(world, node, envelope)
+    if not damage(world, range(NODES), world.known[1]):
+        fail("no log has the record")
     yield
-    world.send([envelope])
+    world.send_all_again()  # the other claims of the record's frame are damaged too
 
 
 @fault("StemeDBDamageFound", "a record damaged on one node")
 def a_record_damaged(world):
-    if not any(damage(world, 0, envelope) for envelope in world.known[10:20]):
-        fail("node 1 has none of ten records in a sealed segment")
+    if not any(damage(world, [0], envelope) for envelope in world.known[10:20]):
+        fail("node 1 has none of ten records in its log")
     yield  # it heals by itself
 
 
@@ -471,28 +479,28 @@ def slow_fsync(world, delay_ms, node=1, only=()):
         world.processes.end(name, signal.SIGTERM)
 
 
-@contextlib.contextmanager
 def cut_off(world, node):
-    """Drops what a node and the others call each other for. Gossip goes on, so all seem to
-    be up."""
-    cluster = world.cluster
-    to_it = ("INPUT", "--dport", cluster.group(node))
-    from_it = [
-        (
-            "OUTPUT",
-            "--dport",
-            cluster.group(other),
-            "-m",
-            "owner",
-            "--gid-owner",
-            cluster.group(node),
-        )
-        for other in range(NODES)
-        if other != node
-    ]
+    """Drops the calls between a node and all others."""
+    links = itertools.permutations(range(NODES), 2)
+    return without_calls(world, [link for link in links if node in link])
+
+
+@contextlib.contextmanager
+def followers_apart(world):
+    """Drops the calls between the two followers, and yields them."""
+    followers = sorted(set(range(NODES)) - {world.cluster.leader()})
+    with without_calls(world, itertools.permutations(followers)):
+        yield followers
+
+
+@contextlib.contextmanager
+def without_calls(world, links):
+    """Drops the calls of each pair of caller and callee. Gossip goes on, so all seem to be up."""
+    group = world.cluster.group
     rules = [
-        (chain, "-d", HOST, "-p", "tcp", *match, "-j", "DROP")
-        for chain, *match in (to_it, *from_it)
+        ("OUTPUT", "-d", HOST, "-p", "tcp", "--dport", group(callee))
+        + ("-m", "owner", "--gid-owner", group(caller), "-j", "DROP")
+        for caller, callee in links
     ]
     try:
         for rule in rules:
@@ -520,16 +528,25 @@ def ballast(world):
         file.unlink()
 
 
-def damage(world, node, envelope):
-    """Overwrites a record in the sealed segments of a node's log. Returns whether it was there."""
-    subject = json.loads(envelope)["subject"].encode()
-    for segment in sorted((world.cluster.folder(node) / "wal").glob("*.log"))[:-1]:
-        if found := re.search(re.escape(subject) + rb"(?!\d)", segment.read_bytes()):
-            with open(segment, "r+b") as file:
-                file.seek(found.start())
-                file.write(subject.upper())
-            return True
-    return False
+def damage(world, nodes, envelope):
+    """Overwrites every copy of a record in the logs of these nodes. Returns whether there was one.
+
+    A frame stores what its claims have in common only once, such as the start of their subjects.
+    So the search is for random bytes: the middle of the signature.
+    """
+    mark = bytes.fromhex(json.loads(envelope)["signatures"][0]["signature"])[24:40]
+    # All copies are found first, which leaves a node no time to heal from another.
+    copies = [
+        (segment, found.start())
+        for node in nodes
+        for segment in (world.cluster.folder(node) / "wal").glob("*.log")
+        for found in re.finditer(re.escape(mark), segment.read_bytes())
+    ]
+    for segment, offset in copies:
+        with open(segment, "r+b") as file:
+            file.seek(offset)
+            file.write(bytes(len(mark)))
+    return bool(copies)
 
 
 # --- trying them

@@ -93,6 +93,7 @@ class World:
     def __init__(self, program, processes, stack, rate, is_short):
         self.program, self.processes = program, processes
         self.has_writes = True  # whether the client writes; it reads in any case
+        self.write_count = 0
         self.backups = processes.work / "backups"
         say("making claims")
         envelopes = make_envelopes(
@@ -126,8 +127,16 @@ class World:
             itertools.cycle(map(question, self.known)),
         )
         while True:
-            yield next(writes if self.has_writes else reads)
+            if self.has_writes:
+                self.write_count += 1
+                yield next(writes)
             yield next(reads)
+
+    def send_all_again(self):
+        """Resends every claim that the nodes have been sent so far."""
+        sent = self.known + self.written[: self.write_count]
+        for start in range(0, len(sent), KNOWN_CLAIMS):
+            self.send(sent[start : start + KNOWN_CLAIMS])
 
     def send(self, envelopes):
         """Has the first node take signed claims."""
