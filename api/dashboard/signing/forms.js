@@ -27,10 +27,12 @@ export async function correct(question, like) {
   const tiers = TIERS.map((name) => h("option", { selected: name === "community" }, name));
   const sureness = { type: "number", min: 0, max: 1, step: "any", value: 0.5, required: true };
   const when = periodChoice(question);
+  const periodHint = "Such as 2020 or “since 2023”. If empty, closed periods keep their values.";
   const content = [
     about(question),
     isNew && field("Predicate", h("input", { name: "predicate", ...text, autofocus: true })),
     field("Value", h("input", { name: "value", ...text, autofocus: !isNew }), like?.unit),
+    isNew && field("Valid in", h("input", { name: "period", autocomplete: "off" }), periodHint),
     h(
       "div.pair",
       field("Tier", h("select", { name: "tier" }, tiers)),
@@ -46,11 +48,11 @@ export async function correct(question, like) {
     const unit = object.type === "Number" ? like?.unit : undefined;
     const weight = { confidence: Number(given.get("confidence")), source_class: given.get("tier") };
     const verb = isNew ? "write" : "correct";
-    return when.ask((period) =>
-      acting((memory) =>
-        memory[verb](question.subject, predicate, valueOf({ object }), { ...weight, unit, period })
-      )
-    );
+    const typed = String(given.get("period") ?? "").trim() || null;
+    return when.ask((chosen) => {
+      const terms = { ...weight, unit, period: chosen ?? typed };
+      return acting((it) => it[verb](question.subject, predicate, valueOf({ object }), terms));
+    });
   });
   if (receipt) toast("Signed and stored. ", receipt.answer?.explanation);
   return Boolean(receipt);

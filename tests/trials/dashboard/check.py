@@ -64,7 +64,7 @@ CHECKS: tuple[Callable[[Stage, Tab], None], ...] = (
     writing.a_decision_on_one_period_leaves_the_others,
     writing.the_queue_keeps_a_row_until_its_years_are_decided,
     writing.the_queue_offers_whole_lists,
-    writing.an_ambiguous_period_is_asked_for,
+    writing.a_new_claim_may_name_its_period,
     writing.a_curator_prefers_a_source_sees_its_effect_and_undoes_it,
     curating.the_queue_reads_on_and_takes_a_value_that_nobody_states,
     curating.decisions_are_listed_in_pages_and_undone,

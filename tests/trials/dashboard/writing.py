@@ -153,16 +153,19 @@ def the_queue_offers_whole_lists(stage: Stage, tab: Tab) -> None:
     expect(tab.main.locator("mark.decided .value")).to_have_text(offered)
 
 
-def an_ambiguous_period_is_asked_for(stage: Stage, tab: Tab) -> None:
+def a_new_claim_may_name_its_period(stage: Stage, tab: Tab) -> None:
     tab.open("subject", subject=TOWN)
     tab.press("Add a claim")
     tab.dialog.get_by_label("Predicate").fill("houses")
     tab.dialog.get_by_label("Value").fill("555")
-    tab.press("Sign and send")
-    tab.dialog.get_by_label("Period").select_option(label="2020")
+    tab.dialog.get_by_label("Valid in").fill("2020")
     tab.press("Sign and send")
     expect(tab.main.get_by_role("link", name="houses, 2020")).to_contain_text("555")
-    tab.check_errors("409")
+    tab.press("Add a claim")
+    tab.dialog.get_by_label("Predicate").fill("wells")
+    tab.dialog.get_by_label("Value").fill("12")
+    tab.press("Sign and send")
+    expect(tab.main.get_by_role("link", name="wells")).to_contain_text("12")
 
 
 def a_curator_prefers_a_source_sees_its_effect_and_undoes_it(stage: Stage, tab: Tab) -> None:
