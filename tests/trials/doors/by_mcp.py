@@ -28,6 +28,9 @@ class Mcp(Door):
         self.calls = 0
 
     def offers(self, step: Step) -> bool:
+        """`remember` stands in for `correct`, but beside several periods it states a new fact."""
+        if step.act == "correct" and not step.period:
+            return len(set(self.periods(step))) < 2
         return step.act != "decide"
 
     def act(self, step: Step) -> list[str]:
