@@ -99,7 +99,7 @@ impl NodeRequest {
         }
     }
 
-    /// Whether the node reads stored records for this request, so that their age matters.
+    /// Whether the node reads records, keys or rulings for this request, so that their age matters.
     pub(crate) fn reads_records(&self) -> bool {
         match self.path() {
             "/metrics" | "/v1/ready" | "/v1/health" | "/v1/access" | "/v1/login" | "/v1/audit"
@@ -111,6 +111,7 @@ impl NodeRequest {
             | "/v1/admin/learn"
             | "/v1/admin/erase"
             | "/v1/admin/erase/subject" => true,
+            "/v1/admin/keys" | "/v1/admin/authorities" => self.method == Method::GET,
             _ => self.method == Method::GET && !self.is_admin(),
         }
     }

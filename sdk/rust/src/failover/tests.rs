@@ -270,7 +270,9 @@ fn only_reads_ask_for_current_data() {
     assert_eq!(node.requests_with("stemedb-read"), 0);
     client.get("/v1/statements", &[]).unwrap();
     client.post("/v1/acts", &[], JSON, b"").unwrap();
-    assert_eq!(node.requests_with("stemedb-read: current"), 2);
+    client.get("/v1/admin/keys", &[]).unwrap();
+    client.get("/v1/admin/nodes", &[]).unwrap();
+    assert_eq!(node.requests_with("stemedb-read: current"), 3);
 }
 
 #[test]
