@@ -47,9 +47,14 @@ impl TablePlan {
 /// Beside a period, any year is a date rather than an amount, and so is an RFC 3339 time.
 fn period_operand(clock: &UserClock, text: &str) -> Option<DateOperand> {
     if let Ok(time) = text.parse::<jiff::Timestamp>() {
-        return present(&UserClock {
+        let instant = present(&UserClock {
             zone: clock.zone.clone(),
             now: Some(time),
+        })?;
+        // A time with an offset selects the same periods for every user.
+        return Some(DateOperand {
+            local_seconds: instant.seconds.clone(),
+            ..instant
         });
     }
     operand(clock, text).or_else(|| whole_days(clock, dates::period(text, PeriodStyle::default())?))
@@ -213,6 +218,34 @@ mod tests {
         }
         let fixed = followed("due = 2026-07-26", "Asia/Tokyo");
         assert_eq!(fixed.next_day_ms(Stamp::end_of_ms(NOW_MS)), None);
+    }
+
+    #[test]
+    fn now_lies_in_the_imported_day_that_is_the_users_today() {
+        let plan = followed("period = now", "Asia/Tokyo");
+        let in_utc = followed("period = now", "UTC");
+        let [yesterday, today] = ["2026-07-25", "2026-07-26"].map(|day| stated(&in_utc, day));
+        let is_now = |day| {
+            plan.conditions[0].is_met(&CellView {
+                values: vec![Quantity {
+                    value: ClaimValue::Text("a day"),
+                    unit: "",
+                }],
+                period: Some(day),
+                ..CellView::default()
+            })
+        };
+        assert_eq!([yesterday, today].map(is_now), [false, true].map(Some));
+        let [from, to] = [
+            today.from().unwrap().ms(),
+            today.from().unwrap().ms() + 3_600_000,
+        ];
+        let hour = Validity::new(ValidTime::from_ms(from), ValidTime::from_ms(to)).unwrap();
+        assert_eq!(is_now(hour), Some(false));
+        let leaves = |day| plan.conditions[0].next_change_ms(ClaimValue::Text("a"), day);
+        let midnight = NOW_MS + (21 * 60 + 40) * 60_000;
+        assert_eq!(leaves(yesterday), None);
+        assert_eq!(leaves(today), Some(midnight - 1_000));
     }
 
     #[test]

@@ -21,14 +21,14 @@ pub(super) fn reaches(
     date: &DateOperand,
 ) -> bool {
     let begins_in_time = period.from().is_none_or(|from| match wanted.end() {
-        Ordering::Less => from.ms() < range_ms(date, from).start,
-        Ordering::Equal => from.ms() < range_ms(date, from).end,
+        Ordering::Less => from.ms() < range_ms(date, period, from).start,
+        Ordering::Equal => from.ms() < range_ms(date, period, from).end,
         Ordering::Greater => true,
     });
     let lasts_long_enough = period.to().is_none_or(|to| match wanted.start() {
         Ordering::Less => true,
-        Ordering::Equal => to.ms() > range_ms(date, to).start,
-        Ordering::Greater => to.ms() > range_ms(date, to).end,
+        Ordering::Equal => to.ms() > range_ms(date, period, to).start,
+        Ordering::Greater => to.ms() > range_ms(date, period, to).end,
     });
     begins_in_time && lasts_long_enough
 }
@@ -36,7 +36,7 @@ pub(super) fn reaches(
 /// Whether the period begins and ends with the date.
 pub(super) fn coincides(period: Validity, date: &DateOperand) -> bool {
     period.from().zip(period.to()).is_some_and(|(from, to)| {
-        from.ms() == range_ms(date, from).start && to.ms() == range_ms(date, to).end
+        from.ms() == range_ms(date, period, from).start && to.ms() == range_ms(date, period, to).end
     })
 }
 
@@ -53,16 +53,28 @@ pub(super) fn next_change_second(period: Validity, now: &DateOperand) -> Option<
     // The operand lasts a second, and both of its ends pass each bound.
     let bounds = period.from().into_iter().chain(period.to());
     bounds
-        .map(|bound| bound.ms() / 1000)
+        .map(|bound| {
+            now.seconds.start + (bound.ms() - range_ms(now, period, bound).start).div_euclid(1000)
+        })
         .flat_map(|second| [second - 1, second, second + 1])
         .filter(|second| *second > now.seconds.start)
         .min()
 }
 
 /// The milliseconds of the date, for comparing them with a bound. A bound at midnight in UTC stands
-/// for a calendar day, so that the year 2022 reaches into 2023 in no time zone.
-fn range_ms(date: &DateOperand, bound: ValidTime) -> Range<i64> {
-    let seconds = match bound.ms() % DAY_MS == 0 && !date.is_instant() {
+/// for a calendar day, so that the year 2022 reaches into 2023 in no time zone. Beside an instant
+/// that holds only for a period of whole days, so that every hour keeps its length.
+fn range_ms(date: &DateOperand, period: Validity, bound: ValidTime) -> Range<i64> {
+    let is_midnight = |bound: ValidTime| bound.ms() % DAY_MS == 0;
+    let is_day = match date.is_instant() {
+        true => period
+            .from()
+            .into_iter()
+            .chain(period.to())
+            .all(is_midnight),
+        false => is_midnight(bound),
+    };
+    let seconds = match is_day {
         true => &date.local_seconds,
         false => &date.seconds,
     };
