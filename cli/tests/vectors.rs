@@ -4,8 +4,9 @@ use crate::erasure::{back_up, files_with, with_backups};
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{NodeServer, claim, key};
 use api_types::answer::UnembeddedClaim;
+use api_types::json::envelope_json;
 use model::Timestamp;
-use model::record::{ModelName, Vector};
+use model::record::{Embedding, ModelName, OpaqueKind as _, Vector};
 use serde_json::Value;
 use stemedb_client::{NodeClient, sign};
 
@@ -116,6 +117,53 @@ fn a_later_vector_changes_no_answer_serves_one_model_and_is_erased_with_its_clai
     assert_eq!(are_gone, [true, true, true, false]);
     finds(client, Some("m"), 1);
     lacking(client, 2, 1);
+    cluster.stop();
+}
+
+#[test]
+fn a_vector_that_only_a_stopped_node_held_is_erased_when_that_node_returns() {
+    let mut cluster = ProcessCluster::start(3);
+    let fact = claim(&key(1), "a://0", "is", "here", 1);
+    cluster.clients[0].submit(&fact).unwrap();
+    let stated = fact.envelope().body().assertion().unwrap();
+    let embedding = Embedding {
+        authors: stated.authors.clone(),
+        timestamp: Timestamp::EPOCH,
+        subject: stated.subject.clone(),
+        target: fact.id(),
+        model: model_name(),
+        vector: Vector::new(&[1.0, 0.0]).unwrap(),
+    };
+    let embedding = sign(embedding.into_opaque(), &key(1)).unwrap();
+    until("both owners have the claim", || cluster.rested());
+    (1..3).for_each(|node| cluster.kill(node));
+    let body = envelope_json(embedding.envelope());
+    let ack = [("ack", "1".to_owned())];
+    let reply = cluster.clients[0].post("/v1/records", &ack, "application/x-ndjson", &body);
+    let said = String::from_utf8(reply.unwrap().body).unwrap();
+    assert!(said.contains("\"created\""), "{said}");
+
+    cluster.kill(0);
+    (1..3).for_each(|node| cluster.run(node));
+    let id = fact.id().to_string();
+    let is_gone = |client: &NodeClient, id: &str| {
+        let status = client
+            .get(&format!("/v1/records/{id}"), &[])
+            .map(|it| it.status);
+        matches!(status, Ok(410))
+            .then_some(())
+            .ok_or(format!("{status:?}"))
+    };
+    until("the claim is erased", || {
+        cluster.command(1, &["record", "erase", &id, "--yes", "--no-wait"]);
+        is_gone(&cluster.clients[1], &id)
+    });
+    cluster.run(0);
+    for client in &cluster.clients {
+        until("the vector is erased", || {
+            is_gone(client, &embedding.id().to_string())
+        });
+    }
     cluster.stop();
 }
 

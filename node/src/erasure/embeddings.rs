@@ -2,9 +2,10 @@
 //!
 //! A write checks the claim before and after it stores an embedding, and an erasure lists the
 //! embeddings before and after it erases the claim. If the two overlap, one of them sees the other.
+//! Neither sees a node that is down, so each owner also checks the embeddings that reach its store.
 
 use crate::erasure::Erasures;
-use crate::erasure::records::not_ready;
+use crate::erasure::records::{not_ready, orders};
 use crate::erasure::subject::not_listed;
 use crate::read::gather::find::{find_here, owners_know_format_4};
 use crate::read::gather::lookup::{KnownRecord, look_up_target};
@@ -13,14 +14,26 @@ use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
 use model::record::Embedding;
 use model::search::ClaimSearch;
-use model::{Envelope, Home, RecordId};
+use model::{Envelope, Home, RecordId, Stamp};
 use proto::{FindRequest, FindTask, HomeSet};
 use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+use storage::log::LogPosition;
+use storage::reference::{ReferenceAnchor, ReferenceKind};
+use storage::store::IdLookup;
+use storage::stored::StoredRecord;
 
 /// Maximum number of embeddings that one request erases.
 const ERASED_AT_ONCE: u32 = 64;
 /// Maximum number of claims that one write looks up concurrently.
 const IN_FLIGHT_MAX: usize = 16;
+/// How many stored embeddings are checked in one read.
+const CHECKED_AT_ONCE: usize = 256;
+/// The pause after each such read. After a start, a node checks all of its embeddings.
+const CHECK_PAUSE: Duration = Duration::from_millis(50);
+/// How often a node checks the embeddings that have newly reached its store.
+const CHECK_EVERY: Duration = Duration::from_secs(5);
 
 /// The claim that an embedding in a write refers to.
 #[derive(Clone, Copy, Debug)]
@@ -42,6 +55,20 @@ pub(crate) fn embedded_claims(envelopes: &[Envelope]) -> Vec<EmbeddedClaim> {
         })
     };
     envelopes.iter().enumerate().filter_map(claim).collect()
+}
+
+/// Erases the stored embeddings of erased claims, until the node stops.
+pub(crate) async fn erase_orphans(this: Arc<Erasures>) {
+    let mut from = LogPosition::START;
+    loop {
+        tokio::time::sleep(CHECK_EVERY).await;
+        if let Err(error) = this.erase_orphans_from(&mut from).await {
+            tracing::warn!(
+                ?error,
+                "embeddings of erased claims may be left; trying again"
+            );
+        }
+    }
 }
 
 impl Erasures {
@@ -104,6 +131,49 @@ impl Erasures {
         if ids.len() > ERASED_AT_ONCE as usize {
             let what = "erasure: the claim has more embeddings; repeat the request";
             return Err(not_ready(what.to_owned()));
+        }
+        Ok(())
+    }
+
+    /// Checks the embeddings at and after `from` in the log, and advances `from` past them.
+    async fn erase_orphans_from(&self, from: &mut LogPosition) -> Result<(), EraseError> {
+        let mut has_more = true;
+        while has_more {
+            let start = *from;
+            // The orders are taken first, since one may be carried out and withdrawn meanwhile.
+            let state = self.node.control_state();
+            let ordered = BTreeSet::from_iter(orders(&state).map(|order| order.id));
+            let read = self.read(move |reader| {
+                let mut targets = Vec::new();
+                let note = &mut |record: StoredRecord| {
+                    targets.extend(
+                        record
+                            .view::<Embedding>()
+                            .map(|it| (record.id(), it.target)),
+                    );
+                };
+                let all = (ReferenceAnchor::LIKENESS, ReferenceKind::Embedding);
+                let visited =
+                    reader.visit_first_referring(all, start, Stamp::MAX, CHECKED_AT_ONCE, note)?;
+                let mut orphans = Vec::new();
+                for (embedding, claim) in targets {
+                    if ordered.contains(&claim)
+                        || matches!(reader.get(&claim)?, IdLookup::Erased(_))
+                    {
+                        orphans.push(embedding);
+                    }
+                }
+                Ok((visited, orphans))
+            });
+            let (visited, orphans) = read.await?;
+            for embedding in orphans {
+                match self.order(embedding).await {
+                    Ok(_) | Err(EraseError::NotFound) => {}
+                    Err(error) => return Err(error),
+                }
+            }
+            (*from, has_more) = (visited.next, visited.is_cut);
+            tokio::time::sleep(CHECK_PAUSE).await;
         }
         Ok(())
     }

@@ -652,8 +652,8 @@ fn backup_terms(settings: &Settings, world: &World) -> Result<Option<BackupTerms
     }))
 }
 
-/// Starts the backup task, if configured, and the tasks that erase from backups and the audit log.
-/// Returns the queue for backup requests.
+/// Starts the backup task, if configured, and the tasks that erase from backups, the audit log and
+/// embeddings. Returns the queue for backup requests.
 fn keep_backups(
     terms: Option<BackupTerms>,
     world: &World,
@@ -671,6 +671,9 @@ fn keep_backups(
         erasure::subject_orders::carry_out(Arc::clone(&services.erasures), backups.clone());
     let subjects = joining::member_only(Arc::clone(&services.node), subjects);
     tasks.spawn(world.tasks.watch_job("erasures of subjects", subjects));
+    let orphans = erasure::embeddings::erase_orphans(Arc::clone(&services.erasures));
+    let orphans = joining::member_only(Arc::clone(&services.node), orphans);
+    tasks.spawn(world.tasks.watch_job("erasures of embeddings", orphans));
     Some(KeptBackups {
         orders: backups?,
         keep_days: keep_days?,
