@@ -3,11 +3,11 @@
 
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::folder::NodeFolder;
-use crate::support::{NodeServer, claim, client, get, key, post};
+use crate::support::{NodeServer, claim, client, get, key, post, sign, vote};
 use api_types::json::envelope_json;
 use ed25519_dalek::SigningKey;
-use model::record::{Authors, Brief, Retraction, RetractionScope, Subject};
-use model::{AgentId, Timestamp, acceptance};
+use model::record::{Authors, Brief, Retraction, RetractionScope, SourceClass, Subject};
+use model::{AgentId, Record, RecordBody, Timestamp, acceptance};
 use serde_json::Value;
 
 /// Number of large claims: about 36 MB in total, more than one read may load.
@@ -206,6 +206,65 @@ fn a_flood_of_one_author_pushes_no_other_out_of_an_answer() {
     let page: Value = serde_json::from_str(&get(&client, &url).1).unwrap();
     assert_eq!(page["meta"]["abridged"][0]["subject"], "notes/m");
     assert!(page["result"]["answers"][0]["winner"]["object"]["value"] == "brief");
+}
+
+#[test]
+fn old_votes_and_filters_give_the_same_answers_for_a_history_of_any_length() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = NodeServer::start(folder.path(), &[]);
+    let send = |route: &str, records: &[Record]| {
+        let lines = Vec::from_iter(records.iter().map(|it| envelope_json(it.envelope())));
+        let url = format!("{}/v1/{route}", server.url);
+        let (status, said) = post(&client(), &url, &lines.join(&b'\n')).unwrap();
+        assert!(status < 300 && !said.contains("refused"), "{said}");
+        said
+    };
+    for length in [3, 40, 1_100] {
+        let subject = &format!("s://{length}/a");
+        let reading = |at: u64| claim(&key(1), subject, "is", &at.to_string(), at * 10);
+        let mut first = reading(1).envelope().body().assertion().unwrap().clone();
+        first.source_class = SourceClass::Regulatory;
+        let first = sign(&key(1), first.into());
+        let rival = claim(&key(2), subject, "is", "rival", 1);
+        // Two voters turn from the rival to the first reading, which is then replaced.
+        let mut records = vec![vote(&key(5), subject, reading(length).id())];
+        for voter in [3, 4].map(key) {
+            let early = vote(&voter, subject, rival.id());
+            let mut late = early.envelope().body().vote().unwrap().clone();
+            (late.target, late.timestamp) = (first.id(), Timestamp::from_ms(2).unwrap());
+            records.extend([early, sign(&voter, RecordBody::Vote(Box::new(late)))]);
+        }
+        records.extend([first, rival]);
+        records.extend((2..=length).map(reading));
+        send("records", &records);
+
+        for selection in [
+            format!("subject={subject}&predicate=is"),
+            format!("prefix={subject}"),
+        ] {
+            let ask = |terms: &str| {
+                let url = format!("{}/v1/query?{selection}&{terms}", server.url);
+                let mut page: Value = serde_json::from_str(&get(&client(), &url).1).unwrap();
+                assert!(page["result"]["answers"][0].is_object(), "{url}: {page}");
+                page["result"]["answers"][0].take()
+            };
+            let voted = ask("lens=vote_aware_consensus");
+            assert_eq!(voted["winner"]["object"]["value"], length.to_string());
+            let filtered = ask("source_class=regulatory");
+            assert_eq!(filtered["winner"], Value::Null);
+            assert_eq!(filtered["more_excluded"] == true, length > 3);
+            let listed = ask("source_class=regulatory&lens=none");
+            assert_eq!(listed["excluded"].as_array().unwrap().len(), 1);
+        }
+        for (at, counts) in [(15, false), (length * 10 + 1, true)] {
+            let said = send(
+                "assert?effect=true",
+                &[claim(&key(1), subject, "is", "new", at)],
+            );
+            assert!(said.contains(&format!("\"counts\":{counts}")), "{said}");
+            assert!(!counts || said.contains(&reading(length).id().to_string()));
+        }
+    }
 }
 
 /// Imports the prices of the given days. The price of `a` changes daily, and that of `b` never.

@@ -4,7 +4,7 @@
 use crate::read::error::ContextError;
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::page::{GatheredPage, gather_page};
-use crate::read::plan::WantedClaims;
+use crate::read::plan::{ALL_STATEMENTS, ANSWER_STATEMENTS, WantedClaims};
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::scan::ScannedQuestion;
 use api::database::{
@@ -16,7 +16,7 @@ use model::acts::{
 };
 use model::lens::{Rule, StoredClaim};
 use model::record::ArchivedStoredBody;
-use model::{Assertion, Question, Stamp};
+use model::{Assertion, Question, RecordId, Stamp};
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
@@ -93,7 +93,7 @@ async fn gather(
         return Err(ActRefusal::AmbiguousPeriod(PeriodChoices::default()).into());
     }
     query.filter.agent = Some(act.agent);
-    let wanted = WantedClaims::ThatCount;
+    let wanted = WantedClaims::Recent(ANSWER_STATEMENTS);
     Ok((
         Box::pin(gather_page(gatherer, &query, wanted)).await?,
         wanted,
@@ -192,9 +192,14 @@ pub(crate) async fn claim_effect(
     query.selection.follow_aliases = true;
     query.selection.within = plan.within;
     query.valid_at = ValidAt::Each;
-    for consistency in [Consistency::One, Consistency::All] {
+    for (consistency, statements) in [
+        (Consistency::One, ANSWER_STATEMENTS),
+        (Consistency::One, ALL_STATEMENTS),
+        (Consistency::All, ALL_STATEMENTS),
+    ] {
         query.consistency = consistency;
-        let gathered = Box::pin(gather_page(gatherer, &query, WantedClaims::ThatCount)).await?;
+        let wanted = WantedClaims::Recent(statements);
+        let gathered = Box::pin(gather_page(gatherer, &query, wanted)).await?;
         let effect = gatherer.read_store(move |reader, caches| {
             let Some(found) = gathered.found.first() else {
                 return Ok(None);
@@ -212,13 +217,32 @@ pub(crate) async fn claim_effect(
                 format: 1, // nothing is drafted
                 room_bytes: 0,
             };
-            Ok(question.effect_of(plan.claim))
+            Ok(question.effect_of(plan.claim).filter(|effect| {
+                !found.may_be_cut(statements) || replaces_no_unread(&claims, plan.claim, effect)
+            }))
         });
         if let Some(effect) = effect.await? {
             return Ok(Some(effect));
         }
     }
     Ok(None)
+}
+
+/// Whether the claim `id` certainly replaces no claim beyond its question's `recent` ones.
+fn replaces_no_unread(recent: &[StoredClaim<'_>], id: RecordId, effect: &ClaimEffect) -> bool {
+    let find = |id| recent.iter().find(|it| it.id == id);
+    let Some(claim) = find(id).filter(|it| it.parent.is_none_or(|id| find(id).is_some())) else {
+        return false;
+    };
+    let is_own = |it: &&StoredClaim<'_>| it.authors.iter().any(|key| claim.authors.contains(key));
+    let own = Vec::from_iter(recent.iter().filter(is_own));
+    let replaces_all = |it: &&StoredClaim<'_>| {
+        !it.validity.is_bounded() && !it.marks.is_addition() && it.marks.spares.is_none()
+    };
+    // A scan skips claims only behind several statements, of which one replaces them all.
+    let is_read_whole = own.len() == 1 || !own.iter().any(replaces_all);
+    // Otherwise the claim's predecessor must have replaced them.
+    is_read_whole || effect.replaced.count > 0 && own.iter().all(replaces_all)
 }
 
 type ClaimArchives<'a> = Vec<&'a ArchivedStoredBody<Assertion>>;

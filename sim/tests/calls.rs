@@ -301,7 +301,7 @@ async fn read_streams(peers: RpcPeers, log: CallLog) {
             is_large: false,
             only_differing: false,
             embeddings: false,
-            recent_statements: 0,
+            recent_statements: u32::MAX,
             agent: None,
             valid: proto::ValidMoments::Unknown,
         };

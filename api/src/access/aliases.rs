@@ -44,7 +44,7 @@ impl GuardedDatabase<'_> {
 
     /// Whether the key may read a claim with this predicate, under any of its names.
     async fn reads_claims_with(self, predicate: &Predicate) -> Result<bool, RequestFault> {
-        let mut plan = QueryPlan::every(Rule::None.into()).unrelayed();
+        let mut plan = QueryPlan::every(Rule::Recency.into()).unrelayed();
         plan.selection.predicate = Some(predicate.clone());
         plan.selection.follow_aliases = true;
         plan.valid_at = ValidAt::Any;

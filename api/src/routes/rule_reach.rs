@@ -25,7 +25,7 @@ pub(super) async fn why_idle(
     let mut plan = QueryPlan {
         limit: NonZeroUsize::MIN,
         valid_at: ValidAt::Any,
-        ..QueryPlan::every(Rule::None.into())
+        ..QueryPlan::every(Rule::Recency.into())
     };
     plan.selection.prefix.clone_from(&rule.prefix);
     plan.selection.predicate = Some(predicate.clone());

@@ -105,7 +105,7 @@ impl ToolCall<'_> {
     /// reads the store, not the text index, so it sees every acknowledged write.
     pub(super) fn questions(&self, mut terms: RequestTerms) -> Result<QueryAnswer, CommandFailure> {
         let brief = [
-            ("lens", "none"),
+            ("lens", "recency"),
             ("valid_at", "any"),
             ("detail", "brief"),
             ("claims", "1"),
@@ -143,4 +143,9 @@ pub(super) fn with(
 ) -> RequestTerms {
     let others = terms.iter().filter(|(other, _)| *other != name).cloned();
     others.chain(value.map(|value| (name, value))).collect()
+}
+
+/// Whether a claim counts in an answer of [`ToolCall::questions`].
+pub(super) fn has_value(answer: &Answer) -> bool {
+    answer.decided().is_some_and(|it| it.winner.is_some())
 }

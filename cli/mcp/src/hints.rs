@@ -4,7 +4,7 @@
 //! subjects share a prefix with the new one. If none is similar, it queries the text index without
 //! waiting for it to catch up. If a request fails, there is no hint.
 
-use super::call::{RequestTerms, ToolCall, about};
+use super::call::{RequestTerms, ToolCall, about, has_value};
 use super::similar::{self, NameLikeness, words};
 use answers::survey::counting;
 use api_types::answer::{Claim, SearchAnswer, SearchHit, Terms};
@@ -195,11 +195,7 @@ fn sample(call: &ToolCall<'_>, mut terms: RequestTerms, limit: usize) -> NameSam
     let Ok(page) = call.questions(terms) else {
         return NameSample::default();
     };
-    let known = page
-        .result
-        .answers
-        .iter()
-        .filter(|it| !it.candidates().is_empty());
+    let known = page.result.answers.iter().filter(|it| has_value(it));
     let names = known.map(|it| (it.question().0.to_owned(), it.question().1.to_owned()));
     let (subjects, properties) = names.unzip();
     NameSample {

@@ -1,7 +1,7 @@
 //! The tools `subjects` and `words`: the names in use.
 
 use super::arguments::ToolArguments;
-use super::call::{ToolCall, with};
+use super::call::{ToolCall, has_value, with};
 use super::notes::{INCOMPLETE, INDEX_BEHIND, more, with_notes};
 use super::size::{BYTES_MAX, bounded, joined};
 use api_types::answer::Terms;
@@ -47,7 +47,7 @@ pub(super) fn subjects(
             let is_hidden = !has_prefix && subject.starts_with(AGENT_SCHEME);
             if is_hidden
                 || !given.scope.has(subject)
-                || answer.candidates().is_empty()
+                || !has_value(answer)
                 || subjects.last().is_some_and(|it| it == subject)
             {
                 continue;
@@ -124,7 +124,7 @@ fn standing_properties(call: &ToolCall<'_>, given: &ToolArguments) -> Option<BTr
     let terms = with(&given.parameters(), "limit", Some(PAGE.to_string()));
     let page = call.questions(terms).ok()?;
     let answers = page.result.answers.iter();
-    let standing = answers.filter(|answer| !answer.candidates().is_empty());
+    let standing = answers.filter(|answer| has_value(answer));
     let properties = standing.map(|answer| answer.question().1.to_owned());
     page.meta.cursor.is_none().then(|| properties.collect())
 }

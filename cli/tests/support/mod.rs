@@ -263,7 +263,8 @@ pub fn alias(signer: &SigningKey, from: &str, to: &str) -> Record {
     sign(signer, RecordBody::Alias(Box::new(alias)))
 }
 
-fn sign(signer: &SigningKey, body: RecordBody) -> Record {
+/// Signs any record.
+pub fn sign(signer: &SigningKey, body: RecordBody) -> Record {
     acceptance::sign(body, std::slice::from_ref(signer)).unwrap()
 }
 

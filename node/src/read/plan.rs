@@ -2,7 +2,7 @@
 
 use api::database::{ClaimFilter, Consistency, QueryPlan, QuestionSelection, ValidAt};
 use model::lens::Rule;
-use model::record::{Predicate, Subject};
+use model::record::{Lifecycle, Predicate, Subject};
 use model::search::{QuestionScope, SubjectPart};
 use model::{Question, QuestionSelector, Stamp};
 use proto::{HomeSet, ScanRequest, ScanSelector, ValidMoments, VoteForm};
@@ -16,15 +16,13 @@ pub(crate) const ANSWER_STATEMENTS: u32 = 11;
 pub(crate) const TABLE_STATEMENTS: u32 = 3;
 /// In place of a number of statements: all statements are read, as far as they fit the limits.
 pub(crate) const ALL_STATEMENTS: u32 = u32::MAX;
-/// In place of a number of statements: all are read of a small question, and the newest of a large.
-pub(crate) const STATEMENTS_BY_SIZE: u32 = 0;
 
 /// Which claims on a question are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum WantedClaims {
     /// Like `ThatCount`, with this value for [`ScanRequest::recent_statements`].
     Recent(u32),
-    /// For a large question, only the claims that can affect its answer.
+    /// The claims that can affect an answer, and those that it lists.
     ThatCount,
     /// Only the claims that can affect the answer, with higher size limits than `ThatCount`. Used
     /// for a large question that is read by itself.
@@ -81,33 +79,35 @@ pub(crate) fn request(
 
 /// Chooses [`ScanRequest::recent_statements`] for a query.
 pub(crate) fn recent_statements(plan: &QueryPlan) -> u32 {
-    // Lists of periods and of conflicts depend on whether any claim has a period, even an old one.
-    let has_one_answer = plan.valid_at != ValidAt::Each && plan.selection.conflicts.is_none();
-    if plan.reads_past || plan.rule() == Some(Rule::None) && plan.selection.is_one_question() {
-        ALL_STATEMENTS
-    } else if has_one_answer && may_skip_the_past(plan) {
-        ANSWER_STATEMENTS
-    } else {
-        STATEMENTS_BY_SIZE
+    match may_skip_the_past(plan) {
+        true => ANSWER_STATEMENTS,
+        false => ALL_STATEMENTS,
     }
 }
 
 /// Whether answers list only the recent ones of their excluded claims. Clients read histories with
-/// the lens `none`, and a filter may be meant for an old claim.
+/// the lens `none`, and find old claims by their source, epoch, similarity or quarantine, or by a
+/// lifecycle that never counts.
 pub(crate) fn lists_only_recent(plan: &QueryPlan) -> bool {
     !matches!(plan.rule(), Some(Rule::None | Rule::Constraints))
-        && plan.filter == ClaimFilter::default()
+        && plan.filter.source.or(plan.filter.epoch).is_none()
+        && !matches!(
+            plan.filter.lifecycle,
+            Some(Lifecycle::Deprecated | Lifecycle::Rejected)
+        )
         && plan.selection.near.is_none()
         && !plan.selection.quarantined
 }
 
-/// Whether replaced claims may be left unread. A vote on such a claim still ends its voter's
-/// earlier votes, and `consistency=all` compares all claims of the owners.
+/// Whether replaced claims may be left unread.
 pub(crate) fn may_skip_the_past(plan: &QueryPlan) -> bool {
-    lists_only_recent(plan)
-        && !plan.reads_past
-        && votes(plan) == VoteForm::None
-        && plan.consistency == Consistency::One
+    let seeks_any_period = plan.selection.conflicts.is_some_and(|it| it.or_dated);
+    lists_only_recent(plan) && !plan.reads_past && !seeks_any_period
+}
+
+/// Whether the filter can pass an author's replaced claims, although it passes no recent one.
+pub(crate) fn may_pass_only_old_claims(filter: &ClaimFilter) -> bool {
+    filter.source_class.is_some() || filter.lifecycle.is_some()
 }
 
 /// Chooses the form in which to read votes. `consistency=all` needs individual votes, because each

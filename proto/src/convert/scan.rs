@@ -76,7 +76,7 @@ pub struct ScanRequest {
     /// Whether to return the embeddings of the claims too.
     pub embeddings: bool,
     /// From lens version 7 on, the receiver may omit an author's claims that cannot count, if they
-    /// are older than this many of its statements. With 0 it may do so only on a large question.
+    /// are older than this many of its statements. At least 1.
     pub recent_statements: u32,
     /// If set, the receiver may omit claims by other agents.
     pub agent: Option<AgentId>,
@@ -199,7 +199,10 @@ impl Message for ScanRequest {
             is_large: wire.large,
             only_differing: wire.only_differing,
             embeddings: wire.embeddings,
-            recent_statements: wire.recent_statements,
+            recent_statements: match wire.recent_statements {
+                0 => u32::MAX,
+                statements => statements,
+            },
             agent: (!wire.agent.is_empty())
                 .then(|| fixed(&wire.agent, "agent").map(AgentId))
                 .transpose()?,
@@ -647,7 +650,7 @@ mod tests {
                     is_large,
                     only_differing: hints != is_large,
                     embeddings: hints == is_large,
-                    recent_statements: u32::from(abridge),
+                    recent_statements: 1 + u32::from(abridge),
                     agent,
                     valid,
                 }
@@ -699,7 +702,7 @@ mod tests {
                 is_large: false,
                 only_differing: false,
                 embeddings: false,
-                recent_statements: 0,
+                recent_statements: u32::MAX,
                 agent: None,
                 valid: ValidMoments::Unknown,
             })

@@ -2060,7 +2060,7 @@ pub struct ScanRequest {
     #[prost(bool, tag = "22")]
     pub only_differing: bool,
     /// From lens version 7 on, the receiver may omit an author's claims that cannot count, if they are
-    /// older than this many of its statements. With 0 it may do so only on a large question.
+    /// older than this many of its statements. With 0 it omits none that fit into the scan.
     #[prost(uint32, tag = "24")]
     pub recent_statements: u32,
     /// Whether to return the embeddings of the claims too.

@@ -7,7 +7,7 @@ use crate::read::gather::all_owners::from_all;
 use crate::read::gather::ask::{AskError, ScanAnswer};
 use crate::read::gather::merge::{AnswerReach, NodeAnswer, UnitedAnswers, unite};
 use crate::read::gather::shares::share_of;
-use crate::read::plan::request;
+use crate::read::plan::{ALL_STATEMENTS, request};
 use crate::read::scan::ScannedQuestion;
 
 use ::cluster::placement::{PlacementTable, homes};
@@ -81,7 +81,20 @@ impl ClaimGatherer {
         }
         match (consistency, subject) {
             (Consistency::All, subject) => {
-                from_all(self, subject.as_ref().map(Home::of), request).await
+                let home = subject.as_ref().map(Home::of);
+                let gathered = from_all(self, home, request.clone()).await?;
+                // An owner that lacked records may have skipped claims that they make count.
+                let UnitedAnswers { found, repairs, .. } = &gathered.united;
+                let is_cut = |it: &ScannedQuestion| it.may_be_cut(request.recent_statements);
+                if repairs.is_empty() || !request.abridge || !found.iter().any(is_cut) {
+                    return Ok(gathered);
+                }
+                drop(gathered);
+                let whole = ScanRequest {
+                    recent_statements: ALL_STATEMENTS,
+                    ..request
+                };
+                Box::pin(from_all(self, home, whole)).await
             }
             (Consistency::One, Some(subject)) => self.from_one(Home::of(subject), request).await,
             (Consistency::One, None) => self.from_cover(request).await,

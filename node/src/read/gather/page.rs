@@ -7,9 +7,10 @@ use crate::read::gather::aliased_list::{AliasedList, gather_again, gather_list};
 use crate::read::gather::by_name::{NamedThing, ThingRequest, gather_by};
 use crate::read::gather::companions::with_companions;
 use crate::read::gather::owners::{GatheredAnswers, older};
-use crate::read::plan::{ALL_STATEMENTS, STATEMENTS_BY_SIZE, WantedClaims, request};
+use crate::read::plan::{WantedClaims, may_pass_only_old_claims, recent_statements, request};
+use crate::read::resolve::past::needs_the_past;
 use crate::read::scan::ScannedQuestion;
-use crate::read::scan::selection::is_answered;
+use crate::read::scan::selection::{is_answered, is_selected};
 use api::database::{AnswerPage, ConflictFilter, Consistency, QueryPlan, ReadError, ValidAt};
 use model::identities::Identities;
 use model::lens::AuthorStanding;
@@ -39,6 +40,31 @@ pub(crate) struct GatheredPage {
     pub(crate) found: Vec<ScannedQuestion>,
     pub(crate) aliases: FollowedAliases,
     pub(crate) standing: Arc<AuthorStanding>,
+}
+
+/// Like [`gather_page`], but gathers again with all replaced claims if an answer needs some that no
+/// owner could know to send. In that case it sets `reads_past` in the plan.
+pub(crate) async fn gather_for_answers(
+    gatherer: &Arc<ClaimGatherer>,
+    plan: &mut QueryPlan,
+    wanted: WantedClaims,
+) -> Result<GatheredPage, ReadError> {
+    let gathered = gather_page(gatherer, plan, wanted).await?;
+    let statements = recent_statements(plan);
+    if !(gathered.found.iter()).any(|it| it.may_be_cut(statements)) {
+        return Ok(gathered);
+    }
+    let standing = Box::pin(gatherer.linked_standing(gathered.page.as_of)).await?;
+    let lacks_claims = |found: &ScannedQuestion| {
+        may_pass_only_old_claims(&plan.filter) && !is_answered(plan, found, &standing.identities)
+            || needs_the_past(found, &standing.on(&[found.question.subject.as_str()]))
+    };
+    if !gathered.found.iter().any(lacks_claims) {
+        return Ok(gathered);
+    }
+    drop(gathered);
+    plan.reads_past = true;
+    Box::pin(gather_page(gatherer, plan, wanted)).await
 }
 
 /// Gathers the records on the next questions of a plan, from whichever nodes hold them.
@@ -139,13 +165,9 @@ pub(super) async fn gather_questions(
     let scan = |after, limit| {
         let mut scan = request(plan, times, after, limit);
         scan.only_differing = only_differing;
-        scan.recent_statements = match wanted {
-            _ if plan.reads_past => ALL_STATEMENTS,
-            WantedClaims::Recent(statements) => statements,
-            WantedClaims::ThatCount | WantedClaims::ThatCountAlone | WantedClaims::All => {
-                STATEMENTS_BY_SIZE
-            }
-        };
+        if let WantedClaims::Recent(statements) = wanted {
+            scan.recent_statements = statements;
+        }
         scan.abridge = wanted != WantedClaims::All;
         scan.is_large = wanted == WantedClaims::ThatCountAlone;
         if !scan.abridge && scan.votes == VoteForm::Counted {
@@ -159,6 +181,12 @@ pub(super) async fn gather_questions(
             .identities
             .clone(),
         None => Identities::default(),
+    };
+    let may_be_answered = |found: &ScannedQuestion| {
+        is_answered(plan, found, &identities)
+            || may_pass_only_old_claims(&plan.filter)
+                && found.may_be_cut(recent_statements(plan))
+                && is_selected(selection, &found.question)
     };
     let mut all = GatheredAnswers::nothing();
     let mut after = plan.after.clone();
@@ -191,9 +219,7 @@ pub(super) async fn gather_questions(
             }
         };
         let united = all.count_in(gathered);
-        found.extend(
-            (united.found.into_iter()).filter(|found| is_answered(plan, found, &identities)),
-        );
+        found.extend(united.found.into_iter().filter(may_be_answered));
         after = united.looked_to;
         let is_full = !is_ranked
             && ((names.len() <= 1 && end_page(&mut found, &mut after))

@@ -11,8 +11,8 @@ mod tails;
 use crate::membership::LocalNode;
 use crate::read::curation::aliases::{FollowedAliases, composed_name};
 use crate::read::gather::ClaimGatherer;
-use crate::read::gather::page::gather_page;
-use crate::read::plan::{UnreadPart, WantedClaims, recent_statements, votes};
+use crate::read::gather::page::gather_for_answers;
+use crate::read::plan::{UnreadPart, WantedClaims, votes};
 use crate::read::resolve::answer::resolve_page;
 use crate::read::resolve::answer_cache::{AnswerCache, QuestionSize};
 use crate::read::resolve::lens_context::ClaimContext;
@@ -237,8 +237,8 @@ impl QueryCoordinator {
             return Box::pin(self.nearest(plan.clone())).await;
         }
         let ask = self.whom_to_ask_for_an_answer(plan);
-        let wanted = WantedClaims::Recent(recent_statements(plan));
-        let from_claims = || Box::pin(self.gather_and_resolve(plan.clone(), wanted));
+        let from_claims =
+            || Box::pin(self.gather_and_resolve(plan.clone(), WantedClaims::ThatCount));
         let Some(ask) = ask else {
             let page = from_claims().await?;
             if plan.selection.near.is_some() && page.answers.is_empty() {
@@ -277,9 +277,10 @@ impl QueryCoordinator {
         if let Some(source) = source
             && Box::pin(self.has_confirmed_claims(source)).await?
         {
+            plan.reads_past = true;
             plan.filter.source = None; // the index knows only the source that a claim names
         }
-        let gathered = gather_page(&self.gatherer, &plan, wanted).await?;
+        let gathered = gather_for_answers(&self.gatherer, &mut plan, wanted).await?;
         (plan.limit, plan.filter.source) = (limit, source);
         (self.gatherer)
             .read_store(move |reader, caches| resolve_page(gathered, &plan, reader, caches))

@@ -81,7 +81,7 @@ struct FillingPage<'a> {
 impl FillingPage<'_> {
     fn add(&mut self, mut loaded: LoadedQuestion<'_>, sources: &ClaimContext<'_>) {
         let is_dated = loaded.is_dated();
-        if self.plan.valid_at == ValidAt::Each && is_dated {
+        if self.plan.valid_at == ValidAt::Each && is_dated && !loaded.has_no_period_left() {
             match self.plan.selection.conflicts {
                 Some(wanted) if wanted.open == Some(OpenConflicts::Questions) => {
                     self.add_worst_period(&loaded, wanted, sources);

@@ -3,5 +3,5 @@
 pub(crate) mod answer;
 pub(crate) mod answer_cache;
 pub(crate) mod lens_context;
-mod past;
+pub(crate) mod past;
 pub(crate) mod question;

@@ -8,7 +8,7 @@ use crate::read::plan::{ANSWER_STATEMENTS, TABLE_STATEMENTS};
 use crate::read::scan::ScannedQuestion;
 use api::database::UnlistedPast;
 use model::identities::Identities;
-use model::lens::{AuthorStanding, ExcludedClaim, ExclusionReason};
+use model::lens::{AuthorStanding, ExcludedClaim, ExclusionReason, LensVersion};
 use model::record::{ArchivedAssertion, Validity};
 use model::{AgentId, Question, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,9 +23,11 @@ const PAST_CLAIMS_MAX: usize = 200;
 type StatementTimes<'r> = BTreeMap<[&'r str; 2], BTreeMap<AgentId, BTreeSet<Timestamp>>>;
 
 /// Chooses the `excluded` claims that an answer leaves out. `records` has the record of each claim.
+/// `is_filtered_out` is true for a claim that a filter skips, although it may pass older ones.
 pub(super) fn unlisted(
     records: &[&StoredRecord],
     excluded: &[ExcludedClaim],
+    is_filtered_out: impl Fn(usize) -> bool,
     identities: &Identities,
 ) -> UnlistedPast {
     let mut past = UnlistedPast::default();
@@ -44,7 +46,7 @@ pub(super) fn unlisted(
             |key| Some(&timestamp) <= unlisted_until.get(&(name(claim), identities.identity(key)));
         let mut signers = claim.authors.as_slice().iter().map(AgentId::from);
         // A claim that still counts for another signer may be all that was read of a long past.
-        past.may_exist |= signers.len() > 1 && signers.clone().any(is_old);
+        past.may_exist |= (signers.len() > 1 || is_filtered_out(at)) && signers.clone().any(is_old);
         let Some(reason) = reasons.get(&at) else {
             continue;
         };
@@ -68,9 +70,17 @@ pub(super) fn unlisted(
     past
 }
 
+/// Whether an answer may depend on replaced claims, although each owner found the recent ones
+/// sufficient. `standing` must be narrowed to the question's subject.
+pub(crate) fn needs_the_past(found: &ScannedQuestion, standing: &AuthorStanding) -> bool {
+    let mut all = std::iter::once(found).chain(&found.companions);
+    standing.lenses.version >= LensVersion::V7
+        && (joint_choice_needs_the_past(found) || all.any(|it| joins_need_the_past(it, standing)))
+}
+
 /// Whether the recent claims under several names may not suffice together. Each owner has checked
 /// only one name, but a decision or a superseding claim also affects the claims under the others.
-pub(super) fn joins_need_the_past(found: &ScannedQuestion, standing: &AuthorStanding) -> bool {
+fn joins_need_the_past(found: &ScannedQuestion, standing: &AuthorStanding) -> bool {
     let records = found.claims.iter().map(|held| &held.record);
     let claims = (records.clone()).filter_map(|it| Some((it.id(), &it.assertion()?.body)));
     let mut names = claims.clone().map(|(_, claim)| name(claim));
@@ -109,7 +119,7 @@ pub(super) fn joins_need_the_past(found: &ScannedQuestion, standing: &AuthorStan
 
 /// Whether unread claims may change the source that a rule chooses for several predicates. That
 /// choice is made for each stated period, and there a claim of another period replaces nothing.
-pub(super) fn joint_choice_needs_the_past(found: &ScannedQuestion) -> bool {
+fn joint_choice_needs_the_past(found: &ScannedQuestion) -> bool {
     let mut claims = found.all_records().filter_map(StoredRecord::assertion);
     let is_long = |times: &BTreeSet<_>| times.len() >= TABLE_STATEMENTS as usize;
     !found.companions.is_empty()

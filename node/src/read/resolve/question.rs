@@ -5,9 +5,9 @@
 use crate::read::curation::editions::by_source;
 use crate::read::curation::gold;
 use crate::read::error::ContextError;
-use crate::read::plan::{ALL_STATEMENTS, lists_only_recent, recent_statements, votes};
+use crate::read::plan::{lists_only_recent, may_pass_only_old_claims, votes};
 use crate::read::resolve::lens_context::{ClaimContext, archived};
-use crate::read::resolve::past::{joins_need_the_past, joint_choice_needs_the_past, unlisted};
+use crate::read::resolve::past::{needs_the_past, unlisted};
 use crate::read::scan::ScannedQuestion;
 use crate::read::scan::selection::{added_vectors, alike, passes};
 use api::database::{
@@ -159,6 +159,17 @@ impl<'a> LoadedQuestion<'a> {
         self.claims.iter().any(|claim| claim.validity.is_bounded())
     }
 
+    /// Whether only undated claims count. From lens version 7 on such a question is answered as an
+    /// undated one, since its dated claims may be unread.
+    pub(crate) fn has_no_period_left(&self) -> bool {
+        self.context.standing.lenses.version >= LensVersion::V7
+            && self.claims.iter().any(|it| !it.validity.is_bounded())
+            && self
+                .timeline()
+                .periods()
+                .all(|it| !it.validity.is_bounded())
+    }
+
     /// Returns the first claim if all claims agree, and no lens is needed to see that their value
     /// wins.
     pub(crate) fn unanimous_claim(&self) -> Option<&StoredClaim<'a>> {
@@ -228,15 +239,9 @@ impl<'a> LoadedQuestion<'a> {
             && self.how().lens_in(&self.context).rule == Rule::VoteAwareConsensus
     }
 
-    /// Whether replaced claims may have been skipped that this question needs. Any read that does
-    /// not ask for all statements skips some on a large question.
+    /// Whether replaced claims may have been skipped that this question needs.
     pub(crate) fn may_lack_its_past(&self) -> bool {
-        let standing = &self.context.standing;
-        let mut all = std::iter::once(self.found).chain(&self.found.companions);
-        standing.lenses.version >= LensVersion::V7
-            && recent_statements(self.plan) != ALL_STATEMENTS
-            && (joint_choice_needs_the_past(self.found)
-                || all.any(|it| joins_need_the_past(it, standing)))
+        !self.plan.reads_past && needs_the_past(self.found, &self.context.standing)
     }
 
     pub(crate) fn how(&self) -> TimelineTerms<'_> {
@@ -257,11 +262,16 @@ impl<'a> LoadedQuestion<'a> {
         let mut answer = self.shown(self.views(0..self.claims.len()), resolution, sources);
         let standing = &self.context.standing;
         if standing.lenses.version >= LensVersion::V7 && lists_only_recent(self.plan) {
+            let is_filtered_out = |at: usize| {
+                may_pass_only_old_claims(&self.plan.filter)
+                    && !self.claims.get(at).is_some_and(&self.chosen)
+            };
             answer.unlisted = UnlistedPast {
                 may_matter: self.may_lack_its_past(),
                 ..unlisted(
                     &self.records,
                     &answer.resolution.excluded,
+                    is_filtered_out,
                     &standing.identities,
                 )
             };

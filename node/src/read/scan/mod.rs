@@ -53,10 +53,10 @@ use storage::store::{
 };
 use storage::stored::StoredRecord;
 
-/// Unless a scan asks for recent statements, a question with at most this many claims is read in
-/// full. Beyond that, authors' replaced claims are skipped where that cannot change the answer.
+/// Before lens version 7, a question with at most this many claims is read in full. Beyond that,
+/// authors' replaced claims are skipped where that cannot change the answer.
 const WHOLE_CLAIMS_MAX: usize = 1_000;
-/// A question whose claims take at most this many bytes is read in full.
+/// Like [`WHOLE_CLAIMS_MAX`], for the size of the claims.
 const WHOLE_BYTES_MAX: u64 = 4 << 20;
 /// An author's older claims are skipped only if there are more than this. Fewer are quicker to read
 /// than to prove needless.
@@ -120,7 +120,7 @@ impl ScanLimits {
 /// Caches that speed up reads of a node's store. They never change a result.
 #[derive(Debug)]
 pub(crate) struct ReadCaches {
-    /// A question with more claims than this is answered from each author's latest statement.
+    /// The value of [`WHOLE_CLAIMS_MAX`], which tests lower.
     pub(crate) whole_claims_max: usize,
     /// The [`StatementDepth::spare_claims`] of scans.
     pub(crate) spare_claims: usize,
@@ -210,6 +210,24 @@ impl ScannedQuestion {
     pub(crate) fn all_records(&self) -> impl Iterator<Item = &StoredRecord> {
         let all = std::iter::once(self).chain(&self.companions);
         all.flat_map(|it| &it.claims).map(|held| &held.record)
+    }
+
+    /// Whether a scan of each author's newest `statements` may have skipped older claims.
+    pub(crate) fn may_be_cut(&self, statements: u32) -> bool {
+        let mut all = std::iter::once(self).chain(&self.companions);
+        let depth = StatementDepth {
+            statements: statements as usize,
+            spare_claims: 0,
+        };
+        let has_long_author = |found: &Self| {
+            let mut counts = BTreeMap::<AgentId, usize>::new();
+            for key in found.claims.iter().flat_map(|held| held.record.agents()) {
+                *counts.entry(key).or_default() += 1;
+            }
+            let mut counts = counts.into_values().enumerate();
+            counts.any(|(place, count)| count >= depth.of_author(place))
+        };
+        all.any(|it| it.claims.len() >= depth.statements && has_long_author(it))
     }
 
     /// Merges another question's records into this one.
@@ -482,8 +500,9 @@ fn needed(
         statements: statements as usize,
         spare_claims: caches.spare_claims,
     };
-    let mut check = RecentCheck::new((reader, caches), standing, as_of, valid);
-    let found = if reads_recent && request.recent_statements > 0 {
+    let check = || RecentCheck::new((reader, caches), standing, as_of, valid);
+    let found = if reads_recent {
+        let mut check = check().with_votes(request.votes);
         let depth = depth(request.recent_statements);
         let limits = (limits.claims, limits.claims_bytes.min(bytes_max));
         check.read(question, depth, limits).map(|mut found| {
@@ -505,7 +524,7 @@ fn needed(
     let limits = (limits.claims, limits.claims_bytes);
     if reads_recent {
         for depth in [depth(ANSWER_STATEMENTS), LEAST_DEPTH] {
-            match check.read(question, depth, limits) {
+            match check().read(question, depth, limits) {
                 Err(store::ReadError::TooLarge(_) | store::ReadError::TooMany(_)) => {}
                 found => return Ok((found?, 0)),
             }

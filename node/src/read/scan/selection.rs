@@ -7,17 +7,12 @@ use model::identities::Identities;
 use model::lens::StoredClaim;
 use model::near::SimilarityQuery;
 use model::record::Embedding;
-use model::{AgentId, RecordId};
+use model::{AgentId, Question, RecordId};
 use std::collections::{BTreeMap, BTreeSet};
 use storage::stored::StoredRecord;
 
-/// Whether a scanned question belongs in the result: the plan selects it, and it has a matching or
-/// damaged claim.
-pub(crate) fn is_answered(
-    plan: &QueryPlan,
-    found: &ScannedQuestion,
-    identities: &Identities,
-) -> bool {
+/// Whether a query asks a question, whatever its claims are.
+pub(crate) fn is_selected(selection: &QuestionSelection, question: &Question) -> bool {
     let QuestionSelection {
         subject,
         prefix,
@@ -26,19 +21,28 @@ pub(crate) fn is_answered(
         within,
         quarantined,
         ..
-    } = &plan.selection;
+    } = selection;
     // These scans may return any subject, so the prefix is checked here.
     let is_listed = near.is_some() || *quarantined;
-    let name = &found.question.subject;
-    let is_asked = within.contains(name)
+    let name = &question.subject;
+    within.contains(name)
         && predicate
             .as_ref()
-            .is_none_or(|predicate| *predicate == found.question.predicate)
+            .is_none_or(|predicate| *predicate == question.predicate)
         && (!is_listed
             || prefix
                 .as_ref()
                 .is_none_or(|prefix| name.as_str().starts_with(prefix.as_str())))
-        && (near.is_none() || subject.as_ref().is_none_or(|subject| subject == name));
+        && (near.is_none() || subject.as_ref().is_none_or(|subject| subject == name))
+}
+
+/// Whether a scanned question belongs in the result: the plan selects it, and it has a matching or
+/// damaged claim.
+pub(crate) fn is_answered(
+    plan: &QueryPlan,
+    found: &ScannedQuestion,
+    identities: &Identities,
+) -> bool {
     let alike = alike(plan, found);
     let passes = |record: &StoredRecord| {
         let signed = StoredRecord::assertion(record);
@@ -54,7 +58,8 @@ pub(crate) fn is_answered(
                 )
             })
     };
-    is_asked && (found.damaged.is_some() || found.claims.iter().any(|held| passes(&held.record)))
+    is_selected(&plan.selection, &found.question)
+        && (found.damaged.is_some() || found.claims.iter().any(|held| passes(&held.record)))
 }
 
 /// Returns the claims that meet the plan's similarity condition, or `None` if it has none.

@@ -4,7 +4,7 @@ use super::recent::RecentCheck;
 use super::{
     ReadCaches, ScanError, ScanLimits, ScanResult, ScannedQuestion, claims, length, with_judgements,
 };
-use crate::read::plan::behind;
+use crate::read::plan::{ALL_STATEMENTS, behind};
 use model::lens::{AuthorStanding, LensVersion, StoredClaim};
 use model::record::Subject;
 use model::search::SubjectPart;
@@ -21,6 +21,8 @@ use storage::stored::StoredRecord;
 const SCAN_CLAIMS_MAX: usize = 65_536;
 /// Approximate number of claims listed from the index per batch.
 const LISTED_CLAIMS: usize = 2_048;
+/// A question with more claims to read than this is read by itself, and not with its batch.
+const PRELOADED_CLAIMS_MAX: usize = 1_000;
 
 /// A scan request, with the store and caches to run it against.
 #[derive(Clone, Copy)]
@@ -111,7 +113,7 @@ impl<'a> ClaimSweep<'a> {
             after: self.request.after.as_ref(),
             authors: None,
             as_of: self.request.as_of,
-            claims_max: self.caches.whole_claims_max,
+            claims_max: PRELOADED_CLAIMS_MAX,
             depth: self
                 .depth(self.request.recent_statements)
                 .filter(|_| self.request.abridge),
@@ -122,7 +124,8 @@ impl<'a> ClaimSweep<'a> {
 
     /// The depth that has each author's newest `statements`; `None` if all must be listed.
     pub(crate) fn depth(self, statements: u32) -> Option<StatementDepth> {
-        let may_skip = statements > 0 && self.standing.lenses.version >= LensVersion::V7;
+        let may_skip =
+            statements != ALL_STATEMENTS && self.standing.lenses.version >= LensVersion::V7;
         may_skip.then_some(StatementDepth {
             statements: statements as usize,
             spare_claims: self.caches.spare_claims,
@@ -133,6 +136,7 @@ impl<'a> ClaimSweep<'a> {
     pub(crate) fn recent_check(self) -> RecentCheck<'a> {
         let ScanRequest { as_of, valid, .. } = *self.request;
         RecentCheck::new((self.reader, self.caches), self.standing, as_of, valid)
+            .with_votes(self.request.votes)
     }
 
     /// Lists the next questions on wanted subjects in the request's partitions. Returns `None`

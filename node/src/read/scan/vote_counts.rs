@@ -6,7 +6,7 @@ use crate::read::curation::judgements::is_under;
 use crate::read::scan::take;
 use model::lens::{AuthorStanding, VoteCount, VotePoll};
 use model::{Question, RecordId, Stamp};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use storage::log::LogPosition;
 use storage::reference::ReferenceKind;
 use storage::store::{ReadError, StoreReader};
@@ -65,9 +65,9 @@ impl VoteCounts {
             .iter()
             .filter(|record| record.assertion().is_some())
             .collect();
-        let known = |id: &RecordId| claims.iter().any(|claim| claim.id() == *id);
+        let known = BTreeSet::from_iter(claims.iter().map(|claim| claim.id()));
         let checks = (
-            |counted: &CountedVotes| counted.from.keys().all(known),
+            |counted: &CountedVotes| counted.from.keys().all(|id| known.contains(id)),
             |counted: &CountedVotes| counted.newest > as_of,
         );
         let go_on = |counted: &mut CountedVotes, reader: &StoreReader| {

@@ -80,6 +80,7 @@ pub(crate) async fn observe<Observer: QuestionObserver>(
     let teachers = Arc::new(standing.on(&whole).into_owned());
     plan.selection.prefix = prefix;
     plan.selection.follow_aliases = true;
+    plan.reads_past = true; // the lens sees these claims without a second read
     let terms = plan.terms(as_of);
     let mut page = settled_page(gatherer, &plan, time, None).await?;
     loop {
@@ -148,7 +149,6 @@ async fn settled_page(
         let mut error = not_final();
         if is_settled(gatherer.replica.global_stable_at()) {
             let mut scan = request(plan, (as_of, as_of), after.clone(), limit);
-            scan.recent_statements = 0; // the lens sees these claims without a second read
             let mut aliases = FollowedAliases::default();
             if plan.selection.follow_aliases {
                 scan.valid = ValidMoments::Unknown; // no period may be left out

@@ -19,9 +19,10 @@ use model::editions::{EditionId, EditionMark, SourceClaim, SourceEditions};
 use model::lens::{AuthorStanding, StoredClaim};
 use model::record::Predicate;
 use model::{AgentId, Question, Stamp, Timestamp, ValidTime};
-use proto::ValidMoments;
+use proto::{ValidMoments, VoteForm};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use storage::log::LogPosition;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{
     Coverage, PostedRecords, ReadError, RecentClaims, StatementDepth, StoreReader,
@@ -36,6 +37,7 @@ pub(crate) struct RecentCheck<'a> {
     ruled: &'a AuthorStanding,
     as_of: Stamp,
     valid: ValidMoments,
+    votes: VoteForm,
     /// The hash of the name of the table for whose next edition the cells are described, if any.
     table: Option<[u8; 32]>,
     /// This and the following fields are memoised for the curators of the last subject.
@@ -60,6 +62,7 @@ impl<'a> RecentCheck<'a> {
             ruled,
             as_of,
             valid,
+            votes: VoteForm::None,
             table: None,
             in_force: StandingClaims::new(reader, Cow::Borrowed(ruled), as_of, valid),
             editions: EditionLookup::default(),
@@ -71,6 +74,11 @@ impl<'a> RecentCheck<'a> {
     /// Makes the check require all that the next edition of `table` must know about a cell.
     pub(crate) fn for_edition_of(self, table: Option<[u8; 32]>) -> Self {
         Self { table, ..self }
+    }
+
+    /// Makes the check require all claims whose `votes` can change an answer.
+    pub(super) fn with_votes(self, votes: VoteForm) -> Self {
+        Self { votes, ..self }
     }
 
     /// Reads the claims that an answer to `question` needs, and at least those down to `depth`.
@@ -107,7 +115,10 @@ impl<'a> RecentCheck<'a> {
         let ValidMoments::Between(first, _) = self.valid else {
             return;
         };
-        if records.len() <= statements || need_all_claims(records.iter(), &self.in_force.standing) {
+        if records.len() <= statements
+            || self.votes != VoteForm::None
+            || need_all_claims(records.iter(), &self.in_force.standing)
+        {
             return;
         }
         let mut expired = BTreeMap::<_, BTreeSet<_>>::new();
@@ -189,6 +200,7 @@ impl<'a> RecentCheck<'a> {
         let standing = ruled.on(&[question.subject.as_str()]);
         if standing.curators != self.in_force.standing.curators {
             *self = Self {
+                votes: self.votes,
                 table: self.table,
                 in_force: StandingClaims::new(reader, standing, as_of, valid),
                 ..Self::new((reader, self.caches), ruled, as_of, valid)
@@ -215,7 +227,33 @@ impl<'a> RecentCheck<'a> {
                 || self.is_subject_of(question, ReferenceKind::Successor)?);
         Ok(self.has_one_value.get(predicate) == Some(&true)
             && !may_be_overruled
-            && !need_all_claims(claims.iter(), standing))
+            && !need_all_claims(claims.iter(), standing)
+            && !self.may_have_votes(claims)?)
+    }
+
+    /// Whether the answer may count a vote. The voter's later vote ends it, even one on a replaced
+    /// claim.
+    fn may_have_votes(&self, claims: &[StoredRecord]) -> Result<bool, ReadError> {
+        if self.votes != VoteForm::Counted {
+            // Single votes are counted together with those of other names or owners.
+            return Ok(self.votes != VoteForm::None);
+        }
+        for claim in claims {
+            let about = ((&claim.id()).into(), ReferenceKind::Vote);
+            let mut has_vote = false;
+            let note = &mut |_| has_vote = true;
+            let visited = (self.reader).visit_first_referring(
+                about,
+                LogPosition::START,
+                self.as_of,
+                1,
+                note,
+            )?;
+            if has_vote || visited.is_cut {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Whether a retraction or a superseding claim names the subject of `question`. No watch is

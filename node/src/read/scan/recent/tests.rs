@@ -1,13 +1,15 @@
 //! Compares reads of recent statements with reads of every claim, on generated histories.
 
 use super::*;
-use crate::read::plan::{ANSWER_STATEMENTS, TABLE_STATEMENTS, request};
+use crate::read::plan::{ANSWER_STATEMENTS, TABLE_STATEMENTS, recent_statements, request};
 use crate::read::resolve::answer_cache::tests::{WALL_MS, agent, open};
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
 use crate::read::scan::sweep::ClaimSweep;
 use crate::read::scan::{SCAN_BYTES_MAX, ScannedQuestion, claims};
-use api::database::{AnswerDetail, QueryPlan, ResolvedQuestion, ValidAt};
+use api::database::{
+    AnswerDetail, ClaimFilter, ConflictFilter, Consistency, QueryPlan, ResolvedQuestion, ValidAt,
+};
 use api_types::answer::TableHead;
 use ed25519_dalek::SigningKey;
 use model::editions::{ClaimRole, ContentDigest, EDITION_META_KEY, EditionMark};
@@ -73,8 +75,10 @@ fn a_longer_history_adds_no_claim_to_a_read() {
             history.assert(2);
         }
         let as_of = history.reader.last_stamp();
-        let answer = history.read(&plan(ValidAt::AsOf), as_of, ANSWER_STATEMENTS);
-        assert_eq!(answer.claims.len(), 2 * 11);
+        for plan in plans_of_the_present() {
+            let answer = history.read(&plan, as_of, recent_statements(&plan));
+            assert_eq!(answer.claims.len(), 2 * 11, "{plan:?}");
+        }
         assert_eq!(history.list(as_of, None).claims.len(), 2 * 3);
     }
 }
@@ -475,6 +479,36 @@ fn plan(valid_at: ValidAt) -> QueryPlan {
         valid_at,
         ..QueryPlan::about(question(), Rule::Evidence.into())
     }
+}
+
+/// A plain query, and queries with each option that needs no replaced claim.
+fn plans_of_the_present() -> [QueryPlan; 6] {
+    let plain = || plan(ValidAt::AsOf);
+    let mut conflicts = plain();
+    conflicts.selection.conflicts = Some(ConflictFilter {
+        verdict: None,
+        kind: None,
+        or_dated: false,
+        open: None,
+    });
+    let filter = ClaimFilter {
+        lifecycle: Some(Lifecycle::Approved),
+        ..ClaimFilter::default()
+    };
+    [
+        plain(),
+        plan(ValidAt::Each),
+        conflicts,
+        QueryPlan { filter, ..plain() },
+        QueryPlan {
+            reads_votes: true,
+            ..plain()
+        },
+        QueryPlan {
+            consistency: Consistency::All,
+            ..plain()
+        },
+    ]
 }
 
 fn printed(answer: &ResolvedQuestion) -> Value {

@@ -7,7 +7,7 @@ use super::BATCH;
 use crate::read::error::ContextError;
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::companions::with_companions;
-use crate::read::gather::page::{GatheredPage, gather_page};
+use crate::read::gather::page::{GatheredPage, gather_for_answers};
 use crate::read::plan::WantedClaims;
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
@@ -86,11 +86,15 @@ impl GatheredStretch {
                 .filter(|it| *it != ValidAt::AsOf)
                 .unwrap_or(ValidAt::Each),
             limit: BATCH,
+            // A rule on trial may choose one source for several predicates, in any period.
+            reads_past: plan.trial.iter().any(|it| it.predicates().count() > 1),
             ..terms.clone()
         };
         let gather = |terms: &QueryPlan, as_of| {
-            let plan = at_time(terms, as_of);
-            Box::pin(async move { gather_page(gatherer, &plan, WantedClaims::ThatCount).await })
+            let mut plan = at_time(terms, as_of);
+            Box::pin(async move {
+                gather_for_answers(gatherer, &mut plan, WantedClaims::ThatCount).await
+            })
         };
         let (mut earlier, mut later) =
             try_join(gather(&terms, plan.from), gather(&terms, plan.to)).await?;

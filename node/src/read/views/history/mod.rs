@@ -9,7 +9,7 @@ mod span;
 use crate::membership::LocalNode;
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::page::gather_page;
-use crate::read::plan::WantedClaims;
+use crate::read::plan::{ANSWER_STATEMENTS, WantedClaims};
 use api::database::{HistoryPage, PastAnswer, QueryPlan, ReadError, hold_the_same};
 use model::timeline::StepCause;
 use model::{Question, Stamp};
@@ -29,6 +29,7 @@ pub(crate) async fn history(
     question: Question,
     mut plan: QueryPlan,
 ) -> Result<HistoryPage, ReadError> {
+    plan.reads_past = true; // also that of the questions that a rule resolves with this one
     let node = Arc::clone(&gatherer.node);
     let mut walk = HistoryWalk {
         page: HistoryPage::default(),
@@ -42,7 +43,7 @@ pub(crate) async fn history(
         let gathered = match gather_page(gatherer, &plan, WantedClaims::All).await {
             Err(ReadError::TooManyClaims { .. } | ReadError::TooLarge { .. }) => {
                 walk.page.is_abridged = true;
-                gather_page(gatherer, &plan, WantedClaims::ThatCount).await?
+                gather_page(gatherer, &plan, WantedClaims::Recent(ANSWER_STATEMENTS)).await?
             }
             gathered => gathered?,
         };

@@ -1,7 +1,7 @@
 //! The cells of a table, and the claims behind them.
 
 use crate::read::gather::ClaimGatherer;
-use crate::read::gather::page::gather_page;
+use crate::read::gather::page::gather_for_answers;
 use crate::read::plan::WantedClaims;
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
@@ -116,8 +116,9 @@ pub(super) async fn observe_cells<Observer: CellObserver>(
 ) -> Result<Observer, ReadError> {
     for cells in cells.chunks(CELLS_IN_FLIGHT_MAX) {
         let gather = async |cell: &TableCell| {
-            let plan = plan_for(cell, terms).ok_or(ReadError::Fault)?;
-            let page = Box::pin(gather_page(gatherer, &plan, WantedClaims::ThatCount)).await?;
+            let mut plan = plan_for(cell, terms).ok_or(ReadError::Fault)?;
+            let page = gather_for_answers(gatherer, &mut plan, WantedClaims::ThatCount);
+            let page = Box::pin(page).await?;
             Ok::<_, ReadError>((cell.clone(), plan, page))
         };
         let gathered = try_join_all(Vec::from_iter(cells.iter().map(|it| gather(it)))).await?;

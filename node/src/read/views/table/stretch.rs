@@ -2,9 +2,7 @@
 
 use crate::read::curation::aliases::FollowedAliases;
 use crate::read::gather::ClaimGatherer;
-use crate::read::plan::{
-    ALL_STATEMENTS, STATEMENTS_BY_SIZE, TABLE_STATEMENTS, UnreadPart, may_skip_the_past,
-};
+use crate::read::plan::{ALL_STATEMENTS, TABLE_STATEMENTS, UnreadPart, may_skip_the_past};
 use crate::read::scan::ReadCaches;
 use crate::read::scan::companions::CompanionFinder;
 use api::database::{QueryPlan, ReadError, TableGap, TablePlan, TableProduct, ValidAt};
@@ -132,8 +130,7 @@ impl TableTask {
         self.reads_all || self.names.contains_key(self.aliases.preferred(predicate))
     }
 
-    /// The number of each author's newest statements that a listing of the node's own store takes;
-    /// 0 for all.
+    /// The number of each author's newest statements that a listing of the node's own store takes.
     pub(super) fn listed_statements(&self) -> u32 {
         let earliest = self.earlier.as_ref().map_or(&self.standing, |(_, it)| it);
         let may_skip = match self.plan.product {
@@ -145,18 +142,15 @@ impl TableTask {
         match may_skip && !self.plan.terms.reads_past && earliest.lenses.version >= LensVersion::V7
         {
             true => TABLE_STATEMENTS,
-            false => 0,
+            false => ALL_STATEMENTS,
         }
     }
 
     /// Like [`Self::listed_statements`], for a scan. A scan checks only what rows need.
     pub(super) fn scanned_statements(&self) -> u32 {
         match self.plan.product {
-            _ if self.plan.terms.reads_past => ALL_STATEMENTS,
             TableProduct::Rows => self.listed_statements(),
-            TableProduct::Statements { .. } | TableProduct::ChangeCounts { .. } => {
-                STATEMENTS_BY_SIZE
-            }
+            TableProduct::Statements { .. } | TableProduct::ChangeCounts { .. } => ALL_STATEMENTS,
         }
     }
 
@@ -164,7 +158,8 @@ impl TableTask {
     /// Recent statements show that; without them, all periods are read.
     pub(super) fn scanned_terms(&self) -> QueryPlan {
         let mut terms = self.plan.terms.clone();
-        if terms.valid_at == ValidAt::AsOf && self.scanned_statements() != TABLE_STATEMENTS {
+        terms.reads_past = self.scanned_statements() == ALL_STATEMENTS;
+        if terms.valid_at == ValidAt::AsOf && terms.reads_past {
             terms.valid_at = ValidAt::Each;
         }
         terms

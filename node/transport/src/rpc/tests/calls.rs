@@ -116,7 +116,7 @@ async fn every_stream_arrives_whole_and_ends() {
         is_large: false,
         only_differing: false,
         embeddings: false,
-        recent_statements: 0,
+        recent_statements: u32::MAX,
         agent: None,
         valid: proto::ValidMoments::Unknown,
     };

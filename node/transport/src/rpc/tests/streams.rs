@@ -26,7 +26,7 @@ const MANY: ScanRequest = ScanRequest {
     is_large: false,
     only_differing: false,
     embeddings: false,
-    recent_statements: 0,
+    recent_statements: u32::MAX,
     agent: None,
     valid: proto::ValidMoments::Unknown,
 };
