@@ -94,7 +94,8 @@ pub(super) fn words(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String
             terms = with(&terms, "after", page.cursor);
         }
     }
-    if let Some(standing) = standing_properties(call, given) {
+    let standing = standing_properties(call, given);
+    if let Some(standing) = &standing {
         words.retain(|name, _| standing.contains(name));
     }
     let mut words = Vec::from_iter(words);
@@ -107,6 +108,10 @@ pub(super) fn words(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String
         (
             words.len() > WORDS_MAX,
             "There are more properties: give a subject prefix.",
+        ),
+        (
+            standing.is_none() && !words.is_empty(),
+            "Forgotten properties may be among these: give a narrower subject prefix.",
         ),
         (is_behind, INDEX_BEHIND),
         (may_be_incomplete, INCOMPLETE),

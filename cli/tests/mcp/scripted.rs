@@ -75,6 +75,13 @@ fn a_search_denies_nothing_while_pages_are_left_or_the_index_is_behind() {
 }
 
 #[test]
+fn a_list_of_properties_says_when_it_could_not_leave_out_forgotten_ones() {
+    let terms = |_: &str| json!({"by": "", "terms": [{"name": "likes", "claims": 2}]});
+    let (said, _) = told("words", &json!({}), terms);
+    assert!(said.starts_with("likes (2)\nForgotten"), "{said}");
+}
+
+#[test]
 fn a_hint_in_a_large_memory_asks_the_index_without_waiting() {
     let script = |asked: &str| {
         if asked.starts_with("/v1/search") {
