@@ -7,6 +7,7 @@
 pub(crate) mod curation;
 pub(crate) mod error;
 pub(crate) mod gather;
+mod past;
 pub(crate) mod plan;
 pub(crate) mod query;
 pub(crate) mod resolve;

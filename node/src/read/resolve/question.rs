@@ -5,9 +5,9 @@
 use crate::read::curation::editions::by_source;
 use crate::read::curation::gold;
 use crate::read::error::ContextError;
+use crate::read::past::{needs_the_past, unlisted};
 use crate::read::plan::{lists_only_recent, may_pass_only_old_claims, votes};
 use crate::read::resolve::lens_context::{ClaimContext, archived};
-use crate::read::resolve::past::{needs_the_past, unlisted};
 use crate::read::scan::ScannedQuestion;
 use crate::read::scan::selection::{added_vectors, alike, passes};
 use api::database::{
