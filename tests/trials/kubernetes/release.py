@@ -48,8 +48,8 @@ class Release:
     def delete(self, kills: bool = False) -> None:
         """Deletes the release, then its namespace with all Secrets and volume claims."""
         self.helm("uninstall", NAME, "--wait", "--timeout", f"{SETTLE_S_MAX}s")
-        if kills:
-            self.kubectl("delete", "pods", "--all", "--now")
+        # A namespace that still has pods is looked at again only after half their grace period.
+        self.kubectl("delete", "pods", "--all", f"--now={kills}", "--timeout", f"{SETTLE_S_MAX}s")
         kubectl("delete", "namespace", self.namespace, "--timeout", f"{SETTLE_S_MAX}s")
 
     def helm(self, *words: object) -> str:
