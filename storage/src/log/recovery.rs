@@ -563,7 +563,13 @@ fn survey(
     let survey = SegmentSurvey::of(segment, version_max)?;
     if let Some(own) = Arc::get_mut(segment) {
         own.first = own.first.or(survey.first);
-        own.last_at = survey.last.map_or(0, |(at, _)| at);
+        // Without an intact batch, look for the offset table where the new manifest will point.
+        let fallback = if own.is_compacted() {
+            SEGMENT_HEADER
+        } else {
+            0
+        };
+        own.last_at = survey.last.map_or(fallback, |(at, _)| at);
     }
     Ok(survey)
 }
