@@ -29,9 +29,9 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::disk::StdDisk;
+use storage::index::entry::timed::TimedPlace;
 use storage::index::entry::{
-    IdBucket, IdEntry, IndexTable, Posting, RecordEntry, StatementKey, claims_on, origin_key,
-    predicate_key,
+    IdBucket, IdEntry, IndexTable, Posting, RecordEntry, StatementKey, claims_on, predicate_key,
 };
 use storage::index::{Index, IndexBatch, IndexEngine};
 use storage::log::{ArchiveKind, Frame, LogPosition, LogWriter, RecordFrame};
@@ -449,17 +449,18 @@ fn entries_of(number: u64, batch: &mut IndexBatch) {
     bucket.insert(entry.place());
     batch.put(IdBucket::key(&record.id), bucket.value());
     batch.put(record.key(), record.value());
-    batch.put(
+    let posting = Posting {
+        position,
+        length,
+        stamp,
+    };
+    for key in [
         Posting::claim_key(&question, (&statement, true), position),
-        Posting {
-            position,
-            length,
-            stamp,
-        }
-        .value(),
-    );
+        TimedPlace::of_claim(&(&agent(number)).into(), &question, None).key(position),
+    ] {
+        batch.put(key, posting.value());
+    }
     batch.put(predicate_key(&question), Vec::new());
-    batch.put(origin_key(&(&agent(number)).into(), &question), Vec::new());
 }
 
 fn scan(index: &dyn Index, start: &[u8]) {

@@ -7,7 +7,9 @@
 
 pub mod hint;
 mod record;
+pub mod row;
 pub mod set;
+pub mod timed;
 
 pub use record::{IdBucket, IdEntry, RecordEntry, SetPlace};
 
@@ -18,12 +20,12 @@ use model::{AgentId, Question, Stamp, Timestamp};
 
 /// The format version of index entries. An index of another version is rebuilt. Each kind of opaque
 /// record that becomes indexed raises the version.
-pub const FORMAT: u16 = 14 + KnownKind::LISTED;
+pub const FORMAT: u16 = 15 + KnownKind::LISTED;
 
 /// The byte that terminates a subject or a predicate inside a key.
 const END: u8 = 0;
 
-/// One of the eleven kinds of entry: the first byte of every key.
+/// A kind of entry: the first byte of every key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum IndexTable {
     /// Leads from the first bytes of an id to its `s` entry. Key: `i short-id`.
@@ -33,9 +35,15 @@ pub enum IndexTable {
     Question,
     /// Lists the questions that have a given predicate. Key: `p predicate 00 subject`.
     Predicate,
-    /// Lists the questions that have a claim by a given agent, or a claim that cites a given
-    /// source. Key: `a anchor subject 00 predicate`.
+    /// Lists the rows of editions, under their authors and sources. Key:
+    /// `a anchor subject 00 author time`.
     Origin,
+    /// Lists all other claims under their authors and sources, by question and by the end of their
+    /// periods. Key: `e anchor subject 00 predicate 00 end position`.
+    Expiry,
+    /// Lists the votes under a subject, by voter and then newest first. Key:
+    /// `v subject 00 voter time position`.
+    Vote,
     /// Lists the records that refer to an anchor. Key: `r anchor relation position`.
     Reference,
     /// Lists a partition's records by stamp, with their log positions and set elements. Key:
@@ -55,11 +63,13 @@ pub enum IndexTable {
 
 impl IndexTable {
     /// Every table of the index, one per type of entry.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 13] = [
         Self::Id,
         Self::Question,
         Self::Predicate,
         Self::Origin,
+        Self::Expiry,
+        Self::Vote,
         Self::Reference,
         Self::Element,
         Self::Sum,
@@ -68,6 +78,9 @@ impl IndexTable {
         Self::HintHome,
         Self::Meta,
     ];
+
+    /// The tables whose entries are [postings](Posting).
+    pub const POSTINGS: [Self; 4] = [Self::Question, Self::Reference, Self::Expiry, Self::Vote];
 
     /// The table that `key` belongs to; `None` if its first byte is unknown.
     pub fn of(key: &[u8]) -> Option<Self> {
@@ -83,6 +96,8 @@ impl IndexTable {
             Self::Question => b'q',
             Self::Predicate => b'p',
             Self::Origin => b'a',
+            Self::Expiry => b'e',
+            Self::Vote => b'v',
             Self::Reference => b'r',
             Self::Element => b's',
             Self::Sum => b't',
@@ -152,6 +167,11 @@ impl StatementKey {
         self.author_bytes() == other.author_bytes()
     }
 
+    /// The key to seek to in order to reach this statement in the list with `prefix`.
+    pub fn under(&self, prefix: &[u8]) -> Vec<u8> {
+        [prefix, &self.0].concat()
+    }
+
     /// The key tail to seek to in order to skip this statement and reach the author's older ones.
     pub fn older(&self) -> Vec<u8> {
         let mut key = self.0.to_vec();
@@ -166,8 +186,8 @@ impl StatementKey {
     }
 }
 
-/// The payload of a `q` or `r` entry: a record's log position and stamp. The stamp lets a query
-/// apply `as_of` without reading the record.
+/// The payload of a `q`, `r`, `e` or `v` entry: a record's log position and stamp. The stamp lets a
+/// query apply `as_of` without reading the record.
 ///
 /// The position is the last 8 bytes of the key. The value holds the frame's length (4 bytes) and
 /// the stamp (8 bytes).
@@ -214,7 +234,7 @@ impl Posting {
         )
     }
 
-    /// Encodes this posting as the value of a question (`q`) or reference (`r`) index entry.
+    /// Encodes this posting as the value of an index entry.
     pub fn value(&self) -> Vec<u8> {
         let mut value = Vec::with_capacity(12);
         value.extend(self.length.to_le_bytes());
@@ -258,11 +278,15 @@ pub fn claims_on(question: &Question) -> Vec<u8> {
 
 /// A key that sorts after all claims on `question` and before those on the next question.
 pub fn claims_after(question: &Question) -> Vec<u8> {
-    let mut key = claims_on(question);
-    if let Some(end) = key.last_mut() {
+    after_name(claims_on(question))
+}
+
+/// The least key after all keys with `prefix`, which must end with a whole subject or predicate.
+pub fn after_name(mut prefix: Vec<u8>) -> Vec<u8> {
+    if let Some(end) = prefix.last_mut() {
         *end = END + 1;
     }
-    key
+    prefix
 }
 
 /// The prefix of the claims on every question about `subject`.
@@ -322,31 +346,6 @@ pub fn predicate_key(question: &Question) -> Vec<u8> {
 pub fn predicate_question(key: &[u8]) -> Option<Question> {
     let (predicate, subject) = ended(key.strip_prefix(b"p")?)?;
     question(subject, predicate)
-}
-
-/// The key prefix of the questions that have a claim from `origin`, which is an author or a cited
-/// source.
-pub fn questions_of(origin: &ReferenceAnchor) -> Vec<u8> {
-    joined(IndexTable::Origin, &[&origin.0])
-}
-
-/// The key of the index entry (`a`) that lists `question` under `origin`, an author or a cited
-/// source.
-pub fn origin_key(origin: &ReferenceAnchor, question: &Question) -> Vec<u8> {
-    let subject = question.subject.as_str();
-    let predicate = question.predicate.as_str();
-    joined(
-        IndexTable::Origin,
-        &[&origin.0, subject.as_bytes(), &[END], predicate.as_bytes()],
-    )
-}
-
-/// Parses the author or source, and the question, from an origin (`a`) index key.
-pub fn origin_question(key: &[u8]) -> Option<(ReferenceAnchor, Question)> {
-    let mut rest = key.strip_prefix(b"a")?;
-    let origin = ReferenceAnchor(take(&mut rest)?);
-    let (subject, predicate) = ended(rest)?;
-    Some((origin, question(subject, predicate)?))
 }
 
 fn joined(table: IndexTable, parts: &[&[u8]]) -> Vec<u8> {
@@ -454,9 +453,12 @@ mod tests {
                 (other.0, Reverse(other.1)) > (one.0, Reverse(one.1))
             );
             let origin = ReferenceAnchor([b'a'; 32]);
-            let by_origin = |question| origin_key(&ReferenceAnchor([b'a'; 32]), question);
-            prop_assert_eq!(by_origin(&a).cmp(&by_origin(&b)), a.cmp(&b));
-            prop_assert!(by_origin(&a).starts_with(&questions_of(&origin)));
+            let row_key = |question: &Question| {
+                let subject = question.subject.clone();
+                row::ClaimRow { subject, statement }.key(&origin)
+            };
+            prop_assert_eq!(row_key(&a).cmp(&row_key(&b)), a.subject.cmp(&b.subject));
+            prop_assert!(row_key(&a).starts_with(&row::rows_about(&origin, &a.subject)));
             prop_assert_eq!(claims_after(&a) <= key(&b, other, or), a < b);
         }
 
@@ -496,10 +498,8 @@ mod tests {
                 predicate_question(&predicate_key(&question)),
                 Some(question.clone())
             );
-            prop_assert_eq!(
-                origin_question(&origin_key(&origin, &question)),
-                Some((origin, question))
-            );
+            let row = row::ClaimRow { subject: question.subject, statement };
+            prop_assert_eq!(row::ClaimRow::decode(&row.key(&origin)), Some((origin, row)));
         }
     }
 

@@ -8,4 +8,5 @@ pub(super) mod element;
 pub(super) mod hint;
 pub(super) mod id;
 pub(super) mod posting_keys;
+pub(super) mod row;
 pub(super) mod summary;

@@ -4,18 +4,16 @@
 //! [`crate::store::maintenance::dropped_homes`] documents the rules and runs the steps.
 
 use super::change::{IndexChanges, frame_length};
-use crate::index::entry::{IdEntry, Posting, claims_on, origin_key, predicate_key};
+use crate::index::entry::IdEntry;
 use crate::log::{self, Frame, LogPosition, LogReader};
-use crate::reference::ReferenceAnchor;
 use crate::store::entries::dropped_home::DroppedHome;
 use crate::store::entries::element::HomeElement;
 use crate::store::entries::posting_keys::RecordFiling;
 use crate::store::entries::summary::{RetiredHint, superseded_key};
 use crate::store::error::{ReadError, unreadable};
 use crate::stored::StoredRecord;
-use model::{Home, Question};
-use std::collections::{BTreeMap, BTreeSet};
-use std::ops::ControlFlow;
+use model::Home;
+use std::collections::BTreeSet;
 
 impl IndexChanges<'_> {
     /// Applies a `HomeDropped` frame, which schedules the removal of the partition's earlier
@@ -64,7 +62,8 @@ impl IndexChanges<'_> {
         elements: &[HomeElement],
         before: LogPosition,
     ) -> Result<(), ReadError> {
-        let mut later = BTreeMap::new();
+        let mut questions = BTreeSet::new();
+        let mut rows = BTreeSet::new();
         let mut unread = BTreeSet::new();
         for element in elements {
             let Some(known) = self.record(&element.id)? else {
@@ -83,7 +82,17 @@ impl IndexChanges<'_> {
             } = entry;
             match read_before(self.log, &entry)? {
                 Some(record) => {
-                    self.unfile(&RecordFiling::of(&record), &entry, before, &mut later)?
+                    let filing = RecordFiling::of(&record);
+                    filing
+                        .posting_keys(position)
+                        .for_each(|key| self.batch.delete(key));
+                    rows.extend(
+                        filing
+                            .origins
+                            .iter()
+                            .filter_map(|it| Some((filing.row()?, *it))),
+                    );
+                    questions.extend(filing.question);
                 }
                 None => drop(unread.insert(position)),
             }
@@ -103,75 +112,17 @@ impl IndexChanges<'_> {
                 .encode(),
             );
         }
+        for question in questions {
+            self.release_question(&question, before)?;
+        }
+        for (row, origin) in rows {
+            self.release_row(&row, &origin, before)?;
+        }
         if unread.is_empty() {
             Ok(())
         } else {
             self.take_back_unread(&unread)
         }
-    }
-
-    /// Removes the postings of a dropped record. Also removes its question's `p` and `a` entries,
-    /// unless a claim stored after the drop needs them. `later` caches the authors and sources of
-    /// such claims, by question.
-    fn unfile(
-        &mut self,
-        filing: &RecordFiling,
-        entry: &IdEntry,
-        before: LogPosition,
-        later: &mut BTreeMap<Question, Option<BTreeSet<ReferenceAnchor>>>,
-    ) -> Result<(), ReadError> {
-        filing
-            .posting_keys(entry.position)
-            .for_each(|key| self.batch.delete(key));
-        let Some((question, origins)) = &filing.claim else {
-            return Ok(());
-        };
-        if !later.contains_key(question) {
-            later.insert(question.clone(), self.speakers_from(question, before)?);
-        }
-        let speakers = later.get(question).and_then(Option::as_ref);
-        if speakers.is_none() {
-            self.batch.delete(predicate_key(question));
-        }
-        let silent = origins
-            .iter()
-            .filter(|origin| speakers.is_none_or(|speakers| !speakers.contains(origin)));
-        silent.for_each(|origin| self.batch.delete(origin_key(origin, question)));
-        Ok(())
-    }
-
-    /// The authors and sources of the claims on `question` stored at or after `from`; `None` if
-    /// there are no such claims.
-    fn speakers_from(
-        &self,
-        question: &Question,
-        from: LogPosition,
-    ) -> Result<Option<BTreeSet<ReferenceAnchor>>, ReadError> {
-        let prefix = claims_on(question);
-        let mut postings = Vec::new();
-        let mut broken = None;
-        self.index()
-            .scan(&prefix, &[], &mut |key, value| match Posting::decode_claim(
-                key.get(prefix.len()..).unwrap_or_default(),
-                value,
-            ) {
-                Some(posting) => {
-                    postings.extend((posting.position >= from).then_some(posting));
-                    ControlFlow::Continue(())
-                }
-                None => {
-                    broken = Some(unreadable("q", &key.escape_ascii()));
-                    ControlFlow::Break(())
-                }
-            })?;
-        if let Some(broken) = broken {
-            return Err(broken.into());
-        }
-        if postings.is_empty() {
-            return Ok(None);
-        }
-        self.speakers_of(&postings)
-            .map(|speakers| Some(speakers.into_iter().collect()))
     }
 }
 

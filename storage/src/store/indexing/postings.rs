@@ -4,22 +4,25 @@
 //! and removes those of the frame that it replaces.
 
 use super::change::IndexChanges;
+use crate::index::entry::row::ClaimRow;
 use crate::index::entry::{
-    IdEntry, IndexTable, Posting, claim_question, claims_on, origin_key, origin_question,
-    position_bytes, predicate_key,
+    IdEntry, IndexTable, Posting, StatementKey, claim_question, claims_about, claims_on,
+    position_at_the_end_of, position_bytes, predicate_key,
 };
 use crate::log::{self, LogPosition};
 use crate::reference::ReferenceAnchor;
 use crate::store::entries::element::{UNREADABLE, digest_of};
 use crate::store::entries::posting_keys::{RecordFiling, read_posting};
+use crate::store::entries::row::{any_in_row, may_have_origin, posting_in};
 use crate::store::error::{ReadError, unreadable};
 use crate::stored::StoredRecord;
 use model::Question;
 use std::collections::BTreeSet;
+use std::ops::ControlFlow;
 
 impl IndexChanges<'_> {
-    /// Indexes a record by question, references, predicate, authors and source. Returns the digest
-    /// of its signatures.
+    /// Indexes a record under all keys of its [`RecordFiling`]. Returns the digest of its
+    /// signatures.
     pub(super) fn file(
         &mut self,
         position: LogPosition,
@@ -43,13 +46,10 @@ impl IndexChanges<'_> {
         filing
             .posting_keys(position)
             .for_each(|key| self.batch.put(key, posting.value()));
-        if let Some((question, origins)) = filing.claim {
-            // Rewriting an entry is cheaper than checking whether it exists.
-            self.batch.put(predicate_key(&question), Vec::new());
-            for origin in &origins {
-                self.batch.put(origin_key(origin, &question), Vec::new());
-            }
-        }
+        // Rewriting an entry is cheaper than checking whether it exists.
+        filing
+            .shared_keys()
+            .for_each(|key| self.batch.put(key, Vec::new()));
         Ok(digest_of(Some(&stored)))
     }
 
@@ -80,102 +80,108 @@ impl IndexChanges<'_> {
         filing
             .posting_keys(old.position)
             .for_each(|key| self.batch.delete(key));
-        let Some((question, origins)) = filing.claim else {
-            return Ok(());
-        };
-        let still = self.speakers(&question)?;
-        for origin in origins.iter().filter(|origin| !still.contains(origin)) {
-            self.batch.delete(origin_key(origin, &question));
+        if let Some(question) = &filing.question {
+            self.release_question(question, LogPosition::START)?;
+        }
+        if let Some(row) = filing.row() {
+            for origin in &filing.origins {
+                self.release_row(&row, origin, LogPosition::START)?;
+            }
         }
         Ok(())
     }
 
-    /// Removes the postings of unreadable frames. Scans all postings, and all `a` keys once per
-    /// affected question.
+    /// Removes the postings of unreadable frames. Scans all postings and all `a` keys.
     pub(super) fn take_back_unread(
         &mut self,
         positions: &BTreeSet<LogPosition>,
     ) -> Result<(), ReadError> {
-        let ends: BTreeSet<_> = positions
-            .iter()
-            .map(|position| position_bytes(*position))
-            .collect();
-        let here = |key: &[u8]| key.last_chunk().is_some_and(|end| ends.contains(end));
-        for key in self
-            .entries(&IndexTable::Reference.prefix(), &here)?
-            .into_keys()
-        {
-            self.batch.delete(key);
-        }
-        for key in self
-            .entries(&IndexTable::Question.prefix(), &here)?
-            .into_keys()
-        {
-            let (question, _) =
-                claim_question(&key).ok_or_else(|| unreadable("q", &key.escape_ascii()))?;
-            self.batch.delete(key);
-            let still = self.speakers(&question)?;
-            let silent = |key: &[u8]| {
-                origin_question(key)
-                    .is_some_and(|(agent, about)| about == question && !still.contains(&agent))
-            };
-            for key in self
-                .entries(&IndexTable::Origin.prefix(), &silent)?
-                .into_keys()
-            {
-                self.batch.delete(key);
+        let here =
+            |key: &[u8]| position_at_the_end_of(key).is_some_and(|it| positions.contains(&it));
+        let mut rows = BTreeSet::new();
+        for table in IndexTable::POSTINGS {
+            for key in self.entries(&table.prefix(), &here)?.into_keys() {
+                self.batch.delete(key.clone());
+                if table == IndexTable::Question {
+                    let broken = || unreadable("q", &key.escape_ascii());
+                    let (question, tail) = claim_question(&key).ok_or_else(broken)?;
+                    self.release_question(&question, LogPosition::START)?;
+                    rows.insert(ClaimRow {
+                        subject: question.subject,
+                        statement: StatementKey::of_tail(tail).ok_or_else(broken)?,
+                    });
+                }
             }
+        }
+        let is_affected =
+            |key: &[u8]| ClaimRow::decode(key).is_some_and(|(_, it)| rows.contains(&it));
+        let affected = self.entries(&IndexTable::Origin.prefix(), &is_affected)?;
+        for (origin, row) in affected.keys().filter_map(|key| ClaimRow::decode(key)) {
+            self.release_row(&row, &origin, LogPosition::START)?;
         }
         Ok(())
     }
 
-    /// Returns the authors and sources of the indexed claims on `question`. If no claims remain,
-    /// removes its `p` entry.
-    fn speakers(&mut self, question: &Question) -> Result<Vec<ReferenceAnchor>, ReadError> {
-        let others = self.postings(&claims_on(question))?;
-        if others.is_empty() {
+    /// Removes the `p` entry of `question`, unless a claim on it is stored at or after `from`.
+    pub(super) fn release_question(
+        &mut self,
+        question: &Question,
+        from: LogPosition,
+    ) -> Result<(), ReadError> {
+        let prefix = claims_on(question);
+        let stays = |key: &[u8]| self.keeps_posting(key, from);
+        let mut is_needed = self.batch.changes_under(&prefix).any(|(key, _)| stays(key));
+        self.index().scan(&prefix, &[], &mut |key, _| {
+            is_needed |= stays(key);
+            match is_needed {
+                true => ControlFlow::Break(()),
+                false => ControlFlow::Continue(()),
+            }
+        })?;
+        if !is_needed {
             self.batch.delete(predicate_key(question));
         }
-        self.speakers_of(&others)
+        Ok(())
     }
 
-    /// Returns the authors and sources of the claims that `postings` point to, skipping damaged
-    /// claims.
-    pub(super) fn speakers_of(
-        &self,
-        postings: &[Posting],
-    ) -> Result<Vec<ReferenceAnchor>, ReadError> {
-        let mut still = Vec::new();
-        for other in postings {
-            match read_posting(self.log, other).map(|record| RecordFiling::of(&record)) {
-                Ok(RecordFiling { claim, .. }) => {
-                    still.extend(claim.into_iter().flat_map(|(_, speakers)| speakers))
-                }
-                Err(ReadError::Log(log::FrameReadError::Damaged(_))) => {}
-                Err(error) => return Err(error),
+    /// Removes the `a` entry of `row` under `origin`, unless a claim needs it that is stored at or
+    /// after `from`.
+    pub(super) fn release_row(
+        &mut self,
+        row: &ClaimRow,
+        origin: &ReferenceAnchor,
+        from: LogPosition,
+    ) -> Result<(), ReadError> {
+        let mut needs_entry = |key: &[u8], posting: Posting| {
+            Ok(self.keeps_posting(key, from) && may_have_origin(self.log, key, &posting, origin)?)
+        };
+        if any_in_row(self.index(), row, &mut needs_entry)? {
+            return Ok(());
+        }
+        for (key, value) in self.batch.changes_under(&claims_about(&row.subject)) {
+            if let Some(posting) = value.and_then(|it| posting_in(row, key, it))
+                && needs_entry(key, posting)?
+            {
+                return Ok(());
             }
         }
-        Ok(still)
+        self.batch.delete(row.key(origin));
+        Ok(())
+    }
+
+    /// Whether the posting with `key` points to `from` or later, and is not being deleted.
+    fn keeps_posting(&self, key: &[u8], from: LogPosition) -> bool {
+        position_at_the_end_of(key) >= Some(from) && self.batch.change(key) != Some(None)
     }
 
     /// Updates the stamp in the postings of an unreadable frame. Scans all postings.
     pub(super) fn restamp_unread(&mut self, posting: &Posting) -> Result<(), ReadError> {
         let here = |key: &[u8]| key.ends_with(&position_bytes(posting.position));
-        for table in [IndexTable::Reference, IndexTable::Question] {
+        for table in IndexTable::POSTINGS {
             for key in self.entries(&table.prefix(), &here)?.into_keys() {
                 self.batch.put(key, posting.value());
             }
         }
         Ok(())
-    }
-
-    /// The claim postings under `prefix`, including pending changes.
-    fn postings(&self, prefix: &[u8]) -> Result<Vec<Posting>, ReadError> {
-        let found = self.entries(prefix, &|_| true)?;
-        let posting = |(key, value): (&Vec<u8>, &Vec<u8>)| {
-            let tail = key.get(prefix.len()..).unwrap_or_default();
-            Posting::decode_claim(tail, value).ok_or_else(|| unreadable("q", &"posting").into())
-        };
-        found.iter().map(posting).collect()
     }
 }

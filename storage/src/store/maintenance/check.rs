@@ -6,7 +6,7 @@
 //! which keeps writes out while it runs.
 
 use crate::index::entry::hint::{HintEntry, hint_home_key, hint_home_value};
-use crate::index::entry::{IdEntry, Posting, origin_key, predicate_key};
+use crate::index::entry::{IdEntry, Posting};
 use crate::index::{Index, IndexError};
 use crate::log::{self, Frame, LogPosition, LogReader, ScanItem};
 use crate::store::entries::dropped_home::{DroppedHome, dropped_in};
@@ -341,14 +341,9 @@ impl IndexCheck<'_> {
         }
         // While a partition is being dropped, its `p` and `a` entries may already be gone.
         let is_leaving = self.dropped(entry.home)?.takes(entry);
-        if let Some((question, origins)) = &filing.claim
-            && !is_leaving
-        {
-            let by_origin = origins.iter().map(|origin| origin_key(origin, question));
-            for key in by_origin.chain([predicate_key(question)]) {
-                if self.index.get(&key)?.is_none() {
-                    return Err(missing("p or a", entry.position).into());
-                }
+        for key in filing.shared_keys().filter(|_| !is_leaving) {
+            if self.index.get(&key)?.is_none() {
+                return Err(missing("p or a", entry.position).into());
             }
         }
         Ok(())

@@ -6,20 +6,21 @@
 use super::check::{IndexCheck, STEP};
 use crate::index::IndexError;
 use crate::index::entry::hint::{HintEntry, hint, hint_home};
+use crate::index::entry::row::ClaimRow;
 use crate::index::entry::set::{SumEntry, home_hour, sum_home, sum_key};
 use crate::index::entry::{
-    self, IdBucket, IdEntry, IndexTable, Posting, RecordEntry, claims_on, origin_question,
-    predicate_question,
+    self, IdBucket, IdEntry, IndexTable, Posting, RecordEntry, claims_on, predicate_question,
 };
 use crate::log::{self, Frame};
 use crate::store::entries::element::scan;
 use crate::store::entries::posting_keys::{RecordFiling, read_posting};
-use crate::store::error::{ReadError, unreadable};
+use crate::store::entries::row::{any_in_row, first_key, may_have_origin};
+use crate::store::error::ReadError;
 use crate::store::shared::check_progress::CheckProgress;
 use crate::store::sums::hourly_sums::{HomeHours, hour_of, stored_hours};
 use model::set::SetSum;
 use model::tree::TimeSpan;
-use model::{Home, Question, RecordId, Stamp};
+use model::{Home, RecordId, Stamp};
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
@@ -123,15 +124,15 @@ impl IndexCheck<'_> {
             }
             IndexTable::Predicate => {
                 let question = predicate_question(key).ok_or_else(broken)?;
-                self.any_claim(&question, |_| true)?
+                first_key(self.index, &claims_on(&question), &[])?.is_some()
+            }
+            IndexTable::Expiry | IndexTable::Vote => {
+                self.posting_is_true(key, &Posting::decode_timed(key, value).ok_or_else(broken)?)?
             }
             IndexTable::Origin => {
-                let (origin, question) = origin_question(key).ok_or_else(broken)?;
-                self.any_claim(&question, |filing| {
-                    filing
-                        .claim
-                        .as_ref()
-                        .is_some_and(|(_, origins)| origins.contains(&origin))
+                let (origin, row) = ClaimRow::decode(key).ok_or_else(broken)?;
+                any_in_row(self.index, &row, &mut |key, it| {
+                    may_have_origin(self.log, key, &it, &origin)
                 })?
             }
         };
@@ -215,50 +216,5 @@ impl IndexCheck<'_> {
             entry.position == posting.position && entry.stamp == posting.stamp
         });
         Ok((filed_here && is_named) || !self.log.vouches_for(posting.position)?)
-    }
-
-    /// The index keys of the claim that a posting on `question` points to; `None` if the claim is
-    /// damaged.
-    fn filing_of_claim(
-        &self,
-        question: &Question,
-        posting: &Posting,
-    ) -> Result<Option<RecordFiling>, ReadError> {
-        let read = read_posting(self.log, posting).map(|record| RecordFiling::of(&record));
-        let is_on_it =
-            |filing: &RecordFiling| filing.claim.as_ref().is_some_and(|(on, _)| on == question);
-        match read {
-            Ok(filing) if is_on_it(&filing) => Ok(Some(filing)),
-            Err(ReadError::Log(log::FrameReadError::Damaged(_))) => Ok(None),
-            Ok(_) | Err(ReadError::Index(_)) if !self.log.vouches_for(posting.position)? => {
-                Ok(None)
-            }
-            read => read.map(Some),
-        }
-    }
-
-    /// Whether any claim on `question` matches `wanted`. A damaged claim counts as a match.
-    fn any_claim(
-        &self,
-        question: &Question,
-        wanted: impl Fn(&RecordFiling) -> bool,
-    ) -> Result<bool, ReadError> {
-        let prefix = claims_on(question);
-        let mut found = false;
-        let mut failed = None;
-        self.index.scan(&prefix, &[], &mut |key, value| {
-            let posting = Posting::decode_claim(key.get(prefix.len()..).unwrap_or_default(), value);
-            match posting.map(|posting| self.filing_of_claim(question, &posting)) {
-                None => failed = Some(unreadable("q", &key.escape_ascii()).into()),
-                Some(Ok(filing)) => found = filing.is_none_or(|filing| wanted(&filing)),
-                Some(Err(error)) => failed = Some(error),
-            }
-            if found || failed.is_some() {
-                ControlFlow::Break(())
-            } else {
-                ControlFlow::Continue(())
-            }
-        })?;
-        failed.map_or(Ok(found), Err)
     }
 }

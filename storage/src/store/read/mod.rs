@@ -12,3 +12,4 @@ pub(super) mod postings;
 mod questions;
 pub(super) mod reader;
 pub(super) mod recent;
+mod timed;

@@ -441,17 +441,17 @@ impl StoreReader {
         Ok(share.finish())
     }
 
-    fn each_posting(
+    pub(super) fn each_posting(
         &self,
         prefix: &[u8],
         from_key: &[u8],
         visit: &mut dyn FnMut(&[u8], Posting) -> ControlFlow<()>,
     ) -> Result<(), ReadError> {
         let is_of_claims = IndexTable::of(prefix) == Some(IndexTable::Question);
-        let decode = if is_of_claims {
-            Posting::decode_claim
-        } else {
-            Posting::decode
+        let decode = match IndexTable::of(prefix) {
+            Some(IndexTable::Question) => Posting::decode_claim,
+            Some(IndexTable::Expiry | IndexTable::Vote) => Posting::decode_timed,
+            Some(_) | None => Posting::decode,
         };
         self.shared.index_with(IndexNeeds::Postings, |index, _| {
             let mut failed = None;

@@ -3,20 +3,18 @@
 //! Listing reads only the index, never a claim.
 
 use super::reader::StoreReader;
+use crate::index::entry::timed::{asserted_question, assertions_by, assertions_on};
 use crate::index::entry::{
-    IndexTable, claim_question, claims_about, claims_after, claims_below, claims_on, origin_key,
-    origin_question, predicate_key, predicate_question, questions_of, subjects_with,
+    IndexTable, after_name, claim_question, claims_about, claims_after, claims_below, claims_on,
+    predicate_key, predicate_question, subjects_with,
 };
 use crate::reference::ReferenceAnchor;
+use crate::store::entries::row::{CLAIMS_PASSED_MAX, questions_in_rows};
 use crate::store::error::{ReadError, unreadable};
 use crate::store::shared::state::IndexNeeds;
 use model::record::Predicate;
 use model::{Question, QuestionSelector};
 use std::ops::ControlFlow;
-
-/// After skipping this many claims on one question, seeking to the next question is faster than
-/// scanning on.
-const CLAIMS_PASSED_MAX: usize = 16;
 
 impl StoreReader {
     /// The questions that `selector` asks for and that come after `after`, at most `max`, ordered
@@ -58,16 +56,30 @@ impl StoreReader {
             } => self.by_predicate(predicate, prefix, after, max),
             QuestionSelector::Predicate(predicate) => self.by_predicate(predicate, "", after, max),
             QuestionSelector::Origin(origin) => {
-                let origin = &ReferenceAnchor(*origin);
-                let from = after
-                    .map(|question| behind(origin_key(origin, question)))
-                    .unwrap_or_default();
-                self.by_key(&questions_of(origin), &from, max, |key| {
-                    origin_question(key).map(|(_, question)| question)
-                })
+                self.by_origin(ReferenceAnchor(*origin), after, max)
             }
             QuestionSelector::All => self.by_claims(&IndexTable::Question.prefix(), after, max),
         }
+    }
+
+    /// Lists the questions of an author or a source. An imported row is listed with all its
+    /// questions, even if its cells have different sources.
+    fn by_origin(
+        &self,
+        origin: ReferenceAnchor,
+        after: Option<&Question>,
+        max: usize,
+    ) -> Result<Vec<Question>, ReadError> {
+        let key_after = |it: &Question| after_name(assertions_on(&origin, it));
+        let prefix = assertions_by(&origin);
+        let mut found = self.by_postings(&prefix, after, max, asserted_question, &key_after)?;
+        found.extend(self.shared.index_with(IndexNeeds::Postings, |index, _| {
+            Ok(questions_in_rows(index, &origin, after, max)?)
+        })?);
+        found.sort();
+        found.dedup();
+        found.truncate(max);
+        Ok(found)
     }
 
     /// Lists the questions with one predicate. Their `p` keys sort by subject, which is also
@@ -87,30 +99,16 @@ impl StoreReader {
             let key = predicate_key(&same);
             if same > *question { key } else { behind(key) }
         });
-        self.by_key(
-            &subjects_with(predicate, prefix),
-            &from.unwrap_or_default(),
-            max,
-            predicate_question,
-        )
-    }
-
-    /// Lists questions from an index table that has one key per question.
-    fn by_key(
-        &self,
-        prefix: &[u8],
-        from: &[u8],
-        max: usize,
-        decode: impl Fn(&[u8]) -> Option<Question>,
-    ) -> Result<Vec<Question>, ReadError> {
+        let prefix = subjects_with(predicate, prefix);
+        let from = from.unwrap_or_default();
         let mut found = Vec::new();
         if max == 0 {
             return Ok(found);
         }
         self.shared.index_with(IndexNeeds::Postings, |index, _| {
             let mut wrong = None;
-            index.scan(prefix, from, &mut |key, _| {
-                match decode(key) {
+            index.scan(&prefix, &from, &mut |key, _| {
+                match predicate_question(key) {
                     Some(question) => found.push(question),
                     None => wrong = Some(unreadable("question", &key.escape_ascii())),
                 }
@@ -125,26 +123,39 @@ impl StoreReader {
         Ok(found)
     }
 
-    /// Lists questions from the `q` table, which has one key per claim, by scanning or seeking past
-    /// each question's other claims.
+    /// Lists questions from the `q` table.
     fn by_claims(
         &self,
         prefix: &[u8],
         after: Option<&Question>,
         max: usize,
     ) -> Result<Vec<Question>, ReadError> {
+        let decode = |key: &[u8]| Some(claim_question(key)?.0);
+        self.by_postings(prefix, after, max, decode, &claims_after)
+    }
+
+    /// Lists questions from a table that has one key per claim, by scanning or seeking past each
+    /// question's other claims.
+    fn by_postings(
+        &self,
+        prefix: &[u8],
+        after: Option<&Question>,
+        max: usize,
+        decode: fn(&[u8]) -> Option<Question>,
+        key_after: &dyn Fn(&Question) -> Vec<u8>,
+    ) -> Result<Vec<Question>, ReadError> {
         let mut found: Vec<Question> = Vec::new();
-        let mut from = after.map(claims_after).unwrap_or_default();
+        let mut from = after.map(key_after).unwrap_or_default();
         while found.len() < max {
             let mut passed = 0;
             let mut wrong = None;
             self.shared.index_with(IndexNeeds::Postings, |index, _| {
                 index.scan(prefix, &from, &mut |key, _| {
                     passed += 1;
-                    match claim_question(key) {
-                        None => wrong = Some(unreadable("q", &key.escape_ascii())),
-                        Some((question, _)) if found.last() == Some(&question) => {}
-                        Some((question, _)) => {
+                    match decode(key) {
+                        None => wrong = Some(unreadable("posting", &key.escape_ascii())),
+                        Some(question) if found.last() == Some(&question) => {}
+                        Some(question) => {
                             found.push(question);
                             passed = 0;
                         }
@@ -159,7 +170,7 @@ impl StoreReader {
                 wrong.take().map_or(Ok(()), |wrong| Err(wrong.into()))
             })?;
             match found.last() {
-                Some(last) if passed == CLAIMS_PASSED_MAX => from = claims_after(last),
+                Some(last) if passed == CLAIMS_PASSED_MAX => from = key_after(last),
                 _ => break,
             }
         }

@@ -33,7 +33,7 @@ pub struct StatementDepth {
 /// The newest statements of each author on a question.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RecentClaims {
-    /// The claims of those statements in log order, without duplicates.
+    /// The claims of those statements, without duplicates.
     pub claims: PostedRecords,
     /// The keys whose claims were not all read. Each has the timestamp from which all were.
     pub read_from: BTreeMap<AgentId, Timestamp>,

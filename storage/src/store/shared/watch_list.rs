@@ -4,6 +4,7 @@
 
 use super::global_changes::GlobalChanges;
 use crate::index::IndexBatch;
+use crate::index::entry::timed::TIMED_TAIL;
 use crate::index::entry::{IndexTable, StatementKey, position_at_the_end_of};
 use crate::log::LogPosition;
 use model::RecordId;
@@ -83,6 +84,7 @@ impl WatchList {
         let postings = [
             (IndexTable::Question, StatementKey::LENGTH + 1 + POSITION),
             (IndexTable::Reference, POSITION),
+            (IndexTable::Vote, TIMED_TAIL),
         ];
         let changes = |(table, tail): (IndexTable, usize)| {
             let under = table.prefix();

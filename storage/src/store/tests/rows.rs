@@ -2,11 +2,13 @@
 
 use super::super::{IdLookup, StoreReader, StoreWriter};
 use super::erasure::log_holds;
-use super::world::{TestStore, agent, key, record};
+use super::world::{TestStore, agent, copy_of_index, key, record};
 use crate::disk::Disk;
 use crate::log::{FIRST_VERSION, ROWS_SINCE};
-use model::record::{Object, Predicate, Subject, Text};
-use model::{Record, RecordBody, Timestamp, acceptance};
+use model::editions::EDITION_META_KEY;
+use model::record::{Meta, Object, Predicate, Subject, Text};
+use model::{QuestionSelector, Record, RecordBody, RecordId, Timestamp, acceptance};
+use std::ops::ControlFlow;
 use std::path::Path;
 
 /// Ten claims by one author, on one subject, with one time and source.
@@ -136,4 +138,59 @@ fn old_segments_are_converted_once_the_version_has_rows_unless_compaction_is_off
         drop((writer, reader));
         check_served(&world.open().1, &claims);
     }
+}
+
+/// The cells that the edition of `day` signs: all on the first day, and later the even columns.
+fn edition(day: u8) -> Vec<Record> {
+    let marked = |cell: Record| {
+        let mut claim = cell.envelope().body().assertion().unwrap().clone();
+        claim.timestamp = Timestamp::from_ms(day.into()).unwrap();
+        claim.source_hash = Some(RecordId([day; 32]));
+        let mark = (EDITION_META_KEY.to_owned(), format!("{day}.00000000"));
+        claim.meta = Meta::new([mark].into()).unwrap();
+        acceptance::sign(claim.into(), &[key(0)]).unwrap()
+    };
+    let cells = ["a", "b"].into_iter().flat_map(row);
+    cells
+        .step_by(if day == 1 { 1 } else { 2 })
+        .map(marked)
+        .collect()
+}
+
+#[test]
+fn the_cells_of_a_row_share_the_entries_of_their_author_and_source() {
+    let world = TestStore::new();
+    let (mut writer, reader) = open(&world, ROWS_SINCE.into());
+    for day in 1..=40 {
+        writer.append(edition(day), world.wall_ms).unwrap();
+    }
+    let entries = |table: &[u8]| {
+        let mut count = 0;
+        let visit = &mut |_: &[u8], _: &[u8]| {
+            count += 1;
+            ControlFlow::Continue(())
+        };
+        copy_of_index(&reader).scan(table, &[], visit).unwrap();
+        count
+    };
+    let listed = |origin| {
+        let selector = QuestionSelector::Origin(origin);
+        let mut all = Vec::new();
+        while let page @ [_, ..] = &reader.questions(&selector, all.last(), 3).unwrap()[..] {
+            all.extend_from_slice(page);
+        }
+        all.len()
+    };
+    assert_eq!([entries(b"a"), entries(b"e")], [40 * 2 * 2, 0]);
+    assert_eq!(
+        [agent(0).0, [1; 32], [20; 32], [99; 32]].map(listed),
+        [20, 20, 10, 0]
+    );
+    for (erased, cell) in (1..).zip(edition(20)) {
+        let at = Timestamp::from_ms(99).unwrap();
+        writer.erase(cell.id(), agent(5), at).unwrap();
+        assert_eq!(listed([20; 32]), 10 - erased);
+        assert_eq!(entries(b"a"), 2 * (80 - erased / 5));
+    }
+    check_served(&reader, &edition(1));
 }
