@@ -302,6 +302,27 @@ fn after_many_editions_an_answer_lists_the_recent_claims_and_leads_to_the_rest()
 }
 
 #[test]
+fn the_changes_of_a_joined_row_are_counted_from_any_time_in_its_history() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    node.run("assert p://c colour red");
+    node.run("alias add p://c p://a");
+    import_days(&node, 1..=2);
+    let second = node.json("query p://a price")["meta"]["as_of"].clone();
+    import_days(&node, 3..=16);
+    let changes = || {
+        let from = second.as_str().unwrap();
+        let url = format!("{}/v1/changes/count?prefix=p://&from={from}", node.node.url);
+        let page: Value = serde_json::from_str(&get(&client(), &url).1).unwrap();
+        ["new", "changed"].map(|it| page["result"][it].as_u64())
+    };
+    assert_eq!(changes(), [0, 1].map(Some));
+    node.write("p.csv", "sku,price\na,2\nb,0\n");
+    node.run(&format!("{IMPORT} --date 2025-02-01"));
+    assert_eq!(changes(), [0, 0].map(Some));
+}
+
+#[test]
 fn a_decision_under_an_alias_is_compared_with_the_whole_history_of_its_sources() {
     let node = NodeFolder::start();
     node.add_curator();

@@ -93,7 +93,7 @@ async fn gather(
         return Err(ActRefusal::AmbiguousPeriod(PeriodChoices::default()).into());
     }
     query.filter.agent = Some(act.agent);
-    let wanted = WantedClaims::Recent(ANSWER_STATEMENTS);
+    let wanted = WantedClaims::Recent(ALL_STATEMENTS);
     Ok((
         Box::pin(gather_page(gatherer, &query, wanted)).await?,
         wanted,

@@ -20,7 +20,7 @@ use std::sync::Arc;
 const THING_BYTES_MAX: u64 = 512 << 20;
 
 /// An entity that may have several names, and the claims read for it so far.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct NamedThing {
     /// The name under which answers display the entity.
     pub(crate) shown: Subject,

@@ -3,6 +3,7 @@
 //! The coordinator of a query requests scans from nodes, itself included, and resolves the results.
 //! This module does not choose the nodes.
 
+mod by_agent;
 pub(crate) mod companions;
 pub(crate) mod hints;
 pub(crate) mod linked_authors;
@@ -15,7 +16,6 @@ pub(crate) mod vote_counts;
 
 use crate::read::curation::aliases::set::AliasCache;
 use crate::read::curation::curated::{CuratedOutcomes, RETRACTIONS_MAX, last_said_by, said_by};
-use crate::read::curation::decisions::depends_on_sources;
 use crate::read::curation::editions::EditionCache;
 use crate::read::curation::global_memo::GlobalMemo;
 use crate::read::curation::identities::IdentityCache;
@@ -27,6 +27,7 @@ use crate::read::curation::predicates::has_one_value;
 use crate::read::curation::rules::RuleCache;
 use crate::read::error::{to_client_error, to_search_error};
 use crate::read::plan::ANSWER_STATEMENTS;
+use crate::read::scan::by_agent::claims_of_agent;
 use crate::read::scan::hints::{HINTS_READ_MAX, question_of, scan_hints};
 use crate::read::scan::linked_authors::LinkedAuthors;
 use crate::read::scan::recent::RecentCheck;
@@ -463,24 +464,14 @@ fn needed(
             bytes_max,
         )
     };
-    // The index lists claims by key, so the claims of several keys are read with all others.
-    if let Some(agent) = (request.agent).filter(|it| !standing.identities.is_linked(*it)) {
-        let limits = (QUESTION_CLAIMS_MAX, bytes_max);
-        let is_independent = |claim: &StoredRecord| {
-            claim.agents().len() == 1 && !depends_on_sources(claim, standing)
-        };
-        match reader.claims_by(question, &agent, as_of, limits) {
-            Ok(claims) if claims.records.iter().all(is_independent) => {
-                let about = (question, as_of);
-                let is_missed = |judge: &&AgentId| **judge != agent;
-                let found = with_successors((reader, standing), about, claims, is_missed)?;
-                return Ok((found, 0));
-            }
-            // A co-signed claim depends on its other authors' newer claims, and a decision on the
-            // claims of the sources, so read those too.
-            Ok(_) | Err(store::ReadError::TooLarge(_) | store::ReadError::TooMany(_)) => {}
-            Err(error) => return Err(error),
-        }
+    let sweep = ClaimSweep {
+        reader,
+        caches,
+        request,
+        standing,
+    };
+    if let Some(found) = claims_of_agent(sweep, question, bytes_max)? {
+        return Ok((found, 0));
     }
     if !request.abridge {
         let found = match (whole(QUESTION_CLAIMS_MAX, bytes_max), request.votes) {
@@ -505,10 +496,7 @@ fn needed(
         let mut check = check().with_votes(request.votes);
         let depth = depth(request.recent_statements);
         let limits = (limits.claims, limits.claims_bytes.min(bytes_max));
-        check.read(question, depth, limits).map(|mut found| {
-            check.drop_expired(&mut found.records, depth.statements);
-            found
-        })
+        check.read(question, depth, limits)
     } else {
         whole(caches.whole_claims_max, WHOLE_BYTES_MAX.min(bytes_max))
     };

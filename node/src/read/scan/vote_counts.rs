@@ -102,8 +102,7 @@ impl CountedVotes {
         for claim in claims {
             let from = from.entry(claim.id()).or_insert(LogPosition::START);
             let mut count = |vote: StoredRecord| {
-                let bar = || standing.admission.bar(&vote.agents(), vote.stamp());
-                if is_under(&vote, &question.subject, standing) && bar().is_none() {
+                if may_count(&vote, question, standing) {
                     *newest = (*newest).max(vote.stamp());
                     take(ballots, &vote, claim, standing);
                 }
@@ -120,4 +119,17 @@ impl CountedVotes {
         }
         Ok(())
     }
+}
+
+/// Whether a vote names the subject of `question`, and its signers are not barred.
+pub(super) fn may_count(
+    vote: &StoredRecord,
+    question: &Question,
+    standing: &AuthorStanding,
+) -> bool {
+    is_under(vote, &question.subject, standing)
+        && standing
+            .admission
+            .bar(&vote.agents(), vote.stamp())
+            .is_none()
 }

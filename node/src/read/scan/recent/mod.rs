@@ -1,13 +1,15 @@
 //! Reads a question's present without its history.
 //!
 //! The store returns each author's newest statements. They suffice if one of them is certainly in
-//! force, and replaces the oldest of them: it then replaces all unread ones too. Otherwise all of
-//! that author's claims are read.
+//! force, and replaces the oldest of them: it then replaces all unread ones too. If they have
+//! expired, the author's unexpired claims are added. Otherwise all of its claims are read.
 //!
 //! Invariant: a lens finds the same candidates as among all claims.
 
+mod expired;
 #[cfg(test)]
 mod tests;
+mod votes;
 
 use super::standing_claims::StandingClaims;
 use super::{ReadCaches, with_successors};
@@ -18,16 +20,19 @@ use crate::read::curation::tables::head_of;
 use model::editions::{EditionId, EditionMark, SourceClaim, SourceEditions};
 use model::lens::{AuthorStanding, StoredClaim};
 use model::record::Predicate;
-use model::{AgentId, Question, Stamp, Timestamp, ValidTime};
+use model::{AgentId, Question, Stamp, Timestamp};
 use proto::{ValidMoments, VoteForm};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
-use storage::log::LogPosition;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{
     Coverage, PostedRecords, ReadError, RecentClaims, StatementDepth, StoreReader,
 };
 use storage::stored::StoredRecord;
+use votes::may_have_ended_votes;
+
+/// The number of claims, and their bytes, up to which a question of a listing is completed.
+const LISTED_LIMITS: (usize, u64) = (1_000, 256 << 10);
 
 /// Checks whether the newest statements on questions suffice for answers as of one time.
 pub(crate) struct RecentCheck<'a> {
@@ -93,7 +98,7 @@ impl<'a> RecentCheck<'a> {
         // The second read can fall short too: it may find a decision, or newer claims.
         for _ in 0..2 {
             let mut recent = reader.recent_claims(question, as_of, depth, &whole, limits)?;
-            whole = self.keys_to_read_whole(question, &mut recent)?;
+            whole = self.keys_to_read_whole(question, &mut recent, limits)?;
             if whole.is_empty() {
                 return Ok(recent.claims);
             }
@@ -102,63 +107,71 @@ impl<'a> RecentCheck<'a> {
         reader.claims(subject, predicate, as_of, limits.0, limits.1)
     }
 
-    /// Whether `recent` suffices, once the claims that supersede its own are added to it. A failure
+    /// Whether `recent` suffices, once the older claims that matter are added to it. A failure
     /// counts as no, so that the read of all claims reports it.
     pub(crate) fn completes(&mut self, question: &Question, recent: &mut RecentClaims) -> bool {
-        let keys = self.keys_to_read_whole(question, recent);
+        let keys = self.keys_to_read_whole(question, recent, LISTED_LIMITS);
         keys.is_ok_and(|it| it.is_empty()) && recent.claims.damaged.is_empty()
     }
 
-    /// Removes the expired claims that affect no other claim, except for each key's newest
-    /// `statements`. The index has no periods, so these claims had to be read.
-    pub(super) fn drop_expired(&mut self, records: &mut Vec<StoredRecord>, statements: usize) {
-        let ValidMoments::Between(first, _) = self.valid else {
-            return;
-        };
-        if records.len() <= statements
-            || self.votes != VoteForm::None
-            || need_all_claims(records.iter(), &self.in_force.standing)
-        {
-            return;
-        }
-        let mut expired = BTreeMap::<_, BTreeSet<_>>::new();
-        for (key, timestamp) in records.iter().filter_map(|it| expired_by(it, first)) {
-            expired.entry(key).or_default().insert(timestamp);
-        }
-        let mut kept_from = BTreeMap::new();
-        for (key, timestamps) in expired {
-            if let Some(oldest) = timestamps.into_iter().nth_back(statements)
-                && self.has_never_imported(key)
-            {
-                kept_from.insert(key, oldest);
-            }
-        }
-        records.retain(|it| {
-            expired_by(it, first).is_none_or(|(key, time)| Some(&time) >= kept_from.get(&key))
-        });
-    }
-
-    /// Returns the keys whose unread claims may matter. If there are none, adds the unread claims
-    /// that supersede those of `recent`.
+    /// Returns the keys whose unread claims may matter. If there are none, `recent` now has the
+    /// unexpired claims that it needs, and the claims that supersede its own.
     fn keys_to_read_whole(
         &mut self,
         question: &Question,
         recent: &mut RecentClaims,
+        limits: (usize, u64),
     ) -> Result<Vec<AgentId>, ReadError> {
-        let RecentClaims { claims, read_from } = recent;
-        if read_from.is_empty() {
+        if recent.read_from.is_empty() {
             return Ok(Vec::new());
         }
         self.turn_to(question);
-        if !self.may_skip_any(question, &claims.records)? {
+        if self.needs_every_claim(question, &recent.claims.records)? {
+            return Ok(recent.read_from.keys().copied().collect());
+        }
+        let mut unsettled = self.unsettled_sources(question, recent)?;
+        if !unsettled.is_empty() {
+            self.add_unexpired(question, &mut unsettled, &mut recent.claims, limits)?;
+        }
+        if !unsettled.is_empty() {
+            let keys = |source| self.ruled.identities.keys(source);
+            return Ok(unsettled.into_iter().flat_map(keys).collect());
+        }
+        let RecentClaims { claims, read_from } = recent;
+        let standing = &*self.in_force.standing;
+        if self.votes == VoteForm::Counted
+            && may_have_ended_votes(self.reader, standing, question, &claims.records, self.as_of)?
+        {
             return Ok(read_from.keys().copied().collect());
         }
+        if self.is_subject_of(question, ReferenceKind::Successor)? {
+            let is_missed = |key: &&AgentId| read_from.contains_key(*key);
+            let found = std::mem::take(claims);
+            *claims = with_successors(
+                (self.reader, standing),
+                (question, self.as_of),
+                found,
+                is_missed,
+            )?;
+        }
+        Ok(Vec::new())
+    }
+
+    /// Returns the identities whose recent statements may not replace all their unread ones.
+    fn unsettled_sources(
+        &mut self,
+        question: &Question,
+        RecentClaims { claims, read_from }: &RecentClaims,
+    ) -> Result<BTreeSet<AgentId>, ReadError> {
         let identities = &self.ruled.identities;
         let mut sources = BTreeMap::new();
         for (key, from) in read_from.iter() {
             let source = sources.entry(identities.identity(*key));
             let (latest, _) = source.or_insert((*from, Vec::new()));
             *latest = (*from).max(*latest);
+        }
+        if !self.has_one_value(&question.predicate)? {
+            return Ok(sources.into_keys().collect());
         }
         for record in claims.records.iter().filter(|it| it.stamp() <= self.as_of) {
             let signers = record.agents().into_iter();
@@ -168,21 +181,15 @@ impl<'a> RecentCheck<'a> {
                 }
             }
         }
-        let mut whole = Vec::new();
+        let mut unsettled = BTreeSet::new();
         for (source, (from, own)) in sources {
             let mut upheld = self.upheld_by_editions(source, own, from);
             upheld.retain(|it| stored(it).is_some_and(|claim| claim.timestamp > from));
             if self.in_force.cover(upheld.into_iter().rev())? != Coverage::ALL {
-                whole.extend(identities.keys(source));
+                unsettled.insert(source);
             }
         }
-        if whole.is_empty() && self.is_subject_of(question, ReferenceKind::Successor)? {
-            let store = (self.reader, &*self.in_force.standing);
-            let is_missed = |key: &&AgentId| read_from.contains_key(*key);
-            let found = std::mem::take(claims);
-            *claims = with_successors(store, (question, self.as_of), found, is_missed)?;
-        }
-        Ok(whole)
+        Ok(unsettled)
     }
 
     /// Clears the memoised facts if `question` has different curators from the previous one.
@@ -208,52 +215,32 @@ impl<'a> RecentCheck<'a> {
         }
     }
 
-    /// Whether a replaced claim on the question has no effect at all.
-    fn may_skip_any(
-        &mut self,
+    /// Whether even a replaced or expired claim on the question may have an effect.
+    fn needs_every_claim(
+        &self,
         question: &Question,
         claims: &[StoredRecord],
     ) -> Result<bool, ReadError> {
-        let standing = &*self.in_force.standing;
-        let predicate = &question.predicate;
-        if !self.has_one_value.contains_key(predicate) {
-            let aliases = &self.caches.aliases;
-            let found = has_one_value(self.reader, aliases, standing, predicate, self.as_of)?;
-            self.has_one_value.insert(predicate.clone(), found);
-        }
         // An import must not sign a value again that a curator has overruled, however long ago.
         let may_be_overruled = self.table.is_some()
             && (self.is_subject_of(question, ReferenceKind::Retraction)?
                 || self.is_subject_of(question, ReferenceKind::Successor)?);
-        Ok(self.has_one_value.get(predicate) == Some(&true)
-            && !may_be_overruled
-            && !need_all_claims(claims.iter(), standing)
-            && !self.may_have_votes(claims)?)
+        // Single votes are counted together with those of other names or owners.
+        let shares_votes = !matches!(self.votes, VoteForm::None | VoteForm::Counted);
+        Ok(may_be_overruled
+            || shares_votes
+            || need_all_claims(claims.iter(), &self.in_force.standing))
     }
 
-    /// Whether the answer may count a vote. The voter's later vote ends it, even one on a replaced
-    /// claim.
-    fn may_have_votes(&self, claims: &[StoredRecord]) -> Result<bool, ReadError> {
-        if self.votes != VoteForm::Counted {
-            // Single votes are counted together with those of other names or owners.
-            return Ok(self.votes != VoteForm::None);
+    fn has_one_value(&mut self, predicate: &Predicate) -> Result<bool, ReadError> {
+        if let Some(known) = self.has_one_value.get(predicate) {
+            return Ok(*known);
         }
-        for claim in claims {
-            let about = ((&claim.id()).into(), ReferenceKind::Vote);
-            let mut has_vote = false;
-            let note = &mut |_| has_vote = true;
-            let visited = (self.reader).visit_first_referring(
-                about,
-                LogPosition::START,
-                self.as_of,
-                1,
-                note,
-            )?;
-            if has_vote || visited.is_cut {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+        let aliases = &self.caches.aliases;
+        let standing = &*self.in_force.standing;
+        let found = has_one_value(self.reader, aliases, standing, predicate, self.as_of)?;
+        self.has_one_value.insert(predicate.clone(), found);
+        Ok(found)
     }
 
     /// Whether a retraction or a superseding claim names the subject of `question`. No watch is
@@ -320,18 +307,6 @@ impl<'a> RecentCheck<'a> {
         });
         upheld.ok().flatten().unwrap_or_default()
     }
-
-    fn has_never_imported(&mut self, key: AgentId) -> bool {
-        let view = EditionView {
-            reader: self.reader,
-            cache: &self.caches.editions,
-            global: &self.caches.global,
-            standing: &self.in_force.standing,
-            as_of: self.as_of,
-        };
-        let editions = self.editions.of(view, self.ruled.identities.identity(key));
-        editions.is_ok_and(|it| it.confirming.is_empty() && it.lineage.has_no_editions())
-    }
 }
 
 /// Whether a claim belongs to a complete edition whose import was undone.
@@ -341,17 +316,6 @@ fn is_undone(editions: &mut SourceEditions<'_>, record: &StoredRecord) -> bool {
     };
     let edition = (editions.lineage.editions()).rfind(|it| it.id() == mark.edition);
     edition.is_some_and(|it| (editions.withdrawal)(it.import, None).is_some())
-}
-
-/// The key and the timestamp of a claim that has expired by `moment`, if one key signed it, and it
-/// names neither a parent nor an edition.
-fn expired_by(record: &StoredRecord, moment: ValidTime) -> Option<(AgentId, Timestamp)> {
-    let claim = stored(record)?;
-    let [key] = claim.authors else { return None };
-    let is_expired = claim.validity.to()? <= moment
-        && claim.parent.is_none()
-        && EditionMark::of(&record.assertion()?.body).is_none();
-    is_expired.then(|| (key.into(), claim.timestamp))
 }
 
 fn stored(record: &StoredRecord) -> Option<StoredClaim<'_>> {

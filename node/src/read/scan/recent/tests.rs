@@ -17,11 +17,11 @@ use model::lens::{DECISION_META_KEY, LensVersion, Rule};
 use model::record::{
     Authors, Brief, ClaimMarks, Confidence, EditionDating, EditionLists, Import, KeptCells,
     KeyChange, KeyLink, Lifecycle, Meta, Object, OpaqueKind, PrunedCells, Retraction, SourceClass,
-    SparedPeriods, StatementRole, Subject, TableEdition, Text, Validity, Vector,
+    SparedPeriods, StatementRole, Subject, TableEdition, Text, Validity, Vector, Weight,
 };
 use model::review::SAMPLE_META_KEY;
 use model::timeline::PERIOD_META_KEY;
-use model::{Assertion, RecordBody, RecordId, acceptance};
+use model::{Assertion, RecordBody, RecordId, ValidTime, Vote, acceptance};
 use proptest::prelude::*;
 use proto::ScanRequest;
 use serde_json::Value;
@@ -73,6 +73,7 @@ fn a_longer_history_adds_no_claim_to_a_read() {
             history.day += 1;
             history.import(0, true);
             history.assert(2);
+            history.vote(1, 0);
         }
         let as_of = history.reader.last_stamp();
         for plan in plans_of_the_present() {
@@ -80,6 +81,75 @@ fn a_longer_history_adds_no_claim_to_a_read() {
             assert_eq!(answer.claims.len(), 2 * 11, "{plan:?}");
         }
         assert_eq!(history.list(as_of, None).claims.len(), 2 * 3);
+    }
+}
+
+#[test]
+fn of_a_silent_sensor_only_the_last_readings_and_the_unexpired_ones_are_read() {
+    let mut history = QuestionHistory::new(0, 0);
+    for day in 0..300 {
+        let mut claim = history.claim(2, time(day), Vec::new());
+        claim.validity = match day {
+            0 => Validity::default(),
+            1 => period(1, 2 * WALL_MS.cast_signed()),
+            _ => period(day.cast_signed(), 1),
+        };
+        history.write_claim(claim, 2);
+    }
+    let plan = plan(ValidAt::AsOf);
+    let as_of = history.reader.last_stamp();
+    let found = history.read(&plan, as_of, ANSWER_STATEMENTS);
+    assert_eq!(found.claims.len(), 11 + 2);
+    let answer = history.answer(&plan, as_of, &found).unwrap();
+    assert_eq!(answer["winner"]["id"], history.targets[1].0.to_string());
+    assert_eq!(
+        history.list_at(ValidAt::AsOf, as_of, None).claims.len(),
+        3 + 2
+    );
+}
+
+#[test]
+fn a_vote_on_an_unread_claim_ends_a_cached_answer_and_the_earlier_vote() {
+    let mut history = QuestionHistory::new(0, 0);
+    for day in 1..30 {
+        history.day = day;
+        history.assert(2);
+    }
+    history.vote(1, 0);
+    let (reader, watch) = history.reader.watched();
+    history.reader = reader;
+    let plan = QueryPlan::about(question(), Rule::VoteAwareConsensus.into());
+    let voted = |history: &QuestionHistory| {
+        let found = history.read(&plan, history.reader.last_stamp(), ANSWER_STATEMENTS);
+        Vec::from_iter(found.polls.into_keys())
+    };
+    assert_eq!(voted(&history), [history.targets[28].0]);
+    assert!(watch.is_current());
+    history.day += 1;
+    history.vote(1, 28);
+    assert!(!watch.is_current());
+    assert_eq!(voted(&history), [history.targets[0].0]);
+}
+
+#[test]
+fn an_undated_claim_gives_way_to_a_period_of_another_author_under_the_agent_filter_too() {
+    let mut history = QuestionHistory::new(0, 0);
+    let mut dated = history.claim(1, time(5), Vec::new());
+    dated.validity = period(1, 3);
+    history.write(dated.into());
+    let mut plan = plan_for(2);
+    plan.valid_at = ValidAt::Moment(ValidTime::from_ms(2).unwrap());
+    for day in 10..30 {
+        let mut undated = history.claim(2, time(day), Vec::new());
+        undated.meta.set_marks(ClaimMarks {
+            role: None,
+            spares: Some(SparedPeriods::Past),
+        });
+        history.write(undated.into());
+        let as_of = history.reader.last_stamp();
+        let found = history.read(&plan, as_of, ANSWER_STATEMENTS);
+        let answer = history.answer(&plan, as_of, &found).unwrap();
+        assert_eq!(answer["winner"], Value::Null, "day {day}");
     }
 }
 
@@ -147,8 +217,13 @@ impl QuestionHistory {
 
     fn compare(&mut self, as_of: Stamp) {
         let moment = ValidTime::from_ms(self.below(8).into()).unwrap();
-        for valid_at in [ValidAt::AsOf, ValidAt::Any, ValidAt::Moment(moment)] {
-            let plan = plan(valid_at);
+        let by_agent = plan_for(self.below(3));
+        let [whole, recent] = [0, ANSWER_STATEMENTS]
+            .map(|depth| self.answer(&by_agent, as_of, &self.read(&by_agent, as_of, depth)));
+        assert_eq!(recent.map(outcome), whole.map(outcome));
+        let by_votes = QueryPlan::about(question(), Rule::VoteAwareConsensus.into());
+        let plain = [ValidAt::AsOf, ValidAt::Any, ValidAt::Moment(moment)].map(plan);
+        for plan in plain.into_iter().chain([by_votes]) {
             let [whole, listing, least] = [0, ANSWER_STATEMENTS, 2]
                 .map(|depth| self.answer(&plan, as_of, &self.read(&plan, as_of, depth)));
             assert_eq!(listing, whole);
@@ -198,6 +273,7 @@ impl QuestionHistory {
         let request = ScanRequest {
             recent_statements: statements,
             abridge: statements > 0,
+            agent: plan.filter.agent.filter(|_| statements > 0),
             ..request(plan, (as_of, as_of), None, 1)
         };
         let store = (&self.reader, &self.caches);
@@ -212,7 +288,11 @@ impl QuestionHistory {
 
     /// Reads the question as a table does, or as the comparison for an edition of `table` does.
     fn list(&self, as_of: Stamp, table: Option<[u8; 32]>) -> ScannedQuestion {
-        let mut plan = plan(ValidAt::Each);
+        self.list_at(ValidAt::Each, as_of, table)
+    }
+
+    fn list_at(&self, valid_at: ValidAt, as_of: Stamp, table: Option<[u8; 32]>) -> ScannedQuestion {
+        let mut plan = plan(valid_at);
         plan.selection.predicate = None;
         let request = ScanRequest {
             recent_statements: TABLE_STATEMENTS,
@@ -263,6 +343,9 @@ impl QuestionHistory {
         self.import(source, is_changed);
         let other = self.mostly(2, &[0, 1, CURATOR]);
         self.assert(other);
+        let voter = self.below(CURATOR + 1);
+        let back = self.mostly(0, &[1, 3, 12, 45, 60]);
+        self.vote(voter, back);
         while self.is_odd() || self.is_odd() {
             self.retract();
         }
@@ -377,6 +460,21 @@ impl QuestionHistory {
         self.write_claim(claim, key);
     }
 
+    /// Votes on the record that is `back` places before the latest target, which may be no claim.
+    fn vote(&mut self, key: u8, back: usize) {
+        let Some(&(target, ..)) = self.targets.iter().nth_back(back) else {
+            return;
+        };
+        let vote = Vote {
+            authors: authors(&[key, self.mostly(key, &[0, 1, 2])]),
+            timestamp: self.date(),
+            subject: question().subject,
+            target,
+            weight: Weight::new(1.0).unwrap(),
+        };
+        self.write(RecordBody::Vote(Box::new(vote)));
+    }
+
     /// Retracts a claim or a retraction, or undoes an import.
     fn retract(&mut self) {
         let Some((target, signer, subject)) = self.target() else {
@@ -481,8 +579,14 @@ fn plan(valid_at: ValidAt) -> QueryPlan {
     }
 }
 
+fn plan_for(key: u8) -> QueryPlan {
+    let mut plan = plan(ValidAt::AsOf);
+    plan.filter.agent = Some(agent(key));
+    plan
+}
+
 /// A plain query, and queries with each option that needs no replaced claim.
-fn plans_of_the_present() -> [QueryPlan; 6] {
+fn plans_of_the_present() -> [QueryPlan; 7] {
     let plain = || plan(ValidAt::AsOf);
     let mut conflicts = plain();
     conflicts.selection.conflicts = Some(ConflictFilter {
@@ -499,6 +603,7 @@ fn plans_of_the_present() -> [QueryPlan; 6] {
         plain(),
         plan(ValidAt::Each),
         conflicts,
+        plan_for(2),
         QueryPlan { filter, ..plain() },
         QueryPlan {
             reads_votes: true,

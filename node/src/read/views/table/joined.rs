@@ -10,14 +10,16 @@ use crate::read::gather::owners::GatheredAnswers;
 use crate::read::plan::request;
 use crate::read::scan::companions::CompanionFinder;
 use crate::read::scan::{ReadCaches, SCAN_BYTES_MAX, ScannedQuestion};
-use api::database::ReadError;
+use api::database::{Consistency, ReadError};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use model::Question;
 use model::record::{Predicate, Subject};
 use model::search::SubjectPart;
+use proto::{ScanRequest, ValidMoments};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use storage::store::StoreReader;
+use storage::stored::StoredRecord;
 
 /// Maximum number of subjects in a batch.
 const BATCH_SUBJECTS_MAX: usize = 256;
@@ -33,6 +35,7 @@ pub(super) struct JoinedStretch {
 }
 
 /// A batch of aliased entities whose rows are resolved together.
+#[derive(Clone)]
 struct ThingBatch {
     things: Vec<NamedThing>,
     /// The predicates to read, including their aliases; empty for all.
@@ -155,7 +158,43 @@ impl ThingBatch {
     ) -> Result<JoinedStretch, ReadError> {
         let terms = task.scanned_terms();
         let mut scan = request(&terms, (task.as_of, task.as_of), None, usize::MAX);
-        scan.recent_statements = task.scanned_statements();
+        let Some((from, _)) = task.earlier else {
+            scan.recent_statements = task.scanned_statements();
+            return self.read(gatherer, terms.consistency, &scan).await;
+        };
+        scan.recent_statements = task.listed_statements();
+        scan.valid = ValidMoments::Unknown;
+        let mut earlier = self.clone();
+        let mut joined = self.read(gatherer, terms.consistency, &scan).await?;
+        // An owner checks its recent statements for one time, so long histories are read for both.
+        for (earlier, later) in earlier.things.iter_mut().zip(&self.things) {
+            let cut = (later.read.iter()).filter(|it| it.may_be_cut(scan.recent_statements));
+            let names = BTreeSet::from_iter(cut.map(|it| &it.question.subject));
+            earlier.unread.retain(|it| names.contains(it));
+        }
+        scan.as_of = from;
+        let before = earlier.read(gatherer, terms.consistency, &scan).await?;
+        joined.heard.count_in(before.heard);
+        joined.claims += before.claims;
+        joined.bytes += before.bytes;
+        for (earlier, later) in earlier.things.into_iter().zip(&mut self.things) {
+            let records = later.read.iter().flat_map(ScannedQuestion::all_records);
+            let known = BTreeSet::from_iter(records.map(StoredRecord::id));
+            for mut found in earlier.read {
+                found.claims.retain(|it| !known.contains(&it.record.id()));
+                later.read.push(found);
+            }
+        }
+        Ok(joined)
+    }
+
+    /// Runs `scan` on the batch's unread names.
+    async fn read(
+        &mut self,
+        gatherer: &Arc<ClaimGatherer>,
+        consistency: Consistency,
+        scan: &ScanRequest,
+    ) -> Result<JoinedStretch, ReadError> {
         let mut joined = JoinedStretch::empty();
         let mut unread_before = usize::MAX;
         while let unread @ 1.. = self.things.iter().map(|it| it.unread.len()).sum() {
@@ -165,7 +204,7 @@ impl ThingBatch {
             }
             unread_before = unread;
             let Self { things, predicates } = self;
-            let heard = read_names(gatherer, things, predicates, terms.consistency, &scan).await?;
+            let heard = read_names(gatherer, things, predicates, consistency, scan).await?;
             joined.heard.count_in(heard);
             let found = things.iter().flat_map(|it| &it.read);
             joined.claims = found.clone().map(|it| it.claims.len()).sum();
