@@ -134,6 +134,8 @@ fn upgrade_cluster(release: &Path) {
     write_during(&mut cluster, |cluster, away| {
         import_during(&mut busy, release, &urls, away, || {
             for node in 0..NODES {
+                // As in the runbook: the other owners must have caught up with the imports.
+                cluster.done(node, &["node", "ok-to-stop", "--wait"]);
                 replace(cluster, node, present.to_str().unwrap(), away);
                 check_all(&publishers, release);
             }
