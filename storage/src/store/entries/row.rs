@@ -32,7 +32,7 @@ pub(crate) fn posting_in(row: &ClaimRow, key: &[u8], value: &[u8]) -> Option<Pos
 pub(crate) fn any_in_row(
     index: &dyn Index,
     row: &ClaimRow,
-    is_wanted: &mut dyn FnMut(&[u8], Posting) -> Result<bool, ReadError>,
+    mut is_wanted: impl FnMut(&[u8], Posting) -> Result<bool, ReadError>,
 ) -> Result<bool, ReadError> {
     let prefix = claims_about(&row.subject);
     let mut found = Ok(false);

@@ -131,7 +131,7 @@ impl IndexCheck<'_> {
             }
             IndexTable::Origin => {
                 let (origin, row) = ClaimRow::decode(key).ok_or_else(broken)?;
-                any_in_row(self.index, &row, &mut |key, it| {
+                any_in_row(self.index, &row, |key, it| {
                     may_have_origin(self.log, key, &it, &origin)
                 })?
             }
