@@ -54,9 +54,12 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
         ..ActDraft::default()
     };
     let mut retracted = ClaimSet::new();
-    let ordered = [view.in_order(&hidden), view.in_order(&ending)].concat();
-    for (at, target) in ordered
+    // Retracting a statement may restore a wider one. Additions that repeat its items would then
+    // no longer count, and the next round would be refused.
+    let additions = view.those(&ending, |it| period.is_bounded() && it.marks.is_addition());
+    for (at, target) in [&hidden, &additions, &(&ending - &additions)]
         .into_iter()
+        .flat_map(|claims| view.in_order(claims))
         .filter_map(|at| Some((at, view.decoded(at)?.body)))
     {
         if draft.used_bytes > view.question.room_bytes && retracted.len() <= divisible {

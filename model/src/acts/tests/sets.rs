@@ -252,3 +252,12 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn forgetting_a_period_in_rounds_takes_an_addition_that_a_wider_claim_repeats() {
+    let mut scene = ActScene::marked("say b @11-60; say a @11; add b @11");
+    scene.room_bytes = 0;
+    scene.run(act("forget @10-12")).unwrap();
+    assert_eq!(scene.context.retractions.len(), 2);
+    assert_eq!(scene.said(1, 11), "b");
+}
