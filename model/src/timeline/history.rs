@@ -205,8 +205,10 @@ impl<'t> AcceptanceSweep<'t> {
                     added_ms: None,
                 };
                 moments.push(stated(times.received_at, StepCause::Retraction, Some(mark)));
+                // An undoing that arrived first has no effect until its retraction arrives.
                 moments.extend(
                     self.retractions_of(retraction.by)
+                        .filter(|(_, it)| it.received_at > times.received_at)
                         .map(|(_, it)| other(it.received_at)),
                 );
             }

@@ -325,3 +325,22 @@ fn the_same_amount_in_another_unit_is_no_change() {
         );
     }
 }
+
+#[test]
+fn an_undoing_that_precedes_its_retraction_is_no_step() {
+    let scene =
+        LensScene::parse("a@1 ann up 0.9\nretraction r of a by ann\nretraction p of r by ann");
+    let mut events = HistoryEvents::default();
+    for (name, received_at) in [('p', stamp(1)), ('r', stamp(3))] {
+        let times = RetractionTimes {
+            timestamp: Timestamp::from_ms(received_at.ms()).unwrap(),
+            received_at,
+        };
+        events.retractions.insert(super::scene::id(name), times);
+    }
+    let claims = scene.stored();
+    let how = how(Rule::None.into(), stamp(9), None);
+    let timeline = QuestionTimeline::new(&claims, &scene.context, how);
+    let steps = Vec::from_iter(timeline.history(&events).map(|it| it.as_of));
+    assert_eq!(steps, [stamp(3), claims[0].received_at, Stamp::ZERO]);
+}
