@@ -104,8 +104,7 @@ pub struct OwnClaim {
 impl ActDraft {
     /// Adds a retraction, and counts its bytes.
     pub(super) fn retract(&mut self, drafted: DraftedRetraction) {
-        self.used_bytes += canonical_bytes(&drafted.target.clone().into()).len();
-        self.used_bytes += canonical_bytes(&drafted.retraction.clone().into()).len();
+        self.used_bytes += drafted.size_bytes();
         self.retractions.push(drafted);
     }
 
@@ -119,6 +118,14 @@ impl ActDraft {
         self.effect.is_abridged |= other.effect.is_abridged;
         self.used_bytes += other.used_bytes;
         self.is_cut |= other.is_cut;
+    }
+}
+
+impl DraftedRetraction {
+    /// The size of the retraction and its target.
+    pub(super) fn size_bytes(&self) -> usize {
+        canonical_bytes(&self.target.clone().into()).len()
+            + canonical_bytes(&self.retraction.clone().into()).len()
     }
 }
 

@@ -18,6 +18,7 @@ mod period;
 mod question;
 mod records;
 mod retracting;
+mod rounds;
 mod stating;
 #[cfg(test)]
 mod tests;

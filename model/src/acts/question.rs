@@ -98,6 +98,12 @@ impl<'a> AgentView<'a> {
             .collect()
     }
 
+    pub(super) fn decisions(&self, set: &ClaimSet) -> ClaimSet {
+        self.those(set, |claim| {
+            self.question.context.decisions.contains(&claim.id)
+        })
+    }
+
     /// Sorts claims by statement, oldest first, and then by list position.
     pub(super) fn in_order(&self, set: &ClaimSet) -> Vec<usize> {
         let mut claims: Vec<_> = self.each(set).collect();

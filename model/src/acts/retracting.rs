@@ -9,6 +9,7 @@
 use super::matching::ValueIndex;
 use super::period::{covers, shared};
 use super::question::{AgentView, ClaimSet};
+use super::rounds::ActTargets;
 use super::{Act, ActDraft, ActKind, ActRefusal, PeriodChoices};
 use crate::lens::StoredClaim;
 use crate::record::Validity;
@@ -39,36 +40,21 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
     if act.predicate.is_some() && (ending.is_empty() || !act.values.is_empty()) {
         must_lie_in(period, view, &counting)?;
     }
-    let hidden = &(&targets | &replaced_by(act.kind, view, &ending, &before)) - &before;
-
-    // The next round finds hidden claims through the claims that count, so retract those last and
-    // in one round.
-    let divisible = hidden.len()
-        + if act.values.is_empty() {
-            ending.len()
-        } else {
-            0
-        };
+    let holding = &before - &left_to_closed_periods(view, &ending, &before);
+    let targets = ActTargets {
+        all: &(&targets | &(&replaced_by(act.kind, view, &ending, &holding) - &holding)),
+        before: &before,
+        // A round finds replaced claims through those that count, and may be refused without one.
+        last: match act.values.is_empty() {
+            true => view.in_order(&ending).pop().into_iter().collect(),
+            false => ending,
+        },
+    };
     let mut draft = ActDraft {
         period: named.unwrap_or_default(),
         ..ActDraft::default()
     };
-    let mut retracted = ClaimSet::new();
-    // Retracting a statement may restore a wider one. Additions that repeat its items would then
-    // no longer count, and the next round would be refused.
-    let additions = view.those(&ending, |it| period.is_bounded() && it.marks.is_addition());
-    for (at, target) in [&hidden, &additions, &(&ending - &additions)]
-        .into_iter()
-        .flat_map(|claims| view.in_order(claims))
-        .filter_map(|at| Some((at, view.decoded(at)?.body)))
-    {
-        if draft.used_bytes > view.question.room_bytes && retracted.len() <= divisible {
-            draft.is_cut = true;
-            break;
-        }
-        draft.retract(act.retraction(target)?);
-        retracted.insert(at);
-    }
+    let retracted = targets.retract(act, view, &mut draft)?;
     let repeated = &(&retracted & &view.repeated) - &before;
     draft.repeated_targets = view.each(&repeated).map(|(_, claim)| claim.id).collect();
     draft.effect = view.effect(&before, &view.after(period, &[], &retracted));
@@ -103,6 +89,24 @@ fn meant(act: &Act, view: &AgentView<'_>, counting: &ClaimSet) -> ClaimSet {
         }
     }
     meant
+}
+
+/// Finds the undated claims that count only in the periods which a newer statement spares, if all
+/// of that statement is in `ending`. They would hold today again.
+fn left_to_closed_periods(
+    view: &AgentView<'_>,
+    ending: &ClaimSet,
+    counting: &ClaimSet,
+) -> ClaimSet {
+    let cardinality = view.question.context.cardinality;
+    let undated = view.those(counting, |it| !it.validity.is_bounded());
+    let stated = view.those(&undated, |it| it.replaces_other_values(cardinality));
+    let newest = view.each(&stated).map(|(_, it)| it.timestamp).max();
+    let is_ending = (view.each(&stated))
+        .filter(|(_, it)| Some(it.timestamp) == newest)
+        .all(|(at, it)| ending.contains(&at) && it.marks.spares.is_some());
+    let older = view.those(&undated, |it| is_ending && Some(it.timestamp) < newest);
+    &older - &view.decisions(&older)
 }
 
 /// Finds the agent's replaced claims that would count again if retracting `ending` emptied its

@@ -10,6 +10,7 @@ use super::period::{covers, shared};
 use super::question::{AgentView, ClaimSet};
 use super::records::{StatementTerms, claim_id};
 use super::retracting::must_lie_in;
+use super::rounds::ActTargets;
 use super::{
     Act, ActDraft, ActKind, ActPeriod, ActRefusal, DraftedClaim, NamedPeriod, PeriodChoices,
 };
@@ -38,8 +39,8 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
     let before = view.before(period.validity);
     let followed = match act.kind {
         ActKind::Add => view.those(&before, |claim| covers(claim.validity, period.validity)),
-        ActKind::Correct if is_curator => decisions(view, &before),
-        ActKind::Say if is_curator && !view.has_many_values() => decisions(view, &before),
+        ActKind::Correct if is_curator => view.decisions(&before),
+        ActKind::Say if is_curator && !view.has_many_values() => view.decisions(&before),
         ActKind::Say
         | ActKind::Correct
         | ActKind::Decide
@@ -169,12 +170,6 @@ fn must_be_of_one_time(
     }
 }
 
-fn decisions(view: &AgentView<'_>, claims: &ClaimSet) -> ClaimSet {
-    view.those(claims, |claim| {
-        view.question.context.decisions.contains(&claim.id)
-    })
-}
-
 /// The agent's judgements that have lapsed. They count again if the sources return to their basis.
 fn lapsed(view: &AgentView<'_>) -> ClaimSet {
     let changes = &view.question.context.source_changes;
@@ -189,7 +184,7 @@ fn next_timestamp(act: &Act, view: &AgentView<'_>, decides: bool) -> Timestamp {
         let standing = &view.question.context.standing;
         let is_by_curator =
             |claim: &StoredClaim<'_>| standing.has_curator(claim.signers(), claim.received_at);
-        earlier.extend(view.those(&decisions(view, &view.upheld), is_by_curator));
+        earlier.extend(view.those(&view.decisions(&view.upheld), is_by_curator));
     }
     let later = view
         .each(&earlier)
@@ -229,12 +224,10 @@ fn added_claims(
 ) -> Result<Vec<DraftedClaim>, InputRefusal> {
     let listed = ValueIndex::of(view, &(list | &adopted.claims));
     let is_exact = view.question.context.policy.comparison.exact;
-    // Another statement may hide a listed item in a part of the period that the act names.
+    // A dated claim may hide a listed item in a part of the period that the act names.
     let is_divided = terms.marks.is_addition() && act.period != ActPeriod::Unnamed && {
         let counting = view.before(terms.period.validity);
-        let dated = view.those(&counting, |it| {
-            it.validity.is_bounded() && !it.marks.is_addition()
-        });
+        let dated = view.those(&counting, |it| it.validity.is_bounded());
         !dated.is_subset(list)
     };
     let mut seen = BTreeSet::new();
@@ -321,12 +314,20 @@ fn replace(
 
     let mut after = view.after(period, &drafts, &ClaimSet::new());
     let earlier = &unreplaced(act, view, drafts.first()) - &stated;
-    if !earlier.is_disjoint(&(&after | &lapsed(view))) {
+    let in_the_way = &earlier & &(&after | &lapsed(view));
+    if !in_the_way.is_empty() {
         let retracted = view.those(&earlier, |claim| covers(period, claim.validity));
-        let in_the_way = &retracted & &after;
         after = view.after(period, &drafts, &retracted);
         must_lie_in(period, view, &(&earlier & &after))?;
-        let in_this_round = retract(act, view, &retracted, &in_the_way, draft)?;
+        // The final round must still find a decision to follow, and a claim in its way.
+        let last = [view.decisions(before), in_the_way]
+            .map(|claims| view.in_order(&(&claims & &retracted)).pop());
+        let targets = ActTargets {
+            all: &retracted,
+            before,
+            last: last.into_iter().flatten().collect(),
+        };
+        let in_this_round = targets.retract(act, view, draft)?;
         if draft.is_cut {
             draft.claims.clear();
             draft.effect = view.effect(before, &view.after(period, &[], &in_this_round));
@@ -346,32 +347,6 @@ fn replace(
     }
 }
 
-/// Drafts as many retractions as fit in one round, and returns their targets. One decision and one
-/// claim of `in_the_way` are retracted last, so that the final round drafts the same new claims as
-/// the first would have.
-fn retract(
-    act: &Act,
-    view: &AgentView<'_>,
-    targets: &ClaimSet,
-    in_the_way: &ClaimSet,
-    draft: &mut ActDraft,
-) -> Result<ClaimSet, ActRefusal> {
-    let kept = [&decisions(view, targets), in_the_way].map(|claims| view.in_order(claims).pop());
-    let last = ClaimSet::from_iter(kept.into_iter().flatten());
-    let ordered = [&(targets - &last), &last].map(|claims| view.in_order(claims));
-    let mut retracted = ClaimSet::new();
-    for at in ordered.concat() {
-        let is_divisible = retracted.len() + last.len() <= targets.len();
-        draft.is_cut = is_divisible && draft.used_bytes > view.question.room_bytes;
-        let Some(target) = view.decoded(at).filter(|_| !draft.is_cut) else {
-            break;
-        };
-        draft.retract(act.retraction(target.body)?);
-        retracted.insert(at);
-    }
-    Ok(retracted)
-}
-
 /// The earlier claims that the act must retract explicitly, because a new statement replaces
 /// nothing when the cardinality is `many`. `new` is one of the act's claims.
 fn unreplaced(act: &Act, view: &AgentView<'_>, new: Option<&StoredClaim<'_>>) -> ClaimSet {
@@ -383,7 +358,7 @@ fn unreplaced(act: &Act, view: &AgentView<'_>, new: Option<&StoredClaim<'_>>) ->
     match act.kind {
         _ if !view.has_many_values() => ClaimSet::new(),
         ActKind::Correct => earlier(),
-        ActKind::Decide => decisions(view, &earlier()),
+        ActKind::Decide => view.decisions(&earlier()),
         ActKind::Say | ActKind::Add | ActKind::Remove | ActKind::Forget | ActKind::Retract => {
             ClaimSet::new()
         }

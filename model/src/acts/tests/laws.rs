@@ -60,15 +60,51 @@ proptest! {
         is_many: bool,
         lines in prop::collection::vec(line(), 1..10),
     ) {
-        let retracted = [0, usize::MAX].map(|room_bytes| {
-            let mut scene = ActScene { room_bytes, ..scene(format, is_many) };
-            for line in lines.iter().map(String::as_str).chain(["forget @10-12"]) {
-                scene.run(act(line)).ok();
-            }
-            scene.context.retractions
-        });
-        assert_eq!(retracted[0], retracted[1]);
+        assert_rounds_agree(&scene(format, is_many), &lines.join(";"));
     }
+}
+
+#[test]
+fn a_claim_that_one_round_restores_does_not_change_the_next() {
+    for (format, is_many, lines) in [
+        (3, true, "say a @10; decide a c @all; decide b"),
+        (3, true, "say a; decide b @10; say b; correct b"),
+        (4, true, "say c; decide b @10; say b @all; correct b"),
+        (4, true, "say b @11; decide b c @11-60; correct a"),
+        (4, false, "say b @11-60; say a @11; add b @11"),
+        (4, false, "say b; say a @11; add b @11"),
+        (4, false, "add c @10; say a b; add b @10"),
+        (4, true, "decide a @10; say a @all; say c; correct a @all"),
+        (4, true, "say b @11; decide a @11-60; say a; correct c @all"),
+        (
+            4,
+            true,
+            "decide c @10-12; say a b; add b @10; correct c @all",
+        ),
+        (
+            4,
+            false,
+            "say c @10; say c @all; say b; remove b c @all; say c",
+        ),
+    ] {
+        assert_rounds_agree(&scene(format, is_many), lines);
+    }
+}
+
+/// Asserts that the smallest rounds accept the same acts, and store the same records, as one round.
+fn assert_rounds_agree(start: &ActScene, lines: &str) {
+    let [small, large] = [0, usize::MAX].map(|room_bytes| {
+        let mut scene = ActScene {
+            room_bytes,
+            ..start.clone()
+        };
+        let lines = lines.split(';').chain(["forget @10-12"]);
+        let accepted = Vec::from_iter(lines.map(|line| scene.run(act(line)).is_ok()));
+        let claims = Vec::from_iter(scene.archives.iter().map(|(id, _)| *id));
+        scene.context.retractions.sort_by_key(|it| it.target);
+        (accepted, claims, scene.context.retractions)
+    });
+    assert_eq!(small, large, "{lines}");
 }
 
 fn assert_done(act: &Act, effect: &ActEffect, before: &str, after: &str) {

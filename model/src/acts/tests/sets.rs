@@ -261,3 +261,13 @@ fn forgetting_a_period_in_rounds_takes_an_addition_that_a_wider_claim_repeats() 
     assert_eq!(scene.context.retractions.len(), 2);
     assert_eq!(scene.said(1, 11), "b");
 }
+
+#[test]
+fn a_round_retracts_replaced_claims_first_and_then_the_list_in_its_order() {
+    let scene = ActScene::marked("say x; say old @10; say a @10; add b c @10");
+    let retractions = scene.draft(&act("forget @10")).unwrap().retractions;
+    let values = retractions
+        .iter()
+        .map(|it| lens::ClaimValue::from(&it.target.object).typed());
+    assert_eq!(Vec::from_iter(values), ["old", "a", "b", "c"]);
+}

@@ -46,6 +46,19 @@ fn an_undated_fact_leaves_closed_periods_alone() {
 #[test]
 fn an_item_is_added_to_a_period_in_which_it_was_hidden() {
     check("say a @10; say b; add b @10-70", ["a b", "b", "b"]);
+    check("add a @10; say b; add b @10-70", ["a b", "b", "b"]);
+}
+
+#[test]
+fn an_addition_for_a_past_period_takes_no_value_out_of_it() {
+    check("say a @9; say b; add c @10", ["b c", "b", "b"]);
+    check("say a @9; add b; add c @10", ["b c", "b", "b"]);
+    check(
+        "say a @9; say old @all; say b; add c @10",
+        ["b c", "b", "b"],
+    );
+    check("add a @10; say b; add c @10", ["a c", "b", "b"]);
+    check("add a @10; add c @5-55; say b", ["a c", "b", "b"]);
 }
 
 #[test]
@@ -94,4 +107,18 @@ fn the_period_of_an_added_item_is_not_that_of_its_list() {
     check("say a; add b @50; add c", ["a c", "a b c", "a c"]);
     check("say a; add b @60; add c", ["a c", "a c", "a b c"]);
     check("say a @50; add b @all; add c", ["b", "a b c", "b"]);
+}
+
+#[test]
+fn forgetting_a_value_does_not_restore_one_that_was_left_to_a_closed_period() {
+    let start = "say older; say old; add c @10; say a b";
+    for (last, expected) in [
+        ("remove a", ["old c", "b"]),
+        ("remove a b", ["c", ""]),
+        ("forget a b", ["c", ""]),
+        ("retract a b", ["old c", "old"]),
+    ] {
+        let scene = ActScene::marked(&format!("{start}; {last}"));
+        assert_eq!([10, 50].map(|year| scene.said(1, year)), expected, "{last}");
+    }
 }
