@@ -6,6 +6,7 @@
 
 mod arguments;
 mod coverage;
+mod isolation;
 #[cfg(feature = "planted")]
 mod planted;
 mod progress;
@@ -22,12 +23,11 @@ use crate::trace::{LogDigest, SimTime, TraceLog};
 use arguments::SimArguments;
 use clap::Parser as _;
 use coverage::SiteCoverage;
+use isolation::isolated;
 use progress::SeedProgress;
 use report::ScenarioReport;
-use std::cell::RefCell;
 use std::fs::File;
-use std::io::{self, BufWriter};
-use std::panic::{self, AssertUnwindSafe, catch_unwind};
+use std::io::{self, LineWriter};
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -35,14 +35,10 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// Stack size of a seed's thread, equal to that of a main thread.
-const STACK_BYTES: usize = 8 << 20;
-
 /// Runs the program `sim`. Exits with 0 if all checks pass, 1 if one fails, and 2 on a usage or I/O
 /// error.
 pub fn main() -> ExitCode {
     let arguments = SimArguments::parse();
-    remember_panics();
     #[cfg(feature = "planted")]
     if !arguments.planted.is_empty() {
         return exit_code(planted::hunt(&arguments));
@@ -61,17 +57,10 @@ fn run_all(arguments: &SimArguments) -> io::Result<bool> {
     let reports = match &arguments.trace {
         Some(file) => scenarios
             .iter()
-            .map(|scenario| {
+            .map(|&scenario| {
                 let seed = arguments.seeds.first();
-                let (ran, took) = timed(|| traced(scenario, seed, file));
-                let (outcome, digest) = ran?;
-                eprintln!(
-                    "{}: {} lines, hash {:016x}",
-                    file.display(),
-                    digest.lines,
-                    digest.hash
-                );
-                let report = ScenarioReport::of(scenario, &[(seed, outcome)], took);
+                let (outcome, took) = timed(|| traced(file, move |now| run(scenario, seed, now)));
+                let report = ScenarioReport::of(scenario, &[(seed, outcome?)], took);
                 print(&report, arguments);
                 Ok(report)
             })
@@ -138,11 +127,11 @@ fn all(scenarios: &[&'static Scenario], arguments: &SimArguments) -> Vec<Scenari
                 while let Some((place, seed)) =
                     runs.get(next.fetch_add(1, Ordering::Relaxed)).copied()
                 {
-                    let Some(scenario) = scenarios.get(place) else {
+                    let Some(&scenario) = scenarios.get(place) else {
                         return;
                     };
                     let (outcome, took) =
-                        timed(|| alone(|| run(scenario, seed, SimTime::default())));
+                        timed(|| alone(move || run(scenario, seed, SimTime::default())));
                     if ended.send((place, seed, outcome, took)).is_err() {
                         return;
                     }
@@ -197,60 +186,33 @@ fn timed<T>(work: impl FnOnce() -> T) -> (T, Duration) {
     (work(), begun.elapsed())
 }
 
-/// Runs one seed with its full log in `file`.
+/// Runs one seed with its full log in `file`, and prints the log's digest if the run ends.
 fn traced(
-    scenario: &'static Scenario,
-    seed: u64,
     file: &Path,
-) -> io::Result<(RunOutcome, LogDigest)> {
-    let sink = Box::new(BufWriter::new(File::create(file)?));
-    let now = SimTime::default();
-    TraceLog::of(sink, now.clone(), || guarded(|| run(scenario, seed, now)))
+    seed: impl FnOnce(SimTime) -> RunOutcome + Send + 'static,
+) -> io::Result<RunOutcome> {
+    // After a panic, nothing may be left to flush the last lines.
+    let sink = Box::new(LineWriter::new(File::create(file)?));
+    let ran = isolated(|| {
+        let now = SimTime::default();
+        TraceLog::of(sink, now.clone(), || seed(now))
+    });
+    let (outcome, LogDigest { lines, hash }) = match ran {
+        Ok(ran) => ran?,
+        Err(panic) => return Ok(broken(panic)),
+    };
+    eprintln!("{}: {lines} lines, hash {hash:016x}", file.display());
+    Ok(outcome)
 }
 
 /// Runs a seed in a thread of its own.
-fn alone(seed: impl FnOnce() -> RunOutcome + Send) -> RunOutcome {
-    thread::scope(|scope| {
-        let thread = thread::Builder::new()
-            .stack_size(STACK_BYTES)
-            .spawn_scoped(scope, || guarded(seed));
-        match thread.map(thread::ScopedJoinHandle::join) {
-            Ok(Ok(outcome)) => outcome,
-            Ok(Err(_)) => broken("the thread of the seed died"),
-            Err(error) => broken(&format!("cannot start a thread: {error}")),
-        }
-    })
+fn alone(seed: impl FnOnce() -> RunOutcome + Send + 'static) -> RunOutcome {
+    isolated(seed).unwrap_or_else(broken)
 }
 
-thread_local! {
-    /// The message and location of this thread's first panic.
-    static PANIC: RefCell<Option<String>> = const { RefCell::new(None) };
-}
-
-/// Installs a panic hook that saves the message for the seed's outcome instead of printing it.
-fn remember_panics() {
-    panic::set_hook(Box::new(|panic| {
-        PANIC.with_borrow_mut(|first| {
-            first.get_or_insert_with(|| panic.to_string());
-        });
-    }));
-}
-
-/// Runs a seed, and turns a panic into a failed outcome.
-fn guarded(seed: impl FnOnce() -> RunOutcome) -> RunOutcome {
-    PANIC.set(None);
-    catch_unwind(AssertUnwindSafe(seed)).unwrap_or_else(|_| {
-        broken(
-            &PANIC
-                .take()
-                .unwrap_or_else(|| "a panic without a message".to_owned()),
-        )
-    })
-}
-
-fn broken(what: &str) -> RunOutcome {
+fn broken(what: String) -> RunOutcome {
     RunOutcome {
-        failure: Some(RunFailure::Broken(what.to_owned())),
+        failure: Some(RunFailure::Broken(what)),
         figures: crate::run::RunFigures::default(),
         simulated: Duration::ZERO,
         reached: ReachedSites::default(),

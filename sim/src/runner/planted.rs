@@ -104,8 +104,7 @@ pub(super) fn hunt(arguments: &SimArguments) -> io::Result<bool> {
 }
 
 fn trace(bug: PlantedBug, scenario: &'static Scenario, seed: u64, file: &Path) -> io::Result<bool> {
-    planted::plant(Some(bug));
-    let (outcome, _) = traced(scenario, seed, file)?;
+    let outcome = traced(file, move |now| with(bug, || run(scenario, seed, now)))?;
     eprintln!(
         "{}: {:?}",
         file.display(),
@@ -135,7 +134,7 @@ fn first(
             else {
                 return caught;
             };
-            let outcome = alone(|| with(bug, || run(scenario, seed, SimTime::default())));
+            let outcome = alone(move || with(bug, || run(scenario, seed, SimTime::default())));
             if let Some(failure) = outcome.failure {
                 end.fetch_min(at, Ordering::Relaxed);
                 caught = caught.or(Some((seed, failure)));
