@@ -330,17 +330,21 @@ fn owned_at(run: &SimRun, record: &Record) -> Vec<usize> {
 fn with_hints_only(seed: u64) -> (SimRun, Vec<Record>) {
     let mut run = ready(seed);
     write_all(&mut run, "first");
+    let author = SigningAuthor::numbered(2);
+    let records = (0..SUBJECTS)
+        .map(|number| author.claim(&subject(number), "was", "second", EPOCH_MS))
+        .collect();
+    let hints = write_while_two_are_down(&mut run, records);
+    (run, hints)
+}
+
+/// Writes `records` to node 0 alone, and returns those that exist only as hints once the other two
+/// nodes listen again.
+fn write_while_two_are_down(run: &mut SimRun, records: Vec<Record>) -> Vec<Record> {
     run.cluster.kill(1);
     run.cluster.kill(2);
     run.pass(2_000 * MS).unwrap();
-    let author = SigningAuthor::numbered(2);
-    let records: Vec<_> = (0..SUBJECTS)
-        .map(|number| author.claim(&subject(number), "was", "second", EPOCH_MS))
-        .collect();
-    for record in &records {
-        let write = HttpRequest::post("/v1/assert?ack=1", envelope_json(record.envelope()));
-        assert_eq!(ask(&mut run, 0, write).status, 201);
-    }
+    upload(run, "/v1/records?ack=1", &records);
     // Isolate node 0, or the first owner back would get the hints before the other has started.
     run.cluster.isolate(0);
     run.cluster.start(1);
@@ -352,10 +356,17 @@ fn with_hints_only(seed: u64) -> (SimRun, Vec<Record>) {
     run.cluster.heal();
     let hints: Vec<_> = records
         .into_iter()
-        .filter(|record| owned_at(&run, record).is_empty())
+        .filter(|record| owned_at(run, record).is_empty())
         .collect();
     assert!(!hints.is_empty(), "the two nodes share a partition");
-    (run, hints)
+    hints
+}
+
+fn upload(run: &mut SimRun, path: &str, records: &[Record]) {
+    let lines = Vec::from_iter(records.iter().map(|it| envelope_json(it.envelope())));
+    let receipts = ask(run, 0, HttpRequest::post(path, lines.join(&b'\n'))).text();
+    let stored = receipts.matches("\"copies\"").count();
+    assert_eq!(stored, records.len(), "{receipts}");
 }
 
 /// Retries a request until it succeeds, since nodes that have just returned respond with 503.
@@ -432,6 +443,44 @@ fn every_read_of_all_finds_a_claim_held_only_as_a_hint_and_repairs_its_owners() 
         HttpRequest::get(format!("/v1/records/{}", hints[0].id())),
     );
     assert_eq!(at_another.body, envelope_json(hints[0].envelope()));
+}
+
+#[test]
+fn a_read_of_all_finds_the_old_claim_that_hinted_records_leave_in_force() {
+    let (authors, sign) = signer();
+    let reading = |subject: &Subject, day: u64| model::Assertion {
+        authors: authors.clone(),
+        ..(SigningAuthor::numbered(1).assertion(subject.as_str(), "was", &day.to_string(), day))
+            .unwrap()
+    };
+    for is_retracted in [true, false] {
+        let mut run = ready(31);
+        let probes = Vec::from_iter((0..SUBJECTS).map(|number| claim(number, "first")));
+        upload(&mut run, "/v1/records", &probes);
+        let probe = probes.iter().find(|it| owned_at(&run, it) == [1, 2]);
+        let subject = &probe.unwrap().body().assertion().unwrap().subject;
+        let history = Vec::from_iter((10..50).map(|day| sign(reading(subject, day).into())));
+        upload(&mut run, "/v1/records", &history);
+
+        // The owners know nothing against their recent claims, so at first they read no others.
+        let end = |claim: &Record| match is_retracted {
+            true => RecordBody::Retraction(Box::new(Retraction {
+                authors: authors.clone(),
+                timestamp: Timestamp::from_ms(50).unwrap(),
+                target: claim.id(),
+                scope: RetractionScope::Subject(subject.clone()),
+                reason: Brief::new("a broken sensor").unwrap(),
+            })),
+            false => RecordBody::from(model::Assertion {
+                parent_hash: Some(claim.id()),
+                ..reading(subject, 1)
+            }),
+        };
+        write_while_two_are_down(&mut run, history[20..].iter().map(end).map(&sign).collect());
+        let asked = format!("/v1/query?consistency=all&subject={subject}&predicate=was");
+        let answer = &first_answer(&mut run, &asked)["result"]["answers"][0];
+        assert_eq!(answer["winner"]["object"]["value"], "29", "{answer}");
+    }
 }
 
 #[test]
