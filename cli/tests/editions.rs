@@ -46,6 +46,7 @@ fn a_new_edition_tells_what_it_no_longer_has_and_prunes_on_request() {
         told.contains("no longer has 1 cell: t://Bay area\n"),
         "{told}"
     );
+    assert!(told.contains("leaves 3 earlier claims in force"), "{told}");
     import(&office, SECOND, "--prune --dry-run");
     assert_eq!(winner(&office, "t://Cove people"), 6);
 
@@ -53,7 +54,7 @@ fn a_new_edition_tells_what_it_no_longer_has_and_prunes_on_request() {
     let summary: Value = serde_json::from_str(told.lines().next().unwrap()).unwrap();
     assert_eq!(
         summary["dropped"],
-        json!({"subjects": 1, "cells": 1, "claims": 4, "retracted": true})
+        json!({"subjects": 1, "cells": 1, "claims": 3, "retracted": true})
     );
     for gone in ["t://Cove people", "t://Cove area", "t://Bay area"] {
         assert_eq!(winner(&office, gone), Value::Null, "{gone}");

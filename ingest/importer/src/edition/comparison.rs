@@ -545,7 +545,11 @@ impl ComparedFile {
             return Ok(false);
         }
         self.dropped_cells += 1;
-        self.summary.claims += known.cell.claims;
+        // Without editions, the replaced claims of the cell need retractions too.
+        self.summary.claims += match self.takes_editions {
+            true => known.cell.value_keys.len().max(1) as u64,
+            false => known.cell.claims,
+        };
         if self.options.prune.is_some() {
             source.dropped.push(cell.key());
             if !self.takes_editions && !self.options.dry_run {
