@@ -208,14 +208,12 @@ pub fn object(value: &str, object_type: Option<&str>) -> Result<Object, InputRef
 /// Whether the text is a number in canonical form. A version such as `1.10` is not.
 fn prints_as_typed(value: &str) -> bool {
     let is_json = serde_json::from_str::<serde_json::Number>(value).is_ok();
-    let mut printed = Vec::new();
-    if let Some(number) = is_json
-        .then(|| canonical::number_literal(value).ok())
-        .flatten()
-    {
-        canonical::write_number(number.get(), &mut printed);
-    }
-    printed == value.as_bytes()
+    is_json
+        && canonical::number_literal(value).is_ok_and(|number| {
+            let mut printed = Vec::new();
+            canonical::write_number(number.get(), &mut printed);
+            printed == value.as_bytes()
+        })
 }
 
 /// Parses a tier given on the command line.
@@ -264,6 +262,7 @@ fn a_value_is_of_the_type_it_looks_like_or_is_said_to_be() {
     let parsed = |value, object_type| format!("{:?}", object(value, object_type));
     for (value, object_type, expected) in [
         ("La Paz", None, "Ok(Text(\"La Paz\"))"),
+        ("", None, "Ok(Text(\"\"))"),
         ("263", None, "Ok(Number(FiniteNumber(263.0)))"),
         ("263", Some("Text"), "Ok(Text(\"263\"))"),
         ("0263", None, "Ok(Text(\"0263\"))"),
