@@ -111,8 +111,10 @@ pub(super) fn show(
             &act.values.join(" "),
         ]
         .join(" ");
+        let period = act.options.period.as_ref();
+        let period = period.map_or_else(String::new, |it| format!(" (period {it})"));
         return Err(CommandFailure::Refused(format!(
-            "you have no such claim: {}",
+            "you have no such claim: {}{period}",
             named.trim_end()
         )));
     }
