@@ -16,6 +16,7 @@ mod compression;
 mod flusher;
 mod journal;
 mod page;
+mod page_cache;
 
 #[cfg(test)]
 mod tests;
@@ -26,6 +27,7 @@ use cleaner::SegmentCleaner;
 use flusher::DelayedFlusher;
 use journal::IndexJournal;
 use page::{IndexPage, PageWrites};
+use page_cache::PageCache;
 use std::fs::File;
 use std::io;
 use std::ops::ControlFlow;
@@ -68,6 +70,7 @@ pub(super) struct SledIndex {
     memtable_entries_max: usize,
     /// Changes that may not be in the pages yet. A reader holds this lock while it reads a page.
     memtable: RwLock<IndexBatch>,
+    scanned_pages: PageCache,
     writer: Mutex<SledWriter>,
     _quiet: QuietWhenDropped,
 }
@@ -125,6 +128,7 @@ impl SledIndex {
                     memtable_capacity: settings.sled_memtable_entries.max(memtable.len()),
                 }),
                 memtable: RwLock::new(memtable),
+                scanned_pages: PageCache::default(),
                 _quiet: QuietWhenDropped(folder.join(FILE)),
             })
         })
@@ -160,7 +164,10 @@ impl SledIndex {
         };
         (writer.journal).note_swept(&writer.sweep_from, &last, &mut writes.batch);
         self.tree.apply_batch(writes.batch).map_err(plain)?;
-        self.memtable_mut().forget(&writer.sweep_from, &last);
+        let mut memtable = self.memtable_mut();
+        memtable.forget(&writer.sweep_from, &last);
+        self.scanned_pages.forget(&writes.outdated);
+        drop(memtable);
         writer.sweep_from = after(&last);
         writer.cleaner.note_written(writes.pages)
     }
@@ -200,7 +207,7 @@ impl SledIndex {
         visit: &mut EntryVisitor<'_>,
     ) -> io::Result<Option<Vec<u8>>> {
         let memtable = self.memtable();
-        let page = IndexPage::of(&self.tree, from)?;
+        let page = self.scanned_pages.page_of(&self.tree, from)?;
         let changes = memtable.changes_from(from);
         let changes = changes.take_while(|(key, _)| key.starts_with(prefix) && page.reaches(key));
         let mut visits = 0;

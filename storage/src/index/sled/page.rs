@@ -27,6 +27,8 @@ pub(super) struct PageWrites {
     pub(super) batch: Batch,
     /// Number of pages that the batch stores.
     pub(super) pages: usize,
+    /// The sled keys of the pages that the batch replaces or removes.
+    pub(super) outdated: Vec<IVec>,
 }
 
 /// The index entries of one range of keys, read from sled as one block.
@@ -41,7 +43,7 @@ pub(super) struct IndexPage {
 impl IndexPage {
     /// Reads the page whose range contains `key`.
     pub(super) fn of(tree: &Tree, key: &[u8]) -> io::Result<Self> {
-        let found = tree.range([BOUNDED, key].concat()..).next();
+        let found = tree.range(sled_key(key)..).next();
         let found = found.transpose().map_err(plain)?;
         let (sled_key, stored) = found.unwrap_or_else(|| (LAST.into(), IVec::default()));
         let decompressed = match decompress(&stored)? {
@@ -53,6 +55,10 @@ impl IndexPage {
             stored,
             decompressed,
         })
+    }
+
+    pub(super) fn sled_key(&self) -> &IVec {
+        &self.sled_key
     }
 
     fn block(&self) -> &[u8] {
@@ -122,6 +128,7 @@ impl IndexPage {
         if block == self.block() {
             return Ok(());
         }
+        writes.outdated.push(self.sled_key.clone());
         let stored = compress(block);
         let bytes = stored.len().max(block.len().div_ceil(PLAIN_FACTOR_MAX));
         match bytes.div_ceil(bytes_max) {
@@ -138,8 +145,7 @@ impl IndexPage {
         let mut entries = BlockReader::seek(block, &[])?;
         while let Some(entry) = entries.current() {
             if part.bytes().len() >= part_bytes {
-                let sled_key = [BOUNDED, part.last_key()].concat();
-                writes.insert(sled_key.into(), &compress(part.bytes()));
+                writes.insert(sled_key(part.last_key()).into(), &compress(part.bytes()));
                 part.clear();
             }
             part.push(entry);
@@ -148,6 +154,11 @@ impl IndexPage {
         writes.insert(self.sled_key.clone(), &compress(part.bytes()));
         Ok(())
     }
+}
+
+/// The sled key of a page whose upper bound is `bound`.
+pub(super) fn sled_key(bound: &[u8]) -> Vec<u8> {
+    [BOUNDED, bound].concat()
 }
 
 impl PageWrites {
