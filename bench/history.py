@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Compares the cost of reading the present after 36 daily changes and after 365.
 
-Two nodes get the same kinds of history: daily editions of a table that a second source disputes,
-half of whose rows are joined; sensors whose readings have expired; and polls with a vote on each
-day's claim. The cache of answers is off, so that every answer is computed. Each figure is a node's
-CPU time, as the median of rounds in which the two nodes take turns.
+Two nodes get the same kinds of history: daily editions of a table from two sources, which a third
+disputes, and half of whose rows are joined; daily editions of a small table; sensors under the same
+prefix, whose readings have expired; and polls with a vote on each day's claim. The cache of answers
+is off, so that every answer is computed. Each figure is a node's CPU time, as the median of rounds
+in which the two nodes take turns. The first survey of disputes runs only once.
 
     STEMEDB=~/.cargo/bin/stemedb bench/history.py
 
@@ -12,6 +13,7 @@ Takes about seven minutes. Needs Linux, and PyPI's blake3 and pynacl.
 """
 
 import argparse
+import collections
 import datetime
 import functools
 import json
@@ -19,18 +21,20 @@ import statistics
 import sys
 import tempfile
 import time
+import urllib.request
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from blake3 import blake3
 from nacl.signing import SigningKey
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "tests/trials"))
 from compare import write
 from nodes import Processes, ask_once, connect, fail, find_stemedb, run, start_alone, url
+from signing import sign
 
 HISTORIES_DAYS = (36, 365)
 SUBJECTS = 100  # of each kind
+SMALL_TABLE_ROWS = 10  # an import counts the changes on so few subjects one by one
 FIRST_DAY = datetime.datetime(2024, 1, 1, tzinfo=datetime.UTC)
 AUTHOR = SigningKey(bytes([1] * 32))
 VOTER = SigningKey(bytes([2] * 32))
@@ -38,15 +42,18 @@ IDLE_CPU_MS = 30  # in a second; the text index and compaction must not count as
 QUERIES = {
     "queries on imported cells": "subject=shop://plain/{}&predicate=price",
     "queries on joined rows": "subject=shop://joined/{}&predicate=price&aliases=follow",
-    "queries on expired readings": "subject=sensor://{}&predicate=is",
+    "queries on expired readings": "subject=shop://sensor/{}&predicate=is",
     "queries that count votes": "subject=poll://{}&predicate=is&lens=vote_aware_consensus",
     "queries for one agent": f"subject=poll://{{}}&agent={AUTHOR.verify_key.encode().hex()}",
 }
 SCANS = {
     "the table": "/v1/table?prefix=shop://plain/",
     "the table of joined rows": "/v1/table?prefix=shop://joined/",
-    "the table of expired readings": "/v1/table?prefix=sensor://&valid_at=now",
+    "the table of expired readings": "/v1/table?prefix=shop://sensor/&valid_at=now",
+    "the worst disputes": "/v1/contested",
 }
+
+Workload = Callable[["AgedNode"], None]
 
 
 class AgedNode:
@@ -64,9 +71,10 @@ class AgedNode:
             "STEMEDB_KEY_DIR": str(self.work / f"{name}-keys"),
         }
         self.pid = processes.running[name].pid
-        self.days = 0
+        self.editions = collections.Counter[str]()
         write(self.port, [line for day in range(days) for line in records_of(day)])
-        self.import_prices("Maker", ["shop://plain/", "maker://", "sensor://"], 0)
+        disputed = ("shop://plain/", "maker://", "shop://sensor/")
+        self.import_prices("maker", dict.fromkeys(disputed, "Maker"), SUBJECTS)
         aliases = self.work / "aliases.csv"
         pairs = (f"maker://{number},shop://joined/{number}\n" for number in range(SUBJECTS))
         aliases.write_text("from,to\n" + "".join(pairs))
@@ -74,25 +82,42 @@ class AgedNode:
         self.command("agent", "curator", "add", "curator")
         self.command("alias", "import", aliases)
         for _ in range(days):
-            self.import_next_day()
+            self.import_table()
+            self.import_small_table()
 
     def command(self, *words: str | Path) -> None:
         run(self.program, *words, settings=self.settings)
 
-    def import_next_day(self) -> None:
-        """Imports an edition in which every cell has changed."""
-        self.import_prices("Shop", ["shop://plain/", "shop://joined/"], self.days)
-        self.days += 1
+    def import_table(self) -> None:
+        sources = {"shop://plain/": "Shop", "shop://joined/": "Market"}
+        self.import_prices("prices", sources, SUBJECTS)
 
-    def import_prices(self, source: str, prefixes: list[str], day: int) -> None:
-        file = self.work / "prices.csv"
-        rows = (f"{prefix}{n},{n + day}\n" for prefix in prefixes for n in range(SUBJECTS))
-        file.write_text("id,price\n" + "".join(rows))
+    def import_small_table(self) -> None:
+        self.import_prices("small", {"shop://small/": "Kiosk"}, SMALL_TABLE_ROWS)
+
+    def import_prices(self, table: str, sources: dict[str, str], subjects: int) -> None:
+        """Imports the table's next edition, in which every cell has changed. `sources` names the
+        source of each prefix."""
+        day = self.editions[table]
+        self.editions[table] += 1
+        file = self.work / f"{table}.csv"
+        rows = (
+            f"{prefix}{n},{source},{n + day}\n"
+            for prefix, source in sources.items()
+            for n in range(subjects)
+        )
+        file.write_text("id,source,price\n" + "".join(rows))
         date = str(date_of(day).date())
-        self.command("import", file, "--subject", "{id}", "--source", source, "--date", date)
+        self.command("import", file, "--subject", "{id}", "--source", "{source}", "--date", date)
 
     def list_disputes(self) -> None:
-        self.command("contested", "--csv", "--prefix", "shop://")
+        self.command("contested", "--csv", "--prefix", "shop://plain/")
+
+    def complete_survey(self) -> None:
+        while True:
+            with urllib.request.urlopen(f"{url(self.port)}/v1/contested?wait_ms=5000") as reply:
+                if json.load(reply)["meta"]["survey"]["complete"]:
+                    return
 
     def read(self, paths: list[str]) -> None:
         connection = connect(self.port, 60)
@@ -101,7 +126,7 @@ class AgedNode:
                 fail(f"{path}: {failure}")
         connection.close()
 
-    def cpu_ms(self, work: Callable[["AgedNode"], None]) -> float:
+    def cpu_ms(self, work: Workload) -> float:
         clock = (~self.pid << 3) | 2  # Linux's id for the CPU clock of another process
         before = time.clock_gettime(clock)
         work(self)
@@ -119,19 +144,29 @@ def main() -> None:
         nodes = [AgedNode(program, processes, days) for days in HISTORIES_DAYS]
         while any(node.cpu_ms(lambda _: time.sleep(1)) > IDLE_CPU_MS for node in nodes):
             processes.check()
+        compare(nodes, "the first survey of disputes", AgedNode.complete_survey, 1)
         for name, work in workloads().items():
-            rounds = [[node.cpu_ms(work) for node in nodes] for _ in range(options.rounds)]
-            short, long = (statistics.median(times) for times in zip(*rounds))
-            print(f"{name:32} {short:7.1f} ms {long:7.1f} ms {long / short:5.2f}", flush=True)
+            compare(nodes, name, work, options.rounds)
 
 
-def workloads() -> dict[str, Callable[[AgedNode], None]]:
+def compare(nodes: list[AgedNode], name: str, work: Workload, rounds: int) -> None:
+    measured = [[node.cpu_ms(work) for node in nodes] for _ in range(rounds)]
+    short, long = (statistics.median(times) for times in zip(*measured))
+    print(f"{name:32} {short:7.1f} ms {long:7.1f} ms {long / short:5.2f}", flush=True)
+
+
+def workloads() -> dict[str, Workload]:
     paths = {
         name: [f"/v1/query?{terms.format(number)}" for number in range(SUBJECTS)]
         for name, terms in QUERIES.items()
     } | {name: [path] for name, path in SCANS.items()}
     reads = {name: functools.partial(AgedNode.read, paths=it) for name, it in paths.items()}
-    return {**reads, "all disputes": AgedNode.list_disputes, "an edition": AgedNode.import_next_day}
+    return {
+        **reads,
+        "all disputes of the table": AgedNode.list_disputes,
+        "an edition": AgedNode.import_table,
+        "an edition of the small table": AgedNode.import_small_table,
+    }
 
 
 def date_of(day: int) -> datetime.datetime:
@@ -151,23 +186,13 @@ def records_of(day: int) -> Iterator[bytes]:
         "lifecycle": "approved",
     }
     for number in range(SUBJECTS):
-        reading = {"subject": f"sensor://{number}", "valid_from": start_ms, "valid_to": end_ms}
-        yield sign(AUTHOR, claim | reading)[1]
+        reading = {"subject": f"shop://sensor/{number}", "valid_from": start_ms, "valid_to": end_ms}
+        yield sign(AUTHOR, claim | reading).envelope
         poll = {"subject": f"poll://{number}"}
         target, line = sign(AUTHOR, claim | poll)
         yield line
         vote = {"kind": "vote", "timestamp": start_ms, "target": target, "weight": 0.5}
-        yield sign(VOTER, vote | poll)[1]
-
-
-def sign(key: SigningKey, fields: dict[str, object]) -> tuple[str, bytes]:
-    """Returns the id of a record, and its envelope."""
-    agent = key.verify_key.encode().hex()
-    body = fields | {"v": 1, "authors": [agent]}
-    digest = blake3(json.dumps(body, sort_keys=True, separators=(",", ":")).encode()).digest()
-    signature = key.sign(b"stemedb-v1-sign:" + digest).signature.hex()
-    envelope = body | {"signatures": [{"agent_id": agent, "signature": signature}]}
-    return digest.hex(), json.dumps(envelope).encode()
+        yield sign(VOTER, vote | poll).envelope
 
 
 if __name__ == "__main__":

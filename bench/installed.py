@@ -11,7 +11,6 @@ Needs Debian's wrk and postgresql-15, and PyPI's blake3 and pynacl.
 
 import argparse
 import contextlib
-import json
 import os
 import re
 import statistics
@@ -23,12 +22,12 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from blake3 import blake3
 from nacl.signing import SigningKey
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "tests/trials"))
 from compare import core_seconds, write
 from nodes import HOST, Cluster, Processes, fail, find_stemedb, free_ports, run, url
+from signing import sign
 
 CONNECTIONS = 63
 SECONDS = 5
@@ -95,7 +94,7 @@ def main() -> None:
         postgres.client("psql", "-c", TABLE.format(rivals=RIVALS, claims=claims))
         nodes = Cluster(find_stemedb(), processes, 3)
         nodes.found()
-        rivals = [sign(n % RIVALS, f"q/{n // RIVALS}", "p", f"v{n % 3}") for n in range(claims)]
+        rivals = [claim(n % RIVALS, f"q/{n // RIVALS}", "p", f"v{n % 3}") for n in range(claims)]
         write(nodes.ports[0]["BIND"], rivals)
         nodes.rest()
         query, select = (text.format(questions=options.questions) for text in (QUERY, SELECT))
@@ -108,12 +107,9 @@ def main() -> None:
     report("questions", questions)
 
 
-def sign(author: int, subject: str, predicate: str, value: str) -> bytes:
-    agent = KEYS[author].verify_key.encode().hex()
-    body = {
-        "v": 1,
+def claim(author: int, subject: str, predicate: str, value: str) -> bytes:
+    fields: dict[str, object] = {
         "kind": "assertion",
-        "authors": [agent],
         "timestamp": time.time_ns() // 1_000_000,
         "subject": subject,
         "predicate": predicate,
@@ -122,16 +118,13 @@ def sign(author: int, subject: str, predicate: str, value: str) -> bytes:
         "source_class": "expert",
         "lifecycle": "approved",
     }
-    canonical = json.dumps(body, sort_keys=True, separators=(",", ":")).encode()
-    signed = KEYS[author].sign(b"stemedb-v1-sign:" + blake3(canonical).digest())
-    body["signatures"] = [{"agent_id": agent, "signature": signed.signature.hex()}]
-    return json.dumps(body, separators=(",", ":")).encode()
+    return sign(KEYS[author], fields).envelope
 
 
 def sign_round(nodes: Cluster, number: int) -> None:
     for port in (ports["BIND"] for ports in nodes.ports):
         claims = (
-            sign(n % len(KEYS), f"s/{number}/{port}/{n}", f"p/{n % 50}", os.urandom(272).hex())
+            claim(n % len(KEYS), f"s/{number}/{port}/{n}", f"p/{n % 50}", os.urandom(272).hex())
             for n in range(SIGNED_PER_NODE)
         )
         (nodes.processes.work / f"claims-{port}").write_bytes(b"\n".join(claims))
