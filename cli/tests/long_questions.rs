@@ -4,6 +4,7 @@
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::folder::NodeFolder;
 use crate::support::{NodeServer, claim, client, get, key, post, sign, vote};
+use api_types::answer::{StatementList, TableHead};
 use api_types::json::envelope_json;
 use ed25519_dalek::SigningKey;
 use model::record::{Authors, Brief, Retraction, RetractionScope, SourceClass, Subject};
@@ -361,4 +362,74 @@ fn pruning_a_long_history_brings_no_backdated_claim_to_light() {
     node.run(&format!("{IMPORT} --prune --date 2026-01-01"));
     let table = node.prints("show table --prefix p:// --csv");
     assert_eq!(Vec::from_iter(table.lines().skip(1)), ["p://b,0"]);
+}
+
+#[test]
+fn only_the_series_with_a_new_claim_count_as_claimed_however_old_its_date() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    node.run("alias add s://old/c s://c");
+    let reading = |subject: &str, day: u32| {
+        let [from, to] = [day, day + 1].map(|day| format!("2025-01-{day:02}T00:00:00Z"));
+        let times = format!("--valid-from {from} --valid-to {to} --timestamp {from}");
+        node.run(&format!("assert {subject} is {day} {times}"))
+    };
+    for day in 2..=16 {
+        for subject in ["s://a", "s://b", "s://old/c"] {
+            reading(subject, day);
+        }
+    }
+    let page = node.json("query s://b is --valid-at 2025-01-16");
+    let from = page["meta"]["as_of"].as_str().unwrap();
+    let last = page["result"]["answers"][0]["winner"]["id"].as_str();
+    node.run(&format!("retract {}", last.unwrap()));
+    let refusal = node.output("retract s://b is 2 --period 2019").stderr;
+    let refusal = String::from_utf8(refusal).unwrap();
+    assert!(refusal.contains("s://b is 2 (period 2019)"), "{refusal}");
+    reading("s://a", 1);
+    reading("s://old/c", 1);
+    let counts = |terms: &str| {
+        let url = format!("{}/v1/changes/count?from={from}&{terms}", node.node.url);
+        let page: Value = serde_json::from_str(&get(&client(), &url).1).unwrap();
+        ["new", "gone"].map(|it| page["result"][it].as_u64().unwrap())
+    };
+    assert_eq!(counts("prefix=s://"), [2, 1]);
+    assert_eq!(counts("prefix=s://&only=claimed"), [2, 0]);
+    assert_eq!(counts("subject=s://b"), [0, 1]);
+    assert_eq!(counts("subject=s://b&only=claimed"), [0, 0]);
+    for subject in ["s://a", "s://c", "s://old/c"] {
+        assert_eq!(counts(&format!("subject={subject}&only=claimed")), [1, 0]);
+    }
+}
+
+#[test]
+fn statements_are_listed_for_the_named_agents_and_for_one_subject() {
+    let node = NodeFolder::start();
+    import_days(&node, 1..=14);
+    let strangers = [1, 2].map(|it| AgentId(key(it).verifying_key().to_bytes()).to_string());
+    for stranger in [1, 2].map(key) {
+        let body = envelope_json(claim(&stranger, "p://a", "price", "high", 1).envelope());
+        let url = format!("{}/v1/assert", node.node.url);
+        assert_eq!(post(&client(), &url, &body).unwrap().0, 201);
+    }
+    let table = TableHead::name_hash("p");
+    let ask = |terms: &str| {
+        let url = format!("{}/v1/statements?table={table}&{terms}", node.node.url);
+        let mut page: Value = serde_json::from_str(&get(&client(), &url).1).unwrap();
+        page["result"]["statements"].take()
+    };
+    let Value::Array(mut listed) = ask("prefix=p://a") else {
+        panic!("no statements");
+    };
+    assert_eq!(listed.len(), 3);
+    assert_eq!(ask("subject=p://a"), Value::from(listed.clone()));
+    listed.retain(|it| it["author"] != strangers[0]);
+    let agents = Vec::from_iter(listed.iter().map(|it| it["author"].as_str().unwrap())).join(",");
+    for part in ["prefix", "subject"] {
+        let named = ask(&format!("{part}=p://a&agents={agents}"));
+        assert_eq!(named, Value::from(listed.clone()));
+    }
+    let many = |count| ask(&format!("agents={}", vec![&*strangers[0]; count].join(",")));
+    assert_eq!(many(StatementList::AGENTS_MAX)[0]["author"], strangers[0]);
+    assert_eq!(many(StatementList::AGENTS_MAX + 1), Value::Null);
 }

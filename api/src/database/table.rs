@@ -47,8 +47,8 @@ pub enum TableProduct {
     Rows,
     /// Each author's latest statement in each cell.
     Statements {
-        /// Only this author's statements.
-        author: Option<AgentId>,
+        /// Only these authors' statements.
+        authors: Option<Vec<AgentId>>,
         /// Whether each claim that counts is a cell, with its value in place of a digest.
         has_values: bool,
         /// The BLAKE3 hash of the name of the table for whose next edition the cells are described.

@@ -125,7 +125,7 @@ parameters_of! {
     /// The parameters of `GET /v1/decisions`.
     DecisionsQuery: "prefix" "columns" "limit" "cursor";
     /// The parameters of `GET /v1/statements`.
-    StatementsQuery: "prefix" "subject" "agent" "values" "table" "as_of" "cursor";
+    StatementsQuery: "prefix" "subject" "agent" "agents" "values" "table" "as_of" "cursor";
     /// The parameters of `GET /v1/changes/count`.
     ChangeCountQuery: "from" "as_of" "only" "prefix" "subject" "aliases" "lens" "cursor";
     /// The parameters of `GET /v1/constraints`.
@@ -395,6 +395,11 @@ const PARAMETERS: &[Described] = &[
         name: "agent",
         takes: Takes::Pattern(HEX_64_PATTERN),
         what: "Only claims with this author.",
+    },
+    Described {
+        name: "agents",
+        takes: Takes::Pattern("^[0-9a-f]{64}(,[0-9a-f]{64}){0,31}$"),
+        what: "Like `agent`, for up to 32 authors that are separated by commas.",
     },
     Described {
         name: "source_class",

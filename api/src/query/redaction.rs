@@ -44,7 +44,9 @@ fn is_kept(path: &str, name: &str, value: &str) -> bool {
         // Subjects, which an erasure finds and removes, and predicates.
         "subject" | "prefix" | "context" | "predicate" | "columns" | "group" | "order" => true,
         // The ids of agents and records, the names of keys, and the hashes of tables' names.
-        "agent" | "author" | "curator" | "epoch" | "id" | "key" | "source" | "table" => true,
+        "agent" | "agents" | "author" | "curator" | "epoch" | "id" | "key" | "source" | "table" => {
+            true
+        }
         // The name of a model. A `tail` is hidden, since no erasure could tell whom it names.
         "model" => true,
         // Times and durations.

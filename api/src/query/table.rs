@@ -12,10 +12,11 @@ use super::{
 };
 use crate::database::{ReviewPlan, TablePlan, TableProduct, ValidAt};
 use crate::problem::RequestFault;
+use api_types::answer::StatementList;
 use api_types::time;
 use model::lens::Rule;
 use model::table::{ColumnCondition, TableColumn, parse_columns, parse_conditions, parse_order};
-use model::{InputRefusal, RefusalCode, Stamp};
+use model::{AgentId, InputRefusal, RefusalCode, Stamp};
 use tabular::CellDetails;
 
 const ROWS_DEFAULT: usize = 100;
@@ -146,7 +147,7 @@ pub(crate) fn statements(query: Option<String>) -> Result<TableRequest, RequestF
     let mut request = table(query, StatementsQuery::NAMES)?;
     let plan = &mut request.plan;
     plan.product = TableProduct::Statements {
-        author: filter(&request.parameters)?.agent,
+        authors: listed_authors(&request.parameters)?,
         has_values: request.parameters.is_wanted("values")?,
         table: (request.parameters).get("table", RefusalCode::BadHex, HEX_64, model::hex::parse)?,
     };
@@ -154,6 +155,24 @@ pub(crate) fn statements(query: Option<String>) -> Result<TableRequest, RequestF
     plan.terms.selection.follow_aliases = false;
     plan.query.insert_str(0, STATEMENTS);
     Ok(request)
+}
+
+/// Reads the parameters `agent` and `agents`. Returns the authors that either names, or `None` if
+/// both are absent.
+fn listed_authors(parameters: &QueryParameters) -> Result<Option<Vec<AgentId>>, RequestFault> {
+    let keys = |text: &str| {
+        let keys: Vec<_> = text
+            .split(',')
+            .map(AgentId::from_hex)
+            .collect::<Option<_>>()?;
+        (keys.len() <= StatementList::AGENTS_MAX).then_some(keys)
+    };
+    let expected = "up to 32 keys of 64 lower-case hex digits, separated by commas";
+    let mut authors = parameters.get("agents", RefusalCode::BadHex, expected, keys)?;
+    if let Some(agent) = filter(parameters)?.agent {
+        authors.get_or_insert_default().push(agent);
+    }
+    Ok(authors)
 }
 
 /// Reads the query string of `GET /v1/changes/count`.

@@ -15,6 +15,11 @@ pub struct StatementList {
     pub meta: TableMeta,
 }
 
+impl StatementList {
+    /// Maximum number of keys in the parameter `agents`. The request then passes any proxy.
+    pub const AGENTS_MAX: usize = 32;
+}
+
 /// The statements on consecutive subjects.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct StatementsResult {

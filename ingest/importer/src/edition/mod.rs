@@ -22,7 +22,7 @@ pub(super) use held::{HeldClaim, HeldClaims, HeldFate};
 use super::shares::ImportShares;
 use super::sign::ReadClaim;
 use super::temporary::no_temporary_file;
-use api_types::answer::TableHead;
+use api_types::answer::{StatementList, TableHead};
 use early_pages::{EarlyPages, ListTerms};
 use extent::SourceExtent;
 use model::editions::{ClaimArchive, ClaimOrigin, ContentDigest, ValueKey, cell_of};
@@ -245,12 +245,18 @@ impl FileEdition {
 
     /// Builds the parameters of the statement list that covers the claims read so far.
     fn list_terms(&self, shares: &ImportShares) -> ListTerms {
-        let mut compared = self.sources.iter().filter(|(_, it)| it.is_compared);
-        let only = compared.next().filter(|_| compared.next().is_none());
+        let compared = self.sources.iter().filter(|(_, it)| it.is_compared);
+        let compared = Vec::from_iter(compared.map(|(identity, _)| identity.to_string()));
+        let authors = match compared.len() {
+            1 => Some("agent"),
+            // Nodes that take no editions may not know this parameter.
+            2..=StatementList::AGENTS_MAX if shares.takes_editions => Some("agents"),
+            _ => None,
+        };
         let prefix = self.prefix.as_ref().and_then(|it| Subject::new(it).ok());
         let terms = [
             prefix.map(|it| ("prefix", it.to_string())),
-            only.map(|(identity, _)| ("agent", identity.to_string())),
+            authors.map(|name| (name, compared.join(","))),
             shares.takes_editions.then(|| {
                 let hash = TableHead::name_hash(&self.table(shares));
                 ("table", hash.to_string())

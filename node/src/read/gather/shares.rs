@@ -39,7 +39,7 @@ impl ScanCores {
 
     /// Splits the partitions into one set per core.
     pub(crate) fn shares(&self, homes: HomeSet) -> Vec<HomeSet> {
-        let shares = self.for_one_scan();
+        let shares = self.for_one_scan().min(homes.iter().count().max(1));
         let share = |number| homes.iter().skip(number).step_by(shares).collect();
         (0..shares).map(share).collect()
     }

@@ -195,12 +195,12 @@ impl<'a> LoadedQuestion<'a> {
         cell_statements(&self.claims, archives, &self.context, self.terms.as_of)
     }
 
-    /// Describes the cells of `author`, or of all sources, for the next edition of `table`. Each
-    /// comes with the edition that its source's next one follows.
+    /// Describes the cells of the sources that pass `is_wanted`, for the next edition of `table`.
+    /// Each comes with the edition that its source's next one follows.
     pub(crate) fn table_cells(
         &self,
         table: [u8; 32],
-        author: Option<AgentId>,
+        is_wanted: impl Fn(AgentId) -> bool,
         context: &mut ClaimContext<'_>,
     ) -> Result<Vec<(Option<EditionId>, TableCell<'a>)>, ContextError> {
         let archives = self.records.iter().copied();
@@ -208,7 +208,7 @@ impl<'a> LoadedQuestion<'a> {
         let exclusions = ClaimExclusions::of(&self.claims, &self.context, self.terms.as_of);
         let mut described = Vec::new();
         for (source, mut own) in by_source(&self.context.standing, &self.claims, archives) {
-            if author.is_none_or(|it| it == source) {
+            if is_wanted(source) {
                 let (head, cells) = context.table_cells(source, table, &mut own, &exclusions)?;
                 described.extend(cells.into_iter().map(|cell| (head, cell)));
             }

@@ -68,13 +68,26 @@ pub struct ListedQuestion {
     bytes: u64,
     /// The oldest listed statement of each author whose older ones were skipped.
     cuts: Vec<StatementKey>,
+    /// If set, the skipped statements are wanted only if one was accepted after this time.
+    wanted_after: Option<Stamp>,
 }
 
 impl ListedQuestion {
-    /// Whether the question may have a claim that was accepted after `time`.
-    pub fn may_have_claims_after(&self, time: Stamp) -> bool {
+    /// Whether the question has a listed claim that was accepted after `time`, or is too large to
+    /// tell.
+    pub fn lists_claim_after(&self, time: Stamp) -> bool {
         let postings = self.postings.as_ref();
-        !self.cuts.is_empty() || postings.is_none_or(|all| all.iter().any(|it| it.stamp > time))
+        postings.is_none_or(|all| all.iter().any(|it| it.stamp > time))
+    }
+
+    /// Keeps the question only if it has skipped statements, since a claim with an old date may
+    /// have been accepted after `time`. If the recent statements do not suffice and the index shows
+    /// no such claim, [`StoreReader::read_listed`] returns the question without claims.
+    pub fn if_skipped_claim_after(self, time: Stamp) -> Option<Self> {
+        (!self.cuts.is_empty()).then_some(Self {
+            wanted_after: Some(time),
+            ..self
+        })
     }
 }
 
@@ -141,16 +154,20 @@ impl StoreReader {
         mut completes: impl FnMut(&Question, &mut RecentClaims) -> bool,
     ) -> impl Iterator<Item = PreloadedQuestion> {
         batches(questions).flat_map(move |mut batch| {
-            let cuts = Vec::from_iter(batch.iter_mut().map(|it| std::mem::take(&mut it.cuts)));
+            let skipped = |it: &mut ListedQuestion| (std::mem::take(&mut it.cuts), it.wanted_after);
+            let skipped = Vec::from_iter(batch.iter_mut().map(skipped));
             let mut preloaded = Vec::with_capacity(batch.len());
             let mut relisted = Vec::new();
-            for ((question, records), cuts) in self.read_batch(batch).into_iter().zip(cuts) {
+            let read = self.read_batch(batch).into_iter().zip(skipped);
+            for ((question, records), (cuts, wanted_after)) in read {
                 if cuts.is_empty() || records.is_none() {
                     preloaded.push(Some((question, records)));
                 } else if let Some(mut recent) = records.and_then(|it| as_recent(it, &cuts))
                     && completes(&question, &mut recent)
                 {
                     preloaded.push(Some((question, Some(recent.claims.records))));
+                } else if wanted_after.is_some_and(|it| self.has_no_claim_after(&question, it)) {
+                    preloaded.push(Some((question, Some(Vec::new()))));
                 } else {
                     preloaded.push(None);
                     relisted.push(self.list_whole(question, terms));
@@ -159,6 +176,20 @@ impl StoreReader {
             let mut whole = batches(relisted).flat_map(move |it| self.read_batch(it));
             (preloaded.into_iter()).filter_map(move |it| it.or_else(|| whole.next()))
         })
+    }
+
+    /// Whether the index shows that no claim on `question` was accepted after `time`. A failure
+    /// counts as no, so that the read of all claims reports it.
+    fn has_no_claim_after(&self, question: &Question, time: Stamp) -> bool {
+        let mut has_later = false;
+        let scanned = self.each_posting(&claims_on(question), &[], &mut |_, posting| {
+            has_later = posting.stamp > time;
+            match has_later {
+                true => ControlFlow::Break(()),
+                false => ControlFlow::Continue(()),
+            }
+        });
+        scanned.is_ok() && !has_later
     }
 
     /// Lists all claims on a question. If that fails, the question is not preloaded.
@@ -172,6 +203,7 @@ impl StoreReader {
             bytes: lengths.sum(),
             postings,
             cuts: Vec::new(),
+            wanted_after: None,
         }
     }
 
@@ -345,6 +377,7 @@ impl ClaimLister<'_> {
                 postings: Some(Vec::new()),
                 bytes: 0,
                 cuts: Vec::new(),
+                wanted_after: None,
             });
         }
         Some(())

@@ -1,7 +1,7 @@
 //! Compares a listing with reads of one question at a time.
 
 use super::super::{ListingTerms, StatementDepth};
-use super::records::RECORDS;
+use super::records::{CLAIMS, RECORDS, question, record};
 use super::world::TestStore;
 use model::{QuestionSelector, Stamp};
 
@@ -53,4 +53,34 @@ fn a_listing_in_pages_of_any_size_has_the_claims_of_each_question() {
         }
         assert_eq!(listed, wanted);
     }
+}
+
+#[test]
+fn skipped_statements_are_read_only_if_one_was_accepted_late() {
+    let world = TestStore::new().filled(2..CLAIMS);
+    let (mut appender, reader, _) = world.open();
+    let before = reader.last_stamp();
+    appender.append(vec![record(1)], world.wall_ms + 1).unwrap();
+    let terms = ListingTerms {
+        part: None,
+        authors: None,
+        after: None,
+        as_of: Stamp::MAX,
+        claims_max: 999,
+        depth: Some(StatementDepth {
+            statements: 1,
+            spare_claims: 0,
+        }),
+        entries: 999,
+        questions_max: 99,
+    };
+    let listed = reader.list_claims(terms, &|_| true).unwrap().questions;
+    assert!(!listed.iter().any(|it| it.lists_claim_after(before)));
+    let unsure = listed.into_iter();
+    let unsure = Vec::from_iter(unsure.filter_map(|it| it.if_skipped_claim_after(before)));
+    assert!(unsure.len() > 1);
+    let read = reader.read_listed(unsure, terms, |_, _| false);
+    let counts = read.map(|(question, claims)| (question, claims.unwrap().len()));
+    let with_claims = Vec::from_iter(counts.filter(|(_, count)| *count > 0));
+    assert_eq!(with_claims, [(question(1), 5)]);
 }

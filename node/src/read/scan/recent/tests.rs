@@ -258,7 +258,9 @@ impl QuestionHistory {
     fn cells(&self, as_of: Stamp, found: &ScannedQuestion) -> String {
         let described = self.with(&plan(ValidAt::Each), as_of, found, |loaded, context| {
             let table = TableHead::name_hash(TABLE).into();
-            let mut cells = loaded.table_cells(table, Some(agent(0)), context).unwrap();
+            let mut cells = loaded
+                .table_cells(table, |it| it == agent(0), context)
+                .unwrap();
             cells.retain(|(_, it)| it.statement.cell.period.is_empty());
             for (_, cell) in &mut cells {
                 cell.statement.claims = cell.statement.claims.min(1);

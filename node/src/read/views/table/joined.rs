@@ -122,10 +122,10 @@ impl ThingBatch {
         reader: &StoreReader,
         caches: &ReadCaches,
     ) -> Result<Self, ReadError> {
-        let prefix = task.plan.terms.selection.prefix.clone();
-        let mut rows = task
-            .aliases
-            .rows(Vec::from_iter(prefix.map(SubjectPart::Beginning)));
+        let selection = &task.plan.terms.selection;
+        let listed = (selection.subject.clone().map(SubjectPart::One))
+            .or_else(|| selection.prefix.clone().map(SubjectPart::Beginning));
+        let mut rows = task.aliases.rows(Vec::from_iter(listed));
         let things = Vec::from_iter(subjects.into_iter().filter_map(|shown| {
             let names = rows.of(&shown);
             (names.first() == Some(&shown)).then(|| NamedThing {

@@ -178,16 +178,16 @@ impl StretchShare {
             request: &request,
             standing,
         };
-        let (author, since) = match task.plan.product {
+        let (authors, since) = match &task.plan.product {
             TableProduct::Rows => (None, None),
-            TableProduct::Statements { author, .. } => (author, Some(Stamp::ZERO)),
+            TableProduct::Statements { authors, .. } => (authors.as_ref(), Some(Stamp::ZERO)),
             TableProduct::ChangeCounts { from, only_claimed } => {
-                (None, only_claimed.then_some(from))
+                (None, only_claimed.then_some(*from))
             }
         };
-        // A curator's claim may supersede those of the author.
+        // A curator's claim may supersede those of an author.
         let curators = task.standing.all_curators().copied();
-        let keys = author.map(|author| standing.identities.keys(author));
+        let keys = authors.map(|all| all.iter().flat_map(|it| standing.identities.keys(*it)));
         let authors = keys.map(|keys| Vec::from_iter(curators.chain(keys)));
         let terms = ListingTerms {
             authors: authors.as_deref(),
@@ -204,13 +204,18 @@ impl StretchShare {
         maker.stretch.end = listing.looked_to.map(|last| last.subject.to_string());
         let mut companions = TableCompanions::new(task, sweep);
         let mut subjects = ListedSubjects::new();
-        for listed in listing.questions {
-            let is_old = since.is_some_and(|time| !listed.may_have_claims_after(time))
-                && aliases.predicates(&listed.question.predicate).len() == 1;
-            if !task.reads(&listed.question.predicate)
-                || is_old && !companions.has_any(&listed.question)?
-            {
+        for mut listed in listing.questions {
+            if !task.reads(&listed.question.predicate) {
                 continue;
+            }
+            if let Some(time) = since.filter(|time| !listed.lists_claim_after(*time))
+                && aliases.predicates(&listed.question.predicate).len() == 1
+                && !companions.has_any(&listed.question)?
+            {
+                match listed.if_skipped_claim_after(time) {
+                    Some(kept) => listed = kept,
+                    None => continue,
+                }
             }
             match subjects.last_mut() {
                 Some((subject, questions)) if *subject == listed.question.subject => {

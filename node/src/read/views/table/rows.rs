@@ -82,16 +82,17 @@ impl<'a> RowMaker<'a> {
         match task.plan.product {
             TableProduct::Rows => self.add_rows(subject, found, &mut gaps)?,
             TableProduct::Statements {
-                author,
+                ref authors,
                 has_values,
                 table,
             } => {
-                let statements = SubjectStatements::new(author, has_values, table);
+                let statements = SubjectStatements::new(authors.as_deref(), has_values, table);
                 self.add_statements(statements, found, &mut gaps)?;
             }
             TableProduct::ChangeCounts { from, only_claimed } => {
                 let is_new = |it: &&ScannedQuestion| {
-                    !only_claimed || it.all_records().any(|record| record.stamp() > from)
+                    let mut claims = it.all_records().filter(|it| it.assertion().is_some());
+                    !only_claimed || claims.any(|claim| claim.stamp() > from)
                 };
                 let counts = self.changes(found.iter().filter(is_new), &mut gaps)?;
                 if counts != ChangeCounts::default() {

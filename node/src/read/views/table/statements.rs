@@ -21,9 +21,9 @@ use std::sync::Arc;
 /// How many other names of subjects are looked up at once.
 const NAMES_AT_ONCE: NonZeroUsize = NonZeroUsize::new(256).unwrap();
 
-/// The statements of one author, or of all, on the questions of a subject.
+/// The statements of some authors, or of all, on the questions of a subject.
 pub(super) struct SubjectStatements<'a> {
-    author: Option<AgentId>,
+    authors: Option<&'a [AgentId]>,
     has_values: bool,
     /// The hash of the name of the table for whose next edition the cells are described, if any.
     table: Option<[u8; 32]>,
@@ -41,9 +41,13 @@ struct StatedCell<'a> {
 }
 
 impl<'a> SubjectStatements<'a> {
-    pub(super) fn new(author: Option<AgentId>, has_values: bool, table: Option<[u8; 32]>) -> Self {
+    pub(super) fn new(
+        authors: Option<&'a [AgentId]>,
+        has_values: bool,
+        table: Option<[u8; 32]>,
+    ) -> Self {
         Self {
-            author,
+            authors,
             has_values,
             table,
             cells: Vec::new(),
@@ -59,7 +63,10 @@ impl<'a> SubjectStatements<'a> {
         context: &mut ClaimContext<'_>,
     ) -> Result<(), ContextError> {
         let identities = &question.context.standing.identities;
-        let author = self.author.map(|key| identities.identity(key));
+        let authors = self.authors;
+        let is_wanted = |author: AgentId| {
+            authors.is_none_or(|keys| keys.iter().any(|key| identities.identity(*key) == author))
+        };
         let mut cells = Vec::new();
         if self.has_values {
             let counting = question.counting_claims().into_iter();
@@ -69,7 +76,7 @@ impl<'a> SubjectStatements<'a> {
                 ..StatedCell::of(statement)
             }));
         } else if let Some(table) = self.table {
-            for (follows, cell) in question.table_cells(table, author, context)? {
+            for (follows, cell) in question.table_cells(table, is_wanted, context)? {
                 let statement = cell.statement;
                 cells.push(StatedCell {
                     follows,
@@ -80,7 +87,7 @@ impl<'a> SubjectStatements<'a> {
         } else {
             cells.extend(question.statements().into_iter().map(StatedCell::of));
         }
-        cells.retain(|it| author.is_none_or(|of| of == it.statement.author));
+        cells.retain(|it| is_wanted(it.statement.author));
         for cell in cells.iter_mut().filter(|_| is_abridged) {
             cell.statement.digest = None;
             cell.in_table.iter_mut().for_each(|it| it.series.clear());

@@ -154,6 +154,12 @@ impl TableTask {
         }
     }
 
+    /// Whether the plan selects one subject, whose history only a listing by its owner can skip.
+    pub(super) fn is_listed_by_its_owner(&self) -> bool {
+        self.plan.terms.selection.subject.is_some()
+            && self.listed_statements() != self.scanned_statements()
+    }
+
     /// Returns the query plan for scans. A table of the present must learn when its rows expire.
     /// Recent statements show that; without them, all periods are read.
     pub(super) fn scanned_terms(&self) -> QueryPlan {

@@ -19,13 +19,12 @@ use crate::read::scan::ScannedQuestion;
 use crate::read::views::merges::unfinished_merges;
 use crate::replica::stable_time::CUTOFF_BACK_MS;
 use ::cluster::NodeId;
-use ::cluster::placement::homes;
 use ::cluster::replication::read::cover;
 use api::database::{Consistency, ReadError, TableGap, TablePlan, TableProduct, TableReading};
 use futures_util::future::join_all;
 use model::record::Subject;
 use model::search::SubjectPart;
-use model::{Stamp, SubjectPrefix};
+use model::{Home, Stamp, SubjectPrefix};
 use proto::{HomeSet, RowsRequest};
 use std::collections::{BTreeMap, VecDeque};
 use std::num::NonZeroUsize;
@@ -217,10 +216,13 @@ impl<'a> TableWalk<'a> {
     /// Has the owners resolve the next batch. Returns `None` if the caller must gather the claims
     /// instead, which also surfaces any error.
     async fn by_owners(&mut self, part: Option<&SubjectPart>) -> Option<TableStretch> {
-        let prefix = match part {
+        let (prefix, homes) = match part {
+            Some(SubjectPart::One(subject)) if self.task.is_listed_by_its_owner() => {
+                (None, HomeSet::from_iter([Home::of(subject)]))
+            }
             Some(SubjectPart::One(_)) => return None,
-            Some(SubjectPart::Beginning(prefix)) => Some(prefix.clone()),
-            None => None,
+            Some(SubjectPart::Beginning(prefix)) => (Some(prefix.clone()), HomeSet::all()),
+            None => (None, HomeSet::all()),
         };
         if !std::mem::take(&mut self.asks_owners) || ended_since(&self.task).is_some() {
             return None;
@@ -232,12 +234,12 @@ impl<'a> TableWalk<'a> {
             readable: readable.map_or_else(|| Vec::from_iter(SubjectPrefix::parse("*")), Vec::from),
             prefix,
             after: self.after.clone(),
-            homes: HomeSet::all(),
+            homes,
             as_of: self.task.as_of,
             claims: self.claims,
             aliases: self.task.aliases.set.digest,
         };
-        let asks = self.owners()?.into_iter().map(|(node, homes)| {
+        let asks = self.owners(homes)?.into_iter().map(|(node, homes)| {
             self.ask(
                 node,
                 RowsRequest {
@@ -291,18 +293,20 @@ impl<'a> TableWalk<'a> {
         }
     }
 
-    /// Assigns all partitions to a small set of in-sync owners. `None` if some partition has none.
-    fn owners(&self) -> Option<Vec<(NodeId, HomeSet)>> {
+    /// Assigns `homes` to a small set of in-sync owners. `None` if some partition has none.
+    fn owners(&self, homes: HomeSet) -> Option<Vec<(NodeId, HomeSet)>> {
         let ClaimGatherer { node, replica, .. } = &**self.gatherer;
         if node.is_alone() {
-            return Some(vec![(node.id, HomeSet::all())]);
+            return Some(vec![(node.id, homes)]);
         }
         let down = node.down();
         let table = node.table()?;
         let is_eligible = |owner, home| {
             (!down.contains(&owner) && replica.is_eligible(owner, home)).then_some(true)
         };
-        let covered = cover(&table, homes(), is_eligible, |owner| node.latency_us(owner));
+        let covered = cover(&table, homes.iter(), is_eligible, |owner| {
+            node.latency_us(owner)
+        });
         let asks = covered
             .asks
             .into_iter()
