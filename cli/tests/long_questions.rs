@@ -365,6 +365,21 @@ fn pruning_a_long_history_brings_no_backdated_claim_to_light() {
 }
 
 #[test]
+fn an_import_counts_no_value_as_replaced_or_dropped_that_was_replaced_before() {
+    let node = NodeFolder::start();
+    import_days(&node, 1..=2);
+    for subject in ["p://a", "p://b"] {
+        for price in [7, 8] {
+            node.run(&format!("assert {subject} price {price} --key Shop"));
+        }
+    }
+    node.write("p.csv", "sku,price\nb,3\n");
+    let summary = node.json(&format!("{IMPORT} --prune"));
+    assert_eq!(summary["replaced"], 1);
+    assert_eq!(summary["dropped"]["claims"], 1);
+}
+
+#[test]
 fn only_the_series_with_a_new_claim_count_as_claimed_however_old_its_date() {
     let node = NodeFolder::start();
     node.add_curator();

@@ -15,7 +15,9 @@ use api::database::{
 };
 use api_types::answer::ShownConfirmation;
 use model::basis::QuestionSources;
-use model::editions::{CellStatement, ClaimExclusions, EditionId, TableCell, cell_statements};
+use model::editions::{
+    CellStatement, ClaimExclusions, EditionId, TableCell, ValueKey, cell_statements,
+};
 use model::identities::Identities;
 use model::lens::{
     ExclusionReason, Lens, LensContext, LensOutcome, LensTerms, LensVersion, Resolution, Rule,
@@ -211,6 +213,19 @@ impl<'a> LoadedQuestion<'a> {
             if is_wanted(source) {
                 let (head, cells) = context.table_cells(source, table, &mut own, &exclusions)?;
                 described.extend(cells.into_iter().map(|cell| (head, cell)));
+            }
+        }
+        let mut counting = None;
+        for (_, cell) in &mut described {
+            // Claims that were asserted after an import may replace its values, and each other.
+            let stated = &cell.statement;
+            if cell.loose_until.is_some() && stated.digest.is_none() && cell.values.len() > 1 {
+                let all = counting
+                    .get_or_insert_with(|| self.counting_claims())
+                    .iter();
+                let own =
+                    all.filter(|(it, _)| it.author == stated.author && it.cell == stated.cell);
+                cell.values = own.map(|(_, it)| ValueKey::of(it.value)).collect();
             }
         }
         Ok(described)
