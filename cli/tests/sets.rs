@@ -1,6 +1,7 @@
 //! Additions to lists, removals from them and undated facts, at all nodes of a cluster.
 
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster};
+use crate::support::folder::NodeFolder;
 use crate::support::key;
 use api_types::acts::ActRequest;
 use model::acts::ActKind;
@@ -27,6 +28,16 @@ fn held(client: &NodeClient, valid_at: &str) -> serde_json::Value {
     let held = page.result.answers[0].decided().unwrap().held();
     held.map(|claim| serde_json::json!(claim.object)["value"].clone())
         .collect()
+}
+
+#[test]
+fn a_refused_retraction_names_its_period() {
+    let node = NodeFolder::start();
+    node.run("identity add");
+    node.run("assert person://ada allergy nuts");
+    let refusal = node.output("retract person://ada allergy nuts --period 2019");
+    let refusal = String::from_utf8(refusal.stderr).unwrap();
+    assert!(refusal.contains("allergy nuts (period 2019)"), "{refusal}");
 }
 
 #[test]
