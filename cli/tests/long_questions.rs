@@ -380,44 +380,6 @@ fn an_import_counts_no_value_as_replaced_or_dropped_that_was_replaced_before() {
 }
 
 #[test]
-fn only_the_series_with_a_new_claim_count_as_claimed_however_old_its_date() {
-    let node = NodeFolder::start();
-    node.add_curator();
-    node.run("alias add s://old/c s://c");
-    let reading = |subject: &str, day: u32| {
-        let [from, to] = [day, day + 1].map(|day| format!("2025-01-{day:02}T00:00:00Z"));
-        let times = format!("--valid-from {from} --valid-to {to} --timestamp {from}");
-        node.run(&format!("assert {subject} is {day} {times}"))
-    };
-    for day in 2..=16 {
-        for subject in ["s://a", "s://b", "s://old/c"] {
-            reading(subject, day);
-        }
-    }
-    let page = node.json("query s://b is --valid-at 2025-01-16");
-    let from = page["meta"]["as_of"].as_str().unwrap();
-    let last = page["result"]["answers"][0]["winner"]["id"].as_str();
-    node.run(&format!("retract {}", last.unwrap()));
-    let refusal = node.output("retract s://b is 2 --period 2019").stderr;
-    let refusal = String::from_utf8(refusal).unwrap();
-    assert!(refusal.contains("s://b is 2 (period 2019)"), "{refusal}");
-    reading("s://a", 1);
-    reading("s://old/c", 1);
-    let counts = |terms: &str| {
-        let url = format!("{}/v1/changes/count?from={from}&{terms}", node.node.url);
-        let page: Value = serde_json::from_str(&get(&client(), &url).1).unwrap();
-        ["new", "gone"].map(|it| page["result"][it].as_u64().unwrap())
-    };
-    assert_eq!(counts("prefix=s://"), [2, 1]);
-    assert_eq!(counts("prefix=s://&only=claimed"), [2, 0]);
-    assert_eq!(counts("subject=s://b"), [0, 1]);
-    assert_eq!(counts("subject=s://b&only=claimed"), [0, 0]);
-    for subject in ["s://a", "s://c", "s://old/c"] {
-        assert_eq!(counts(&format!("subject={subject}&only=claimed")), [1, 0]);
-    }
-}
-
-#[test]
 fn statements_are_listed_for_the_named_agents_and_for_one_subject() {
     let node = NodeFolder::start();
     import_days(&node, 1..=14);

@@ -21,6 +21,7 @@ mod authorities;
 mod automatic_membership;
 mod backup;
 mod bench;
+mod change_counts;
 mod changes;
 mod cluster;
 mod commands;

@@ -253,8 +253,9 @@ const PARAMETERS: &[Described] = &[
         name: "only",
         takes: Takes::Words(ONLY),
         what: "With `claimed`, only subjects that got a claim between the two times are compared. \
-               That is fast at any size, but misses what retractions, votes or learning alone \
-               changed. `source` implies it.",
+               A count compares only such questions. That is fast at any size, but misses what \
+               retractions, votes, aliases or learning alone changed. In a list, `source` implies \
+               it.",
     },
     Described {
         name: "columns",
@@ -399,7 +400,7 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "agents",
         takes: Takes::Pattern("^[0-9a-f]{64}(,[0-9a-f]{64}){0,31}$"),
-        what: "Like `agent`, for up to 32 authors that are separated by commas.",
+        what: "Only the statements of up to 32 authors, separated by commas, and those of `agent`.",
     },
     Described {
         name: "source_class",

@@ -213,6 +213,11 @@ impl ScannedQuestion {
         all.flat_map(|it| &it.claims).map(|held| &held.record)
     }
 
+    /// Whether this question or a companion has a claim that was accepted after `time`.
+    pub(crate) fn has_claim_after(&self, time: Stamp) -> bool {
+        (self.all_records()).any(|it| it.stamp() > time && it.assertion().is_some())
+    }
+
     /// Whether a scan of each author's newest `statements` may have skipped older claims.
     pub(crate) fn may_be_cut(&self, statements: u32) -> bool {
         let mut all = std::iter::once(self).chain(&self.companions);

@@ -17,6 +17,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 use stretch::compare_stretch;
+pub(crate) use stretch::count_stretch;
 
 /// A page ends early, with a cursor, after this much time.
 const PAGE_TIME_MAX: Duration = Duration::from_millis(100);

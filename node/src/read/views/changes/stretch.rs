@@ -12,23 +12,42 @@ use crate::read::plan::WantedClaims;
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
 use crate::read::scan::{ReadCaches, ScannedQuestion};
+use crate::read::views::table::count_differences;
 use api::database::{
-    AnswerChange, ChangesPage, ChangesPlan, QueryPlan, ReadError, ResolvedQuestion, ValidAt,
+    AnswerChange, ChangesPage, ChangesPlan, QueryPlan, ReadError, ResolvedQuestion, TableGap,
+    ValidAt,
 };
+use api_types::answer::ChangeCounts;
 use futures_util::future::try_join;
-use model::Question;
 use model::lens::LensContext;
 use model::record::PredicateRule;
 use model::search::SubjectPart;
 use model::timeline::{
     QuestionTimeline, TimelinePeriod, TimelineTerms, changed_periods, changed_present,
 };
+use model::{Question, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use storage::store::StoreReader;
 
 /// A batch ends once its changed answers cost this many short claims.
 pub(super) const CLAIMS_MAX: usize = 20_000;
+
+/// The number of changes on each question of a batch.
+#[derive(Debug, Default)]
+pub(crate) struct CountedStretch {
+    pub(crate) changes: Vec<(Question, ChangeCounts)>,
+    /// Problems that may make the counts incomplete.
+    pub(crate) gaps: Vec<(Question, TableGap)>,
+    /// The batch's last question, or `None` if no more follow.
+    pub(crate) next: Option<Question>,
+    /// The freshness and stable time of the read as of the later time.
+    pub(crate) freshness_ms: Option<u64>,
+    pub(crate) stable_at: Option<Stamp>,
+}
+
+type StretchComparison<Compared> =
+    fn(&GatheredStretch, &StoreReader, &ReadCaches) -> Result<Option<Compared>, ReadError>;
 
 /// Returns the changes in the next batch of questions, within `part` or else the plan's whole
 /// selection.
@@ -38,6 +57,28 @@ pub(super) async fn compare_stretch(
     part: Option<&SubjectPart>,
     after: Option<Question>,
 ) -> Result<ChangesPage, ReadError> {
+    with_stretch(gatherer, plan, part, after, GatheredStretch::compare).await
+}
+
+/// Like [`compare_stretch`], but only counts the changes. The plan's `only_claimed` selects the
+/// questions that got a claim.
+pub(crate) async fn count_stretch(
+    gatherer: &Arc<ClaimGatherer>,
+    plan: &ChangesPlan,
+    part: Option<&SubjectPart>,
+    after: Option<Question>,
+) -> Result<CountedStretch, ReadError> {
+    with_stretch(gatherer, plan, part, after, GatheredStretch::count).await
+}
+
+/// Gathers the next batch of questions for `compare`, and again with votes if it returns `None`.
+async fn with_stretch<Compared: Default + Send + 'static>(
+    gatherer: &Arc<ClaimGatherer>,
+    plan: &ChangesPlan,
+    part: Option<&SubjectPart>,
+    after: Option<Question>,
+    compare: StretchComparison<Compared>,
+) -> Result<Compared, ReadError> {
     let mut terms = QueryPlan {
         after,
         ..plan.terms.clone()
@@ -50,12 +91,12 @@ pub(super) async fn compare_stretch(
     if let Some(subject) = &terms.selection.subject
         && !terms.selection.within.contains(subject)
     {
-        return Ok(ChangesPage::default());
+        return Ok(Compared::default());
     }
     loop {
         let gathered = Box::pin(GatheredStretch::of(gatherer, plan, terms.clone())).await?;
         match gatherer
-            .read_store(move |reader, caches| gathered.compare(reader, caches))
+            .read_store(move |reader, caches| compare(&gathered, reader, caches))
             .await?
         {
             Some(compared) => return Ok(compared),
@@ -68,6 +109,7 @@ pub(super) async fn compare_stretch(
 struct GatheredStretch {
     terms: QueryPlan,
     trial: Arc<[PredicateRule]>,
+    only_claimed: bool,
     earlier: GatheredPage,
     later: GatheredPage,
     /// The batch's last question, or `None` if no more follow.
@@ -129,20 +171,20 @@ impl GatheredStretch {
         Ok(Self {
             terms,
             trial: Arc::clone(&plan.trial),
+            only_claimed: plan.only_claimed,
             earlier,
             later,
             end,
         })
     }
 
-    /// Compares the answers at the two times. Returns `None` if a lens needs votes that were not
-    /// read.
-    fn compare(
-        &self,
-        reader: &StoreReader,
-        caches: &ReadCaches,
-    ) -> Result<Option<ChangesPage>, ReadError> {
-        let [mut earlier, mut later] = [&self.earlier, &self.later].map(|side| StretchSide {
+    /// Prepares the earlier and the later side for resolving.
+    fn sides<'a>(
+        &'a self,
+        reader: &'a StoreReader,
+        caches: &'a ReadCaches,
+    ) -> [StretchSide<'a>; 2] {
+        let [earlier, mut later] = [&self.earlier, &self.later].map(|side| StretchSide {
             plan: &self.terms,
             how: TimelineTerms {
                 lens: self.terms.lens,
@@ -164,6 +206,58 @@ impl GatheredStretch {
             no_context: LensContext::default(),
         });
         later.sources = later.sources.trying(&self.trial);
+        [earlier, later]
+    }
+
+    /// Counts the changed answers. Returns `None` if a lens needs votes that were not read.
+    fn count(
+        &self,
+        reader: &StoreReader,
+        caches: &ReadCaches,
+    ) -> Result<Option<CountedStretch>, ReadError> {
+        let [mut earlier, mut later] = self.sides(reader, caches);
+        let mut counted = CountedStretch {
+            next: self.end.clone(),
+            freshness_ms: self.later.page.freshness_ms,
+            stable_at: self.later.page.stable_at,
+            ..CountedStretch::default()
+        };
+        let from = self.earlier.page.as_of;
+        for question in BTreeSet::from_iter(earlier.found.keys().chain(later.found.keys()).copied())
+        {
+            let found = [&earlier, &later].map(|side| side.found.get(question).copied());
+            let [_, now] = found;
+            if self.only_claimed && !now.is_some_and(|it| it.has_claim_after(from)) {
+                continue;
+            }
+            let mut note = |gap| counted.gaps.push((question.clone(), gap));
+            if found.iter().flatten().any(|it| it.left_out > 0) {
+                note(TableGap::Abridged);
+            }
+            if self.later.aliases.unfollowed(question).next().is_some() {
+                note(TableGap::TooManyNames);
+            }
+            match (earlier.turn_to(question)).and_then(|()| later.turn_to(question)) {
+                Err(ContextError::Read(error)) => return Err(error),
+                Err(ContextError::Damaged(_)) => note(TableGap::Damaged),
+                Ok(()) if earlier.lacks_votes() || later.lacks_votes() => return Ok(None),
+                Ok(()) => {
+                    let counts = count_differences(&earlier.timeline(), &later.timeline());
+                    counted.changes.push((question.clone(), counts));
+                }
+            }
+        }
+        Ok(Some(counted))
+    }
+
+    /// Compares the answers at the two times. Returns `None` if a lens needs votes that were not
+    /// read.
+    fn compare(
+        &self,
+        reader: &StoreReader,
+        caches: &ReadCaches,
+    ) -> Result<Option<ChangesPage>, ReadError> {
+        let [mut earlier, mut later] = self.sides(reader, caches);
         let mut page = ChangesPage {
             next: self.end.clone(),
             may_be_incomplete: (self.earlier.found.iter().chain(&self.later.found))
@@ -184,12 +278,7 @@ impl GatheredStretch {
                     continue;
                 }
             }
-            if earlier
-                .loaded
-                .iter()
-                .chain(&later.loaded)
-                .any(LoadedQuestion::lacks_votes)
-            {
+            if earlier.lacks_votes() || later.lacks_votes() {
                 return Ok(None);
             }
             let is_dated = earlier
@@ -253,6 +342,12 @@ impl StretchSide<'_> {
             None => None,
         };
         Ok(())
+    }
+
+    fn lacks_votes(&self) -> bool {
+        self.loaded
+            .as_ref()
+            .is_some_and(LoadedQuestion::lacks_votes)
     }
 
     fn timeline(&self) -> QuestionTimeline<'_> {

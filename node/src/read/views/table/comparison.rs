@@ -12,8 +12,13 @@ pub(super) fn count_changes(
     later: &LoadedQuestion<'_>,
 ) -> ChangeCounts {
     let mut counts = ChangeCounts::default();
+    if later.is_dated() {
+        let no_claims = || QuestionTimeline::new(&[], &later.context, later.how());
+        let earlier = earlier.map_or_else(no_claims, LoadedQuestion::timeline);
+        return count_differences(&earlier, &later.timeline());
+    }
     // The earlier claims are among the later ones. So most of an import is counted without a lens.
-    if later.unanimous_claim().is_some() && !later.is_dated() {
+    if later.unanimous_claim().is_some() {
         let is_unchanged = |earlier: &LoadedQuestion<'_>| {
             earlier.unanimous_claim().is_some() && earlier.context.unit == later.context.unit
         };
@@ -22,36 +27,39 @@ pub(super) fn count_changes(
             return counts;
         }
     }
-    let mut count = |before: &HeldValues<'_>, after: &HeldValues<'_>| match (
-        before.is_empty(),
-        after.is_empty(),
-    ) {
+    let before = earlier.map(|it| it.how().held(&it.claims, &it.context));
+    let before = before.unwrap_or_default();
+    let after = later.how().held(&later.claims, &later.context);
+    if !before.are_the_same(&after) {
+        count_one(&mut counts, &before, &after);
+    }
+    counts.ties = is_tie(&later.how().resolve(&later.claims, &later.context)).then_some(1);
+    counts
+}
+
+/// Counts the periods whose answers differ between two timelines, and the ties in the later one.
+pub(crate) fn count_differences<'t>(
+    earlier: &'t QuestionTimeline<'t>,
+    later: &'t QuestionTimeline<'t>,
+) -> ChangeCounts {
+    let mut counts = ChangeCounts::default();
+    for change in changed_periods(earlier, later, None) {
+        let (before, after) = (earlier.held(&change.before), later.held(&change.after));
+        count_one(&mut counts, &before, &after);
+    }
+    let ties = (later.periods()).filter(|it| is_tie(&later.resolve(&it.claims)));
+    counts.ties = Some(ties.count() as u64).filter(|count| *count > 0);
+    counts
+}
+
+fn count_one(counts: &mut ChangeCounts, before: &HeldValues<'_>, after: &HeldValues<'_>) {
+    match (before.is_empty(), after.is_empty()) {
         (true, _) => counts.new += 1,
         (false, true) => counts.gone += 1,
         (false, false) => counts.changed += 1,
-    };
-    let is_tie = |it: Resolution| u64::from(it.support().is_some_and(WinnerSupport::is_tie));
-    let mut ties = 0;
-    if later.is_dated() {
-        let no_claims = || QuestionTimeline::new(&[], &later.context, later.how());
-        let one = earlier.map_or_else(no_claims, LoadedQuestion::timeline);
-        let other = later.timeline();
-        for change in changed_periods(&one, &other, None) {
-            count(&one.held(&change.before), &other.held(&change.after));
-        }
-        ties += other
-            .periods()
-            .map(|it| is_tie(other.resolve(&it.claims)))
-            .sum::<u64>();
-    } else {
-        let before = earlier.map(|it| it.how().held(&it.claims, &it.context));
-        let before = before.unwrap_or_default();
-        let after = later.how().held(&later.claims, &later.context);
-        if !before.are_the_same(&after) {
-            count(&before, &after);
-        }
-        ties += is_tie(later.how().resolve(&later.claims, &later.context));
     }
-    counts.ties = (ties > 0).then_some(ties);
-    counts
+}
+
+fn is_tie(resolution: &Resolution) -> bool {
+    resolution.support().is_some_and(WinnerSupport::is_tie)
 }

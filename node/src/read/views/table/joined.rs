@@ -5,7 +5,7 @@ use super::budget::{STRETCH_MEMORY_FULL, memory_per_core};
 use super::rows::{RowMaker, StretchError};
 use super::stretch::{TableStretch, TableTask};
 use crate::read::gather::ClaimGatherer;
-use crate::read::gather::by_name::{NamedThing, read_names, under_one_name};
+use crate::read::gather::by_name::{NamedThing, joinable_votes, read_names, under_one_name};
 use crate::read::gather::owners::GatheredAnswers;
 use crate::read::plan::request;
 use crate::read::scan::companions::CompanionFinder;
@@ -164,6 +164,7 @@ impl ThingBatch {
         };
         scan.recent_statements = task.listed_statements();
         scan.valid = ValidMoments::Unknown;
+        scan.votes = joinable_votes(scan.votes);
         let mut earlier = self.clone();
         let mut joined = self.read(gatherer, terms.consistency, &scan).await?;
         // An owner checks its recent statements for one time, so long histories are read for both.

@@ -9,7 +9,7 @@
 //! | `subject_rows` | the rows of a subject, each built on demand |
 //! | `rows`, `budget` | the rows that meet the conditions, as many as fit in memory |
 //! | `statements`, `comparison` | alternatives to rows: authors' latest statements; change counts |
-//! | `ended_retractions` | the retractions that counted only at the earlier time of a count |
+//! | `two_reads` | change counts that the owners cannot derive from one read |
 //! | `own_store` | a stretch of some partitions, resolved by their owner on all cores |
 //! | `rare_values` | the few subjects that an owner reads if a condition asks for a rare value |
 //! | `joined` | a stretch of the subjects with aliases, resolved by the coordinator on all cores |
@@ -21,7 +21,6 @@ mod budget;
 mod cells;
 mod comparison;
 mod counts;
-mod ended_retractions;
 mod joined;
 mod mismatch;
 mod own_store;
@@ -32,9 +31,11 @@ mod slices;
 mod statements;
 mod stretch;
 mod subject_rows;
+mod two_reads;
 mod walk;
 
 pub(crate) use budget::row_bytes;
+pub(crate) use comparison::count_differences;
 pub(crate) use counts::count_rows;
 pub(crate) use mismatch::refuse_mismatch;
 pub(crate) use own_store::rows_for_another;

@@ -168,7 +168,8 @@ impl StretchShare {
             });
         }
         let aliases = &task.aliases;
-        if aliases.aliased_predicates().next().is_some() {
+        // A tally holds for one name, and for one time.
+        if aliases.aliased_predicates().next().is_some() || task.earlier.is_some() {
             request.votes = joinable_votes(request.votes);
         }
         let standing = &*(caches.identities).standing(reader, &task.standing, task.as_of)?;

@@ -22,7 +22,7 @@ use std::time::Duration;
 /// A page in subject order stops reading after this much time, or after `PAGE_BYTES_FULL` bytes.
 const PAGE_TIME_MAX: Duration = Duration::from_secs(1);
 const PAGE_BYTES_FULL: usize = 1 << 20;
-/// Maximum number of subject ranges read for a page of statements or change counts.
+/// Number of subject ranges after which a page of statements or change counts ends.
 const PAGE_STRETCHES_MAX: usize = 4;
 /// Maximum number of rows on a sorted page. Each such page costs a full scan of the table.
 const SORTED_ROWS_MAX: usize = 50_000;
@@ -83,14 +83,18 @@ async fn without_rows(
     let after = walk.task.plan.after.as_deref().and_then(read_place);
     walk.after = after.map(|(subject, _)| subject);
     let (mut statements, mut changes) = (Vec::new(), ChangeCounts::default());
-    for _ in 0..PAGE_STRETCHES_MAX {
+    let resumed = walk.after.clone();
+    for stretches in 1.. {
         let Some(stretch) = walk.next().await? else {
             break;
         };
         walk.note(&stretch);
         statements.extend(stretch.statements);
         (stretch.changes.into_iter()).for_each(|(_, counts)| changes += counts);
-        if gatherer.node.clock.monotonic() >= deadline {
+        let is_spent =
+            stretches >= PAGE_STRETCHES_MAX || gatherer.node.clock.monotonic() >= deadline;
+        // A key may read many ranges with nothing in them, and those do not move the cursor.
+        if is_spent && walk.after != resumed {
             break;
         }
     }

@@ -90,10 +90,7 @@ impl<'a> RowMaker<'a> {
                 self.add_statements(statements, found, &mut gaps)?;
             }
             TableProduct::ChangeCounts { from, only_claimed } => {
-                let is_new = |it: &&ScannedQuestion| {
-                    let mut claims = it.all_records().filter(|it| it.assertion().is_some());
-                    !only_claimed || claims.any(|claim| claim.stamp() > from)
-                };
+                let is_new = |it: &&ScannedQuestion| !only_claimed || it.has_claim_after(from);
                 let counts = self.changes(found.iter().filter(is_new), &mut gaps)?;
                 if counts != ChangeCounts::default() {
                     self.bytes += subject.as_str().len() + 2 * size_of::<ChangeCounts>();
@@ -362,7 +359,7 @@ impl TableTask {
 
     /// Whether a question is an agent's published name, in a table that no prefix or subject
     /// selects. Before lens version 7 such names are rows like any other.
-    fn hides(&self, question: &Question) -> bool {
+    pub(super) fn hides(&self, question: &Question) -> bool {
         let selection = &self.plan.terms.selection;
         question.is_agent_name()
             && (selection.prefix.is_none() && selection.subject.is_none())

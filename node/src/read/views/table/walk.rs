@@ -5,13 +5,12 @@
 //! an owner fails, is behind, or runs an earlier release.
 
 use super::budget::{STRETCH_MEMORY_FULL, SUBJECT_BYTES_MAX, too_large};
-use super::ended_retractions::{add_ended_retractions, ended_since};
 use super::joined::joined_stretch;
 use super::own_store::own_stretch;
 use super::rows::{RowMaker, StretchError};
 use super::stretch::{TableStretch, TableTask};
+use super::two_reads::{changes_plan, counted_subjects, needs_two_reads};
 use crate::read::gather::ClaimGatherer;
-use crate::read::gather::companions::with_companions;
 use crate::read::gather::owners::older;
 use crate::read::gather::page::{empty_page, gather_page};
 use crate::read::plan::{WantedClaims, behind};
@@ -103,6 +102,8 @@ impl<'a> TableWalk<'a> {
             (None, Some(parts)) => parts.into_iter().map(Some).collect(),
             (None, None) => [selection.prefix.clone().map(SubjectPart::Beginning)].into(),
         };
+        let task = Arc::new(TableTask::new(gatherer, plan, as_of).await?);
+        let plan = &task.plan;
         Ok(Self {
             gatherer,
             parts,
@@ -115,13 +116,13 @@ impl<'a> TableWalk<'a> {
             } else {
                 CLAIMS_MAX
             },
-            asks_owners: !hears_all,
+            asks_owners: !hears_all && !Box::pin(needs_two_reads(gatherer, &task)).await?,
             reading: TableReading {
                 page,
                 gaps,
                 absent: plan.predicates().map(ToString::to_string).collect(),
             },
-            task: Arc::new(TableTask::new(gatherer, plan, as_of).await?),
+            task,
         })
     }
 
@@ -224,7 +225,7 @@ impl<'a> TableWalk<'a> {
             Some(SubjectPart::Beginning(prefix)) => (Some(prefix.clone()), HomeSet::all()),
             None => (None, HomeSet::all()),
         };
-        if !std::mem::take(&mut self.asks_owners) || ended_since(&self.task).is_some() {
+        if !std::mem::take(&mut self.asks_owners) {
             return None;
         }
         let plan = &self.task.plan;
@@ -354,12 +355,14 @@ impl<'a> TableWalk<'a> {
         after: Option<Subject>,
         first_row: u32,
     ) -> Result<TableStretch, ReadError> {
+        if let Some(plan) = changes_plan(&self.task) {
+            let counted = counted_subjects(self.gatherer, &self.task, &plan, part, after.as_ref());
+            let (stretch, heard) = Box::pin(counted).await?;
+            self.count_in(heard.freshness_ms, heard.stable_at);
+            return Ok(stretch);
+        }
         loop {
-            let (mut found, end) = self.whole_subjects(part.clone(), after.as_ref()).await?;
-            if let Some(from) = ended_since(&self.task) {
-                let task = &self.task;
-                Box::pin(add_ended_retractions(self.gatherer, task, from, &mut found)).await?;
-            }
+            let (found, end) = self.whole_subjects(part.clone(), after.as_ref()).await?;
             let task = Arc::clone(&self.task);
             let resolved = self.gatherer.read_store(move |reader, caches| {
                 let mut maker = RowMaker::new(&task, reader, caches, STRETCH_MEMORY_FULL);
@@ -401,13 +404,7 @@ impl<'a> TableWalk<'a> {
         let mut found = Vec::new();
         loop {
             let wanted = WantedClaims::Recent(self.task.scanned_statements());
-            let mut gathered = Box::pin(gather_page(self.gatherer, &terms, wanted)).await?;
-            // Also load the companions required by the rules of the earlier time.
-            if let Some((from, standing)) = &self.task.earlier {
-                (gathered.page.as_of, gathered.standing) = (*from, Arc::clone(standing));
-                let completed = with_companions(self.gatherer, gathered, &terms, Arc::default());
-                gathered = Box::pin(completed).await?;
-            }
+            let gathered = Box::pin(gather_page(self.gatherer, &terms, wanted)).await?;
             self.count_in(gathered.page.freshness_ms, gathered.page.stable_at);
             found.extend(gathered.found);
             let next = gathered.page.next;
