@@ -94,7 +94,9 @@ def main() -> None:
         postgres.client("psql", "-c", TABLE.format(rivals=RIVALS, claims=claims))
         nodes = Cluster(find_stemedb(), processes, 3)
         nodes.found()
-        rivals = [claim(n % RIVALS, f"q/{n // RIVALS}", "p", f"v{n % 3}") for n in range(claims)]
+        rivals = [
+            signed_claim(n % RIVALS, f"q/{n // RIVALS}", "p", f"v{n % 3}") for n in range(claims)
+        ]
         write(nodes.ports[0]["BIND"], rivals)
         nodes.rest()
         query, select = (text.format(questions=options.questions) for text in (QUERY, SELECT))
@@ -107,7 +109,7 @@ def main() -> None:
     report("questions", questions)
 
 
-def claim(author: int, subject: str, predicate: str, value: str) -> bytes:
+def signed_claim(author: int, subject: str, predicate: str, value: str) -> bytes:
     fields: dict[str, object] = {
         "kind": "assertion",
         "timestamp": time.time_ns() // 1_000_000,
@@ -124,7 +126,9 @@ def claim(author: int, subject: str, predicate: str, value: str) -> bytes:
 def sign_round(nodes: Cluster, number: int) -> None:
     for port in (ports["BIND"] for ports in nodes.ports):
         claims = (
-            claim(n % len(KEYS), f"s/{number}/{port}/{n}", f"p/{n % 50}", os.urandom(272).hex())
+            signed_claim(
+                n % len(KEYS), f"s/{number}/{port}/{n}", f"p/{n % 50}", os.urandom(272).hex()
+            )
             for n in range(SIGNED_PER_NODE)
         )
         (nodes.processes.work / f"claims-{port}").write_bytes(b"\n".join(claims))

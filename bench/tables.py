@@ -26,7 +26,7 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "tests/trials"))
 import nodes
-from installed import Postgres, sign, start_postgres
+from installed import Postgres, signed_claim, start_postgres
 from nodes import Client, Cluster, Processes, ask_once, connect, fail, find_stemedb, get, run, url
 
 SOURCES = ("first", "second", "third")
@@ -209,7 +209,7 @@ class TableRace:
             next(line for line in stream if line.strip() and json.loads(line).get("current"))
             for number in range(CHANGES):
                 value = f"changed {number}"
-                claim = sign(0, f"item://{number:08}", "text_1", value)
+                claim = signed_claim(0, f"item://{number:08}", "text_1", value)
                 began = time.monotonic()
                 if failure := ask_once(writer, *nodes.write(claim)):
                     fail(failure)
