@@ -45,6 +45,16 @@ pub(super) struct CachedSource {
     /// When the last of the records was accepted.
     pub last_stamp: Stamp,
     watch: Arc<ReadWatch>,
+    /// The latest result of [`Self::only`]. Many reads in a row are as of the same earlier time.
+    last_subset: Mutex<Option<EditionSubset>>,
+}
+
+/// The editions of some of a source's records.
+#[derive(Clone, Debug)]
+struct EditionSubset {
+    /// Whether each record is among them, in the order of ids.
+    is_counted: Arc<[bool]>,
+    editions: Arc<AuthorEditions>,
 }
 
 /// One source's editions, ready to be applied to its claims.
@@ -114,6 +124,7 @@ impl EditionCache {
             last_stamp: stamps.max().unwrap_or(Stamp::ZERO),
             records,
             watch,
+            last_subset: Mutex::default(),
         });
         lock(&self.0).keep(source, Arc::clone(&read));
         Ok(read)
@@ -134,11 +145,22 @@ impl CachedSources {
 impl CachedSource {
     /// The editions of the records that `counts` accepts, given their signers and their stamp.
     pub(super) fn only(&self, counts: impl Fn(&[AgentId], Stamp) -> bool) -> Arc<AuthorEditions> {
-        let mut records = self.records.by_id.values();
-        match records.all(|it| counts(&it.signers, it.received_at)) {
-            true => Arc::clone(&self.all),
-            false => Arc::new(self.records.editions(counts)),
+        let records = self.records.by_id.values();
+        let is_counted: Arc<[bool]> =
+            (records.map(|it| counts(&it.signers, it.received_at))).collect();
+        if !is_counted.contains(&false) {
+            return Arc::clone(&self.all);
         }
+        let last = lock(&self.last_subset).clone();
+        if let Some(same) = last.filter(|it| it.is_counted == is_counted) {
+            return same.editions;
+        }
+        let editions = Arc::new(self.records.editions(counts));
+        *lock(&self.last_subset) = Some(EditionSubset {
+            is_counted,
+            editions: Arc::clone(&editions),
+        });
+        editions
     }
 }
 

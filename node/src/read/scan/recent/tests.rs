@@ -168,6 +168,29 @@ fn the_comparison_of_an_import_reads_only_recent_statements() {
 }
 
 #[test]
+fn reads_as_of_one_earlier_time_share_the_editions_of_that_time() {
+    let mut history = QuestionHistory::new(0, 0);
+    let times = [1, 2, 3].map(|day| {
+        history.day = day;
+        history.import(0, true);
+        history.reader.last_stamp()
+    });
+    let editions = [0, 0, 1, 2, 0].map(|at| {
+        let view = EditionView {
+            reader: &history.reader,
+            cache: &history.caches.editions,
+            global: &history.caches.global,
+            standing: &history.standing,
+            as_of: times[at],
+        };
+        EditionLookup::default().of(view, agent(0)).unwrap()
+    });
+    assert!(Arc::ptr_eq(&editions[0], &editions[1]));
+    let counts = editions.map(|it| it.lineage.editions().count());
+    assert_eq!(counts, [1, 1, 2, 3, 1]);
+}
+
+#[test]
 fn expired_readings_are_listed_within_bounds_but_all_under_lens_version_6() {
     for (version, readings_a_day, listed) in [
         (LensVersion::V7, 1, 10),
