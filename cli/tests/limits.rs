@@ -248,7 +248,13 @@ fn without_keys_a_metered_address_gets_a_quarter_of_the_places() {
     assert_eq!(parts_of_long_question(&client, usize::MAX), [100]);
     let http = crate::support::client();
     let follow = || http.get(format!("{}/v1/feed?from=now", node.url)).send();
-    let _first = follow().unwrap().error_for_status().unwrap();
-    let _second = follow().unwrap().error_for_status().unwrap();
+    let mut feeds = Vec::new();
+    // The requests before may still hold their places for a moment.
+    until("two feeds are open", || {
+        while feeds.len() < 2 {
+            feeds.push(follow()?.error_for_status()?);
+        }
+        Ok::<_, reqwest::Error>(())
+    });
     assert_eq!(follow().unwrap().status(), 429);
 }

@@ -35,9 +35,9 @@ fn a_refused_retraction_names_its_period() {
     let node = NodeFolder::start();
     node.run("identity add");
     node.run("assert person://ada allergy nuts");
-    let refusal = node.output("retract person://ada allergy nuts --period 2019");
+    let refusal = node.output("retract person://ada allergy milk --period 2019");
     let refusal = String::from_utf8(refusal.stderr).unwrap();
-    assert!(refusal.contains("allergy nuts (period 2019)"), "{refusal}");
+    assert!(refusal.contains("allergy milk (period 2019)"), "{refusal}");
 }
 
 #[test]
