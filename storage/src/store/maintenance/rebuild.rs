@@ -207,6 +207,7 @@ impl SharedStore {
         let restamped = changes.restamped;
         let (mut batch, set) = changes.into_batch(self.sums())?;
         batch.put(IndexSummary::key(), summary.encode());
+        self.arrivals.note(&batch);
         let concerned = self.watches.concerned(&batch, from);
         self.counting_restamps(restamped, || index.apply(batch))?;
         self.sums().publish(set);

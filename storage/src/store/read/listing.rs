@@ -79,16 +79,6 @@ impl ListedQuestion {
         let postings = self.postings.as_ref();
         postings.is_none_or(|all| all.iter().any(|it| it.stamp > time))
     }
-
-    /// Keeps the question only if it has skipped statements, since a claim with an old date may
-    /// have been accepted after `time`. If the recent statements do not suffice and the index shows
-    /// no such claim, [`StoreReader::read_listed`] returns the question without claims.
-    pub fn if_skipped_claim_after(self, time: Stamp) -> Option<Self> {
-        (!self.cuts.is_empty()).then_some(Self {
-            wanted_after: Some(time),
-            ..self
-        })
-    }
 }
 
 /// A question with its claims in log order, or with `None` if they must be read through
@@ -142,6 +132,22 @@ impl StoreReader {
                 ListingStep::Next | ListingStep::End => return Ok(lister.listing),
             }
         }
+    }
+
+    /// Keeps a question only if one of its skipped statements may have been accepted after `time`,
+    /// despite its old date. If the recent statements do not suffice and the index shows no such
+    /// claim, [`Self::read_listed`] returns the question without claims.
+    pub fn if_skipped_claim_after(
+        &self,
+        listed: ListedQuestion,
+        time: Stamp,
+    ) -> Option<ListedQuestion> {
+        let may_have_one =
+            !listed.cuts.is_empty() && self.shared.arrivals.bound(&listed.question) > time;
+        may_have_one.then_some(ListedQuestion {
+            wanted_after: Some(time),
+            ..listed
+        })
     }
 
     /// Reads the claims on the questions that were listed under `terms`, a batch at a time. Where

@@ -3,6 +3,7 @@
 //! [`state::SharedStore`] holds this state. The store's other modules add their own methods to it.
 
 pub(super) mod check_progress;
+mod claim_arrivals;
 mod fresh_records;
 mod global_changes;
 pub(super) mod index_state_file;

@@ -9,6 +9,7 @@
 //! memory" takes neither, so it returns at once even if the disk hangs.
 
 use super::check_progress::CheckProgress;
+use super::claim_arrivals::ClaimArrivals;
 use super::fresh_records::FreshRecords;
 use super::index_state_file::{IndexCondition, IndexNote};
 use super::read_timestamp::ReadTimestamp;
@@ -155,6 +156,8 @@ pub(crate) struct SharedStore {
     mended: Mutex<BTreeSet<u32>>,
     /// The active read watches, which are notified of index changes.
     pub(crate) watches: WatchList,
+    /// How late each question can have received a claim.
+    pub(crate) arrivals: ClaimArrivals,
 }
 
 impl IndexWriter {
@@ -202,6 +205,7 @@ impl SharedStore {
             checking: false,
         };
         Self {
+            arrivals: ClaimArrivals::new(place.held_until.max(stamp)),
             place,
             log,
             compactor,

@@ -1,6 +1,6 @@
 //! Compares a listing with reads of one question at a time.
 
-use super::super::{ListingTerms, StatementDepth};
+use super::super::{ListingTerms, StatementDepth, StoreReader};
 use super::records::{CLAIMS, RECORDS, question, record};
 use super::world::TestStore;
 use model::{QuestionSelector, Stamp};
@@ -74,13 +74,21 @@ fn skipped_statements_are_read_only_if_one_was_accepted_late() {
         entries: 999,
         questions_max: 99,
     };
-    let listed = reader.list_claims(terms, &|_| true).unwrap().questions;
-    assert!(!listed.iter().any(|it| it.lists_claim_after(before)));
-    let unsure = listed.into_iter();
-    let unsure = Vec::from_iter(unsure.filter_map(|it| it.if_skipped_claim_after(before)));
-    assert!(unsure.len() > 1);
-    let read = reader.read_listed(unsure, terms, |_, _| false);
-    let counts = read.map(|(question, claims)| (question, claims.unwrap().len()));
-    let with_claims = Vec::from_iter(counts.filter(|(_, count)| *count > 0));
-    assert_eq!(with_claims, [(question(1), 5)]);
+    let count_unsure = |reader: &StoreReader| {
+        let listed = reader.list_claims(terms, &|_| true).unwrap().questions;
+        assert!(!listed.iter().any(|it| it.lists_claim_after(before)));
+        let if_unsure = |it| reader.if_skipped_claim_after(it, before);
+        let unsure = Vec::from_iter(listed.into_iter().filter_map(if_unsure));
+        let count = unsure.len();
+        let read = reader.read_listed(unsure, terms, |_, _| false);
+        let counts = read.map(|(question, claims)| (question, claims.unwrap().len()));
+        let with_claims = Vec::from_iter(counts.filter(|(_, count)| *count > 0));
+        assert_eq!(with_claims, [(question(1), 5)]);
+        count
+    };
+    assert_eq!(count_unsure(&reader), 1);
+    // After a restart only the index can tell which question got the claim.
+    drop((appender, reader));
+    let (_appender, reader, _) = world.open();
+    assert!(count_unsure(&reader) > 1);
 }

@@ -284,6 +284,7 @@ impl StoreWriter {
             let restamped = changes.restamped;
             let (mut batch, set) = changes.into_batch(shared.sums())?;
             batch.put(IndexSummary::key(), summary.encode());
+            shared.arrivals.note(&batch);
             concerned = shared.watches.concerned(&batch, applied_before);
             shared.counting_restamps(restamped, || index.apply(batch))?;
             shared.sums().publish(set);

@@ -213,7 +213,7 @@ impl StretchShare {
                 && aliases.predicates(&listed.question.predicate).len() == 1
                 && !companions.has_any(&listed.question)?
             {
-                match listed.if_skipped_claim_after(time) {
+                match reader.if_skipped_claim_after(listed, time) {
                     Some(kept) => listed = kept,
                     None => continue,
                 }
