@@ -35,6 +35,9 @@ from signing import sign
 HISTORIES_DAYS = (36, 365)
 SUBJECTS = 100  # of each kind
 SMALL_TABLE_ROWS = 10  # an import counts the changes on so few subjects one by one
+# All prices have four digits. An import asks the node about a column whose numbers are equally
+# long, since they may be codes, and both nodes must get the same requests.
+LEAST_PRICE = 1_000
 FIRST_DAY = datetime.datetime(2024, 1, 1, tzinfo=datetime.UTC)
 AUTHOR = SigningKey(bytes([1] * 32))
 VOTER = SigningKey(bytes([2] * 32))
@@ -102,7 +105,7 @@ class AgedNode:
         self.editions[table] += 1
         file = self.work / f"{table}.csv"
         rows = (
-            f"{prefix}{n},{source},{n + day}\n"
+            f"{prefix}{n},{source},{LEAST_PRICE + n + day}\n"
             for prefix, source in sources.items()
             for n in range(subjects)
         )
