@@ -1,10 +1,12 @@
 //! `GET /v1/changes/count` counts the changes that `GET /v1/changes` lists.
 
+use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::folder::NodeFolder;
-use crate::support::{claim, client, key, post, vote};
+use crate::support::{claim, client, get, key, post, vote};
 use api_types::json::envelope_json;
 use model::Record;
-use serde_json::Value;
+use serde_json::{Value, json};
+use std::ops::Range;
 
 /// More pages than any count here needs.
 const PAGES_MAX: usize = 50;
@@ -49,8 +51,12 @@ fn now(node: &NodeFolder) -> String {
 }
 
 fn send(node: &NodeFolder, records: &[Record]) {
+    send_to(&node.node.url, records);
+}
+
+fn send_to(node_url: &str, records: &[Record]) {
     let lines = Vec::from_iter(records.iter().map(|it| envelope_json(it.envelope())));
-    let url = format!("{}/v1/records", node.node.url);
+    let url = format!("{node_url}/v1/records");
     let (status, said) = post(&client(), &url, &lines.join(&b'\n')).unwrap();
     assert!(status == 200 && !said.contains("refused"), "{said}");
 }
@@ -147,4 +153,30 @@ fn only_the_series_with_a_new_claim_count_as_claimed_however_old_its_date() {
         let terms = format!("subject={subject}&only=claimed");
         assert_eq!(counts(&terms), [1, 0, 0]);
     }
+}
+
+#[test]
+fn a_count_is_the_same_while_an_owner_is_down() {
+    let mut cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
+    until("the cluster is whole", || cluster.whole());
+    let url = cluster.urls().remove(0);
+    let read = |request: &str| -> Value {
+        let (status, text) = get(&client(), &format!("{url}/v1/{request}"));
+        assert_eq!(status, 200, "{text}");
+        serde_json::from_str(&text).unwrap()
+    };
+    let store = |subjects: Range<u32>, value: &str, time: u64| {
+        let claims = subjects.map(|it| claim(&key(1), &format!("s://{it}"), "is", value, time));
+        send_to(&url, &Vec::from_iter(claims));
+        until("all is replicated", || cluster.rested());
+    };
+    store(0..60, "old", 1);
+    let from = read("table?prefix=s://")["meta"]["as_of"].clone();
+    store(20..90, "new", 2);
+    let count = format!("changes/count?prefix=s://&from={}", from.as_str().unwrap());
+    let expected = json!({"new": 30, "changed": 40, "gone": 0});
+    assert_eq!(read(&count)["result"], expected);
+    cluster.kill(1);
+    assert_eq!(read(&count)["result"], expected);
+    assert_eq!(read(&format!("{count}&only=claimed"))["result"], expected);
 }

@@ -620,6 +620,10 @@ fn values_that_a_source_states_by_hand_mix_with_its_editions() {
     by_hand("assert", "Eve");
     publish("Flo", "--add");
     assert_eq!(mayors(), "Eve Flo");
+    // A repeated import adds a value again that has been replaced since.
+    by_hand("assert", "Eva");
+    publish("Flo", "--add");
+    assert_eq!(mayors(), "Eva Flo");
 
     // This edition is dated before the claims that it takes over.
     for _ in 0..2 {
