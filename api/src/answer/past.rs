@@ -56,12 +56,7 @@ pub(crate) fn changes_result(page: &ChangesPage) -> ChangesResult {
             Some(_) => (&mut result.periods, &mut result.period_counts),
             None => (&mut result.changes, &mut result.counts),
         };
-        let (kind, count) = match (before.values.is_empty(), after.values.is_empty()) {
-            (true, _) => ("new", &mut counts.new),
-            (false, true) => ("gone", &mut counts.gone),
-            (false, false) => ("changed", &mut counts.changed),
-        };
-        *count += 1;
+        let kind = counts.count(!before.values.is_empty(), !after.values.is_empty());
         let claims = answers
             .into_iter()
             .flatten()

@@ -113,6 +113,20 @@ pub struct ChangeCounts {
     pub ties: Option<u64>,
 }
 
+impl ChangeCounts {
+    /// Counts one answer that differs between two times, and returns how it changed: `new`,
+    /// `changed` or `gone`.
+    pub fn count(&mut self, had_value: bool, has_value: bool) -> &'static str {
+        let (kind, count) = match (had_value, has_value) {
+            (false, _) => ("new", &mut self.new),
+            (true, false) => ("gone", &mut self.gone),
+            (true, true) => ("changed", &mut self.changed),
+        };
+        *count += 1;
+        kind
+    }
+}
+
 impl std::ops::AddAssign for ChangeCounts {
     fn add_assign(&mut self, other: Self) {
         self.new += other.new;

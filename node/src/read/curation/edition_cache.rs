@@ -20,7 +20,8 @@ pub(crate) const ALL_IMPORTS: ReferenceAnchor = ReferenceAnchor::list(Import::LI
 pub(crate) const ALL_TABLE_EDITIONS: ReferenceAnchor =
     ReferenceAnchor::list(TableEdition::LIST.unwrap());
 
-/// Maximum total size of the cached records. The most recent source's are always kept.
+/// Maximum total size of the cached records, without the indexes over them, of which a source has
+/// up to two. The most recent source's records are always kept.
 const KEPT_BYTES_MAX: usize = 128 << 20;
 /// The memory that a source takes besides its records.
 const SOURCE_BYTES: usize = 1 << 10;

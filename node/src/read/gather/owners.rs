@@ -55,9 +55,14 @@ impl GatheredAnswers {
     /// and stable time. Returns `other`'s records.
     pub(crate) fn count_in(&mut self, other: Self) -> UnitedAnswers {
         self.copies = self.copies.min(other.copies);
-        self.freshness_ms = older(self.freshness_ms, other.freshness_ms);
-        self.stable_at = self.stable_at.min(other.stable_at);
+        self.count_freshness(other.freshness_ms, other.stable_at);
         other.united
+    }
+
+    /// Keeps the worse freshness and stable time of this read and another one.
+    pub(crate) fn count_freshness(&mut self, freshness_ms: Option<u64>, stable_at: Option<Stamp>) {
+        self.freshness_ms = older(self.freshness_ms, freshness_ms);
+        self.stable_at = self.stable_at.min(stable_at);
     }
 }
 

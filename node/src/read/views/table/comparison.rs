@@ -3,7 +3,7 @@
 use crate::read::resolve::question::LoadedQuestion;
 use api_types::answer::ChangeCounts;
 use model::lens::{Resolution, WinnerSupport};
-use model::timeline::{HeldValues, QuestionTimeline, changed_periods};
+use model::timeline::{QuestionTimeline, changed_periods};
 
 /// Counts a question's new, changed and removed answers. `earlier` is `None` if it had no claims
 /// then.
@@ -31,7 +31,7 @@ pub(super) fn count_changes(
     let before = before.unwrap_or_default();
     let after = later.how().held(&later.claims, &later.context);
     if !before.are_the_same(&after) {
-        count_one(&mut counts, &before, &after);
+        counts.count(!before.is_empty(), !after.is_empty());
     }
     counts.ties = is_tie(&later.how().resolve(&later.claims, &later.context)).then_some(1);
     counts
@@ -45,19 +45,11 @@ pub(crate) fn count_differences<'t>(
     let mut counts = ChangeCounts::default();
     for change in changed_periods(earlier, later, None) {
         let (before, after) = (earlier.held(&change.before), later.held(&change.after));
-        count_one(&mut counts, &before, &after);
+        counts.count(!before.is_empty(), !after.is_empty());
     }
     let ties = (later.periods()).filter(|it| is_tie(&later.resolve(&it.claims)));
     counts.ties = Some(ties.count() as u64).filter(|count| *count > 0);
     counts
-}
-
-fn count_one(counts: &mut ChangeCounts, before: &HeldValues<'_>, after: &HeldValues<'_>) {
-    match (before.is_empty(), after.is_empty()) {
-        (true, _) => counts.new += 1,
-        (false, true) => counts.gone += 1,
-        (false, false) => counts.changed += 1,
-    }
 }
 
 fn is_tie(resolution: &Resolution) -> bool {

@@ -2,11 +2,12 @@
 //!
 //! Owners read only as of the later time, and derive the earlier answers from those records. That
 //! is wrong if the aliases differ, or if retractions counted then that are no longer read: those of
-//! a curator who was dismissed in between, or of an agent who was barred.
+//! a curator who was dismissed in between, or of an agent who was barred. The two reads also stand
+//! in for an owner that fails to count its own changes.
 
 use super::stretch::{TableStretch, TableTask};
 use crate::read::gather::ClaimGatherer;
-use crate::read::gather::owners::{GatheredAnswers, older};
+use crate::read::gather::owners::GatheredAnswers;
 use crate::read::plan::behind;
 use crate::read::views::changes::count_stretch;
 use api::database::{ChangesPlan, ReadError, TableProduct};
@@ -37,12 +38,13 @@ pub(super) async fn needs_two_reads(
 
 /// Returns the two times and the questions that the task compares; `None` if it counts no changes.
 pub(super) fn changes_plan(task: &TableTask) -> Option<ChangesPlan> {
-    let TableProduct::ChangeCounts { from, only_claimed } = task.plan.product else {
+    let TableProduct::ChangeCounts { only_claimed, .. } = task.plan.product else {
         return None;
     };
+    let (from, _) = task.earlier.as_ref()?;
     Some(ChangesPlan {
         terms: task.plan.terms.clone(),
-        from: from.min(task.as_of),
+        from: *from,
         to: task.as_of,
         only_claimed,
         source: None,
@@ -65,8 +67,7 @@ pub(super) async fn counted_subjects(
     loop {
         let narrowed = (part.as_ref()).filter(|_| plan.terms.selection.subject.is_none());
         let counted = Box::pin(count_stretch(gatherer, plan, narrowed, after)).await?;
-        heard.freshness_ms = older(heard.freshness_ms, counted.freshness_ms);
-        heard.stable_at = heard.stable_at.min(counted.stable_at);
+        heard.count_freshness(counted.freshness_ms, counted.stable_at);
         for (question, counts) in counted.changes {
             if counts != ChangeCounts::default() && !task.hides(&question) {
                 stretch.changes.push((question.subject.to_string(), counts));
