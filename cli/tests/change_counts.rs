@@ -50,6 +50,12 @@ fn now(node: &NodeFolder) -> String {
     page["meta"]["as_of"].as_str().unwrap().to_owned()
 }
 
+fn read(node_url: &str, request: &str) -> Value {
+    let (status, text) = get(&client(), &format!("{node_url}/v1/{request}"));
+    assert_eq!(status, 200, "{text}");
+    serde_json::from_str(&text).unwrap()
+}
+
 fn send(node: &NodeFolder, records: &[Record]) {
     send_to(&node.node.url, records);
 }
@@ -160,11 +166,7 @@ fn a_count_is_the_same_while_an_owner_is_down() {
     let mut cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
     until("the cluster is whole", || cluster.whole());
     let url = cluster.urls().remove(0);
-    let read = |request: &str| -> Value {
-        let (status, text) = get(&client(), &format!("{url}/v1/{request}"));
-        assert_eq!(status, 200, "{text}");
-        serde_json::from_str(&text).unwrap()
-    };
+    let read = |request: &str| read(&url, request);
     let store = |subjects: Range<u32>, value: &str, time: u64| {
         let claims = subjects.map(|it| claim(&key(1), &format!("s://{it}"), "is", value, time));
         send_to(&url, &Vec::from_iter(claims));

@@ -45,6 +45,7 @@ mod hang_ups;
 mod hostile_text;
 mod https;
 mod identity;
+mod idle_nodes;
 mod import_history;
 mod judgements;
 mod key_life;

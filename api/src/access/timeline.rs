@@ -2,9 +2,9 @@
 
 use super::guard::GuardedDatabase;
 use crate::database::{
-    AuthorsPlan, ChangesPage, ChangesPlan, ContestedPage, ContestedPlan, DecisionPage, Feed,
-    HistoryPage, QueryPlan, ReviewPlan, ReviewState, SurveyedAuthors, TableFeedPlan, TablePage,
-    TablePlan, TableReading,
+    AuthorsPlan, ChangesPage, ChangesPlan, Consistency, ContestedPage, ContestedPlan, DecisionPage,
+    Feed, HistoryPage, QueryPlan, ReviewPlan, ReviewState, SurveyedAuthors, TableFeedPlan,
+    TablePage, TablePlan, TableReading,
 };
 use crate::problem::RequestFault;
 use api_types::answer::RowCounts;
@@ -60,6 +60,12 @@ impl GuardedDatabase<'_> {
     ) -> Result<Box<dyn Feed>, RequestFault> {
         plan.table.terms.selection.within = self.reads()?.clone();
         Ok(self.database.follow_table(plan).await?)
+    }
+
+    /// Calls [`crate::database::DatabaseReads::scan_time`], if the key may read.
+    pub(crate) async fn scan_time(self, consistency: Consistency) -> Result<Stamp, RequestFault> {
+        self.reads()?;
+        Ok(self.database.scan_time(consistency).await?)
     }
 
     /// Calls [`crate::database::DatabaseReads::changes`] within the key's read scope.

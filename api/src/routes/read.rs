@@ -198,7 +198,11 @@ pub(crate) async fn constraints(
         others,
         parameters,
     } = query::constraints(query.as_deref())?;
-    let mut page = ask(&app, first).await?;
+    let as_of = match first.as_of {
+        None => Some(app.database()?.scan_time(first.consistency).await?),
+        given => given,
+    };
+    let mut page = ask(&app, QueryPlan { as_of, ..first }).await?;
     let as_of = Some(page.as_of);
     let asked: Vec<_> = others
         .into_iter()

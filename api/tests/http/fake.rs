@@ -6,7 +6,7 @@
 use api::Database;
 use api::access::{KeyRing, QuotaMeter};
 use api::database::{
-    DatabaseAudit, DatabaseControl, DatabaseErasures, DatabaseHealth, DatabaseKeys,
+    Consistency, DatabaseAudit, DatabaseControl, DatabaseErasures, DatabaseHealth, DatabaseKeys,
     DatabaseMaintenance, DatabaseReads, DatabaseWrites, ListedRule, RulePlan, *,
 };
 use api_types::access::{
@@ -119,6 +119,7 @@ impl Default for FakeDatabase {
 /// The secret of an operator on the machine itself.
 pub(crate) const MACHINE: [u8; 32] = [7; 32];
 const RECEIVED_AT: u64 = 1_785_000_000_000;
+pub(crate) const SCAN_TIME_MS: u64 = RECEIVED_AT + 1;
 const SURVEY: SurveyProgress = SurveyProgress {
     complete: false,
     passes: 0,
@@ -306,6 +307,10 @@ impl DatabaseReads for FakeDatabase {
     ) -> DatabaseFuture<'_, Result<HistoryPage, ReadError>> {
         self.plans.lock().unwrap().push(plan);
         Box::pin(async { Ok(HistoryPage::default()) })
+    }
+
+    fn scan_time(&self, _: Consistency) -> DatabaseFuture<'_, Result<Stamp, ReadError>> {
+        Box::pin(async { Ok(Stamp::end_of_ms(SCAN_TIME_MS)) })
     }
 
     fn changes(&self, plan: ChangesPlan) -> DatabaseFuture<'_, Result<ChangesPage, ReadError>> {

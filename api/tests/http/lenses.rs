@@ -1,7 +1,7 @@
 //! Tests each lens's answer as a reader sees it: resolved by the real rules, shown by the real
 //! interface.
 
-use crate::fake::FakeDatabase;
+use crate::fake::{FakeDatabase, SCAN_TIME_MS};
 use api::database::{AnswerPage, ClaimView, PrintedAnswer, ResolvedQuestion};
 use api::{ApiSettings, routers};
 use axum::body::Body;
@@ -371,7 +371,10 @@ async fn rules_for_a_context_are_those_on_it_and_above_it() {
         (&lens.as_str().into(), &7.into())
     );
     let plans = fake.plans.lock().unwrap();
-    assert_eq!((plans.len(), plans[0].as_of), (6, None));
+    assert_eq!(
+        (plans.len(), plans[0].as_of),
+        (6, Some(Stamp::end_of_ms(SCAN_TIME_MS)))
+    );
     assert!(
         plans
             .iter()

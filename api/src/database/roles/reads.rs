@@ -2,12 +2,13 @@
 
 use crate::database::{
     ActError, ActPlan, ActRound, AliasPlan, AnswerPage, AuthorsPlan, ChangesPage, ChangesPlan,
-    ClusterExport, ContestedPage, ContestedPlan, CountPage, CountPlan, CountingAlias, Database,
-    DatabaseFuture, DecisionPage, DefinedPredicate, EffectPlan, ExportPage, ExportPosition, Feed,
-    FeedError, FeedPlan, GoldPage, HistoryPage, HitPage, IdentityPage, IdentityPlan, ImportsPlan,
-    ListedRule, MergeQuestion, NextImportPlan, QueryPlan, ReadError, RecordError, RecordTrace,
-    ReviewPlan, ReviewState, RulePlan, SearchPlan, StoredEnvelope, StoredMerge, SurveyedAuthors,
-    TableFeedPlan, TablePage, TablePlan, TableReading, UnembeddedPage, UnembeddedPlan,
+    ClusterExport, Consistency, ContestedPage, ContestedPlan, CountPage, CountPlan, CountingAlias,
+    Database, DatabaseFuture, DecisionPage, DefinedPredicate, EffectPlan, ExportPage,
+    ExportPosition, Feed, FeedError, FeedPlan, GoldPage, HistoryPage, HitPage, IdentityPage,
+    IdentityPlan, ImportsPlan, ListedRule, MergeQuestion, NextImportPlan, QueryPlan, ReadError,
+    RecordError, RecordTrace, ReviewPlan, ReviewState, RulePlan, SearchPlan, StoredEnvelope,
+    StoredMerge, SurveyedAuthors, TableFeedPlan, TablePage, TablePlan, TableReading,
+    UnembeddedPage, UnembeddedPlan,
 };
 use api_types::access::SubjectScope;
 use api_types::answer::{ImportList, NextImport, RowCounts};
@@ -81,6 +82,9 @@ pub trait DatabaseReads: Send + Sync {
         question: Question,
         plan: QueryPlan,
     ) -> DatabaseFuture<'_, Result<HistoryPage, ReadError>>;
+
+    /// The time as of which a read of many questions shows the present.
+    fn scan_time(&self, consistency: Consistency) -> DatabaseFuture<'_, Result<Stamp, ReadError>>;
 
     /// One page of the answers that differ between two times.
     fn changes(&self, plan: ChangesPlan) -> DatabaseFuture<'_, Result<ChangesPage, ReadError>>;

@@ -50,7 +50,10 @@ pub(in crate::routes) async fn compare(
         None => None,
     };
     let (before_import, after_import) = import.map(RangeInclusive::into_inner).unzip();
-    let to = terms.as_of.or(after_import).unwrap_or(present.as_of);
+    let to = match terms.as_of.or(after_import) {
+        Some(to) => to,
+        None => database.scan_time(terms.consistency).await?,
+    };
     // Clamp `from` to `to`: a `from` after the import, or in the future, yields no changes.
     let from = request.from.or(before_import).unwrap_or(to).min(to);
     let plan = ChangesPlan {

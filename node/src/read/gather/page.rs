@@ -20,6 +20,7 @@ use model::{Question, Stamp};
 use proto::VoteForm;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// Maximum number of consecutive scans for one page.
 const ROUNDS_MAX: usize = 64;
@@ -75,6 +76,7 @@ pub(crate) async fn gather_page(
 ) -> Result<GatheredPage, ReadError> {
     gatherer.replica.must_answer()?;
     let now = gatherer.now();
+    let began = gatherer.ago(Duration::from_millis(1));
     let latest = latest_stamp(gatherer, now);
     let as_of = plan.as_of.map_or(latest, |as_of| as_of.min(latest));
     let mut now = gatherer.not_before_own_writes(now);
@@ -110,7 +112,11 @@ pub(crate) async fn gather_page(
         // Use the latest stamp seen, but no earlier than this node's own time.
         let seen = found.iter().flat_map(|found| &found.claims);
         let seen = seen.map(|held| held.record.stamp());
-        let now = gatherer.not_before_own_writes(now); // the owners may have caught up meanwhile
+        let mut now = gatherer.not_before_own_writes(now); // the owners may have caught up since
+        if page.next.is_some() {
+            // The next pages are as of this time too, and may have later claims than this one.
+            now = now.max(began.min(latest));
+        }
         page.as_of = seen.fold(now.max(aliases.changed_at()), Stamp::max);
     }
     let standing = gatherer.node.standing(page.as_of);
@@ -134,6 +140,31 @@ pub(crate) fn latest_stamp(gatherer: &ClaimGatherer, now: Stamp) -> Stamp {
         true => now,
         false => gatherer.node.ahead_of(now),
     }
+}
+
+/// Chooses the `as_of` of a read in several parts, such as a table, unless it is `wanted`. Unlike a
+/// query, such a read cannot derive its time from the claims that it finds. Nor can it take this
+/// node's read time, which stands still while only other nodes store records.
+pub(crate) async fn scan_time(
+    gatherer: &Arc<ClaimGatherer>,
+    consistency: Consistency,
+    wanted: Option<Stamp>,
+) -> Result<Stamp, ReadError> {
+    let node = &gatherer.node;
+    gatherer.replica.must_answer()?;
+    if consistency == Consistency::All && !node.is_alone() {
+        Box::pin(gatherer.catch_up_with_all()).await?;
+    } else if gatherer.is_current() {
+        // An owner gives a late record a new stamp, which `as_of` must cover.
+        Box::pin(gatherer.catch_up_everywhere()).await?;
+    }
+    let now = gatherer.not_before_own_writes(gatherer.now());
+    let latest = latest_stamp(gatherer, now);
+    let present = match consistency {
+        Consistency::One => now.max(node.stamp_now()).max(node.store.last_stamp()),
+        Consistency::All => latest,
+    };
+    Ok(wanted.unwrap_or(present).min(latest))
 }
 
 /// Gathers the questions of one page. Also returns the subject's names, if aliases were considered.

@@ -2,7 +2,7 @@
 //! may be incomplete.
 
 use crate::read::gather::find::must_know;
-use crate::read::gather::page::empty_page;
+use crate::read::gather::page::{empty_page, scan_time};
 use crate::read::query::QueryCoordinator;
 use crate::read::query::tails::tail_page;
 use api::database::{AnswerPage, QueryPlan, ReadError};
@@ -65,9 +65,12 @@ pub(crate) async fn whole_timelines(
 /// Fills one page from several subject ranges, which must be in ascending order.
 async fn over_parts(
     queries: &Arc<QueryCoordinator>,
-    plan: QueryPlan,
+    mut plan: QueryPlan,
     parts: Vec<SubjectPart>,
 ) -> Result<AnswerPage, ReadError> {
+    if parts.len() > 1 && plan.as_of.is_none() {
+        plan.as_of = Some(scan_time(&queries.gatherer, plan.consistency, None).await?);
+    }
     let mut page = None::<AnswerPage>;
     let after = plan.after.as_ref().map(|after| &after.subject);
     for part in parts.into_iter().filter(|part| part.ends_behind(after)) {
@@ -83,12 +86,7 @@ async fn over_parts(
             before.next = before.next.or(last);
             return Ok(before);
         };
-        let one = QueryPlan {
-            limit,
-            as_of: Some(before.as_of),
-            ..one
-        };
-        page = Some(before.and(of_one_part(queries, one).await?));
+        page = Some(before.and(of_one_part(queries, QueryPlan { limit, ..one }).await?));
     }
     let gatherer = &queries.gatherer;
     Ok(page.unwrap_or_else(|| empty_page(gatherer, plan.as_of.unwrap_or_else(|| gatherer.now()))))

@@ -6,6 +6,7 @@ use crate::feed::{ClusterSnapshot, RelayKind, SnapshotPlan};
 use crate::read::error::to_client_error;
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::lookup::{find_record, find_source};
+use crate::read::gather::page::scan_time;
 use crate::read::query::hits::hit_page;
 use crate::read::query::pages::answer_page;
 use crate::read::views::changes::{changes, import_times};
@@ -23,11 +24,11 @@ use crate::table_feed::follow_table;
 use ::cluster::placement::homes;
 use api::database::{
     ActError, ActPlan, ActRound, AliasPlan, AnswerPage, AuthorsPlan, ChangesPage, ChangesPlan,
-    ClusterExport, ContestedPage, ContestedPlan, CountPage, CountPlan, CountingAlias, Database,
-    DatabaseFuture, DatabaseHealth as _, DatabaseReads, DecisionPage, DefinedPredicate, EffectPlan,
-    ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage, HistoryPage, HitPage,
-    IdentityPage, IdentityPlan, ImportsPlan, ListedRule, MergeQuestion, NextImportPlan, QueryPlan,
-    ReadError, RecordError, RecordTrace, ReviewPlan, ReviewState, RulePlan, SearchPlan,
+    ClusterExport, Consistency, ContestedPage, ContestedPlan, CountPage, CountPlan, CountingAlias,
+    Database, DatabaseFuture, DatabaseHealth as _, DatabaseReads, DecisionPage, DefinedPredicate,
+    EffectPlan, ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage, HistoryPage,
+    HitPage, IdentityPage, IdentityPlan, ImportsPlan, ListedRule, MergeQuestion, NextImportPlan,
+    QueryPlan, ReadError, RecordError, RecordTrace, ReviewPlan, ReviewState, RulePlan, SearchPlan,
     StoredEnvelope, StoredMerge, SurveyedAuthors, TableFeedPlan, TablePage, TablePlan,
     TableReading, UnembeddedPage, UnembeddedPlan,
 };
@@ -108,6 +109,10 @@ impl DatabaseReads for SharedDatabase {
     ) -> DatabaseFuture<'_, Result<HistoryPage, ReadError>> {
         self.0.state.note_request();
         Box::pin(async move { history(self.gatherer().await?, question, plan).await })
+    }
+
+    fn scan_time(&self, consistency: Consistency) -> DatabaseFuture<'_, Result<Stamp, ReadError>> {
+        Box::pin(async move { scan_time(self.gatherer().await?, consistency, None).await })
     }
 
     fn changes(&self, plan: ChangesPlan) -> DatabaseFuture<'_, Result<ChangesPage, ReadError>> {

@@ -12,7 +12,7 @@ use super::stretch::{TableStretch, TableTask};
 use super::two_reads::{changes_plan, counted_subjects, needs_two_reads};
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::owners::older;
-use crate::read::gather::page::{empty_page, gather_page};
+use crate::read::gather::page::{empty_page, gather_page, scan_time};
 use crate::read::plan::{WantedClaims, behind};
 use crate::read::scan::ScannedQuestion;
 use crate::read::views::merges::unfinished_merges;
@@ -69,15 +69,8 @@ impl<'a> TableWalk<'a> {
         gatherer: &'a Arc<ClaimGatherer>,
         plan: TablePlan,
     ) -> Result<Self, ReadError> {
-        gatherer.replica.must_answer()?;
+        let as_of = scan_time(gatherer, plan.terms.consistency, plan.terms.as_of).await?;
         let hears_all = plan.terms.consistency == Consistency::All && !gatherer.node.is_alone();
-        if hears_all {
-            Box::pin(gatherer.catch_up_with_all()).await?;
-        } else if gatherer.is_current() {
-            // An owner gives a late record a new stamp, which `as_of` must cover.
-            Box::pin(gatherer.catch_up_everywhere()).await?;
-        }
-        let as_of = time_of(gatherer, &plan);
         let mut page = empty_page(gatherer, as_of);
         page.freshness_ms = if hears_all {
             Some(0)
@@ -436,21 +429,4 @@ impl<'a> TableWalk<'a> {
         page.freshness_ms = older(page.freshness_ms, age_ms);
         page.stable_at = page.stable_at.min(stable_at);
     }
-}
-
-/// Chooses a table's `as_of` in advance. Owners resolve independently, so unlike a query it cannot
-/// derive the time from the claims found.
-fn time_of(gatherer: &ClaimGatherer, plan: &TablePlan) -> Stamp {
-    let node = &gatherer.node;
-    let now = gatherer.not_before_own_writes(gatherer.now());
-    let latest = if node.is_alone() {
-        now
-    } else {
-        node.ahead_of(now)
-    };
-    let wanted = match plan.terms.consistency {
-        Consistency::One => now.max(node.stamp_now()).max(node.store.last_stamp()),
-        Consistency::All => latest,
-    };
-    plan.terms.as_of.unwrap_or(wanted).min(latest)
 }
