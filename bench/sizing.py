@@ -61,8 +61,10 @@ def cost_us(cluster: Cluster, mix: str, *flags: object) -> float:
 
 
 def print_disk_space(cluster: Cluster, records: int) -> None:
-    _, page = get(cluster.ports[0]["BIND"], "/v1/records?kind=assertion", patience_s=60)
-    record = json.loads(page.splitlines()[1])
+    status, export = get(cluster.ports[0]["BIND"], "/v1/records", patience_s=60)
+    if status != 200:
+        fail(f"the export failed with status {status}: {export.decode()}")
+    record = json.loads(export.splitlines()[-1])
     print(f"a record as JSON: {len(json.dumps(record, separators=(',', ':')))} bytes")
     for part in sorted(cluster.folder(0).iterdir()):
         if part.is_dir():
