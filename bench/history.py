@@ -9,7 +9,7 @@ in which the two nodes take turns. The first survey of disputes runs only once.
 
     STEMEDB=~/.cargo/bin/stemedb bench/history.py
 
-Takes about seven minutes. Needs Linux, and PyPI's blake3 and pynacl.
+Takes a few minutes. Needs Linux, and PyPI's blake3 and pynacl.
 """
 
 import argparse

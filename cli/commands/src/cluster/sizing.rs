@@ -51,8 +51,8 @@ const MEASURED: WorkCosts = WorkCosts {
     copy_us: 65.0,
     query_us: 320.0,
     memory_base: 60.0 * MIB,
-    memory_record: 45.0,
-    memory_indexing: 300.0 * MIB,
+    memory_record: 28.0,
+    memory_indexing: 385.0 * MIB,
     log_saving: 230.0,
     index_record: 450.0,
     table_cell: 340.0,
@@ -412,10 +412,10 @@ mod tests {
     #[test]
     fn memory_and_disk_cover_those_of_the_benchmark_of_cells() {
         for (millions, peak_mib, gb) in [
-            (1, 340.0, 0.339),
-            (2, 440.0, 0.662),
-            (5, 515.0, 1.61),
-            (10, 747.0, 3.11),
+            (1, 382.0, 0.336),
+            (2, 462.0, 0.66),
+            (5, 551.0, 1.59),
+            (10, 577.0, 3.2),
         ] {
             let node = SizingCommand {
                 tables: true,
