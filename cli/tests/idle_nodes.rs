@@ -7,6 +7,7 @@ use crate::support::{claim, key};
 use api_types::json::envelope_json;
 use model::Record;
 use serde_json::{Value, json};
+use std::process::Command;
 use std::time::Duration;
 use stemedb_client::{NodeClient, WriteSession};
 
@@ -15,6 +16,14 @@ const IDLE_AFTER: Duration = Duration::from_secs(2);
 
 /// The subject whose writes the idle node does not store.
 const LAST: &str = "z://last";
+
+#[expect(
+    clippy::disallowed_methods,
+    reason = "real processes follow the real clock"
+)]
+fn let_nodes_fall_idle() {
+    std::thread::sleep(IDLE_AFTER);
+}
 
 fn store(client: &NodeClient, predicate: &str, version: u64) -> Record {
     store_on(client, LAST, predicate, version)
@@ -39,18 +48,46 @@ fn last_winner(page: &Value) -> &Value {
     &answers.last().unwrap()["winner"]["object"]["value"]
 }
 
-#[test]
-fn an_idle_node_shows_the_latest_write_in_every_part_of_a_read() {
-    let cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
+/// Stores a first claim on [`LAST`], and returns an owner of it and the node that is then idle.
+fn owner_and_idle_node(cluster: &ProcessCluster) -> [usize; 2] {
     until("the cluster is whole", || cluster.whole());
     store_on(&cluster.clients[0], "a://first", "is", 1);
     let id = store(&cluster.clients[0], "is", 1).id().to_string();
     until("all is replicated", || cluster.rested());
     let is_owner = |node: &usize| cluster.own_records(*node).contains(&id);
     let (owners, others): (Vec<_>, Vec<_>) = (0..3).partition(is_owner);
-    let [owner, idle] = [owners[0], others[0]].map(|it| cluster.clients[it].clone());
+    let_nodes_fall_idle();
+    [owners[0], others[0]]
+}
 
-    std::thread::sleep(IDLE_AFTER);
+#[test]
+fn the_javascript_client_gets_the_present_time_from_an_idle_node() {
+    let cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
+    let [owner, idle] = owner_and_idle_node(&cluster);
+    store(&cluster.clients[owner], "is", 2);
+    let program = format!(
+        r#"import {{ AgentKey, Memory }} from "../sdk/javascript/stemedb.js";
+        const memory = new Memory("{}", await AgentKey.create());
+        const answer = await memory.ask("{LAST}", "is", {{ as_of: await memory.now() }});
+        console.log(answer.value);"#,
+        cluster.urls()[idle]
+    );
+    let output = Command::new("node")
+        .args(["--input-type=module", "--eval", &program])
+        .output();
+    let Ok(output) = output else {
+        assert!(std::env::var_os("CI").is_none(), "there is no Node.js");
+        eprintln!("left out: there is no Node.js");
+        return;
+    };
+    assert_eq!(output.stdout, b"v2\n", "{output:?}");
+}
+
+#[test]
+fn an_idle_node_shows_the_latest_write_in_every_part_of_a_read() {
+    let cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
+    let [owner, idle] = owner_and_idle_node(&cluster).map(|it| cluster.clients[it].clone());
+
     let before = read(&owner, "/v1/table", &[]);
     let from = before["meta"]["as_of"].as_str().unwrap().to_owned();
     store(&owner, "is", 2);
@@ -77,7 +114,7 @@ fn an_idle_node_shows_the_latest_write_in_every_part_of_a_read() {
             is_known.then_some(()).ok_or(rights.to_string())
         });
     }
-    std::thread::sleep(IDLE_AFTER);
+    let_nodes_fall_idle();
     store(&owner, "is", 3);
     let [one, all] = ["one", "all"].map(|consistency| {
         let terms = [("predicate", "is"), ("consistency", consistency)];

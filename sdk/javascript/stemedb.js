@@ -640,7 +640,8 @@ export class Memory {
   /** The time of the cluster, as `as_of` and `feed` take it.
    * @returns {Promise<string>} */
   async now() {
-    return (await this.#nodes.request("/v1/query?subject=agent://&predicate=name")).meta.as_of;
+    // This counts no rows. A table has the present time, and a query may have an older one.
+    return (await this.#nodes.request("/v1/table/count?subject=agent://")).meta.as_of;
   }
 
   /** Carries out an act that states values, and reads whether they hold.

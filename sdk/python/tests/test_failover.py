@@ -65,3 +65,12 @@ def test_the_stale_header_warns() -> None:
     memory = AsyncMemory("ann", transport=httpx.MockTransport(lambda _: stale))
     with pytest.warns(UserWarning, match="may be stale"):
         asyncio.run(memory.ask("test://stale", "is"))
+
+
+def test_the_present_time_is_not_that_of_a_query_to_an_idle_node() -> None:
+    def answer(request: httpx.Request) -> httpx.Response:
+        is_table = request.url.path.startswith("/v1/table")
+        return httpx.Response(200, json={"meta": {"as_of": "present" if is_table else "past"}})
+
+    memory = AsyncMemory("ann", transport=httpx.MockTransport(answer))
+    assert asyncio.run(memory.now()) == "present"

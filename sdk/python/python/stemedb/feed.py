@@ -27,7 +27,8 @@ _TOLD_MAX = 50_000
 
 async def cluster_time(nodes: Nodes) -> str:
     """Return the time of the cluster, as `as_of` and a feed take it."""
-    reply = await nodes.get("/v1/query", {"subject": "agent://", "predicate": "name"})
+    # This counts no rows. A table has the present time, and a query may have an older one.
+    reply = await nodes.get("/v1/table/count", {"subject": "agent://"})
     return str(reply["meta"]["as_of"])
 
 
