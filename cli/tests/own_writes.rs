@@ -168,6 +168,26 @@ fn a_current_read_shows_the_writes_of_other_clients_or_fails() {
 }
 
 #[test]
+fn a_current_read_works_when_a_node_dies_just_after_another_has_returned() {
+    let mut cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
+    let claims = claims();
+    write_all(&at(&cluster, 0), &claims, "default");
+    let url = format!("{}/v1/table", cluster.urls()[2]);
+    let assert_table = || {
+        let reply = client().get(&url).header(READ_HEADER, READ_CURRENT).send();
+        let text = reply.unwrap().text().unwrap();
+        assert_eq!(text.matches("own://").count(), claims.len(), "{text}");
+    };
+    cluster.kill(0);
+    // From now on current reads avoid node 0 for a while.
+    assert_table();
+    cluster.run(0);
+    until("the cluster is whole again", || cluster.whole());
+    cluster.kill(1);
+    assert_table();
+}
+
+#[test]
 #[ignore = "a slow variant"]
 fn a_node_that_wakes_from_a_pause_serves_no_old_rows_without_a_mark() {
     let cluster = curated_cluster(&[]);

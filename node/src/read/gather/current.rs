@@ -33,6 +33,8 @@ pub(super) struct CurrentRead {
     caught_up: BTreeSet<(NodeId, Home)>,
     /// The nodes that could not catch up, and are not tried again.
     failed: BTreeMap<NodeId, ReadError>,
+    /// Whether a node that lags behind was left out in favour of other readers.
+    has_left_out_laggard: bool,
     /// The highest stamp on the nodes that have caught up.
     pub(super) latest: Stamp,
 }
@@ -115,6 +117,7 @@ impl ClaimGatherer {
             }
             // The coordinator needs its own copy of the global partition in any case.
             if !wanted.is_empty() && self.has_better_readers(&table, target, homes) {
+                lock(read).has_left_out_laggard = true;
                 let why = CallError::Refused("it lags behind".to_owned());
                 return Err(unavailable(&[(target, why)].into()));
             }
@@ -139,6 +142,23 @@ impl ClaimGatherer {
             }
         }
         Err(ReadError::Overloaded)
+    }
+
+    /// Runs a read that chooses among the readers of partitions. Repeats it if it left out a node
+    /// that lags behind, and another node then failed to catch up. That one is avoided from now on
+    /// too, so the lagging node gets its turn.
+    pub(super) async fn falling_back_to_laggards<T, F: Future<Output = Result<T, ReadError>>>(
+        &self,
+        read: impl Fn() -> F,
+    ) -> Result<T, ReadError> {
+        let may_need_laggard = |progress: &Arc<Mutex<CurrentRead>>| {
+            let progress = lock(progress);
+            progress.has_left_out_laggard && !progress.failed.is_empty()
+        };
+        match Box::pin(read()).await {
+            Err(_) if self.current.as_ref().is_some_and(may_need_laggard) => Box::pin(read()).await,
+            result => result,
+        }
     }
 
     /// Whether `target` lags behind, and each of these partitions has a live reader that does not.

@@ -62,6 +62,15 @@ pub(crate) async fn find_everywhere(
     if gatherer.node.is_alone() {
         return Ok(vec![find_here(gatherer, request).await?]);
     }
+    gatherer
+        .falling_back_to_laggards(|| find_at_owners(gatherer, &request))
+        .await
+}
+
+async fn find_at_owners(
+    gatherer: &Arc<ClaimGatherer>,
+    request: &FindRequest,
+) -> Result<Vec<FindReply>, ReadError> {
     let mut replies = Vec::new();
     let mut why = None;
     let mut left: BTreeSet<Home> = request.homes.iter().collect();

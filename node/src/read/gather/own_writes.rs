@@ -80,6 +80,11 @@ impl ClaimGatherer {
     /// Makes every member catch up, for a read that chooses its nodes later. Returns the members
     /// that could not. Fails if those include all readers of some partition.
     pub(crate) async fn catch_up_everywhere(&self) -> Result<BTreeSet<NodeId>, ReadError> {
+        self.falling_back_to_laggards(|| self.catch_up_members())
+            .await
+    }
+
+    async fn catch_up_members(&self) -> Result<BTreeSet<NodeId>, ReadError> {
         let down = &self.node.down();
         let has_gap = |node| {
             self.token()

@@ -101,8 +101,23 @@ impl ClaimGatherer {
                 };
                 Box::pin(from_all(self, home, whole)).await
             }
-            (Consistency::One, Some(subject)) => self.from_one(Home::of(subject), request).await,
-            (Consistency::One, None) => self.from_cover(request).await,
+            (Consistency::One, _) if self.is_current() => {
+                let read = || self.scan_any_owners(subject.as_ref(), request.clone());
+                self.falling_back_to_laggards(read).await
+            }
+            (Consistency::One, _) => self.scan_any_owners(subject.as_ref(), request).await,
+        }
+    }
+
+    /// Scans the subject's partition, or else all partitions, at one owner each.
+    async fn scan_any_owners(
+        self: &Arc<Self>,
+        subject: Option<&Subject>,
+        request: ScanRequest,
+    ) -> Result<GatheredAnswers, ReadError> {
+        match subject {
+            Some(subject) => self.from_one(Home::of(subject), request).await,
+            None => self.from_cover(request).await,
         }
     }
 
