@@ -12,5 +12,6 @@ pub mod disk;
 pub mod index;
 pub mod log;
 pub mod reference;
+pub mod space;
 pub mod store;
 pub mod stored;
