@@ -4,26 +4,15 @@
 //! with zeros. The copy keeps its length and all other frames keep their offsets, so it remains a
 //! valid segment. In the live log, compaction removes erased records instead.
 
-use super::batch::{BATCH_HEADER, BATCH_MAGIC, BatchHeader, BatchOwner};
-use super::bytes::{align, narrow, wide};
+use super::batch::{BATCH_HEADER, BatchHeader, BatchOwner};
+use super::bytes::wide;
+use super::copy_reader::{CopiedBytes, CopyError};
 use super::frame::{CheckedFrame, Frame};
 use super::row::FrameContents;
-use super::segment::{HeaderError, SEGMENT_HEADER, SegmentHeader};
-use super::walk::{BatchPiece, is_misplaced, pieces};
+use super::walk::{BatchPiece, pieces};
 use model::RecordId;
 use std::collections::BTreeMap;
 use std::ops::Range;
-
-/// An error that prevents erasing records in a copy of a segment. The copy is unchanged.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum CopyError {
-    /// The segment's header is damaged, so its frames cannot be located.
-    #[error("the header of this segment is damaged")]
-    Header,
-    /// A newer release wrote the segment. Use that release.
-    #[error("this segment has format {0}: run a later release")]
-    Version(u16),
-}
 
 /// The identity of a copied segment, and the records to erase in it.
 struct CopiedSegment<'e> {
@@ -46,63 +35,37 @@ pub fn erase_in_copy(
     bytes: &mut [u8],
     erased: &BTreeMap<RecordId, Frame<'static>>,
 ) -> Result<bool, CopyError> {
-    let header = SegmentHeader::read(bytes).map_err(|error| match error {
-        HeaderError::Damaged => CopyError::Header,
-        HeaderError::Version(version) => CopyError::Version(version),
-    })?;
-    let copied = CopiedSegment {
-        owner: header.owner(),
-        compacted: header.generation > 0,
+    let copy = CopiedBytes::whole(bytes)?;
+    let segment = CopiedSegment {
+        owner: copy.owner,
+        compacted: copy.compacted,
         erased,
     };
-    let mut at = SEGMENT_HEADER;
     let mut any = false;
-    while let Some((header_at, header)) = copied.next_batch(bytes, at) {
-        // The bytes in between may be the remains of damaged batches.
-        any |= copied.erase(bytes, at..header_at);
-        let frames_at = header_at + BATCH_HEADER;
-        at = frames_at + header.length;
-        any |= copied.erase_in_batch(bytes, header_at, header);
+    for stretch in copy.stretches() {
+        if segment.erase(bytes, stretch.range.clone()) {
+            any = true;
+            // A damaged batch keeps its wrong CRC, so that the damage stays detectable.
+            if let Some(header) = stretch.header.filter(|_| stretch.is_intact) {
+                segment.update_crc(bytes, &stretch.range, header);
+            }
+        }
     }
-    Ok(copied.erase(bytes, at..narrow(bytes.len())) | any)
+    Ok(any)
 }
 
 impl CopiedSegment<'_> {
-    /// The next header of a batch that lies within `bytes`, and its offset.
-    fn next_batch(&self, bytes: &[u8], from: u32) -> Option<(u32, BatchHeader)> {
-        (align(from)..narrow(bytes.len()))
-            .step_by(8)
-            .find_map(|at| {
-                let rest = bytes.get(wide(at)..)?;
-                // Most offsets hold no header, so check the magic bytes first.
-                let header =
-                    BatchHeader::read(rest.starts_with(&BATCH_MAGIC).then_some(rest)?, self.owner)?;
-                let room = rest.len().checked_sub(wide(BATCH_HEADER))?;
-                let is_believed = wide(header.length) <= room
-                    && !is_misplaced((at, &header), rest, from, self.compacted);
-                is_believed.then_some((at, header))
-            })
-    }
-
-    /// Erases records in one batch, and updates the batch's CRC.
-    fn erase_in_batch(&self, bytes: &mut [u8], at: u32, header: BatchHeader) -> bool {
-        let frames_at = at + BATCH_HEADER;
-        let frames = frames_at..frames_at + header.length;
-        let crc = |bytes: &[u8]| crc32c::crc32c(slice(bytes, &frames));
-        let was_whole = crc(bytes) == header.frames_crc;
-        if !self.erase(bytes, frames.clone()) {
-            return false;
-        }
-        // A damaged batch keeps its wrong CRC, so that the damage stays detectable.
-        if was_whole {
-            let frames_crc = crc(bytes);
-            let header = BatchHeader {
-                frames_crc,
-                ..header
-            };
-            put(bytes, at, &header.encode(self.owner));
-        }
-        true
+    /// Rewrites the header of the batch whose `frames` have changed.
+    fn update_crc(&self, bytes: &mut [u8], frames: &Range<u32>, header: BatchHeader) {
+        let header = BatchHeader {
+            frames_crc: crc32c::crc32c(slice(bytes, frames)),
+            ..header
+        };
+        put(
+            bytes,
+            frames.start - BATCH_HEADER,
+            &header.encode(self.owner),
+        );
     }
 
     /// Erases records among the frames in a stretch of `bytes`.
@@ -171,6 +134,8 @@ fn put(bytes: &mut [u8], at: u32, new: &[u8]) {
 
 #[cfg(test)]
 mod tests {
+    use super::super::batch::BATCH_MAGIC;
+    use super::super::bytes::{align, narrow};
     use super::super::{ArchiveKind, LogPosition, LogSettings, LogWriter, RecordFrame, ScanItem};
     use super::*;
     use crate::disk::{Disk, MemoryDisk};

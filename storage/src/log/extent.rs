@@ -4,10 +4,12 @@
 //! call of [`LogReader::extents`] form a valid log, as if the store had lost power at that moment.
 //! This module writes nothing and blocks no writer.
 
+use super::copy_reader::CopiedBytes;
 use super::error::FrameReadError;
 use super::position::LogPosition;
 use super::reader::LogReader;
-use super::segment::file_name;
+use super::report::{DamageKind, LogDamage};
+use super::segment::{SEGMENT_HEADER, file_name};
 use super::shared::SharedSegment;
 use std::sync::Arc;
 
@@ -60,7 +62,7 @@ impl SegmentExtent {
     }
 
     /// Reads up to `length` bytes at offset `from`, stopping at [`SegmentExtent::bytes`]. CRCs are
-    /// not checked.
+    /// left to [`SegmentExtent::damage_in`].
     ///
     /// # Errors
     ///
@@ -77,5 +79,22 @@ impl SegmentExtent {
             .read_exact_at(&mut bytes, u64::from(from))
             .map_err(|source| FrameReadError::Io { at, source })?;
         Ok(bytes)
+    }
+
+    /// Checks the CRCs in `bytes`, which were read from the offset `from` to the end of this
+    /// extent. `from` is 0, or the end of an earlier extent. Returns the damaged ranges.
+    pub fn damage_in(&self, from: u32, bytes: &[u8]) -> Vec<LogDamage> {
+        let damage = |kind, from, to| LogDamage::new(kind, &self.segment, from, to);
+        let copy = CopiedBytes {
+            bytes,
+            from,
+            owner: self.segment.owner,
+            compacted: self.segment.is_compacted(),
+        };
+        let header = (from == 0 && CopiedBytes::whole(bytes).is_err())
+            .then(|| damage(DamageKind::SegmentHeader, 0, SEGMENT_HEADER));
+        let damaged = copy.stretches().into_iter().filter(|it| !it.is_intact);
+        let frames = damaged.map(|it| damage(DamageKind::Frames, it.range.start, it.range.end));
+        header.into_iter().chain(frames).collect()
     }
 }

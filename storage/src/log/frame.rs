@@ -6,7 +6,7 @@
 
 use super::bytes::{array, narrow, u16_at, u32_at, u64_at, wide};
 use super::position::LogPosition;
-use model::{AgentId, Home, RecordId, Stamp, Timestamp};
+use model::{AgentId, ErasedRecord, Home, RecordId, Stamp, Timestamp};
 use std::cmp::Ordering;
 
 /// The length of a frame's header in bytes.
@@ -253,6 +253,29 @@ pub enum FrameError {
 }
 
 impl Frame<'_> {
+    /// The tombstone that this frame holds, if it is an `erased` frame.
+    pub fn erasure(&self) -> Option<ErasedRecord> {
+        let Self::Erased {
+            home,
+            stamp,
+            id,
+            signatures,
+            eraser,
+            erased_at: at,
+        } = *self
+        else {
+            return None;
+        };
+        Some(ErasedRecord {
+            id,
+            home,
+            stamp,
+            signatures,
+            eraser,
+            at,
+        })
+    }
+
     /// The frame's encoded length in bytes, including the header, as [`super::LogReader::read`]
     /// expects it. A claim that is stored in a row takes less space.
     pub fn length(&self) -> usize {

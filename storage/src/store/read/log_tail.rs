@@ -182,30 +182,8 @@ impl SharedStore {
             ScanItem::Frame(_, Frame::Stamp { home, id, .. }) if wanted(*home) => {
                 self.known_now(id)
             }
-            ScanItem::Frame(
-                _,
-                Frame::Erased {
-                    home,
-                    stamp,
-                    id,
-                    signatures,
-                    eraser,
-                    erased_at,
-                },
-            ) if wanted(*home) => {
-                let home = *home;
-                let stamp = *stamp;
-                let id = *id;
-                let signatures = *signatures;
-                let erasure = ErasedRecord {
-                    id,
-                    home,
-                    stamp,
-                    signatures,
-                    eraser: *eraser,
-                    at: *erased_at,
-                };
-                Ok(Some(StoreChange::Erased(erasure)))
+            ScanItem::Frame(_, frame @ Frame::Erased { home, .. }) if wanted(*home) => {
+                Ok(frame.erasure().map(StoreChange::Erased))
             }
             ScanItem::Frame(_, Frame::Lost(lost)) if wanted(lost.home) => Err(TailError::Lost),
             ScanItem::Frame(..) => Ok(None),

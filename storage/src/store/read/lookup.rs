@@ -98,24 +98,10 @@ impl SharedStore {
             }
             return Ok(Some(IdLookup::Found(stored)));
         }
-        if let Frame::Erased {
-            home,
-            stamp,
-            id: erased,
-            signatures,
-            eraser,
-            erased_at: at,
-        } = frame
-            && (erased, entry.erased) == (*id, true)
+        if let Some(erased) = frame.erasure()
+            && (erased.id, entry.erased) == (*id, true)
         {
-            return Ok(Some(IdLookup::Erased(ErasedRecord {
-                id: erased,
-                home,
-                stamp,
-                signatures,
-                eraser,
-                at,
-            })));
+            return Ok(Some(IdLookup::Erased(erased)));
         }
         // An intact but unexpected frame means that the index is wrong, unless the disk misplaced
         // the frame.
@@ -172,27 +158,10 @@ impl SharedStore {
         let mut left = COPY_WITHIN;
         self.log.scan(entry.position, &mut |item| {
             left -= 1;
-            if let ScanItem::Frame(
-                _,
-                Frame::Erased {
-                    home,
-                    stamp,
-                    id: erased,
-                    signatures,
-                    eraser,
-                    erased_at: at,
-                },
-            ) = item
-                && erased == *id
+            if let ScanItem::Frame(_, frame) = item
+                && let Some(erased) = frame.erasure().filter(|erased| erased.id == *id)
             {
-                found = IdLookup::Erased(ErasedRecord {
-                    id: erased,
-                    home,
-                    stamp,
-                    signatures,
-                    eraser,
-                    at,
-                });
+                found = IdLookup::Erased(erased);
                 left = 0;
             }
             if left == 0 {
