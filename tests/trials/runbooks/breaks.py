@@ -16,10 +16,32 @@ BACKUP_EVERY_S = 5  # the default of `backup.every_ms`
 
 
 def add_node(trial):
-    """Three nodes, and a machine on which StemeDB was just installed."""
-    site = trial.found()
-    trial.follow({"any node": 0, "the new machine": site.add()})
+    """Three nodes with encrypted backups, and two machines on which StemeDB was just installed.
+    Afterwards all five are destroyed, and the restored cluster must have every claim."""
+    key = trial.processes.work / "backup.key"
+    run(trial.program, "keygen", "--backup", "--out", key)
+    backups = {
+        "STEMEDB_BACKUP_ADDRESS": f"/srv/{trial.name}",
+        "STEMEDB_BACKUP_KEY_FILE": "/etc/stemedb/backup.key",
+    }
+
+    def give_key(site):
+        for node in range(3):
+            shutil.copy(key, site.folder(node) / "etc")
+
+    site = trial.found(more=backups, before=give_key)
+    for _ in range(2):
+        trial.follow({"any node": 0, "the new machine": site.add()})
     trial.settle()
+    trial.wait_for_backups()
+    before = trial.known()
+    site.kill_all()
+    for node in range(5):
+        delete_data(site, node)
+    # The last machine has only the settings and keys that the page gave it.
+    trial.follow({"the first machine": 4}, "The first machine", page="disaster-recovery")
+    if lost := before - trial.known():
+        raise Unheld(f"the restored cluster lacks {len(lost)} of {len(before)} subjects")
 
 
 def one_to_three(trial):

@@ -124,3 +124,23 @@ tests:
               summary: A node has had no backup for 15 minutes, or none ever
               impact: Losing all nodes would lose the writes acknowledged since the last backup.
               runbook: docs/runbooks/disaster-recovery.md
+
+  - name: two added nodes make no backups, and some partitions have no other owner
+    interval: 1m
+    external_labels: { runbooks: docs/runbooks }
+    input_series:
+      - series: 'up{job="stemedb", instance="node-1"}'
+        values: 1x40
+      - series: >-
+          stemedb_findings{instance="node-1", code="partitions_not_backed_up",
+          severity="needs_attention", node=""}
+        values: _x4 1x36
+    alert_rule_test:
+      - alertname: StemeDBFinding
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: { code: partitions_not_backed_up, severity: ticket }
+            exp_annotations:
+              summary: 'The cluster is unhealthy: partitions_not_backed_up'
+              impact: '`stemedb status` says what is wrong, what works meanwhile, and what helps.'
+              runbook: docs/runbooks/server-wont-start.md
