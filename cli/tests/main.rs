@@ -48,6 +48,7 @@ mod identity;
 mod idle_nodes;
 mod import_history;
 mod judgements;
+mod kept_backups;
 mod key_life;
 mod kills;
 mod learning;

@@ -650,6 +650,7 @@ impl DatabaseControl for FakeDatabase {
                 homes_to_move: 0,
                 active_version: version,
                 nodes: Vec::new(),
+                pin: None,
             }),
             MembershipChange::Remove(_) => Err(ChangeError::Refused("no other node has it".into())),
             MembershipChange::Drain(_)
@@ -661,6 +662,7 @@ impl DatabaseControl for FakeDatabase {
                 homes_to_move: 3,
                 active_version: 1,
                 nodes: Vec::new(),
+                pin: None,
             }),
         };
         Box::pin(async { answer })

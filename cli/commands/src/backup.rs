@@ -1,41 +1,184 @@
-//! `stemedb backup`: copies a node's new data to its backups.
+//! `stemedb backup`: copies a node's new data to its backups, and lists and pins backups.
 
+use crate::node_failure;
+use crate::restore::{moment, time};
 use api_types::admin::BackupSummary;
+use model::Stamp;
+use node::serve::{BackupLocation, BackupPin, RestorePoint};
+use serde_json::json;
+use std::path::PathBuf;
 use stemedb_client::NodeClient;
 use stemedb_client::typed::understood;
 use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
-use terminal::text::grouped;
+use terminal::text::{grouped, harmless};
 
-/// Backs up the new part of a node's log now, without waiting for the next scheduled backup.
-#[derive(Clone, Copy, Debug, clap::Args)]
-pub struct BackupCommand {}
+/// Backs up the new part of a node's log now, or works on the backups that exist.
+#[derive(Clone, Debug, clap::Args)]
+pub struct BackupCommand {
+    /// Without a subcommand, the node makes a backup.
+    #[command(subcommand)]
+    pub stored: Option<StoredBackups>,
+}
 
-impl BackupCommand {
-    /// Requests a backup through the admin listener, and waits for it to finish.
+/// The subcommands that work on a backup location, and need no node.
+#[derive(Clone, Debug, clap::Subcommand)]
+pub enum StoredBackups {
+    /// Lists the pins and the daily backups that can be restored
+    List(LocationFlags),
+    /// Keeps a cluster's backups of one point in time under a name, until they are unpinned
+    Pin {
+        /// The pin and its location
+        #[command(flatten)]
+        pin: PinFlags,
+        /// The time to pin, such as one from `backup list`; by default the present
+        #[arg(long, value_name = "TIME", value_parser = moment)]
+        at: Option<Stamp>,
+    },
+    /// Removes a pin, so that its backups expire
+    Unpin(PinFlags),
+}
+
+/// Names a backup location.
+#[derive(Clone, Debug, clap::Args)]
+pub struct LocationFlags {
+    /// The location of the backups: a folder, or s3://bucket/folder
+    #[arg(long, value_name = "ADDRESS")]
+    from: String,
+    /// The file with the keys of encrypted backups
+    #[arg(long, value_name = "FILE", env = "STEMEDB_BACKUP_KEY_FILE")]
+    backup_key_file: Option<String>,
+}
+
+/// Names a pin.
+#[derive(Clone, Debug, clap::Args)]
+pub struct PinFlags {
+    /// The name of the pin
+    name: String,
+    #[command(flatten)]
+    location: LocationFlags,
+    /// The id of the cluster, or a prefix of it, if the location holds backups of several
+    #[arg(long, value_name = "ID")]
+    cluster: Option<String>,
+}
+
+/// Requests a backup through the admin listener, and waits for it to finish.
+pub(crate) fn make(
+    admin: &NodeClient,
+    console: &mut CommandConsole<'_>,
+) -> Result<(), CommandFailure> {
+    let done = admin
+        .post("/v1/admin/backup", &[], "application/json", b"")?
+        .taken()?;
+    if console.is_json {
+        return Ok(console.json(&done)?);
+    }
+    let backup: BackupSummary = understood(done)?;
+    let line = format!(
+        "{} records in {}, {} bytes copied",
+        grouped(backup.records),
+        backup.address,
+        grouped(backup.bytes_copied)
+    );
+    console.line(console.paint(TextTone::Good, &line))?;
+    if let Some(why) = backup.incomplete {
+        console.line(console.paint(TextTone::Warning, &harmless(&why)))?;
+    }
+    Ok(())
+}
+
+impl StoredBackups {
+    /// Lists, pins or unpins, and prints the result.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if the node keeps no backups, cannot make one now, or does not answer.
-    pub fn run(
-        self,
-        admin: &NodeClient,
-        console: &mut CommandConsole<'_>,
-    ) -> Result<(), CommandFailure> {
-        let done = admin
-            .post("/v1/admin/backup", &[], "application/json", b"")?
-            .taken()?;
-        if console.is_json {
-            return Ok(console.json(&done)?);
+    /// [`CommandFailure`] if the location cannot be used, or the pin or cluster is not clear.
+    pub fn run(&self, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
+        match self {
+            Self::List(location) => {
+                let points = location.open()?.points().map_err(node_failure)?;
+                Ok(list(&points, console)?)
+            }
+            Self::Pin { pin, at } => {
+                let location = pin.location.open()?;
+                let pinned = location.pin(&pin.name, pin.cluster.as_deref(), at.map(Stamp::ms));
+                Ok(show_pin("pinned", &pinned.map_err(node_failure)?, console)?)
+            }
+            Self::Unpin(pin) => {
+                let unpinned = pin
+                    .location
+                    .open()?
+                    .unpin(&pin.name, pin.cluster.as_deref());
+                Ok(show_pin(
+                    "unpinned",
+                    &unpinned.map_err(node_failure)?,
+                    console,
+                )?)
+            }
         }
-        let backup: BackupSummary = understood(done)?;
-        let line = format!(
-            "{} records in {}, {} bytes copied",
-            grouped(backup.records),
-            backup.address,
-            grouped(backup.bytes_copied)
-        );
-        let line = console.paint(TextTone::Good, &line);
-        Ok(console.line(line)?)
     }
+}
+
+impl LocationFlags {
+    fn open(&self) -> Result<BackupLocation, CommandFailure> {
+        // A variable that is set to nothing names no file.
+        let key_file = self.backup_key_file.as_ref().filter(|it| !it.is_empty());
+        BackupLocation::open(&self.from, key_file.map(PathBuf::from).as_deref())
+            .map_err(node_failure)
+    }
+}
+
+fn show_pin(verb: &str, pin: &BackupPin, console: &mut CommandConsole<'_>) -> std::io::Result<()> {
+    if console.is_json {
+        let pin = json!({"pin": pin.name, "cluster_id": pin.cluster, "at_ms": pin.at_ms});
+        return console.json(&pin);
+    }
+    console.line(format_args!(
+        "{verb} {}: cluster {} as of {}",
+        harmless(&pin.name),
+        harmless(&pin.cluster),
+        time(pin.at_ms)
+    ))
+}
+
+fn list(points: &[RestorePoint], console: &mut CommandConsole<'_>) -> std::io::Result<()> {
+    if console.is_json {
+        let describe = |point: &RestorePoint| {
+            json!({
+                "cluster_id": point.cluster,
+                "at_ms": point.at_ms,
+                "pin": point.pin,
+                "snapshots": point.snapshots,
+                "partitions_not_backed_up": point.partitions_not_backed_up,
+            })
+        };
+        return console.json(&json!({"points": Vec::from_iter(points.iter().map(describe))}));
+    }
+    for points in points.chunk_by(|one, next| one.cluster == next.cluster) {
+        let cluster = points.first().and_then(|point| point.cluster.as_deref());
+        let heading = format!("cluster {}", harmless(cluster.unwrap_or("without an id")));
+        console.line(console.paint(TextTone::Strong, &heading))?;
+        let mut table = console.table(&["Restore with", "Time", "Nodes", "Partitions"]);
+        for point in points {
+            table.add_row(row(point));
+        }
+        console.line(table.trim_fmt())?;
+    }
+    let hint = "`restore --until` also takes any time in between. `record verify --backup` reads \
+                every record.";
+    console.line(console.paint(TextTone::Dim, hint))
+}
+
+fn row(point: &RestorePoint) -> [String; 4] {
+    let option = match &point.pin {
+        Some(name) => format!("--pin {}", harmless(name)),
+        None => format!("--until {}", point.at_ms),
+    };
+    let partitions = match point.partitions_not_backed_up {
+        None => "unknown".to_owned(),
+        Some(0) => "all".to_owned(),
+        Some(count) => format!("incomplete: {count} missing"),
+    };
+    let nodes = point.snapshots.len().to_string();
+    [option, time(point.at_ms), nodes, partitions]
 }

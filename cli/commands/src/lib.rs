@@ -79,7 +79,10 @@ impl NodeFunctions {
         init: |settings| serve::init(settings).map_err(node_failure),
         undo_init: |settings| serve::undo_init(settings).map_err(node_failure),
         verify: |settings| exclusively(settings, serve::verify),
-        verify_backup: |address, keys| serve::verify_backup(address, keys).map_err(node_failure),
+        verify_backup: |address, keys| {
+            let location = serve::BackupLocation::open(address, keys);
+            location.and_then(|it| it.verify()).map_err(node_failure)
+        },
         restore: |settings, order, tell| {
             serve::restore(settings, order, tell).map_err(node_failure)
         },
@@ -276,7 +279,10 @@ fn act(
         Cluster(Audit(it)) | Former(Old::Audit(it)) => it.run(&reader()?, &admin()?, console),
         Cluster(Bench(it)) | Former(Old::Bench(it)) => it.run(&target.lenient_client()?, console),
         Cluster(Sizing(it)) | Former(Old::Sizing(it)) => it.run(console),
-        Backup(it) => it.run(&admin()?, console),
+        Backup(it) => match it.stored {
+            Some(stored) => stored.run(console),
+            None => backup::make(&admin()?, console),
+        },
         Restore(it) => it.run(node.restore, console),
     }
 }

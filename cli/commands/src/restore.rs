@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use model::Stamp;
 use node::serve::{RestoreOrder, RestoreReport};
 use node::settings::{GivenFlags, Settings};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
@@ -19,10 +19,13 @@ pub struct RestoreCommand {
     /// related variables
     #[arg(long, value_name = "ADDRESS")]
     pub from: String,
-    /// Leaves out records received later: a time like 2026-12-17T09:30:00Z, a day, or a
-    /// `received_at`
+    /// Leaves out records received later: a time like 2026-12-17T09:30:00Z, the end of a day in the
+    /// local time zone, or a `received_at`
     #[arg(long, value_name = "TIME", value_parser = moment)]
     pub until: Option<Stamp>,
+    /// Restores the point in time that was pinned under this name; see `backup list`
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["until", "nodes"])]
+    pub pin: Option<String>,
     /// The id of the cluster, or a prefix of it, if the location holds backups of several
     #[arg(long, value_name = "ID")]
     pub cluster: Option<String>,
@@ -50,7 +53,7 @@ impl RestoreCommand {
     /// # Errors
     ///
     /// [`CommandFailure`] if the folder is not empty, a backup is damaged, or something cannot be
-    /// read or written.
+    /// read or written. [`CommandFailure::Incomplete`] if the node was made, but lacks records.
     pub fn run(
         &self,
         restore: NodeRestorer,
@@ -59,6 +62,10 @@ impl RestoreCommand {
         let settings = crate::node::config::load(&self.flags)?.settings;
         let folder = settings.data_dir.display().to_string();
         let key = settings.cluster_key_file.clone();
+        if let Some(until) = self.until {
+            let until = time(until.ms());
+            console.note(format_args!("restoring what was received until {until}"));
+        }
         let bar = console.progress.then(indicatif::ProgressBar::new_spinner);
         let mut progress = |what: &str| match &bar {
             Some(bar) => {
@@ -72,6 +79,7 @@ impl RestoreCommand {
             &RestoreOrder {
                 from: self.from.clone(),
                 until: self.until,
+                pin: self.pin.clone(),
                 cluster: self.cluster.clone(),
                 nodes: self.nodes.clone(),
             },
@@ -79,83 +87,95 @@ impl RestoreCommand {
         );
         bar.iter()
             .for_each(indicatif::ProgressBar::finish_and_clear);
-        let RestoreReport {
-            node,
-            mut backups,
-            removed,
-            records,
-            erased,
-            damaged,
-            cluster,
-            access_keys,
-            left_out,
-        } = restored?;
-        backups.sort_by_key(|(_, taken_at_ms)| *taken_at_ms);
-        let nodes = backups.len();
-        let taken_at_ms = complete_until(&backups, &removed);
+        let mut report = restored?;
+        report.backups.sort_by_key(|(_, taken_at_ms)| *taken_at_ms);
         if console.is_json {
-            let backups = backups
-                .iter()
-                .map(|(node, taken_at_ms)| json!({"node_id": node, "taken_at_ms": taken_at_ms}));
-            let report = json!({
-                "node_id": node,
-                "nodes": nodes,
-                "taken_at_ms": taken_at_ms,
-                "records": records,
-                "erased": erased,
-                "damaged": damaged,
-                "cluster_id": cluster,
-                "access_keys": access_keys.map(|(count, _)| count),
-                "left_out": left_out,
-                "until": self.until.map(|until| until.to_string()),
-                "backups": backups.collect::<Vec<_>>(),
+            console.json(&as_json(&report))?;
+        } else {
+            show(&report, console)?;
+            let key = key.map_or_else(String::new, |file| {
+                format!(" --cluster-key-file {}", file.display())
             });
-            return Ok(console.json(&report)?);
-        }
-        console.line(format_args!(
-            "{:>14} records, from the backups of {nodes} nodes",
-            grouped(records)
-        ))?;
-        console.line(format_args!("{:>14} erased", grouped(erased)))?;
-        if let Some(cluster) = cluster {
             console.line(format_args!(
-                "the backups are of cluster {}",
-                harmless(&cluster)
+                "start it with: stemedb serve --data-dir {folder}{key}"
             ))?;
         }
-        console.line(extent(taken_at_ms, self.until))?;
-        if nodes > 1 {
-            console.line(console.paint(TextTone::Dim, "the newest backup of each node:"))?;
-            for (node, taken_at_ms) in &backups {
-                let remark = if removed.contains(node) {
-                    "  (removed)"
-                } else {
-                    ""
-                };
-                console.line(format_args!("  {node}  {}{remark}", time(*taken_at_ms)))?;
-            }
+        if report.gaps.is_empty() {
+            return Ok(());
         }
-        if damaged > 0 {
-            let line = format!(
-                "{} parts of the backups could not be read; other backups may have held the same \
-                 records",
-                grouped(damaged)
-            );
-            let line = console.paint(TextTone::Warning, &line);
-            console.line(line)?;
-        }
-        for line in &left_out {
-            console.line(console.paint(TextTone::Warning, &harmless(line)))?;
-        }
-        let (tone, line) = access(access_keys);
-        console.line(console.paint(tone, &line))?;
-        let key = key.map_or_else(String::new, |file| {
-            format!(" --cluster-key-file {}", file.display())
-        });
-        Ok(console.line(format_args!(
-            "start it with: stemedb serve --data-dir {folder}{key}"
-        ))?)
+        Err(CommandFailure::Incomplete(format!(
+            "the restore is incomplete: {}. The node in {folder} has all that the backups hold; \
+             docs/runbooks/disaster-recovery.md says how to add the rest",
+            harmless(&report.gaps.join("; "))
+        )))
     }
+}
+
+fn as_json(report: &RestoreReport) -> Value {
+    let backups = (report.backups.iter())
+        .map(|(node, taken_at_ms)| json!({"node_id": node, "taken_at_ms": taken_at_ms}));
+    json!({
+        "is_complete": report.gaps.is_empty(),
+        "gaps": report.gaps,
+        "node_id": report.node,
+        "nodes": report.backups.len(),
+        "taken_at_ms": complete_until(&report.backups, &report.removed),
+        "records": report.records,
+        "erased": report.erased,
+        "damaged": report.damaged,
+        "cluster_id": report.cluster,
+        "format_version": report.format_version,
+        "access_keys": report.access_keys.map(|(count, _)| count),
+        "left_out": report.left_out,
+        "until": report.until.map(|until| until.to_string()),
+        "backups": backups.collect::<Vec<_>>(),
+    })
+}
+
+/// Prints the report for people, beginning with what the restore lacks.
+fn show(report: &RestoreReport, console: &mut CommandConsole<'_>) -> std::io::Result<()> {
+    for gap in &report.gaps {
+        let line = format!("✗ the restore is incomplete: {}", harmless(gap));
+        console.line(console.paint(TextTone::Bad, &line))?;
+    }
+    let nodes = report.backups.len();
+    console.line(format_args!(
+        "{:>14} records, from the backups of {nodes} nodes",
+        grouped(report.records)
+    ))?;
+    console.line(format_args!("{:>14} erased", grouped(report.erased)))?;
+    if let Some(cluster) = &report.cluster {
+        console.line(format_args!(
+            "the backups are of cluster {}; the new node has format version {}",
+            harmless(cluster),
+            report.format_version
+        ))?;
+    }
+    if report.gaps.is_empty() {
+        let taken_at_ms = complete_until(&report.backups, &report.removed);
+        console.line(extent(taken_at_ms, report.until))?;
+    }
+    if nodes > 1 {
+        console.line(console.paint(TextTone::Dim, "the newest backup of each node:"))?;
+        for (node, taken_at_ms) in &report.backups {
+            let is_removed = report.removed.contains(node);
+            let remark = if is_removed { "  (removed)" } else { "" };
+            console.line(format_args!("  {node}  {}{remark}", time(*taken_at_ms)))?;
+        }
+    }
+    if report.damaged > 0 {
+        let line = format!(
+            "{} parts of the backed-up logs were damaged; intact copies were used where there are \
+             any",
+            grouped(report.damaged)
+        );
+        console.line(console.paint(TextTone::Warning, &line))?;
+    }
+    for line in &report.left_out {
+        console.line(console.paint(TextTone::Warning, &harmless(line)))?;
+    }
+    let (tone, line) = access(report.access_keys);
+    console.line(console.paint(tone, &line))
 }
 
 /// Describes who may access the restored node. `keys` is the number of access keys and the time of
@@ -198,7 +218,7 @@ fn extent(taken_at_ms: u64, until: Option<Stamp>) -> String {
     match until {
         Some(until) if until.ms() <= taken_at_ms => {
             format!(
-                "restored all writes received until {}, and nothing later, as --until says",
+                "restored all writes received until {}, and nothing later",
                 time(until.ms())
             )
         }
@@ -224,7 +244,7 @@ pub(super) fn time(ms: u64) -> String {
 }
 
 /// Parses `--until`: a stamp, a time (the end of its millisecond) or a day (its end).
-fn moment(text: &str) -> Result<Stamp, String> {
+pub(super) fn moment(text: &str) -> Result<Stamp, String> {
     const EXPECTED: &str = "a time like 2026-12-17T09:30:00Z, a day like 2026-12-17, or a \
                             `received_at` like 1785000000000.0";
     let Ok(text) = time_flags::for_stamp_parameter(text);
@@ -272,8 +292,7 @@ fn a_restore_says_up_to_when_it_has_everything() {
     ));
     assert_eq!(
         extent_text(Some(1_785_000_000_500)),
-        "restored all writes received until 2026-07-25 17:20:00.5 UTC, and nothing later, as \
-         --until says"
+        "restored all writes received until 2026-07-25 17:20:00.5 UTC, and nothing later"
     );
     assert!(
         extent_text(Some(1_785_000_060_000))

@@ -195,6 +195,7 @@ fn errors_name_the_cause_and_the_next_step() {
             CommandFailure::Failed(_) | CommandFailure::Output(_) => 1,
             CommandFailure::Usage(_) => 2,
             CommandFailure::Refused(_) => 3,
+            CommandFailure::Incomplete(_) => 4,
             CommandFailure::Restart(_) => 75,
         };
         assert_eq!(code, kind, "{failure}");

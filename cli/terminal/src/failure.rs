@@ -1,7 +1,7 @@
 //! The failure of a command: a message that names the next step, and an exit code.
 //!
 //! Exit codes: 0 is success, 1 a failure (such as an unreachable node), 2 wrong usage, 3 refused
-//! input, and 75 a node that must be restarted.
+//! input, 4 a result that is incomplete, and 75 a node that must be restarted.
 
 use std::error::Error;
 use std::io;
@@ -19,6 +19,9 @@ pub enum CommandFailure {
     /// The input was refused. Retrying with the same input will not help.
     #[error("{0}")]
     Refused(String),
+    /// The command has done its work, but the result lacks data.
+    #[error("{0}")]
+    Incomplete(String),
     /// The node must be restarted, for work that it can only do at startup.
     #[error("{0}")]
     Restart(String),
@@ -40,6 +43,7 @@ impl CommandFailure {
             Self::Failed(_) | Self::Output(_) => ExitCode::from(1),
             Self::Usage(_) => ExitCode::from(2),
             Self::Refused(_) => ExitCode::from(3),
+            Self::Incomplete(_) => ExitCode::from(4),
             Self::Restart(_) => ExitCode::from(75), // EX_TEMPFAIL of sysexits.h
         }
     }

@@ -72,7 +72,11 @@ fn show(
         ) => {
             return Err(failure);
         }
-        Err(failure @ (CommandFailure::Failed(_) | CommandFailure::Refused(_))) => {
+        Err(
+            failure @ (CommandFailure::Failed(_)
+            | CommandFailure::Refused(_)
+            | CommandFailure::Incomplete(_)),
+        ) => {
             let line = console.paint(TextTone::Bad, &failure.to_string());
             console.onto(&mut frame).line(line)?;
         }

@@ -331,6 +331,15 @@ codes! {
     CopiesMissing: "copies_missing", Cluster, Note,
         "reads and writes",
         "wait, and stop no node until all copies exist";
+    /// Some nodes make backups, but no running owner of some partitions does.
+    PartitionsNotBackedUp: "partitions_not_backed_up", Cluster, NeedsAttention,
+        "reads and writes; a restore would lack records of these partitions",
+        "give every node a working `backup.address`, and start the nodes that are down: \
+         docs/runbooks/disaster-recovery.md";
+    /// A member makes no backups, while other owners back up all its partitions.
+    NodeWithoutBackups: "node_without_backups", Cluster, Note,
+        "everything; the other owners of its partitions back them up",
+        "set `backup.address` on that node too: docs/backups.md";
     /// The last root key to expire does so within two weeks.
     LastRootKeyExpires: "last_root_key_expires", Cluster, NeedsAttention,
         "everything; after the last root key expires, keys can be created only on a node's machine",

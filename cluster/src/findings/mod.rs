@@ -6,10 +6,12 @@
 //! that has not run yet is a finding as well, so no findings means that all was checked and is
 //! healthy.
 
+mod backups;
 mod code;
 pub mod readiness;
 mod service;
 
+pub use backups::homes_not_backed_up;
 pub use code::{Code, FindingSeverity, NodePart};
 pub use service::HomeAvailability;
 
@@ -185,6 +187,9 @@ pub struct MemberReport {
     pub findings: Option<Vec<Finding>>,
     /// A lower bound on the under-replicated records in the partitions that the member counts.
     pub missing: u64,
+    /// Whether the member has a backup location, and its last backup did not fail. `None` if its
+    /// release does not say.
+    pub backs_up: Option<bool>,
 }
 
 /// Returns the findings on the cluster and its members, the most severe first, and the number of
@@ -229,6 +234,7 @@ pub fn of_cluster(facts: ClusterFacts<'_>) -> (Vec<Finding>, HomeAvailability) {
         );
         findings.push(Finding::new(Code::CopiesMissing, None, what));
     }
+    findings.extend(backups::of_cluster(facts));
     findings.extend(
         facts
             .members

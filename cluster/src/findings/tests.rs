@@ -41,7 +41,7 @@ fn judged_in(
         contact: GossipContact::Alive,
         said: Some(MemberReport {
             findings: Some(Vec::new()),
-            missing: 0,
+            ..MemberReport::default()
         }),
         lag: Millis(0),
         is_slow: false,
@@ -66,7 +66,7 @@ fn says(member: &mut MemberFacts, code: Code) {
     let finding = Finding::new(code, None, "so");
     member.said = Some(MemberReport {
         findings: Some(vec![finding]),
-        missing: 0,
+        ..MemberReport::default()
     });
 }
 
@@ -131,7 +131,7 @@ fn homes_on_too_few_nodes_are_a_finding_even_without_missing_records() {
     let table = PlacementTable::new(TableEpoch(1), (0..257).map(owners).collect()).unwrap();
     let said = Some(MemberReport {
         findings: Some(Vec::new()),
-        missing: 0,
+        ..MemberReport::default()
     });
     let well = MemberFacts {
         contact: GossipContact::Alive,
@@ -350,4 +350,32 @@ fn a_lost_zone_is_named_and_nothing_is_promised_that_fails() {
         let (findings, _) = judged_in(zones, down);
         assert!(findings[0].remedy.ends_with("replace-node.md"), "{zones}");
     }
+}
+
+#[test]
+fn backups_are_judged_by_partitions() {
+    let judged_with = |backs_up: [Option<bool>; 3], down: Option<NodeId>| {
+        let (findings, _) = judged(|members| {
+            for ((node, member), backs_up) in members.iter_mut().zip(backs_up) {
+                member.said.as_mut().unwrap().backs_up = backs_up;
+                member.said.take_if(|_| down == Some(*node));
+            }
+        });
+        let about_backups = findings.into_iter().filter(|it| it.code.contains("back"));
+        Vec::from_iter(about_backups.map(|it| format!("{}: {}", it.code, it.what)))
+    };
+    let [on, off] = [Some(true), Some(false)];
+    assert!(judged_with([on; 3], None).is_empty());
+    assert!(judged_with([on; 3], Some(B)).is_empty());
+    assert!(judged_with([off; 3], None).is_empty());
+    let note = [format!("node_without_backups: node {C} makes no backups")];
+    assert_eq!(judged_with([on, on, off], None), note);
+    assert_eq!(judged_with([on, None, off], None), note, "B may make some");
+    let gap = "partitions_not_backed_up: the backups are incomplete: no running owner backs up 86 \
+               of 257 partitions; nodes without backups:";
+    assert_eq!(
+        judged_with([on, off, off], None),
+        [format!("{gap} {B}, {C}")]
+    );
+    assert_eq!(judged_with([on, on, off], Some(B)), [format!("{gap} {C}")]);
 }

@@ -111,6 +111,8 @@ pub enum PlantedBug {
     CurrentReadSkipsCatchUp,
     /// A node says that its drafts have marks, but drafts additions as before format version 4.
     AdditionsLeftUnmarked,
+    /// A backup replaces its copy of a segment, and keeps no record that the new copy lacks.
+    BackupMirrorsTheLog,
 }
 
 impl PlantedBug {
@@ -156,6 +158,7 @@ impl PlantedBug {
         Self::StampsLostInCompaction,
         Self::CurrentReadSkipsCatchUp,
         Self::AdditionsLeftUnmarked,
+        Self::BackupMirrorsTheLog,
     ];
 
     /// The bug's name on the command line.
@@ -201,6 +204,7 @@ impl PlantedBug {
             Self::StampsLostInCompaction => "stamps_lost_in_compaction",
             Self::CurrentReadSkipsCatchUp => "current_read_skips_catch_up",
             Self::AdditionsLeftUnmarked => "additions_left_unmarked",
+            Self::BackupMirrorsTheLog => "backup_mirrors_the_log",
         }
     }
 

@@ -5,24 +5,32 @@
 //! shows when the last complete one was made.
 
 use super::erasure::ErasedFrames;
-use super::retention::forget_removed;
-use super::writer::{BackupWriter, NodeContents, WriterSetup};
-use super::{Ancestor, BackupKeys, BackupRepository, ControlCopy, RepositoryError};
+use super::note::SnapshotNote;
+use super::retention::{DAY_MS, forget_removed};
+use super::writer::{BackupWriter, ClusterContents, NodeContents, WriterSetup};
+use super::{Ancestor, BackupKeys, BackupPin, BackupRepository, ControlCopy, RepositoryError};
 use crate::private_files;
 use crate::store::local::LocalStore;
 use ::cluster::NodeId;
 use ::cluster::control::ControlState;
 use ::cluster::findings::Code;
+use ::cluster::placement::homes;
 use api_types::admin::BackupSummary;
 use host::chain;
-use host::clock::NodeClock;
+use node_world::World;
+use proto::HomeSet;
+use std::fmt::Debug;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
+use storage::log::Frame;
+use storage::store::{ReadError, StoreReader};
 use tokio::sync::{mpsc, oneshot, watch};
 
 /// How often small pieces are merged, and old snapshots and unused pieces are removed.
 const TIDY_EVERY: Duration = Duration::from_secs(600);
+/// How often erased records are removed from backups that are pinned, and so never expire.
+const ERASE_IN_PINS_EVERY: Duration = Duration::from_millis(DAY_MS);
 /// The longest wait before a repository is opened, or tried again after a failure.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 /// The error reported when another process backs up under this node's name.
@@ -34,6 +42,11 @@ const SHARED: &str = "another process makes backups under the name of this node:
 pub(crate) enum BackupOrder {
     /// Make a backup now.
     Copy(oneshot::Sender<Result<BackupSummary, String>>),
+    /// Make a backup now, and pin the present under this name.
+    Pin {
+        name: String,
+        reply: oneshot::Sender<Result<(), String>>,
+    },
     /// Erase these records from all backups of `node`, which is this node or a removed one. They
     /// must already be gone from this node's log.
     Erase {
@@ -55,13 +68,20 @@ pub(crate) struct BackupTerms {
     pub(crate) ancestors: Vec<Ancestor>,
 }
 
+/// Tells a node's backups what the node knows of those of the other members.
+pub(crate) trait ClusterCoverage: Debug + Send + Sync {
+    /// The partitions that no running owner backs up.
+    fn homes_not_backed_up(&self) -> HomeSet;
+}
+
 /// The state of the task that backs up this node.
 #[derive(Debug)]
 pub(crate) struct NodeBackups {
-    pub(crate) node: String,
+    pub(crate) node: NodeId,
     pub(crate) terms: BackupTerms,
     pub(crate) local: LocalStore,
-    pub(crate) clock: Arc<dyn NodeClock>,
+    pub(crate) world: World,
+    pub(crate) coverage: Arc<dyn ClusterCoverage>,
     /// The newest control state that the node knows.
     pub(crate) newest: watch::Receiver<Arc<ControlState>>,
 }
@@ -75,29 +95,41 @@ struct BackupTask {
     backup_at: Duration,
     check_at: Duration,
     tidy_at: Duration,
+    has_pins: bool,
+    erase_in_pins_at: Duration,
+    /// How many records the node had erased when it last removed them from pinned backups.
+    erased_in_pins: u64,
 }
 
 /// Makes backups until the node stops: at regular intervals, and on request.
 pub(crate) async fn run(backups: NodeBackups, mut orders: mpsc::Receiver<BackupOrder>) {
-    let now = backups.clock.monotonic();
+    let now = backups.world.clock.monotonic();
     let mut task = BackupTask {
         writer: None,
         backup_at: now + backups.terms.every,
         check_at: now + RETRY_AFTER,
         tidy_at: now,
+        has_pins: false,
+        erase_in_pins_at: now,
+        erased_in_pins: 0,
         backups,
     };
     loop {
         let wake_at = task.backup_at.min(task.check_at);
-        let wait = wake_at.saturating_sub(task.backups.clock.monotonic());
+        let wait = wake_at.saturating_sub(task.backups.world.clock.monotonic());
         // The requester may have gone.
         match tokio::time::timeout(wait, orders.recv()).await {
-            Err(_) => drop(task.turn(false).await),
+            Err(_) => {
+                if task.turn(false).await.is_ok() {
+                    task.erase_in_pins().await;
+                }
+            }
             Ok(None) => return,
             Ok(Some(BackupOrder::Copy(reply))) => {
                 task.writer.iter_mut().for_each(BackupWriter::insist);
                 drop(reply.send(task.back_up_now().await));
             }
+            Ok(Some(BackupOrder::Pin { name, reply })) => drop(reply.send(task.pin(name).await)),
             Ok(Some(BackupOrder::Erase {
                 node,
                 erased,
@@ -113,20 +145,64 @@ impl BackupTask {
         Ok(made.unwrap_or_else(|| unreachable!("it was ordered")))
     }
 
-    async fn erase(&mut self, node: NodeId, erased: Arc<ErasedFrames>) -> Result<(), String> {
+    /// Makes a backup, and returns the writer that made it.
+    async fn up_to_date(&mut self) -> Result<&mut BackupWriter, String> {
         self.back_up_now().await?;
-        let Some(writer) = &mut self.writer else {
-            unreachable!("a backup was made there")
+        let writer = self.writer.as_mut();
+        Ok(writer.unwrap_or_else(|| unreachable!("it made the backup")))
+    }
+
+    async fn pin(&mut self, name: String) -> Result<(), String> {
+        self.up_to_date().await?;
+        let backups = &self.backups;
+        let cluster = backups.newest.borrow().cluster();
+        let (Some(cluster), Some(writer)) = (cluster, &self.writer) else {
+            return Err("this node belongs to no cluster yet".to_owned());
         };
+        let stamped_ms = backups.local.last_stamp().ms();
+        let pin = BackupPin {
+            cluster: cluster.to_string(),
+            at_ms: backups.world.clock.wall_ms().max(stamped_ms),
+            name,
+        };
+        (writer.repository.put_pin(&pin).await).map_err(|error| chain(&error))
+    }
+
+    async fn erase(&mut self, node: NodeId, erased: Arc<ErasedFrames>) -> Result<(), String> {
+        let writer = self.up_to_date().await?;
         let erased = writer.erase(&node.to_string(), erased).await;
         erased.map_err(|error| chain(&error))
+    }
+
+    /// Removes erased records from this node's backups, if that is due because of a pin. So they
+    /// leave a pinned backup no later than one that expires.
+    async fn erase_in_pins(&mut self) {
+        let now = self.backups.world.clock.monotonic();
+        let local = &self.backups.local;
+        let count = local.reader().counts().erased;
+        if !self.has_pins || now < self.erase_in_pins_at || count == self.erased_in_pins {
+            return;
+        }
+        let Ok(Ok(Some(erased))) = local.read(erased_frames).await else {
+            return;
+        };
+        match self.erase(self.backups.node, Arc::new(erased)).await {
+            Ok(()) => {
+                self.erased_in_pins = count;
+                self.erase_in_pins_at = now + ERASE_IN_PINS_EVERY;
+            }
+            Err(why) => {
+                tracing::warn!(why, "pinned backups still hold erased records");
+                self.erase_in_pins_at = now + TIDY_EVERY;
+            }
+        }
     }
 
     /// Runs the jobs that are due, or a check and a backup if `is_ordered`, and updates the
     /// findings. Returns the backup, if one was made.
     async fn turn(&mut self, is_ordered: bool) -> Result<Option<BackupSummary>, String> {
         let done = self.work(is_ordered).await.map_err(|error| chain(&error));
-        let now = self.backups.clock.monotonic();
+        let now = self.backups.world.clock.monotonic();
         let done = match done {
             Ok(_) if self.writer.as_ref().is_some_and(BackupWriter::is_shared) => {
                 Err(SHARED.to_owned())
@@ -159,7 +235,7 @@ impl BackupTask {
 
     async fn work(&mut self, is_ordered: bool) -> Result<Option<BackupSummary>, RepositoryError> {
         let backups = &self.backups;
-        let now = backups.clock.monotonic();
+        let now = backups.world.clock.monotonic();
         let is_check_due = is_ordered || now >= self.check_at;
         let writer = match &mut self.writer {
             Some(writer) if is_check_due => writer.check().await.map(|()| writer)?,
@@ -167,7 +243,7 @@ impl BackupTask {
             none => none.insert(backups.open().await?),
         };
         if is_check_due {
-            self.check_at = backups.clock.monotonic() + writer.check_every();
+            self.check_at = backups.world.clock.monotonic() + writer.check_every();
         }
         backups.report_loss(writer);
         if !is_ordered && now < self.backup_at && writer.lost() == 0 {
@@ -177,22 +253,27 @@ impl BackupTask {
         let contents = backups.contents().await?;
         let taken_at_ms = contents.taken_at_ms;
         let records = contents.records;
-        let (bytes, bytes_copied) = writer.back_up(contents, tidies).await?;
+        let written = writer.back_up(contents, tidies).await?;
+        backups.local.damaged().suspect(written.damages);
         backups.report_loss(writer);
-        self.backup_at = backups.clock.monotonic() + backups.terms.every;
+        self.backup_at = backups.world.clock.monotonic() + backups.terms.every;
         if tidies {
             self.tidy_at = now + TIDY_EVERY;
             // The backup still counts if the repository forbids deletions.
-            if let Err(error) = backups.tidy(writer, taken_at_ms).await {
-                tracing::warn!(why = chain(&error), "expired backups were not removed");
+            match backups.tidy(writer, taken_at_ms).await {
+                Ok(has_pins) => self.has_pins = has_pins,
+                Err(error) => {
+                    tracing::warn!(why = chain(&error), "expired backups were not removed");
+                }
             }
         }
         Ok(Some(BackupSummary {
             address: backups.terms.address.clone(),
             taken_at_ms,
             records,
-            bytes,
-            bytes_copied,
+            bytes: written.bytes,
+            bytes_copied: written.bytes_copied,
+            incomplete: None,
         }))
     }
 }
@@ -201,15 +282,17 @@ impl NodeBackups {
     async fn open(&self) -> Result<BackupWriter, RepositoryError> {
         let address = self.terms.address.clone();
         let keys = self.terms.keys.clone();
+        let world = self.world.clone();
         let open = self
             .local
-            .read(move |_| BackupRepository::open(&address, keys));
+            .read(move |_| BackupRepository::open(&world, &address, keys));
         let repository = open.await??;
         let setup = WriterSetup {
-            node: self.node.clone(),
+            node: self.node.to_string(),
             keep_days: self.terms.keep_days,
             pool: self.local.blocking_pool.clone(),
-            clock: Arc::clone(&self.clock),
+            clock: Arc::clone(&self.world.clock),
+            holder: Arc::new(self.local.reader().clone()),
         };
         if !self.terms.address.contains("://") {
             let folder = PathBuf::from(&self.terms.address);
@@ -224,21 +307,45 @@ impl NodeBackups {
 
     /// Captures the node's current contents, including every record that it has acknowledged.
     async fn contents(&self) -> Result<NodeContents, RepositoryError> {
-        let taken_at_ms = self.clock.wall_ms();
+        let taken_at_ms = self.world.clock.wall_ms();
         let records = self.local.reader().counts().records();
+        // Count before the log is read, so that the copy has at least the counted records.
+        let held_before = self.held(&self.newest.borrow());
+        let loss = self.local.damaged().loss();
+        let mut tallies = loss.map(|loss| loss.tallies.clone()).unwrap_or_default();
+        let tally = Arc::clone(&self.local.tally);
+        tallies.extend(self.local.read(move |_| tally.last()).await?);
         let extents = self.local.read(|reader| reader.extents()).await?;
         // Read this after the log, so that no record is copied without the keys that protected it.
         let state = Arc::clone(&self.newest.borrow());
-        let control = state.cluster().map(|cluster| {
-            let control = ControlCopy::of(&state, &self.terms.ancestors);
-            (cluster.to_string(), state.history().applied(), control)
+        let held_after = self.held(&state);
+        let held: HomeSet = (held_before.iter().filter(|it| held_after.contains(*it))).collect();
+        for tally in &mut tallies {
+            tally.counts.retain(|home, _| held.contains(*home));
+        }
+        let cluster = state.cluster().map(|cluster| ClusterContents {
+            id: Some(cluster.to_string()),
+            commands: state.history().applied(),
+            control: ControlCopy::of(&state, &self.terms.ancestors),
+            note: Some(SnapshotNote {
+                held,
+                not_backed_up: self.coverage.homes_not_backed_up(),
+                tallies,
+            }),
         });
         Ok(NodeContents {
             taken_at_ms,
             records,
             extents,
-            control,
+            given_up_until: self.local.damaged().given_up_until(),
+            cluster,
         })
+    }
+
+    /// The partitions of which this node has a complete copy, according to `state`.
+    fn held(&self, state: &ControlState) -> HomeSet {
+        let reads = |home: &_| state.table().is_some_and(|it| it.reads(self.node, *home));
+        homes().filter(reads).collect()
     }
 
     fn report_loss(&self, writer: &BackupWriter) {
@@ -253,9 +360,21 @@ impl NodeBackups {
         self.local.state.notice(Code::BackupIncomplete, what);
     }
 
-    async fn tidy(&self, writer: &mut BackupWriter, now_ms: u64) -> Result<(), RepositoryError> {
-        writer.tidy(now_ms).await?;
+    /// Removes what has expired, and returns whether the cluster has pins.
+    async fn tidy(&self, writer: &mut BackupWriter, now_ms: u64) -> Result<bool, RepositoryError> {
+        let has_pins = writer.tidy(now_ms).await?;
         let removed = self.newest.borrow().removed().collect();
-        forget_removed(&writer.repository, &removed, now_ms, self.terms.keep_days).await
+        forget_removed(&writer.repository, &removed, now_ms, self.terms.keep_days).await?;
+        Ok(has_pins)
     }
+}
+
+/// The tombstones of all erased records; `None` while the log still holds one of their bodies.
+fn erased_frames(reader: &StoreReader) -> Result<Option<ErasedFrames>, ReadError> {
+    let mut frames = ErasedFrames::new();
+    for home in homes() {
+        let erased = reader.erased_in(home)?;
+        frames.extend(erased.iter().map(|it| (it.id, Frame::from(it))));
+    }
+    Ok((!reader.has_erased_bodies()?).then_some(frames))
 }

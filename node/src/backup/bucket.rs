@@ -6,18 +6,21 @@
 use host::outside::{OutsideError, OutsideVariables, ProxyRule};
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::path::Path;
-use object_store::{Certificate, ClientOptions, ObjectStore, ObjectStoreScheme};
+use object_store::{Certificate, ClientOptions, ObjectStore, ObjectStoreScheme, RetryConfig};
 use std::error::Error;
+use std::time::Duration;
 use tonic::transport::Uri;
 use url::Url;
 
 /// The variables that name a store other than Amazon's.
 const ENDPOINTS: [&str; 3] = ["AWS_ENDPOINT", "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"];
 
-/// Opens the object store at `url`. Returns it with the folder that the URL names.
+/// Opens the object store at `url`. Returns it with the folder that the URL names. A failed request
+/// is repeated until `retries_for` has passed.
 pub(super) fn open(
     url: &Url,
     variables: &OutsideVariables,
+    retries_for: Duration,
 ) -> Result<(Box<dyn ObjectStore>, Path), Box<dyn Error + Send + Sync>> {
     let (ObjectStoreScheme::AmazonS3, folder) = ObjectStoreScheme::parse(url)? else {
         return Ok(object_store::parse_url(url)?);
@@ -36,7 +39,11 @@ pub(super) fn open(
     }
     let mut store = AmazonS3Builder::new()
         .with_url(url.as_str())
-        .with_client_options(client);
+        .with_client_options(client)
+        .with_retry(RetryConfig {
+            retry_timeout: retries_for,
+            ..RetryConfig::default()
+        });
     for (name, value) in options(variables)? {
         store = store.with_config(name.parse()?, value);
     }

@@ -3,8 +3,9 @@
 //! A restored cluster supersedes the original, unless the original made backups afterwards. If more
 //! than one cluster remains, the operator must choose. This module does no I/O.
 
+use super::note::SnapshotNote;
 use super::snapshot::SnapshotHead;
-use super::{Ancestor, ControlCopy};
+use super::{Ancestor, BackupSnapshot, ControlCopy};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
@@ -19,6 +20,9 @@ pub(crate) struct FoundBackup {
     /// The name of the snapshot.
     pub(crate) name: String,
     pub(crate) head: SnapshotHead,
+    pub(crate) note: Option<SnapshotNote>,
+    /// The size of the log in the snapshot.
+    pub(crate) bytes: u64,
     pub(crate) control: ControlCopy,
     /// When the entries in `control` were copied.
     pub(crate) control_at_ms: u64,
@@ -38,6 +42,49 @@ pub(crate) struct ChosenBackups {
     pub(crate) control_at_ms: u64,
 }
 
+impl FoundBackup {
+    /// Describes the snapshot `name` of `node`.
+    pub(super) fn of(node: &str, name: &str, snapshot: BackupSnapshot) -> Self {
+        Self {
+            node: node.to_owned(),
+            name: name.to_owned(),
+            bytes: snapshot.bytes(),
+            control_at_ms: snapshot.head.taken_at_ms,
+            head: snapshot.head,
+            note: snapshot.note,
+            control: snapshot.control,
+            problem: None,
+        }
+    }
+
+    /// The backup's name on the command line: `NODE/SNAPSHOT`.
+    pub(crate) fn path(&self) -> String {
+        format!("{}/{}", self.node, self.name)
+    }
+}
+
+impl ChosenBackups {
+    /// Whether the cluster has removed or replaced this node.
+    pub(crate) fn has_removed(&self, node: &str) -> bool {
+        let cluster = self.control.cluster.as_ref();
+        cluster.is_some_and(|cluster| cluster.removed.contains(node))
+    }
+
+    /// The members that none of the backups belongs to.
+    pub(crate) fn members_without_backup(&self) -> impl Iterator<Item = &String> {
+        let members = self.control.cluster.iter().flat_map(|it| &it.members);
+        members.filter(|member| self.backups.iter().all(|it| it.node != **member))
+    }
+}
+
+/// Divides the newest backups of all nodes by cluster.
+pub(super) fn all_clusters(found: &[FoundBackup]) -> Vec<ChosenBackups> {
+    let groups = by_cluster(found).into_iter();
+    groups
+        .map(|(cluster, backups)| chosen(cluster, backups.into_iter().cloned().collect(), found))
+        .collect()
+}
+
 /// Chooses one cluster's backups among the newest of each node: the cluster whose id starts with
 /// `wanted`, or else the only one that is not superseded.
 ///
@@ -45,13 +92,7 @@ pub(crate) struct ChosenBackups {
 ///
 /// Returns a message asking the operator to choose if there is no unique match.
 pub(crate) fn choose(found: &[FoundBackup], wanted: Option<&str>) -> Result<ChosenBackups, String> {
-    let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for backup in found {
-        groups
-            .entry(cluster_of(backup, found))
-            .or_default()
-            .push(backup);
-    }
+    let groups = by_cluster(found);
     let mut left = groups.clone();
     if let Some(wanted) = wanted {
         left.retain(|cluster, _| cluster.is_some_and(|id| id.starts_with(wanted)));
@@ -111,6 +152,17 @@ pub(super) fn is_dispensable(backup: &FoundBackup, found: &[FoundBackup]) -> boo
         || clusters.any(|cluster| cluster.removed.contains(&backup.node))
 }
 
+fn by_cluster(found: &[FoundBackup]) -> BTreeMap<Option<&str>, Vec<&FoundBackup>> {
+    let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for backup in found {
+        groups
+            .entry(cluster_of(backup, found))
+            .or_default()
+            .push(backup);
+    }
+    groups
+}
+
 /// Returns the cluster id in a backup, or else that of a backup which lists its node.
 fn cluster_of<'f>(backup: &'f FoundBackup, found: &'f [FoundBackup]) -> Option<&'f str> {
     let knows_it = |other: &&FoundBackup| {
@@ -139,7 +191,7 @@ fn chosen(
 ) -> ChosenBackups {
     let latest = backups
         .iter()
-        .max_by_key(|it| (it.head.commands, it.head.taken_at_ms));
+        .max_by_key(|it| (it.problem.is_none(), it.head.commands, it.head.taken_at_ms));
     let mut control = latest.map(|it| it.control.clone()).unwrap_or_default();
     let control_at_ms = latest.map_or(0, |it| it.control_at_ms);
     // Keep the longest lists: rulings are append-only, and format 1 has them too; only the restored

@@ -1,38 +1,12 @@
-//! Finds the backups in a repository, and downloads the chosen ones as logs. It never writes to the
-//! repository.
+//! Finds the backups in a repository. It reads their snapshots, and none of their segments.
 
-use super::choice::{ChosenBackups, FoundBackup};
+use super::choice::FoundBackup;
+use super::pin::NearestSnapshots;
 use super::repository::snapshots;
+use super::rescue::is_branch;
 use super::retention::taken_at;
-use super::{BackupRepository, BackupSnapshot, RepositoryError};
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use super::{BackupRepository, RepositoryError};
 use host::chain;
-use std::path::{Path, PathBuf};
-
-/// How many pieces are fetched at once.
-const PIECES_AT_ONCE: usize = 16;
-
-/// A copy of a node's log, in the folder `wal` below `data_dir`.
-#[derive(Clone, Debug)]
-pub struct LogCopy {
-    /// The name of the node whose log was copied.
-    pub node: String,
-    /// When the backup started, in Unix milliseconds.
-    pub taken_at_ms: u64,
-    /// The folder that holds this copy and nothing else.
-    pub data_dir: PathBuf,
-}
-
-/// The logs downloaded for a restore.
-#[derive(Debug, Default)]
-pub(crate) struct FetchedLogs {
-    /// The log from each node's chosen backup.
-    pub(crate) newest: Vec<LogCopy>,
-    /// Older logs, with records that their node may have lost since.
-    pub(crate) branches: Vec<LogCopy>,
-    /// One message for each backup that was skipped or is missing.
-    pub(crate) left_out: Vec<String>,
-}
 
 /// The newest backup of each node.
 pub(crate) async fn find_all(
@@ -52,35 +26,71 @@ pub(crate) async fn find(
 ) -> Result<Option<FoundBackup>, RepositoryError> {
     let (node, snapshot) = wanted.split_once('/').unwrap_or((wanted, ""));
     let names = repository.list(&snapshots(node)).await?;
-    let is_wanted = |name: &&String| {
-        snapshot.is_empty() || taken_at(name).is_some_and(|ms| taken_at(snapshot) == Some(ms))
+    let is_wanted = |name: &&String| match snapshot {
+        "" => !is_branch(name),
+        _ => taken_at(name).is_some_and(|ms| taken_at(snapshot) == Some(ms)),
     };
     let Some(name) = names.iter().rfind(is_wanted) else {
         return Ok(None);
     };
-    let mut found = FoundBackup {
-        node: node.to_owned(),
-        name: name.clone(),
-        ..FoundBackup::default()
-    };
-    let is_format_1 = match repository.snapshot(node, name).await {
-        Ok(snapshot) => {
-            found.control_at_ms = snapshot.head.taken_at_ms;
-            found.head = snapshot.head;
-            found.control = snapshot.control;
-            snapshot.is_format_1
-        }
-        Err(error) if error.is_lasting() => {
-            found.head = repository.head(node, name).await.unwrap_or_default();
-            found.problem = Some(chain(&error));
-            false
-        }
-        Err(error) => return Err(error),
-    };
+    let (mut found, is_format_1) = read(repository, node, name).await?;
     if is_format_1 {
         recall_cluster(repository, &mut found, &names).await?;
     }
     Ok(Some(found))
+}
+
+/// The backups that a pin keeps, one for each node, and those that were made later.
+#[derive(Debug, Default)]
+pub(crate) struct PinnedBackups {
+    pub(crate) pinned: Vec<FoundBackup>,
+    /// These have the writes of the last seconds before the pin, and the erasures since.
+    pub(crate) later: Vec<FoundBackup>,
+}
+
+/// Finds the backups for a pin at `at_ms`, of the nodes whose `newest` backups are given.
+pub(crate) async fn find_pinned(
+    repository: &BackupRepository,
+    newest: Vec<FoundBackup>,
+    at_ms: u64,
+) -> Result<PinnedBackups, RepositoryError> {
+    let mut found = PinnedBackups::default();
+    for last in newest {
+        let names = repository.list(&snapshots(&last.node)).await?;
+        let mut backups = Vec::new();
+        for name in NearestSnapshots::at(at_ms, &names).both() {
+            if *name != last.name {
+                backups.push(read(repository, &last.node, name).await?.0);
+            }
+        }
+        let mut backups = backups.into_iter().chain([last]);
+        found.pinned.extend(backups.next());
+        found.later.extend(backups);
+    }
+    Ok(found)
+}
+
+/// Reads one snapshot as far as possible, and says whether it is in format 1.
+async fn read(
+    repository: &BackupRepository,
+    node: &str,
+    name: &str,
+) -> Result<(FoundBackup, bool), RepositoryError> {
+    match repository.snapshot(node, name).await {
+        Ok(snapshot) => {
+            let is_format_1 = snapshot.is_format_1;
+            Ok((FoundBackup::of(node, name, snapshot), is_format_1))
+        }
+        Err(error) if error.is_lasting() => {
+            let root = repository.root(node, name).await.unwrap_or_default();
+            let found = FoundBackup {
+                problem: Some(chain(&error)),
+                ..FoundBackup::of(node, name, root)
+            };
+            Ok((found, false))
+        }
+        Err(error) => Err(error),
+    }
 }
 
 /// Fills in the cluster id and access keys from the newest snapshot that has them. A node that was
@@ -105,78 +115,4 @@ async fn recall_cluster(
         }
     }
     Ok(())
-}
-
-/// Fetches each chosen backup to a folder of its own below `folder`, and checks every piece.
-///
-/// Branches and backups of removed nodes are skipped if unreadable: no node repairs them, and they
-/// are rarely needed.
-pub(crate) async fn fetch(
-    repository: &BackupRepository,
-    chosen: &ChosenBackups,
-    folder: &Path,
-    progress: &mut dyn FnMut(&str),
-) -> Result<FetchedLogs, RepositoryError> {
-    let mut logs = FetchedLogs::default();
-    let cluster = chosen.control.cluster.as_ref();
-    for FoundBackup {
-        node, name, head, ..
-    } in &chosen.backups
-    {
-        let is_removed = cluster.is_some_and(|cluster| cluster.removed.contains(node));
-        let branches = head.branches.iter().map(|branch| &branch.snapshot);
-        for (number, name) in [name].into_iter().chain(branches).enumerate() {
-            let data_dir = folder.join(format!("{node}-{number}"));
-            let fetched = match repository.snapshot(node, name).await {
-                Ok(snapshot) => fetch_log(repository, node, &snapshot, data_dir, progress).await,
-                Err(error) => Err(error),
-            };
-            match fetched {
-                Ok(log) if number == 0 => logs.newest.push(log),
-                Ok(log) => logs.branches.push(log),
-                Err(error) if error.is_lasting() && (is_removed || number > 0) => {
-                    let why = chain(&error);
-                    let what = format!("the older backup {node}/{name} was left out: {why}");
-                    logs.left_out.push(what);
-                }
-                Err(error) => return Err(error),
-            }
-        }
-    }
-    for member in cluster.into_iter().flat_map(|cluster| &cluster.members) {
-        if logs.newest.iter().all(|log| log.node != *member) {
-            logs.left_out.push(format!(
-                "no backup of the member {member} was restored: records that only it had are \
-                 missing"
-            ));
-        }
-    }
-    Ok(logs)
-}
-
-async fn fetch_log(
-    repository: &BackupRepository,
-    node: &str,
-    snapshot: &BackupSnapshot,
-    data_dir: PathBuf,
-    progress: &mut dyn FnMut(&str),
-) -> Result<LogCopy, RepositoryError> {
-    let wal = data_dir.join("wal");
-    let unwritable = |error| RepositoryError::Folder(wal.display().to_string(), error);
-    std::fs::create_dir_all(&wal).map_err(unwritable)?;
-    for (number, file) in snapshot.files.iter().enumerate() {
-        progress(&format!(
-            "fetching {node}, segment {} of {}",
-            number + 1,
-            snapshot.files.len()
-        ));
-        let pieces = stream::iter(&file.pieces).map(|piece| repository.piece(node, piece));
-        let bytes: Vec<u8> = pieces.buffered(PIECES_AT_ONCE).try_concat().await?;
-        std::fs::write(wal.join(&file.name), bytes).map_err(unwritable)?;
-    }
-    Ok(LogCopy {
-        node: node.to_owned(),
-        taken_at_ms: snapshot.head.taken_at_ms,
-        data_dir,
-    })
 }

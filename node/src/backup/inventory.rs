@@ -75,8 +75,8 @@ impl BackupInventory {
         let mut lost = self.check_objects(repository, node, newest).await?;
         let names = repository.list(&snapshots(node)).await?;
         if let Some(newest) = newest {
-            let is_intact = match repository.head(node, &newest.name).await {
-                Ok(head) => head == newest.head,
+            let is_intact = match repository.root(node, &newest.name).await {
+                Ok(root) => root.head == newest.head && root.note == newest.note,
                 Err(error) if error.is_lasting() => false,
                 Err(error) => return Err(error),
             };

@@ -9,6 +9,7 @@
 //! no I/O.
 
 use super::key::{self, BackupKey};
+use super::note::{NOTE_ENTRY, SnapshotNote};
 use super::snapshot::{ClusterCopy, SnapshotHead};
 use super::{Ancestor, BackupSnapshot, ControlCopy, SnapshotFile, SnapshotPiece};
 use ::cluster::control::TimedRuling;
@@ -47,7 +48,8 @@ pub(super) enum ListItem {
 pub(super) struct SnapshotRoot {
     layout: u16,
     pub(super) head: SnapshotHead,
-    /// The top-level items. Only lists, segments and pieces, since the root is never encrypted.
+    /// The top-level items. Only the note, lists, segments and pieces, since the root is never
+    /// encrypted.
     pub(super) items: Vec<ListItem>,
     /// The hash of this JSON with an empty `root`, keyed if the head names a key.
     root: String,
@@ -153,6 +155,8 @@ impl BackupSnapshot {
         let lists = Vec::new();
         let mut tree = TreeBuilder { key, lists };
         let mut items = vec![tree.control(&self.control)];
+        let note = self.note.as_ref().map(|note| note.encode(&self.head.node));
+        items.extend(note.map(|note| entry(NOTE_ENTRY, &note)));
         if let Some((last, earlier)) = self.files.split_last() {
             // One list per segment, so that compacting a segment leaves the other lists unchanged.
             let mut segments = Vec::new();
@@ -185,11 +189,14 @@ impl BackupSnapshot {
             ListItem::Ruling(ruling) => self.control.rulings.push(ruling),
             ListItem::Entry(name, value) => {
                 let value = hex::parse_all(&value).ok_or("an entry is not valid hex")?;
-                self.control.entries.insert(name, value);
+                if name == NOTE_ENTRY {
+                    self.note = SnapshotNote::decode(&value, &self.head.node);
+                } else {
+                    self.control.entries.insert(name, value);
+                }
             }
             ListItem::Segment(name) => {
-                let pieces = Vec::new();
-                let file = SnapshotFile { name, pieces };
+                let file = SnapshotFile::empty(name);
                 must_be_segment(&file)?;
                 self.files.push(file);
             }
@@ -226,11 +233,8 @@ impl TreeBuilder<'_> {
         rulings.extend(ruling_items(rest));
         let mut kinds: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (name, value) in &control.entries {
-            let mut digits = Vec::new();
-            hex::push(value, &mut digits);
-            let digits = String::from_utf8_lossy(&digits).into_owned();
             let kind = kinds.entry(name.split('/').next()).or_default();
-            kind.push(ListItem::Entry(name.clone(), digits));
+            kind.push(entry(name, value));
         }
         let groups: [Vec<_>; 2] = [cluster.into_iter().chain(ancestors).collect(), rulings];
         let mut items = Vec::new();
@@ -267,6 +271,13 @@ impl TreeBuilder<'_> {
         self.lists.push((list.clone(), bytes));
         ListItem::List(list)
     }
+}
+
+fn entry(name: &str, value: &[u8]) -> ListItem {
+    let mut digits = Vec::new();
+    hex::push(value, &mut digits);
+    let digits = String::from_utf8_lossy(&digits).into_owned();
+    ListItem::Entry(name.to_owned(), digits)
 }
 
 fn ruling_items(rulings: &[TimedRuling]) -> Vec<ListItem> {

@@ -4,21 +4,30 @@
 //! valid log at any time. So a **backup** is a plain copy of the bytes of all segments, with the
 //! decisions of the control plane, and the next one copies only what is new. No client waits for
 //! it. The newest backup can restore every earlier point in time, since each record carries the
-//! time at which it was received. See `docs/decisions/0017-backup.md`.
+//! time at which it was received. Records that leave the log stay in the backup, unless they were
+//! erased ([`rescue`]). See `docs/decisions/0017-backup.md`.
 //!
 //! This module never parses records, and never changes the log that it copies.
 
 mod archive;
 mod bucket;
 pub(crate) mod choice;
+mod copier;
+pub(crate) mod coverage;
 mod erasure;
 pub(crate) mod fetch;
 mod inventory;
 mod key;
 mod layout;
+mod note;
+mod pin;
+pub(crate) mod points;
+pub(crate) mod reading;
 mod repository;
+mod rescue;
 mod retention;
 mod snapshot;
+pub(crate) mod survey;
 pub(crate) mod verify;
 mod writer;
 
@@ -27,8 +36,9 @@ mod tests;
 
 pub(crate) use repository::LOG_BYTES_MAX;
 
-pub(crate) use archive::{BackupOrder, BackupTerms, NodeBackups, run};
+pub(crate) use archive::{BackupOrder, BackupTerms, ClusterCoverage, NodeBackups, run};
 pub use key::{BackupKeyError, BackupKeys};
+pub use pin::BackupPin;
 pub(crate) use repository::{BackupRepository, RepositoryError};
 pub(crate) use retention::kept_for_ms;
 pub(crate) use snapshot::{Ancestor, BackupSnapshot, ControlCopy, SnapshotFile, SnapshotPiece};

@@ -1,34 +1,43 @@
 //! The place where backups are kept: a folder, or a bucket of an S3-compatible store.
 //!
-//! Each node has a folder with `pieces/` and `snapshots/`. An object appears as a whole or not at
-//! all. A piece never changes; a snapshot is replaced by another one if a record is erased in it.
+//! Each node has a folder with `pieces/` and `snapshots/`, and pins lie beside those folders. An
+//! object appears as a whole or not at all. A piece never changes; a snapshot is replaced by
+//! another one if a record is erased in it.
 
 use super::key::{BackupKey, BackupKeys};
 use super::layout::{self, LAYOUT, ListItem, ParsedRoot};
-use super::snapshot::SnapshotHead;
-use super::{BackupSnapshot, SnapshotPiece};
-use futures_util::TryStreamExt;
+use super::{BackupPin, BackupSnapshot, SnapshotFile, SnapshotPiece};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use host::outside::OutsideVariables;
-use node_world::{BlockingWorkers, BrokenWork};
+use node_world::{BlockingWorkers, BrokenWork, World};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
-use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt, PutPayload};
+use object_store::{ListResult, ObjectMeta, ObjectStore, ObjectStoreExt, PutPayload};
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::io;
 use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+use storage::log::{CopyError, FrameReadError};
 
 /// Objects longer than this are not read: a snapshot of this length names a million pieces.
 const SNAPSHOT_BYTES_MAX: u64 = 256 << 20;
 /// Maximum number of objects in one snapshot: enough for 16 TiB of log.
 const OBJECTS_MAX: usize = 1 << 24;
+/// How many pieces are fetched at once.
+const PIECES_AT_ONCE: usize = 16;
+/// For how long a command repeats a request that a bucket fails.
+const COMMAND_RETRIES_FOR: Duration = Duration::from_secs(180);
+/// For how long a node repeats such a request before it reports the failure. It keeps trying later.
+const NODE_RETRIES_FOR: Duration = Duration::from_secs(10);
 /// The size of a log whose snapshot has that many objects.
 pub(crate) const LOG_BYTES_MAX: u64 = OBJECTS_MAX as u64 * super::snapshot::PIECE_BYTES_MAX as u64;
 
 /// A folder or bucket that holds the backups of any number of nodes.
 #[derive(Debug)]
 pub(crate) struct BackupRepository {
-    store: Box<dyn ObjectStore>,
+    store: Arc<dyn ObjectStore>,
     prefix: Path,
     keys: StoreKeys,
     /// The repository's local path; `None` for a bucket.
@@ -37,6 +46,15 @@ pub(crate) struct BackupRepository {
     /// How many more objects can be written or removed, in a test.
     #[cfg(test)]
     pub(super) changes_left: std::sync::atomic::AtomicUsize,
+}
+
+/// The copy of a segment, as far as its pieces could be read.
+#[derive(Debug)]
+pub(super) struct FetchedSegment {
+    /// The bytes, with zeros in place of lost pieces.
+    pub(super) bytes: Vec<u8>,
+    /// The error of each lost piece.
+    pub(super) lost: Vec<RepositoryError>,
 }
 
 /// Cache of lists by name. A node's snapshots share most of their lists.
@@ -113,6 +131,15 @@ pub(crate) enum RepositoryError {
     /// A later release wrote this object. Use that release to read it.
     #[error("{name} has format {format}, and this release reads {LAYOUT}")]
     Later { name: String, format: u64 },
+    /// The copy of this segment cannot be used; the cause says what to do.
+    #[error("cannot use the copy of the segment {0}")]
+    Copy(String, #[source] CopyError),
+    /// This segment of the node's own log cannot be read. Check the disk.
+    #[error("cannot read the segment {0} of the log")]
+    Log(String, #[source] FrameReadError),
+    /// A segment that was fetched cannot be written to the disk. Free some space there.
+    #[error("cannot store the fetched segment {0}")]
+    Download(String, #[source] io::Error),
 }
 
 impl RepositoryError {
@@ -126,36 +153,61 @@ impl RepositoryError {
 }
 
 impl BackupRepository {
-    /// Opens a repository for reading. Unlike in [`BackupRepository::open`], a folder must already
-    /// exist, and is not made.
-    pub(crate) fn existing(address: &str, encryption: BackupKeys) -> Result<Self, RepositoryError> {
+    /// Opens a repository for a command. Unlike in [`BackupRepository::open`], a folder must
+    /// already exist, and is not made.
+    pub(crate) fn existing(
+        world: &World,
+        address: &str,
+        encryption: BackupKeys,
+    ) -> Result<Self, RepositoryError> {
         if !address.contains("://") {
             std::fs::read_dir(address)
                 .map_err(|error| RepositoryError::Folder(address.to_owned(), error))?;
         }
-        Self::open(address, encryption)
+        Self::connect(world, address, encryption, COMMAND_RETRIES_FOR)
+    }
+
+    /// Opens the repository of a node.
+    pub(crate) fn open(
+        world: &World,
+        address: &str,
+        encryption: BackupKeys,
+    ) -> Result<Self, RepositoryError> {
+        Self::connect(world, address, encryption, NODE_RETRIES_FOR)
     }
 
     /// The repository at an address: a folder, or `s3://bucket/folder`. Credentials and region of
     /// S3 come from variables like `AWS_ACCESS_KEY_ID`, and from no file. `AWS_ENDPOINT` names a
     /// store other than Amazon's.
-    pub(crate) fn open(address: &str, encryption: BackupKeys) -> Result<Self, RepositoryError> {
+    fn connect(
+        world: &World,
+        address: &str,
+        encryption: BackupKeys,
+        retries_for: Duration,
+    ) -> Result<Self, RepositoryError> {
         let unknown = |error: Box<dyn Error + Send + Sync>| {
             RepositoryError::Address(address.to_owned(), error)
         };
+        let in_store = |store| Self {
+            store,
+            prefix: Path::default(),
+            keys: StoreKeys::Given,
+            folder: None,
+            encryption,
+            #[cfg(test)]
+            changes_left: usize::MAX.into(),
+        };
+        if let Some(bucket) = &world.bucket {
+            return Ok(in_store(Arc::clone(bucket)));
+        }
         if !address.contains("://") {
             let unusable = |error| RepositoryError::Folder(address.to_owned(), error);
             std::fs::create_dir_all(address).map_err(unusable)?;
             let folder =
                 LocalFileSystem::new_with_prefix(address).map_err(|error| unknown(error.into()))?;
             return Ok(Self {
-                store: Box::new(folder.with_fsync(true)),
-                prefix: Path::default(),
-                keys: StoreKeys::Given,
                 folder: Some(address.into()),
-                encryption,
-                #[cfg(test)]
-                changes_left: usize::MAX.into(),
+                ..in_store(Arc::new(folder.with_fsync(true)))
             });
         }
         let url = address
@@ -163,17 +215,12 @@ impl BackupRepository {
             .map_err(|error: url::ParseError| unknown(error.into()))?;
         object_store::ObjectStoreScheme::parse(&url).map_err(|error| unknown(error.into()))?;
         let variables = OutsideVariables::of_process();
-        let keys = StoreKeys::among(&variables);
-        let (store, prefix) = super::bucket::open(&url, &variables)
+        let (store, prefix) = super::bucket::open(&url, &variables, retries_for)
             .map_err(|error| RepositoryError::Client(address.to_owned(), error))?;
         Ok(Self {
-            store,
             prefix,
-            keys,
-            folder: None,
-            encryption,
-            #[cfg(test)]
-            changes_left: usize::MAX.into(),
+            keys: StoreKeys::among(&variables),
+            ..in_store(store.into())
         })
     }
 
@@ -252,15 +299,18 @@ impl BackupRepository {
         names: Vec<String>,
     ) -> Result<(), RepositoryError> {
         for name in names {
-            let name = format!("{folder}/{name}");
-            #[cfg(test)]
-            self.change(&name)?;
-            match self.store.delete(&self.place(&name)).await {
-                Ok(()) | Err(object_store::Error::NotFound { .. }) => {}
-                Err(source) => return Err(self.failed("remove", &name)(source)),
-            }
+            self.delete(&format!("{folder}/{name}")).await?;
         }
         Ok(())
+    }
+
+    async fn delete(&self, name: &str) -> Result<(), RepositoryError> {
+        #[cfg(test)]
+        self.change(name)?;
+        match self.store.delete(&self.place(name)).await {
+            Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(()),
+            Err(source) => Err(self.failed("remove", name)(source)),
+        }
     }
 
     /// Removes the files of writes that a crash interrupted. No listing shows them, and they may
@@ -304,11 +354,7 @@ impl BackupRepository {
 
     /// The names of the nodes that have backups, ascending.
     pub(crate) async fn nodes(&self) -> Result<Vec<String>, RepositoryError> {
-        let found = self
-            .store
-            .list_with_delimiter(Some(&self.prefix))
-            .await
-            .map_err(self.failed("list", "the nodes"))?;
+        let found = self.top_level("the nodes").await?;
         let mut nodes: Vec<_> = found
             .common_prefixes
             .iter()
@@ -317,6 +363,36 @@ impl BackupRepository {
             .collect();
         nodes.sort_unstable();
         Ok(nodes)
+    }
+
+    /// The pins of all clusters, by cluster and time.
+    pub(crate) async fn pins(&self) -> Result<Vec<BackupPin>, RepositoryError> {
+        let objects = self.top_level("the pins").await?.objects;
+        let pin = |object: &ObjectMeta| BackupPin::of_object(object.location.filename()?);
+        let mut pins = Vec::from_iter(objects.iter().filter_map(pin));
+        pins.sort_unstable();
+        Ok(pins)
+    }
+
+    /// Stores a pin, in place of any that its cluster has under that name.
+    pub(super) async fn put_pin(&self, pin: &BackupPin) -> Result<(), RepositoryError> {
+        self.put(&pin.object_name(), Vec::new()).await?;
+        for other in self.pins().await? {
+            if (&other.cluster, &other.name) == (&pin.cluster, &pin.name) && other != *pin {
+                self.remove_pin(&other).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes a pin. The nodes then expire its snapshots like any others.
+    pub(crate) async fn remove_pin(&self, pin: &BackupPin) -> Result<(), RepositoryError> {
+        self.delete(&pin.object_name()).await
+    }
+
+    async fn top_level(&self, wanted: &str) -> Result<ListResult, RepositoryError> {
+        let found = self.store.list_with_delimiter(Some(&self.prefix)).await;
+        found.map_err(self.failed("list", wanted))
     }
 
     /// Returns the key that encrypts new backups, or `None` if no key is configured.
@@ -338,18 +414,25 @@ impl BackupRepository {
             .transpose()
     }
 
-    /// Reads a snapshot's head without verifying it, which needs no key.
-    pub(super) async fn head(
+    /// Reads a snapshot's head and note without verifying them, which needs no key.
+    pub(super) async fn root(
         &self,
         node: &str,
         name: &str,
-    ) -> Result<SnapshotHead, RepositoryError> {
+    ) -> Result<BackupSnapshot, RepositoryError> {
         let path = format!("{}/{name}", snapshots(node));
-        match layout::parse(&self.get(&path).await?).map_err(damaged(&path))? {
-            ParsedRoot::Flat(snapshot) => Ok(snapshot.head),
-            ParsedRoot::Tree(root) => Ok(root.head),
-            ParsedRoot::Later(format) => Err(RepositoryError::Later { name: path, format }),
-        }
+        let root = match layout::parse(&self.get(&path).await?).map_err(damaged(&path))? {
+            ParsedRoot::Flat(snapshot) => return Ok(*snapshot),
+            ParsedRoot::Tree(root) => root,
+            ParsedRoot::Later(format) => return Err(RepositoryError::Later { name: path, format }),
+        };
+        let mut snapshot = BackupSnapshot {
+            head: root.head,
+            ..BackupSnapshot::default()
+        };
+        let mut entries = (root.items.into_iter()).filter(|it| matches!(it, ListItem::Entry(..)));
+        (entries.try_for_each(|entry| snapshot.add(entry))).map_err(damaged(&path))?;
+        Ok(snapshot)
     }
 
     /// Reads a node's snapshot, and verifies it against its root hash.
@@ -437,6 +520,29 @@ impl BackupRepository {
             None => content,
         };
         self.put(&path, object).await
+    }
+
+    /// Reads the pieces of a segment, and goes on past those that are lost.
+    pub(super) async fn segment(
+        &self,
+        node: &str,
+        file: &SnapshotFile,
+    ) -> Result<FetchedSegment, RepositoryError> {
+        let mut bytes = Vec::with_capacity(file.bytes() as usize);
+        let mut lost = Vec::new();
+        let reads = Vec::from_iter(file.pieces.iter().map(|piece| self.piece(node, piece)));
+        let mut reads = stream::iter(reads).buffered(PIECES_AT_ONCE);
+        for piece in &file.pieces {
+            match reads.next().await.transpose() {
+                Ok(content) => bytes.extend(content.unwrap_or_default()),
+                Err(error) if error.is_lasting() => {
+                    bytes.resize(bytes.len() + piece.bytes as usize, 0);
+                    lost.push(error);
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(FetchedSegment { bytes, lost })
     }
 
     /// Reads and decrypts a piece, and verifies it against its hash.

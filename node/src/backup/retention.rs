@@ -8,7 +8,7 @@ use std::error::Error;
 
 /// How many of the newest snapshots are kept, however close together they are.
 const NEWEST_KEPT: usize = 10;
-const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
+pub(super) const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// Removes the objects of a node that none of its snapshots names, and the snapshots that have lost
 /// a list. While a snapshot cannot be read, nothing is removed, since it may name any object.

@@ -3,6 +3,7 @@
 //! This module copies nothing. [`super::layout`] says how a snapshot is stored.
 
 use super::key::{self, BackupKey};
+use super::note::SnapshotNote;
 use ::cluster::control::{ControlState, TimedRuling};
 use model::Stamp;
 use serde::{Deserialize, Serialize};
@@ -31,6 +32,8 @@ pub(crate) struct BackupSnapshot {
     /// The segments, in the order of the log.
     pub(crate) files: Vec<SnapshotFile>,
     pub(crate) control: ControlCopy,
+    /// `None` if an earlier release wrote the snapshot, or the node had no control state.
+    pub(crate) note: Option<SnapshotNote>,
     /// The list objects of the snapshot's Merkle tree; empty until it is stored.
     pub(crate) lists: Vec<SnapshotPiece>,
 }
@@ -52,19 +55,19 @@ pub(crate) struct SnapshotHead {
     pub(crate) commands: u64,
     /// The id of the encryption key; `None` if the snapshot is not encrypted.
     pub(crate) key: Option<String>,
-    /// Earlier snapshots of this node with records that its log may lack.
+    /// Further snapshots of this node, with records that its log may lack. The oldest is first.
     pub(crate) branches: Vec<LogBranch>,
     /// Whether two processes made backups as this node, so that this snapshot may be from either.
     pub(crate) is_shared: bool,
 }
 
-/// The last snapshot taken before a log lost data or was rolled back to an older copy.
+/// A snapshot with records that have left the node's log; see [`super::rescue`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct LogBranch {
-    /// The name of the last snapshot taken before the log lost data or was rolled back.
+    /// The name of the snapshot.
     pub(crate) snapshot: String,
-    /// When the node found that its log had diverged from the snapshot.
+    /// When the node began to keep the snapshot as a branch.
     pub(crate) since_ms: u64,
 }
 
@@ -163,6 +166,11 @@ impl ControlCopy {
 }
 
 impl SnapshotFile {
+    pub(super) fn empty(name: String) -> Self {
+        let pieces = Vec::new();
+        Self { name, pieces }
+    }
+
     /// Whether the name is a valid log segment name. A restore writes to this name, so any other
     /// must be rejected.
     pub(crate) fn is_segment(&self) -> bool {
@@ -180,28 +188,20 @@ impl SnapshotFile {
         bytes.fold(0, u32::saturating_add)
     }
 
-    /// Returns the pieces of an earlier backup to reuse for a segment of `bytes` bytes: all of
-    /// them, or none if the segment is sealed and too fragmented.
-    pub(crate) fn kept(earlier: Option<&Self>, name: &str, bytes: u32, is_sealed: bool) -> Self {
+    /// How many of the first pieces keep their bounds when the segment has grown to `bytes`. The
+    /// others are merged: all pieces of a sealed segment that is too fragmented, and with `merges`
+    /// a long run of small pieces at the end.
+    pub(super) fn reused_pieces(&self, bytes: u32, is_sealed: bool, merges: bool) -> usize {
         let whole = usize::try_from(bytes.div_ceil(PIECE_BYTES_MAX)).unwrap_or(usize::MAX);
-        let is_in_crumbs = |file: &&Self| {
-            is_sealed && file.pieces.len() > whole.saturating_add(SURPLUS_PIECES_MAX)
-        };
-        // A copy that is longer than the segment must be of a different segment.
-        let kept = earlier.filter(|file| file.bytes() <= bytes && !is_in_crumbs(file));
-        kept.cloned().unwrap_or_else(|| Self {
-            name: name.to_owned(),
-            pieces: Vec::new(),
-        })
-    }
-
-    /// Drops the small pieces at the end if there are many, so that they are copied again as one.
-    pub(super) fn drop_small_pieces(&mut self) {
         let last_first = self.pieces.iter().rev();
         let small = last_first.take_while(|piece| piece.bytes < SMALL_PIECE_BYTES);
         let small = small.count();
-        if small > SMALL_PIECES_MAX {
-            self.pieces.truncate(self.pieces.len() - small);
+        if is_sealed && self.pieces.len() > whole.saturating_add(SURPLUS_PIECES_MAX) {
+            0
+        } else if merges && small > SMALL_PIECES_MAX {
+            self.pieces.len() - small
+        } else {
+            self.pieces.len()
         }
     }
 }
@@ -261,23 +261,18 @@ mod tests {
 
     #[test]
     fn pieces_are_reused_unless_a_sealed_segment_has_too_many() {
-        let kept = |pieces: &[u32], bytes, sealed| {
-            SnapshotFile::kept(Some(&file(pieces)), "1", bytes, sealed).bytes()
-        };
-        assert_eq!(kept(&[100, 20], 500, false), 120);
-        assert_eq!(kept(&[100, 20], 500, true), 120);
-        assert_eq!(kept(&[10; 40], 500, false), 400);
-        assert_eq!(kept(&[10; 40], 500, true), 0);
-        assert_eq!(kept(&[600], 500, true), 0, "that was another segment");
-        assert_eq!(SnapshotFile::kept(None, "1", 500, true).bytes(), 0);
+        let reused = |pieces: &[u32], sealed| file(pieces).reused_pieces(500, sealed, false);
+        assert_eq!(reused(&[100, 20], false), 2);
+        assert_eq!(reused(&[100, 20], true), 2);
+        assert_eq!(reused(&[10; 40], false), 40);
+        assert_eq!(reused(&[10; 40], true), 0);
     }
 
     #[test]
     fn only_a_long_run_of_small_pieces_at_the_end_is_merged() {
         let left = |small: usize| {
-            let mut file = file(&[vec![10, SMALL_PIECE_BYTES], vec![10; small]].concat());
-            file.drop_small_pieces();
-            file.pieces.len()
+            let file = file(&[vec![10, SMALL_PIECE_BYTES], vec![10; small]].concat());
+            file.reused_pieces(file.bytes(), false, true)
         };
         assert_eq!(left(SMALL_PIECES_MAX), 2 + SMALL_PIECES_MAX);
         assert_eq!(left(SMALL_PIECES_MAX + 1), 2);

@@ -1,10 +1,10 @@
 //! Checks backups in place, without restoring them.
 
-use super::choice::is_dispensable;
+use super::choice::{self, ChosenBackups, FoundBackup, is_dispensable};
 use super::fetch::find_all;
+use super::reading::{FurtherBackups, SegmentSink, read_backups};
 use super::repository::pieces;
-use super::{BackupKeys, BackupRepository, RepositoryError};
-use crate::failure::NodeFailure;
+use super::{BackupRepository, RepositoryError};
 use host::chain;
 
 /// The result of a check of a data folder or of backups.
@@ -16,70 +16,92 @@ pub struct VerifyReport {
     pub problems: Vec<String>,
 }
 
-/// Reads the newest backup of each node and checks every piece against its hash. Damaged objects
-/// are reported by name. A backup under an unknown key is skipped if a restore does not need it.
-///
-/// # Errors
-///
-/// [`NodeFailure::Failed`] if there is no backup, or the repository cannot be read.
-pub(crate) async fn verify(address: &str, keys: BackupKeys) -> Result<VerifyReport, NodeFailure> {
-    let failed = |error: RepositoryError| NodeFailure::of("cannot verify the backup", &error);
-    let repository = BackupRepository::existing(address, keys).map_err(failed)?;
-    let mut nodes = 0;
-    let mut read = 0;
-    let mut bytes = 0;
-    let mut records = 0;
-    let mut left_out = 0;
+/// Drops the segments that were read.
+struct Discarded;
+
+impl SegmentSink for Discarded {}
+
+/// Reads what a restore of each cluster would read, and checks every piece against its hash. It
+/// reports damaged objects by name, and what the restore would lack. A backup under an unknown key
+/// is skipped if a restore does not need it. Returns `None` if there is no backup.
+pub(crate) async fn verify(
+    repository: &BackupRepository,
+) -> Result<Option<VerifyReport>, RepositoryError> {
+    let newest = find_all(repository).await?;
+    if newest.is_empty() {
+        return Ok(None);
+    }
     let mut problems = Vec::new();
-    let newest = find_all(&repository).await.map_err(failed)?;
-    for node in &repository.nodes().await.map_err(failed)? {
-        let Some(backup) = newest.iter().find(|backup| backup.node == *node) else {
-            if !repository
-                .list(&pieces(node))
-                .await
-                .map_err(failed)?
-                .is_empty()
-            {
-                problems.push(format!("the backup of {node} has data but no snapshot"));
-            }
-            continue;
-        };
-        nodes += 1;
-        let snapshot = match repository.snapshot(node, &backup.name).await {
-            Ok(snapshot) => snapshot,
-            Err(RepositoryError::Encrypted { .. }) if is_dispensable(backup, &newest) => {
-                left_out += 1;
-                continue;
-            }
-            Err(error) => {
-                problems.push(chain(&error));
-                continue;
-            }
-        };
-        records += snapshot.head.records;
-        for piece in snapshot.pieces() {
-            match repository.piece(node, piece).await {
-                Ok(found) => {
-                    read += 1;
-                    bytes += found.len() as u64;
-                }
-                Err(error) => problems.push(chain(&error)),
-            }
+    for node in repository.nodes().await? {
+        let has_snapshot = newest.iter().any(|backup| backup.node == node);
+        if !has_snapshot && !repository.list(&pieces(&node)).await?.is_empty() {
+            problems.push(format!("the backup of {node} has data but no snapshot"));
         }
     }
-    if nodes == 0 {
-        return Err(NodeFailure::Failed(format!(
-            "there is no backup in {address}"
-        )));
+    let is_skipped = |backup: &FoundBackup| {
+        let key = repository.key(backup.head.key.as_deref(), &backup.name);
+        key.is_err() && is_dispensable(backup, &newest)
+    };
+    let mut checked = CheckedBackups::default();
+    for mut cluster in choice::all_clusters(&newest) {
+        cluster.backups.retain(|backup| !is_skipped(backup));
+        let is_needed = (cluster.backups.iter()).any(|it| !is_dispensable(it, &newest));
+        problems.extend(checked.check(repository, &cluster, is_needed).await?);
     }
     let mut counts = vec![
-        ("nodes", nodes - left_out),
-        ("records", records),
-        ("pieces", read),
-        ("bytes", bytes),
+        ("nodes", checked.nodes),
+        ("records", checked.records),
+        ("pieces", checked.pieces),
+        ("bytes", checked.bytes),
     ];
-    if left_out > 0 {
-        counts.push(("former nodes under another key, not checked", left_out));
+    let remarks = [
+        ("members without a backup", checked.members_without),
+        (
+            "former nodes under another key, not checked",
+            newest.len() as u64 - checked.nodes,
+        ),
+    ];
+    counts.extend(remarks.into_iter().filter(|(_, count)| *count > 0));
+    Ok(Some(VerifyReport { counts, problems }))
+}
+
+/// Counts what was read.
+#[derive(Debug, Default)]
+struct CheckedBackups {
+    nodes: u64,
+    records: u64,
+    pieces: u64,
+    bytes: u64,
+    members_without: u64,
+}
+
+impl CheckedBackups {
+    /// Reads the backups of one cluster, and returns their problems. Its gaps matter only if the
+    /// cluster `is_needed`, and not if another one was restored from it.
+    async fn check(
+        &mut self,
+        repository: &BackupRepository,
+        cluster: &ChosenBackups,
+        is_needed: bool,
+    ) -> Result<Vec<String>, RepositoryError> {
+        let further = FurtherBackups {
+            may_use_older: is_needed,
+            ..FurtherBackups::of_newest()
+        };
+        let reading = read_backups(repository, cluster, &further, &mut Discarded).await?;
+        self.nodes += cluster.backups.len() as u64;
+        self.records += (cluster.backups.iter().map(|it| it.head.records)).sum::<u64>();
+        self.pieces += reading.pieces;
+        self.bytes += reading.bytes;
+        let unreadable = reading.unreadable.iter().map(|error| chain(error));
+        let mut problems = Vec::from_iter(unreadable.chain(reading.left_out));
+        let lacks_key = |error: &_| matches!(error, RepositoryError::Encrypted { .. });
+        if is_needed && !reading.unreadable.iter().any(lacks_key) {
+            self.members_without += cluster.members_without_backup().count() as u64;
+            let name = cluster.cluster.as_deref().unwrap_or("without an id");
+            let incomplete = |gap| format!("the backups of cluster {name} are incomplete: {gap}");
+            problems.extend(reading.gaps.iter().map(incomplete));
+        }
+        Ok(problems)
     }
-    Ok(VerifyReport { counts, problems })
 }

@@ -4,30 +4,31 @@
 //! objects that it names are in the repository. What cannot be copied now is copied the next time.
 //! It never decides when a backup is due.
 
+use super::copier::SegmentCopier;
 use super::erasure::{BackupErasure, ErasedFrames};
 use super::inventory::BackupInventory;
+use super::note::SnapshotNote;
+use super::pin::NearestSnapshots;
 use super::repository::snapshots;
+use super::rescue::{OwedRecords, RecordHolder, RecordRescue, is_branch};
 use super::retention::{kept, kept_for_ms, sweep, taken_at};
-use super::snapshot::{LogBranch, PIECE_BYTES_MAX, SnapshotHead};
-use super::{
-    BackupRepository, BackupSnapshot, ControlCopy, RepositoryError, SnapshotFile, SnapshotPiece,
-};
+use super::snapshot::{LogBranch, SnapshotHead};
+use super::{BackupRepository, BackupSnapshot, ControlCopy, RepositoryError, SnapshotFile};
 use crate::store::blocking_pool::BlockingPool;
-use ::cluster::throttle::BackgroundWork;
 use host::clock::NodeClock;
+use model::Stamp;
+use proto::HomeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
-use storage::log::SegmentExtent;
+use storage::log::{LogDamage, SegmentExtent};
 
 /// A removed node's backups are not rewritten until the newest is this old. If the node still runs,
 /// it builds on the pieces that it wrote.
 const QUIET_FOR_MS: u64 = 10 * 60 * 1_000;
 /// A folder counts as shared for this many check intervals after another process wrote to it.
 const SHARED_FOR_CHECKS: u32 = 3;
-/// Maximum number of snapshots kept because the log later diverged from them. The oldest are
-/// dropped first.
-const BRANCHES_MAX: usize = 8;
 
 /// The configuration and dependencies of a [`BackupWriter`].
 #[derive(Clone, Debug)]
@@ -37,6 +38,7 @@ pub(super) struct WriterSetup {
     pub(super) keep_days: u64,
     pub(super) pool: BlockingPool,
     pub(super) clock: Arc<dyn NodeClock>,
+    pub(super) holder: Arc<dyn RecordHolder>,
 }
 
 /// A point-in-time view of a node's log and control state.
@@ -45,9 +47,30 @@ pub(super) struct NodeContents {
     pub(super) taken_at_ms: u64,
     pub(super) records: u64,
     pub(super) extents: Vec<SegmentExtent>,
-    /// The cluster id, the number of commands applied, and the control state; `None` while the node
-    /// has no control state.
-    pub(super) control: Option<(String, u64, ControlCopy)>,
+    /// An operator has accepted all of the node's losses, the last of records up to this stamp.
+    pub(super) given_up_until: Option<Stamp>,
+    /// `None` while the node has no control state.
+    pub(super) cluster: Option<ClusterContents>,
+}
+
+/// The part of a backup that depends on the control state.
+#[derive(Debug, Default)]
+pub(super) struct ClusterContents {
+    pub(super) id: Option<String>,
+    /// The number of commands that the control plane has applied.
+    pub(super) commands: u64,
+    pub(super) control: ControlCopy,
+    pub(super) note: Option<SnapshotNote>,
+}
+
+/// The result of one backup.
+#[derive(Debug, Default)]
+pub(super) struct WrittenBackup {
+    /// The size of the log.
+    pub(super) bytes: u64,
+    pub(super) bytes_copied: u64,
+    /// The damage in bytes of the log that were copied for the first time.
+    pub(super) damages: Vec<LogDamage>,
 }
 
 /// Writes one node's backups to a repository.
@@ -58,8 +81,10 @@ pub(super) struct BackupWriter {
     inventory: BackupInventory,
     /// The newest snapshot in the repository.
     newest: Option<BackupSnapshot>,
-    /// The segments of the newest snapshot that are still a prefix of the log's.
-    copied: Vec<SnapshotFile>,
+    /// The latest copy of each segment, by the segment's number.
+    copied: BTreeMap<String, SnapshotFile>,
+    /// The names of the copies that are not a prefix of their segments.
+    diverged: BTreeSet<String>,
     branches: Vec<LogBranch>,
     /// How many objects of the newest snapshot are known to be missing or damaged.
     lost: usize,
@@ -83,16 +108,21 @@ impl BackupWriter {
             setup,
             inventory: BackupInventory::default(),
             newest: None,
-            copied: Vec::new(),
+            copied: BTreeMap::new(),
+            diverged: BTreeSet::new(),
             branches: Vec::new(),
             lost: 0,
             shared_until: Duration::ZERO,
             is_due: true,
         };
-        let node = &writer.setup.node;
-        if let Some(name) = writer.repository.list(&snapshots(node)).await?.last() {
-            match writer.repository.snapshot(node, name).await {
-                Ok(newest) => writer.resume(newest, extents).await?,
+        let node = writer.setup.node.clone();
+        let names = writer.repository.list(&snapshots(&node)).await?;
+        for name in names.iter().rev().filter(|name| !is_branch(name)) {
+            match writer.repository.snapshot(&node, name).await {
+                Ok(newest) => {
+                    writer.resume(newest, extents).await?;
+                    break;
+                }
                 // Losing the key setting must not silently turn off encryption.
                 Err(error @ RepositoryError::Encrypted { .. })
                     if writer.repository.current_key().is_none() =>
@@ -102,7 +132,7 @@ impl BackupWriter {
                 Err(error) if error.is_lasting() => {
                     tracing::warn!(
                         error = &error as &dyn Error,
-                        "the last backup cannot be read; copying everything again"
+                        "a backup cannot be read; continuing from the one before, if there is one"
                     );
                     writer.lost = 1;
                 }
@@ -113,41 +143,24 @@ impl BackupWriter {
         Ok(writer)
     }
 
-    /// Reuses the snapshot's segments that are a prefix of the log's. If any has diverged, the
-    /// snapshot may hold records that the log has lost, and is kept as a branch.
+    /// Takes over the snapshot's copies, and finds those that the log does not continue.
     async fn resume(
         &mut self,
         newest: BackupSnapshot,
         extents: &[SegmentExtent],
     ) -> Result<(), RepositoryError> {
-        let key = self.repository.current_key().map(|key| key.id.clone());
-        let mut has_diverged = false;
         for file in &newest.files {
-            let number = file.name.split('-').next();
-            let is_it = |extent: &&SegmentExtent| extent.file_name().split('-').next() == number;
-            match extents.iter().find(is_it) {
-                Some(extent) if extent.file_name() > file.name => {} // it was compacted
-                Some(extent) if self.continues(extent, file).await? => {
-                    self.copied
-                        .extend((newest.head.key == key).then(|| file.clone()));
+            let extent = extents.iter().find(|it| it.file_name() == file.name);
+            if !self.continues(extent, file).await? {
+                // A snapshot in a shared folder may come from a clone of this node.
+                if newest.head.is_shared {
+                    continue;
                 }
-                Some(_) | None => has_diverged = true,
+                self.diverged.insert(file.name.clone());
             }
+            self.copied.insert(segment_number(&file.name), file.clone());
         }
         self.branches.clone_from(&newest.head.branches);
-        // A snapshot in a shared folder may come from a clone of this node.
-        if has_diverged && !newest.head.is_shared {
-            tracing::warn!(
-                snapshot = newest.name,
-                "the log has diverged from its last backup; keeping that backup for restores"
-            );
-            self.branches.push(LogBranch {
-                snapshot: newest.name.clone(),
-                since_ms: self.setup.clock.wall_ms(),
-            });
-            self.branches
-                .drain(..self.branches.len().saturating_sub(BRANCHES_MAX));
-        }
         self.newest = Some(newest);
         Ok(())
     }
@@ -155,20 +168,26 @@ impl BackupWriter {
     /// Whether a segment extends its backed-up copy. Comparing the last piece is enough, since a
     /// segment differs everywhere after the point where it diverged.
     async fn continues(
-        &self,
-        extent: &SegmentExtent,
+        &mut self,
+        extent: Option<&SegmentExtent>,
         file: &SnapshotFile,
     ) -> Result<bool, RepositoryError> {
+        let Some(extent) = extent.filter(|extent| extent.bytes() >= file.bytes()) else {
+            return Ok(false);
+        };
         let Some(last) = file.pieces.last() else {
             return Ok(true);
         };
-        if extent.file_name() != file.name || extent.bytes() < file.bytes() {
-            return Ok(false);
+        let uploaded = &mut 0;
+        let copier = self.rescue(0, uploaded).copier;
+        match copier
+            .compare(last, extent, file.bytes() - last.bytes)
+            .await
+        {
+            // The copy is all that is left of a sector that cannot be read.
+            Err(RepositoryError::Log(..)) => Ok(true),
+            compared => Ok(compared?.0),
         }
-        let (_, bytes) = self
-            .read(extent, file.bytes() - last.bytes, last.bytes)
-            .await?;
-        Ok(last.is(&bytes, self.repository.key(last.key_id(), &last.name)?))
     }
 
     /// Checks that the newest backup is still intact in the repository.
@@ -209,29 +228,39 @@ impl BackupWriter {
         self.is_due = true;
     }
 
-    /// Makes one backup, merging small pieces if `merges` is set. Returns the size of the log and
-    /// the bytes uploaded.
+    /// Makes one backup, merging small pieces if `merges` is set.
     pub(super) async fn back_up(
         &mut self,
         contents: NodeContents,
         merges: bool,
-    ) -> Result<(u64, u64), RepositoryError> {
+    ) -> Result<WrittenBackup, RepositoryError> {
+        let now_ms = contents.taken_at_ms;
+        let mut written = WrittenBackup::default();
         let mut files = Vec::with_capacity(contents.extents.len());
-        let mut bytes_copied = 0;
         for extent in &contents.extents {
-            let name = extent.file_name();
-            let earlier = self.copied.iter().find(|file| file.name == name);
-            let mut file = SnapshotFile::kept(earlier, &name, extent.bytes(), extent.is_sealed());
-            if merges {
-                file.drop_small_pieces();
-            }
-            bytes_copied += self.complete(&mut file, extent).await?;
-            files.push(file);
+            files.push(self.copy(extent, merges, now_ms, &mut written).await?);
         }
+        let present = BTreeSet::from_iter(files.iter().map(|file| segment_number(&file.name)));
+        let gone = self.copied.iter().filter(|it| !present.contains(it.0));
+        for former in Vec::from_iter(gone.map(|(_, file)| file.clone())) {
+            let mut rescue = self.rescue(now_ms, &mut written.bytes_copied);
+            rescue.replace(&former, Arc::default()).await?;
+            self.copied.remove(&segment_number(&former.name));
+        }
+        let given_up_until = contents.given_up_until;
         let mut snapshot = self.draft(contents, files);
-        let bytes = snapshot.bytes();
+        let owed = OwedRecords {
+            homes: (snapshot.note.as_ref()).map_or_else(HomeSet::all, |note| note.held),
+            given_up_until,
+        };
+        let lasts_ms = kept_for_ms(self.setup.keep_days);
+        let mut rescue = self.rescue(now_ms, &mut written.bytes_copied);
+        rescue.expire(lasts_ms, owed).await?;
+        snapshot.head.branches.clone_from(&self.branches);
+        written.bytes = snapshot.bytes();
         let is_the_same = |newest: &BackupSnapshot| {
             (&newest.files, &newest.control) == (&snapshot.files, &snapshot.control)
+                && newest.note == snapshot.note
                 && newest.head.branches == snapshot.head.branches
                 && newest.head.is_shared == snapshot.head.is_shared
         };
@@ -241,28 +270,72 @@ impl BackupWriter {
             self.repository
                 .put_snapshot(&self.setup.node, &mut snapshot, stored)
                 .await?;
-            self.copied.clone_from(&snapshot.files);
             self.newest = Some(snapshot);
             self.is_due = false;
             self.lost = 0;
         }
-        Ok((bytes, bytes_copied))
+        Ok(written)
     }
 
-    /// Builds the next snapshot, without storing it.
-    fn draft(&mut self, contents: NodeContents, files: Vec<SnapshotFile>) -> BackupSnapshot {
-        let now_ms = contents.taken_at_ms;
-        let lasts_ms = kept_for_ms(self.setup.keep_days);
-        self.branches
-            .retain(|branch| now_ms.saturating_sub(branch.since_ms) < lasts_ms);
-        // Without a control state, reuse the last one, or a restore would lose the access keys.
-        let (cluster, commands, control) = match (contents.control, &self.newest) {
-            (Some((cluster, commands, control)), _) => (Some(cluster), commands, control),
-            (None, Some(BackupSnapshot { head, control, .. })) => {
-                (head.cluster.clone(), head.commands, control.clone())
-            }
-            (None, None) => (None, 0, ControlCopy::default()),
+    /// Brings the copy of one segment up to date. If that replaces an earlier copy, the records
+    /// that only the earlier one has are kept.
+    async fn copy(
+        &mut self,
+        extent: &SegmentExtent,
+        merges: bool,
+        now_ms: u64,
+        written: &mut WrittenBackup,
+    ) -> Result<SnapshotFile, RepositoryError> {
+        let name = extent.file_name();
+        let number = segment_number(&name);
+        let earlier = self.copied.get(&number).cloned();
+        let is_prefix = |file: &SnapshotFile| {
+            file.name == name && file.bytes() <= extent.bytes() && !self.diverged.contains(&name)
         };
+        let (prefix, replaced) = match earlier {
+            Some(file) if is_prefix(&file) => (file, None),
+            other => (SnapshotFile::empty(name.clone()), other),
+        };
+        let reused = prefix.reused_pieces(extent.bytes(), extent.is_sealed(), merges);
+        let mut rescue = self.rescue(now_ms, &mut written.bytes_copied);
+        let copy = rescue.copier.copy(extent, &prefix.pieces, reused).await?;
+        if let Some(replaced) = &replaced {
+            rescue.replace(replaced, copy.new_bytes).await?;
+        }
+        written.damages.extend(copy.damages);
+        self.diverged.remove(&name);
+        self.copied.insert(number, copy.file.clone());
+        Ok(copy.file)
+    }
+
+    fn rescue<'w>(&'w mut self, now_ms: u64, uploaded: &'w mut u64) -> RecordRescue<'w> {
+        RecordRescue {
+            copier: SegmentCopier {
+                repository: &self.repository,
+                node: &self.setup.node,
+                pool: &self.setup.pool,
+                clock: self.setup.clock.as_ref(),
+                stored: &mut self.inventory.stored,
+                uploaded,
+            },
+            holder: &self.setup.holder,
+            branches: &mut self.branches,
+            now_ms,
+        }
+    }
+
+    /// Builds the next snapshot, without its branches and without storing it.
+    fn draft(&self, contents: NodeContents, files: Vec<SnapshotFile>) -> BackupSnapshot {
+        let now_ms = contents.taken_at_ms;
+        // Without a control state, reuse the last one, or a restore would lose the access keys.
+        let last = |newest: &BackupSnapshot| ClusterContents {
+            id: newest.head.cluster.clone(),
+            commands: newest.head.commands,
+            control: newest.control.clone(),
+            note: newest.note.clone(),
+        };
+        let cluster = contents.cluster.or_else(|| self.newest.as_ref().map(last));
+        let cluster = cluster.unwrap_or_default();
         // The newest snapshot has the greatest name, also after the clock was set back.
         let after_ms = self.inventory.last_name().and_then(|name| taken_at(name));
         let name_ms = now_ms.max(after_ms.map_or(0, |ms| ms.saturating_add(1)));
@@ -270,86 +343,19 @@ impl BackupWriter {
             name: format!("{name_ms:015}.json"),
             head: SnapshotHead {
                 node: self.setup.node.clone(),
-                cluster,
+                cluster: cluster.id,
                 taken_at_ms: now_ms,
                 records: contents.records,
-                commands,
+                commands: cluster.commands,
                 key: self.repository.current_key().map(|key| key.id.clone()),
-                branches: self.branches.clone(),
+                branches: Vec::new(),
                 is_shared: self.is_shared(),
             },
             files,
-            control,
+            control: cluster.control,
+            note: cluster.note,
             ..BackupSnapshot::default()
         }
-    }
-
-    /// Uploads a segment's lost pieces and its new data. A lost piece gets the same bytes and name
-    /// again, which also repairs older snapshots. Returns the bytes uploaded.
-    async fn complete(
-        &mut self,
-        file: &mut SnapshotFile,
-        extent: &SegmentExtent,
-    ) -> Result<u64, RepositoryError> {
-        let mut uploaded = 0;
-        let mut from = 0;
-        for piece in &mut file.pieces {
-            if !self.inventory.stored.contains(&piece.name) {
-                *piece = self.copy(extent, from, piece.bytes, &mut uploaded).await?;
-            }
-            from += piece.bytes;
-        }
-        while from < extent.bytes() {
-            let piece = self
-                .copy(extent, from, PIECE_BYTES_MAX, &mut uploaded)
-                .await?;
-            from += piece.bytes;
-            file.pieces.push(piece);
-        }
-        Ok(uploaded)
-    }
-
-    /// Uploads one piece of a segment, unless the repository already has it.
-    async fn copy(
-        &mut self,
-        extent: &SegmentExtent,
-        from: u32,
-        length: u32,
-        uploaded: &mut u64,
-    ) -> Result<SnapshotPiece, RepositoryError> {
-        let began = self.setup.clock.monotonic();
-        let (piece, bytes) = self.read(extent, from, length).await?;
-        if !self.inventory.stored.contains(&piece.name) {
-            self.repository
-                .put_piece(&self.setup.node, &piece, bytes)
-                .await?;
-            self.inventory.stored.insert(piece.name.clone());
-            *uploaded += u64::from(piece.bytes);
-        }
-        let took = self.setup.clock.monotonic().saturating_sub(began);
-        tokio::time::sleep(BackgroundWork::Backup.rest_after(took)).await;
-        Ok(piece)
-    }
-
-    async fn read(
-        &self,
-        extent: &SegmentExtent,
-        from: u32,
-        length: u32,
-    ) -> Result<(SnapshotPiece, Vec<u8>), RepositoryError> {
-        let unreadable = |what: String| RepositoryError::Damaged {
-            name: extent.file_name(),
-            what,
-        };
-        let key = self.repository.current_key().cloned();
-        let extent = extent.clone();
-        let read = self.setup.pool.run(move |_| {
-            let bytes = extent.read(from, length)?;
-            let piece = SnapshotPiece::of(&extent.file_name(), from, &bytes, key.as_ref());
-            Ok::<_, storage::log::FrameReadError>((piece, bytes))
-        });
-        let read = read.await.map_err(|error| unreadable(error.to_string()))?;
-        read.map_err(|error| unreadable(error.to_string()))
     }
 
     /// Erases records in all backups of `node`. This node must have just made a backup of a log
@@ -369,7 +375,8 @@ impl BackupWriter {
         if !is_own && last.is_some_and(|last| now_ms.saturating_sub(last) < QUIET_FOR_MS) {
             return Err(RepositoryError::Busy(node.to_owned()));
         }
-        let clean: &[SnapshotFile] = if is_own { &self.copied } else { &[] };
+        let own = self.newest.as_ref().filter(|_| is_own);
+        let clean = own.map_or([].as_slice(), |newest| &newest.files);
         let place = (&self.repository, node);
         let mut erasure = BackupErasure::new(place, erased, clean, &self.setup.pool);
         erasure.rewrite(&taken).await?;
@@ -377,8 +384,9 @@ impl BackupWriter {
         sweep(&self.repository, node, &left).await
     }
 
-    /// Removes expired snapshots, and the objects that no remaining snapshot names.
-    pub(super) async fn tidy(&mut self, now_ms: u64) -> Result<(), RepositoryError> {
+    /// Removes expired snapshots, and the objects that no remaining snapshot names. Returns whether
+    /// the node's cluster has pins.
+    pub(super) async fn tidy(&mut self, now_ms: u64) -> Result<bool, RepositoryError> {
         // Only the newest snapshot's objects are sure to survive the sweep.
         let newest = self.newest.iter().flat_map(BackupSnapshot::objects);
         let newest = newest.filter(|piece| self.inventory.stored.contains(&piece.name));
@@ -387,9 +395,21 @@ impl BackupWriter {
         let names = self.repository.list(&snapshots(node)).await?;
         let mut kept = kept(&names, now_ms, self.setup.keep_days);
         kept.extend(self.branches.iter().map(|branch| branch.snapshot.clone()));
+        let cluster = self.newest.as_ref().and_then(|it| it.head.cluster.as_ref());
+        let mut pins = self.repository.pins().await?;
+        pins.retain(|pin| cluster == Some(&pin.cluster));
+        for pin in &pins {
+            kept.extend(NearestSnapshots::at(pin.at_ms, &names).both().cloned());
+        }
         let (kept, expired): (Vec<_>, Vec<_>) =
             names.into_iter().partition(|name| kept.contains(name));
         self.repository.remove(&snapshots(node), expired).await?;
-        sweep(&self.repository, node, &kept).await
+        sweep(&self.repository, node, &kept).await?;
+        Ok(!pins.is_empty())
     }
+}
+
+/// The part of a segment's file name that compaction does not change.
+fn segment_number(name: &str) -> String {
+    name.split('-').next().unwrap_or(name).to_owned()
 }

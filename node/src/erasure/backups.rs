@@ -162,7 +162,7 @@ impl Erasures {
         if node == self.node.id {
             let erasures = erased
                 .iter()
-                .map(|erasure| (*erasure, self.node.keeps(erasure.home)));
+                .map(|erasure| (*erasure, self.stores_tombstones_of(erasure.home)));
             let carried_out = self.node.store.carry_out_erasures(erasures.collect()).await;
             carried_out.map_err(|error| error.to_string())?;
             let holds_some = self.read(StoreReader::has_erased_bodies).await;

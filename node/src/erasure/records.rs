@@ -152,7 +152,7 @@ impl Erasures {
     /// Executes the erasure orders in `state` on this node. Returns `None` if any failed.
     pub(super) async fn carry_out_orders(&self, state: &ControlState) -> Option<()> {
         let orders: Vec<_> = orders(state)
-            .map(|order| (order, self.node.keeps(order.home)))
+            .map(|order| (order, self.stores_tombstones_of(order.home)))
             .collect();
         let mut done = Some(());
         // Use small batches: each erasure costs disk syncs, and blocks writes meanwhile.
@@ -163,6 +163,12 @@ impl Erasures {
             }
         }
         done
+    }
+
+    /// Whether this node stores the tombstones of a partition's records that it does not have. A
+    /// node with backups stores all, since its backups may still hold a hint that it has delivered.
+    pub(super) fn stores_tombstones_of(&self, home: Home) -> bool {
+        self.node.settings.makes_backups || self.node.keeps(home)
     }
 
     /// Whether the record has an erasure order, which lasts until shortly after its body has left
@@ -408,10 +414,12 @@ fn entry(id: &RecordId) -> String {
 /// Lists the erasure orders in `state`. Undecodable ones are left to the later release that wrote
 /// them.
 pub(crate) fn orders(state: &ControlState) -> impl Iterator<Item = ErasedRecord> {
-    state.entries(ENTRIES).filter_map(|(name, value)| {
-        let id = RecordId::from_hex(name.strip_prefix(ENTRIES)?)?;
-        decode(id, value)
-    })
+    (state.entries(ENTRIES)).filter_map(|(name, value)| order_in(name, value))
+}
+
+/// The erasure order in an entry of the control state, if it is one.
+pub(crate) fn order_in(name: &str, value: &[u8]) -> Option<ErasedRecord> {
+    decode(RecordId::from_hex(name.strip_prefix(ENTRIES)?)?, value)
 }
 
 /// Encodes an erasure order without its record id, which is in the entry's name:

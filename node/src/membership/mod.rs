@@ -62,6 +62,8 @@ pub(crate) struct CoordinatorSettings {
     pub(crate) read_hedge: Duration,
     /// The longest that a client waits for a read, and for each page of it.
     pub(crate) read_deadline: Duration,
+    /// Whether the node has a backup location.
+    pub(crate) makes_backups: bool,
     /// The memory for cached answers.
     pub(crate) answer_cache_bytes: usize,
     /// How far the clocks of nodes may differ.

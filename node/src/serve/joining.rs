@@ -403,6 +403,7 @@ fn assemble(
             answer_cache_bytes: usize::try_from(settings.read_cache_bytes).unwrap_or(usize::MAX),
             read_hedge: Duration::from_millis(settings.read_hedge_ms),
             read_deadline: Duration::from_millis(settings.read_deadline_ms),
+            makes_backups: !settings.backup_address.is_empty(),
             clock_offset_max: Duration::from_millis(settings.clock_offset_max_ms),
             cluster_id: settings.cluster_id,
             copies: copies(settings),

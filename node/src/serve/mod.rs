@@ -10,6 +10,7 @@
 //! answered, the verifier finishes its queue, the writer makes its last commit, and the log is
 //! sealed.
 
+mod backup_location;
 mod certificate_expiry;
 mod certificate_renewal;
 mod daemon;
@@ -36,20 +37,22 @@ mod trace_export;
 mod undo;
 mod verify;
 
+pub use backup_location::BackupLocation;
 pub use daemon::{Daemon, serve};
 pub use init::init;
 pub use preparation::has_other_members;
-pub use restore::{LogCopy, RestoreOrder, RestoreReport, restore, restore_from};
+pub use restore::{RestoreOrder, RestoreReport, restore, restore_records};
 pub use undo::undo_init;
-pub use verify::{VerifyReport, verify, verify_backup};
+pub use verify::{VerifyReport, verify};
 
 use crate::access::client_keys::warn_if_open;
 pub use crate::access::key_files::KeyFileError;
 use crate::access::{ClientAccess, key_files};
 use crate::advertise::UnknownHost;
 use crate::audit::{self, AuditSender};
+pub use crate::backup::points::RestorePoint;
 use crate::backup::{self, BackupTerms, NodeBackups};
-pub use crate::backup::{BackupKeyError, BackupKeys};
+pub use crate::backup::{BackupKeyError, BackupKeys, BackupPin};
 use crate::cluster_key::ClusterKeyError;
 use crate::consensus::{ConsensusMember, automatic};
 use crate::crashes;
@@ -343,7 +346,7 @@ impl RunningNode {
             }
             None => joining::alone(parts, client_addr).await?,
         };
-        let backups = keep_backups(backup_terms, &world, &identity, &services, &mut tasks);
+        let backups = keep_backups(backup_terms, &world, &services, &mut tasks);
         let compactions = BlockingPool::new(1, workers.clone());
         let compaction = crate::store::compaction::run(
             (for_compactions, reader.clone()),
@@ -657,12 +660,11 @@ fn backup_terms(settings: &Settings, world: &World) -> Result<Option<BackupTerms
 fn keep_backups(
     terms: Option<BackupTerms>,
     world: &World,
-    identity: &NodeSecret,
     services: &NodeServices,
     tasks: &mut JoinSet<()>,
 ) -> Option<KeptBackups> {
     let keep_days = terms.as_ref().map(|terms| terms.keep_days);
-    let backups = terms.map(|terms| make_backups(terms, world, identity, services, tasks));
+    let backups = terms.map(|terms| make_backups(terms, world, services, tasks));
     // A node without backups must still acknowledge erasure orders, since others wait for it.
     let erasures = erasure::backups::carry_out(Arc::clone(&services.erasures), backups.clone());
     let erasures = joining::member_only(Arc::clone(&services.node), erasures);
@@ -683,16 +685,16 @@ fn keep_backups(
 fn make_backups(
     terms: BackupTerms,
     world: &World,
-    identity: &NodeSecret,
     services: &NodeServices,
     tasks: &mut JoinSet<()>,
 ) -> mpsc::Sender<backup::BackupOrder> {
     let (orders, ordered) = mpsc::channel(BACKUPS_ORDERED_MAX);
     let archive = NodeBackups {
-        node: identity.name(),
+        node: services.node.id,
         terms,
         local: services.node.store.clone(),
-        clock: Arc::clone(&services.node.clock),
+        world: world.clone(),
+        coverage: services.status.clone(),
         newest: services.node.control_states(),
     };
     tasks.spawn(

@@ -1,6 +1,5 @@
 //! `stemedb record verify`: reads and checks everything in a data folder while no node runs on it.
 
-use crate::backup::BackupKeys;
 pub use crate::backup::verify::VerifyReport;
 use crate::cluster_key::ClusterKeyFile;
 use crate::failure::NodeFailure;
@@ -11,7 +10,6 @@ use crate::store::state::NodeState;
 use host::chain;
 use node_transport::identity::{self, NodeSecret};
 use node_world::World;
-use std::path::Path;
 use std::sync::Arc;
 use storage::log::ArchiveKind;
 use storage::store::Store;
@@ -89,19 +87,4 @@ pub fn verify(settings: Settings) -> Result<VerifyReport, NodeFailure> {
         ],
         problems,
     })
-}
-
-/// Checks backups in place, piece by piece. `key_file` has the keys of encrypted ones.
-///
-/// # Errors
-///
-/// [`NodeFailure::Failed`] if there is no backup, or the keys or the repository cannot be read.
-pub fn verify_backup(address: &str, key_file: Option<&Path>) -> Result<VerifyReport, NodeFailure> {
-    let keys = BackupKeys::read(World::machine().disk.as_ref(), key_file);
-    let keys = keys.map_err(|error| NodeFailure::of("cannot verify the backup", &error))?;
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build();
-    let runtime = runtime.map_err(|error| NodeFailure::of("no runtime", &error))?;
-    runtime.block_on(crate::backup::verify::verify(address, keys))
 }

@@ -3,6 +3,7 @@
 //! It uses this node's own state and the last reports of the others, and makes no calls.
 
 use crate::access::key_findings;
+use crate::backup::ClusterCoverage;
 use crate::status::{StatusReporter, lag_ms_of};
 use ::cluster::control::ClusterMember;
 use ::cluster::findings::{
@@ -10,7 +11,7 @@ use ::cluster::findings::{
 };
 use ::cluster::{Millis, NodeId};
 use api_types::admin::{NodeJudgement, ServedHomes};
-use proto::NodeReport;
+use proto::{HomeSet, NodeReport};
 use std::collections::BTreeMap;
 
 impl StatusReporter {
@@ -91,16 +92,41 @@ impl StatusReporter {
     }
 
     fn judge(&self, of_whom: impl Fn(NodeId, Vec<Finding>) -> Vec<Finding>) -> NodeJudgement {
-        let state = self.node.control_state();
         let own = self.own_findings();
-        let belongs =
-            |members: &&BTreeMap<NodeId, ClusterMember>| members.contains_key(&self.node.id);
-        let Some((table, members)) = state.table().zip(state.members().filter(belongs)) else {
+        let Some((mut findings, works)) = self.with_facts(&own, of_whom, findings::of_cluster)
+        else {
             return NodeJudgement {
                 findings: own.into_iter().map(finding).collect(),
                 works: None,
             };
         };
+        let keys = self.access.client_keys();
+        findings.extend(key_findings::of_keys(&keys, self.node.clock.wall_ms()));
+        findings.extend(self.capacity_findings());
+        findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
+        let works = ServedHomes {
+            homes: works.homes,
+            reads: works.reads,
+            writes: works.writes,
+        };
+        NodeJudgement {
+            findings: findings.into_iter().map(finding).collect(),
+            works: Some(works),
+        }
+    }
+
+    /// Applies a `rule` to the cluster as this node sees it; `None` if the node is not a member.
+    /// `of_whom` selects among the findings that each member reports.
+    fn with_facts<T>(
+        &self,
+        own: &[Finding],
+        of_whom: impl Fn(NodeId, Vec<Finding>) -> Vec<Finding>,
+        rule: impl FnOnce(ClusterFacts<'_>) -> T,
+    ) -> Option<T> {
+        let state = self.node.control_state();
+        let belongs =
+            |members: &&BTreeMap<NodeId, ClusterMember>| members.contains_key(&self.node.id);
+        let (table, members) = state.table().zip(state.members().filter(belongs))?;
         let reports = self.node.reports.lately(self.node.now());
         let facts = |node: &NodeId| {
             // A report from before the member stopped answering no longer counts.
@@ -108,7 +134,7 @@ impl StatusReporter {
                 .get(node)
                 .filter(|_| !self.node.reachability().is_silent(*node));
             let said = if *node == self.node.id {
-                Some(own.clone())
+                Some(own.to_vec())
             } else {
                 report.and_then(|report| reported_findings(*node, report))
             };
@@ -116,7 +142,13 @@ impl StatusReporter {
                 .map(|report| report.shortfalls.iter().map(|home| home.records).sum())
                 .unwrap_or(0);
             let is_there = *node == self.node.id || report.is_some();
+            let makes_backups = match *node == self.node.id {
+                true => Some(self.node.settings.makes_backups),
+                false => report.and_then(|report| report.makes_backups),
+            };
+            let has_failed = said.iter().flatten().any(|it| it.is(Code::BackupFailed));
             let said = is_there.then(|| MemberReport {
+                backs_up: has_failed.then_some(false).or(makes_backups),
                 findings: said.map(|findings| of_whom(*node, findings)),
                 missing,
             });
@@ -143,20 +175,7 @@ impl StatusReporter {
             copies,
             ack_copies: zones.policy.copies,
         };
-        let (mut findings, works) = findings::of_cluster(facts);
-        let keys = self.access.client_keys();
-        findings.extend(key_findings::of_keys(&keys, self.node.clock.wall_ms()));
-        findings.extend(self.capacity_findings());
-        findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
-        let works = ServedHomes {
-            homes: works.homes,
-            reads: works.reads,
-            writes: works.writes,
-        };
-        NodeJudgement {
-            findings: findings.into_iter().map(finding).collect(),
-            works: Some(works),
-        }
+        Some(rule(facts))
     }
 
     fn contact(&self, node: NodeId) -> GossipContact {
@@ -179,6 +198,14 @@ impl StatusReporter {
         } else {
             GossipContact::NotYet
         }
+    }
+}
+
+impl ClusterCoverage for StatusReporter {
+    fn homes_not_backed_up(&self) -> HomeSet {
+        let rule = |facts: ClusterFacts<'_>| findings::homes_not_backed_up(facts).collect();
+        let homes = self.with_facts(&self.own_findings(), |_, all| all, rule);
+        homes.unwrap_or(HomeSet::NONE)
     }
 }
 

@@ -8,13 +8,16 @@
 use crate::store::loss_watch::{LossDecisions, OwnLoss};
 use ::cluster::Millis;
 use host::lock;
-use model::{Home, RecordId};
+use model::{Home, RecordId, Stamp};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
+use storage::log::LogDamage;
 use storage::store::OpenReport;
 
 /// Maximum number of damaged records tracked at once.
 const DAMAGED_MAX: usize = 65_536;
+/// Maximum number of damaged ranges that wait to be examined. The scrubber finds any others.
+const SUSPECTED_MAX: usize = 1_024;
 /// Initial and maximum backoff between requests for a damaged record. It doubles with each request.
 const RESTS: (Millis, Millis) = (Millis(1_000), Millis(60_000));
 
@@ -26,6 +29,7 @@ pub(crate) struct DamagedParts {
     segments: Mutex<Option<MissingSegments>>,
     loss: Mutex<Option<Arc<OwnLoss>>>,
     decisions: Mutex<Option<LossDecisions>>,
+    suspected: Mutex<Vec<LogDamage>>,
 }
 
 /// Segments of the log that are missing.
@@ -61,6 +65,18 @@ impl DamagedParts {
                 });
             }
         }
+    }
+
+    /// Has maintenance examine damaged ranges of the log, without waiting for the scrubber.
+    pub(crate) fn suspect(&self, damages: Vec<LogDamage>) {
+        let mut suspected = lock(&self.suspected);
+        suspected.extend(damages);
+        suspected.truncate(SUSPECTED_MAX);
+    }
+
+    /// Takes the damaged ranges that wait to be examined.
+    pub(super) fn take_suspected(&self) -> Vec<LogDamage> {
+        std::mem::take(&mut lock(&self.suspected))
     }
 
     /// Notes the missing segments, as found when the log was opened.
@@ -109,6 +125,12 @@ impl DamagedParts {
     /// cluster.
     pub(super) fn decisions(&self) -> Option<LossDecisions> {
         *lock(&self.decisions)
+    }
+
+    /// The stamp up to which an operator has accepted lost records; `None` while others are
+    /// missing.
+    pub(crate) fn given_up_until(&self) -> Option<Stamp> {
+        self.decisions()?.accepted.filter(|_| self.count() == 0)
     }
 
     /// Stores the cluster's decisions on this node's losses.

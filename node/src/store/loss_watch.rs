@@ -46,6 +46,8 @@ pub(crate) struct OwnLoss {
     pub(crate) loss: RecordLoss,
     /// Whether no lost record has been recovered for `OVERDUE_AFTER`.
     pub(crate) is_overdue: bool,
+    /// The earlier record counts that the store falls short of.
+    pub(crate) tallies: Vec<RecordTally>,
 }
 
 /// Detects lost records by comparing the store with its saved counts. Runs as part of maintenance.
@@ -254,6 +256,7 @@ impl LossLedger {
                 homes: missing.into_keys().collect(),
             },
             is_overdue: now - self.missing.1 >= OVERDUE_AFTER,
+            tallies: self.tallies.clone(),
         }))
     }
 }

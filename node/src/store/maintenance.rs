@@ -127,6 +127,7 @@ impl MaintenanceWorker {
             false
         });
         self.losses.look();
+        (self.found_at_start).extend(self.state.damaged.take_suspected());
         if !busy && !self.found_at_start.is_empty() {
             let mut found = std::mem::take(&mut self.found_at_start);
             // Records of missing segments come back by anti-entropy with the other owners, and much

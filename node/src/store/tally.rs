@@ -27,11 +27,11 @@ pub(super) const TALLY_BYTES: usize = 8 + 8 * Home::COUNT as usize;
 
 /// How many records a store held at one time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct RecordTally {
+pub(crate) struct RecordTally {
     /// An upper bound on the stamps of the counted records.
-    pub(super) until: Stamp,
+    pub(crate) until: Stamp,
     /// The record count of each non-empty partition.
-    pub(super) counts: BTreeMap<Home, u64>,
+    pub(crate) counts: BTreeMap<Home, u64>,
 }
 
 /// The open file of record counts, shared by the writer and maintenance.
@@ -96,6 +96,11 @@ impl TallyFile {
             file: file.ok(),
             written,
         }
+    }
+
+    /// The last record counts, which are never ahead of the log. It may wait for the disk.
+    pub(crate) fn last(&self) -> Option<RecordTally> {
+        RecordTally::decode(&lock(&self.written).bytes)
     }
 
     /// Returns the last saved record counts, or `None` if the store index numbered `index` was

@@ -22,6 +22,7 @@ pub use workers::{BlockingLoop, BlockingWorkers, BrokenWork, DiskPace};
 
 use ::cluster::control::VersionRange;
 use host::clock::{NodeClock, SystemClock};
+use object_store::ObjectStore;
 use std::sync::Arc;
 use storage::disk::{Disk, StdDisk};
 use storage::index::IndexEngine;
@@ -46,6 +47,9 @@ pub struct World {
     /// Overrides the index engine in the settings, if set. A simulation uses this to keep its index
     /// in memory.
     pub engine: Option<IndexEngine>,
+    /// Stands in for the store at every backup address, if set. A simulation uses this to keep its
+    /// backups in memory.
+    pub bucket: Option<Arc<dyn ObjectStore>>,
     /// The format and protocol versions that the node supports: those of this build, unless it is
     /// emulating another.
     pub speaks: VersionRange,
@@ -63,6 +67,7 @@ impl World {
             workers: BlockingWorkers::Threads,
             tasks: NodeTasks::default(),
             engine: None,
+            bucket: None,
             speaks: VersionRange::SHIPPED,
         }
     }

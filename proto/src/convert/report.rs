@@ -67,6 +67,8 @@ pub struct NodeReport {
     pub used: Vec<KeyUse>,
     /// The records that the node has lost and not recovered, if any.
     pub loss: Option<RecordLoss>,
+    /// Whether the node has a backup location; `None` if its release does not report this.
+    pub makes_backups: Option<bool>,
 }
 
 /// Records that a node lost with a part of its log.
@@ -205,6 +207,7 @@ impl Message for NodeReport {
                 .map(KeyUse::into_wire)
                 .collect(),
             loss: self.loss.map(RecordLoss::into_wire),
+            makes_backups: self.makes_backups,
         };
         wire::ReportReply {
             header: header.into_wire(),
@@ -247,6 +250,7 @@ impl Message for NodeReport {
                 .transpose()?,
             used: KeyUse::all(&wire.used)?,
             loss: wire.loss.as_ref().map(RecordLoss::from_wire).transpose()?,
+            makes_backups: wire.makes_backups,
         })
     }
 }
@@ -506,6 +510,7 @@ mod tests {
                             records,
                             homes: taken.clone(),
                         }),
+                        makes_backups: leader.map(|leader| leader % 2 == 0),
                         taken,
                         findings,
                         used: used
@@ -552,6 +557,7 @@ mod tests {
             findings: Some(vec![WireFinding::default(); TEXTS_MAX + 1]),
             used: Vec::new(),
             loss: None,
+            makes_backups: None,
         }
     }
 

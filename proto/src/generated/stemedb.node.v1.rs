@@ -803,6 +803,9 @@ pub struct Report {
     /// The records that the node has lost and not recovered. Absent if there are none.
     #[prost(message, optional, tag = "45")]
     pub loss: ::core::option::Option<Loss>,
+    /// Whether the node has a backup location. Absent from releases that do not report this.
+    #[prost(bool, optional, tag = "46")]
+    pub makes_backups: ::core::option::Option<bool>,
 }
 /// Records that a node lost with a part of its log.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

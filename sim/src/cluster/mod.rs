@@ -23,6 +23,7 @@ pub use byzantine_peer::{FORGED, StolenNode};
 pub use connectivity::{ClusterSite, PortDirection};
 pub use host::ProcessState;
 pub(crate) use requests::OpenQuestion;
+pub use restore::{BACKUP_ADDRESS, RestoredDisk};
 pub use shape::ClusterShape;
 
 use crate::chance::SimRng;

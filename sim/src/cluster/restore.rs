@@ -1,25 +1,35 @@
-//! Makes a node from copies of the logs of others, as `stemedb restore` does from backups.
+//! Restores the cluster's backups, as `stemedb restore` does.
 
-use super::{DATA_DIR, KEY_FILE, SimCluster, WAL_DIR};
+use super::{DATA_DIR, KEY_FILE, SimCluster};
 use ::cluster::control::VersionRange;
-use node::serve::{LogCopy, restore_from};
+use node::serve::{RestoreOrder, RestoreReport, restore_records};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
-use storage::disk::{Disk, DiskCrash, MemoryDisk};
+use storage::disk::{Disk, MemoryDisk};
 
+/// The `backup.address` of nodes that make backups. All addresses lead to one bucket in memory.
+pub const BACKUP_ADDRESS: &str = "s3://backups";
 /// Process number used for a restore. No host is restarted often enough to reach it.
 const RESTORING_LIFE: u64 = u64::MAX;
 
+/// The disk of a node that was made from backups, and belongs to no host yet.
+#[derive(Debug)]
+pub struct RestoredDisk {
+    /// The disk, with a cluster of one on it.
+    pub disk: MemoryDisk,
+    /// What `stemedb restore` would print.
+    pub report: RestoreReport,
+}
+
 impl SimCluster {
-    /// Puts a new node on the host of `node`, which is off: a cluster of one with the records of
-    /// all these disks. Only the synced part of each log counts.
+    /// Restores the backups as they are now, for the host of `node`. It takes no simulated time,
+    /// and affects no node.
     ///
     /// # Errors
     ///
     /// If the restore fails, with the message that `stemedb restore` would print.
-    pub fn restore(&mut self, node: usize, disks: &[MemoryDisk]) -> Result<(), String> {
-        self.note(node, "is restored from copies of logs");
+    pub fn restore(&self, node: usize) -> Result<RestoredDisk, String> {
         let host = self.host(node);
         let disk = MemoryDisk::new();
         let speaks = VersionRange::SHIPPED;
@@ -27,46 +37,32 @@ impl SimCluster {
             .environment
             .world(host.address, &self.cuts, RESTORING_LIFE, speaks);
         world.disk = Arc::new(disk.clone());
-        // A host's clock advances only when its processes read it, and none has run on this host
-        // yet.
+        // A host's clock advances only when its processes read it, and perhaps none has run on this
+        // host yet.
         world.clock = Arc::new(self.host(0).environment.clock.clone());
-        let unreadable = |error: io::Error| error.to_string();
-        put(&disk, Path::new(KEY_FILE), self.keys.print().as_bytes()).map_err(unreadable)?;
-        let mut copies = Vec::new();
-        for (number, copied) in disks.iter().enumerate() {
-            let data_dir = Path::new("/restoring").join(number.to_string());
-            copy_log(copied, &disk, &data_dir.join("wal")).map_err(unreadable)?;
-            copies.push(LogCopy {
-                node: number.to_string(),
-                taken_at_ms: 0,
-                data_dir,
-            });
-        }
-        let restored = restore_from(host.settings(), &world, &copies);
-        restored.map_err(|failure| failure.to_string())?;
-        disk.sync_dir(DATA_DIR.as_ref()).map_err(unreadable)?;
-        self.disk(node).put_back(disk);
+        let unwritable = |error: io::Error| error.to_string();
+        put(&disk, Path::new(KEY_FILE), self.keys.print().as_bytes()).map_err(unwritable)?;
+        let order = RestoreOrder {
+            from: BACKUP_ADDRESS.to_owned(),
+            ..RestoreOrder::default()
+        };
+        let report = restore_records(host.settings(), &world, &order);
+        let report = report.map_err(|failure| failure.to_string())?;
+        disk.sync_dir(DATA_DIR.as_ref()).map_err(unwritable)?;
+        Ok(RestoredDisk { disk, report })
+    }
+
+    /// Gives a restored disk to the host of `node`, which is off.
+    pub fn put_restored(&mut self, node: usize, restored: RestoredDisk) {
+        self.note(node, "is restored from backups");
+        self.disk(node).put_back(restored.disk);
         self.restored.insert(node);
-        Ok(())
     }
 
     /// Whether the disk of a node comes from a restore, and so belongs to a cluster of its own.
     pub fn is_restored(&self, node: usize) -> bool {
         self.restored.contains(&node)
     }
-}
-
-fn copy_log(from: &MemoryDisk, to: &MemoryDisk, folder: &Path) -> io::Result<()> {
-    let from = from.fork_folder(WAL_DIR.as_ref());
-    from.crash(DiskCrash::DropUnsynced);
-    for name in from.list(WAL_DIR.as_ref())? {
-        let file = from.open(&Path::new(WAL_DIR).join(&name))?;
-        let length = usize::try_from(file.length()?).map_err(io::Error::other)?;
-        let mut bytes = vec![0; length];
-        file.read_exact_at(&mut bytes, 0)?;
-        put(to, &folder.join(&name), &bytes)?;
-    }
-    Ok(())
 }
 
 fn put(disk: &MemoryDisk, path: &Path, bytes: &[u8]) -> io::Result<()> {

@@ -41,6 +41,7 @@ impl SimCluster {
         let mut nodes = Vec::new();
         let keys = ClusterKeyFile::new(ClusterKey([0x5c; 32]), ClusterKey([0xa1; 32]));
         let access_key = SharedKey::default();
+        let bucket = Arc::default();
         let to_clients: Arc<[_]> = addresses
             .iter()
             .take(shape.nodes)
@@ -48,7 +49,8 @@ impl SimCluster {
             .collect();
         for (number, (name, address)) in names.iter().zip(&addresses).enumerate() {
             let chance = chance.branch("host", number as u64);
-            let environment = HostEnvironment::new(&chance);
+            let mut environment = HostEnvironment::new(&chance);
+            environment.bucket = Arc::clone(&bucket);
             if number < shape.nodes {
                 let settings = settings(shape, number, &addresses);
                 let begins_alone = shape.nodes > 1 && shape.founders() == 1 && number == 0;

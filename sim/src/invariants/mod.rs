@@ -6,6 +6,7 @@ mod a_new_claim_is_created;
 mod a_read_of_all_misses_nothing;
 mod a_read_of_all_repairs_its_owners;
 mod a_read_with_a_token_sees_its_writes;
+mod a_restore_has_what_earlier_backups_had;
 mod a_write_answered_with_two_copies_is_on_two_disks;
 mod control_log;
 mod every_copy_equals_the_table;
@@ -38,6 +39,9 @@ pub use a_new_claim_is_created::ANewClaimIsCreated;
 pub use a_read_of_all_misses_nothing::AReadOfAllMissesNothing;
 pub use a_read_of_all_repairs_its_owners::AReadOfAllRepairsItsOwners;
 pub use a_read_with_a_token_sees_its_writes::AReadWithATokenSeesItsWrites;
+pub use a_restore_has_what_earlier_backups_had::{
+    ARestoreHasWhatEarlierBackupsHad, RESTORED_EVERY,
+};
 pub use a_write_answered_with_two_copies_is_on_two_disks::AWriteAnsweredWithTwoCopiesIsOnTwoDisks;
 pub(crate) use control_log::ControlView;
 pub use every_copy_equals_the_table::EveryCopyEqualsTheTable;
@@ -50,7 +54,7 @@ pub use no_node_leaves_with_what_owners_lack::NoNodeLeavesWithWhatOwnersLack;
 pub use no_node_rules_on_the_past::NoNodeRulesOnThePast;
 pub use no_node_takes_what_is_not_its_own::NoNodeTakesWhatIsNotItsOwn;
 pub use no_second_founding::NoSecondFounding;
-pub use on_disk::{OnDisk, UnreadableLog, hint_places_on, places_on};
+pub use on_disk::{OnDisk, StoredRow, UnreadableLog, hint_places_on, places_on, rows_on};
 pub use one_cluster_only::OneClusterOnly;
 pub use one_id_one_body::OneIdOneBody;
 pub use one_leader_per_term::OneLeaderPerTerm;

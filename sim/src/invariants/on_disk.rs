@@ -10,9 +10,9 @@ use model::{Home, RecordId, Stamp};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use storage::disk::{Disk as _, DiskCrash};
+use storage::disk::{Disk as _, DiskCrash, MemoryDisk};
 use storage::index::IndexEngine;
-use storage::log::{self, FRAME_HEADER, Frame, LogPosition, LogWriter, ScanItem};
+use storage::log::{self, CELL_STRIDE, FRAME_HEADER, Frame, LogPosition, LogWriter, ScanItem};
 use storage::store::{
     HomeElement, IdLookup, OpenReport, Store, StoreReader, StoreSettings, StoreSetup,
 };
@@ -189,6 +189,35 @@ pub fn places_on(disk: &HostDisk) -> Result<Vec<(RecordId, PathBuf, usize)>, Unr
     })
 }
 
+/// One frame on a disk, with a single record or a row of claims. Damage to it takes them all.
+#[derive(Clone, Debug)]
+pub struct StoredRow {
+    /// The records in the frame.
+    pub ids: Vec<RecordId>,
+    /// The segment's file.
+    pub file: PathBuf,
+    /// The offset of one of the frame's bytes.
+    pub offset: usize,
+}
+
+/// Locates the frames of a disk's durable records, in log order. Compacted segments are left out.
+///
+/// # Errors
+///
+/// If the log cannot be read, like [`OnDisk::read`].
+pub fn rows_on(disk: &HostDisk) -> Result<Vec<StoredRow>, UnreadableLog> {
+    let files = disk.fork_folder(WAL_DIR.as_ref());
+    let mut places = places_on(disk)?;
+    places.retain(|(_, file, _)| files.file_length(file).is_ok());
+    let rows = places.chunk_by(|(.., one), (.., next)| *next == one + CELL_STRIDE as usize);
+    let row = |cells: &[(RecordId, PathBuf, usize)]| {
+        let (_, file, offset) = cells.last()?.clone();
+        let ids = cells.iter().map(|(id, ..)| *id).collect();
+        Some(StoredRow { ids, file, offset })
+    };
+    Ok(rows.filter_map(row).collect())
+}
+
 /// Locates a disk's durable hints, in log order: for each, its id, its file and the offset of one
 /// of its bytes.
 ///
@@ -224,7 +253,16 @@ fn frames_with_places(
     disk: &HostDisk,
     visit: &mut dyn FnMut(LogPosition, Frame<'_>),
 ) -> Result<(), UnreadableLog> {
-    let copy = disk.fork();
+    frames_in(disk.fork(), disk.is_rotten(), visit)
+}
+
+/// Hands every durable frame on `copy`, a disk that no node uses, to `visit`. Damage is an error
+/// unless the disk `is_rotten`.
+pub(super) fn frames_in(
+    copy: MemoryDisk,
+    is_rotten: bool,
+    visit: &mut dyn FnMut(LogPosition, Frame<'_>),
+) -> Result<(), UnreadableLog> {
     copy.crash(DiskCrash::DropUnsynced);
     if copy
         .list(WAL_DIR.as_ref())
@@ -244,7 +282,7 @@ fn frames_with_places(
     });
     scanned.map_err(|error| UnreadableLog(error.to_string()))?;
     match damaged {
-        Some(damage) if !disk.is_rotten() => Err(UnreadableLog(damage)),
+        Some(damage) if !is_rotten => Err(UnreadableLog(damage)),
         _ => Ok(()),
     }
 }

@@ -58,6 +58,7 @@ fn scenario_for(bug: PlantedBug) -> &'static str {
         PlantedBug::StampsLostInCompaction => "homes_move_under_a_feed",
         PlantedBug::CurrentReadSkipsCatchUp => "disks_hang_briefly",
         PlantedBug::AdditionsLeftUnmarked => "partition",
+        PlantedBug::BackupMirrorsTheLog => "backups_outlast_their_logs",
     }
 }
 

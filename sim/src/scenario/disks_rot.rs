@@ -1,21 +1,20 @@
-//! Disks are corrupted while clients write: first one record on one node, then different records on
-//! every node.
+//! Disks are corrupted while clients write: first one frame on one node, then different frames on
+//! every node. Each node loses a row of several claims among them.
 //!
 //! Only the scrubber notices, since the sums that owners compare still agree. Meanwhile another
 //! owner serves the damaged records, and in the end they must be intact on every disk. In half of
 //! the runs a node is killed before it can repair itself, and opens a damaged log.
 
 use super::change::until_found;
+use super::rows::write_rows;
 use super::{Scenario, three_nodes};
 use crate::client::HttpRequest;
 use crate::cluster::ClusterShape;
-use crate::invariants::{OnDisk, of_a_cluster, places_on};
+use crate::invariants::{OnDisk, StoredRow, of_a_cluster, rows_on};
 use crate::run::{RunFailure, SimRun};
 use model::RecordId;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
 use std::time::Duration;
-use storage::log::CELL_STRIDE;
 use storage::store::IdLookup;
 
 /// How fast the scrubber reads logs, in bytes a second. A log of this scenario takes less than a
@@ -23,9 +22,9 @@ use storage::store::IdLookup;
 const SCRUB_BYTES_PER_SECOND: u64 = 1 << 20;
 /// How long clients write before the first damage.
 const BEFORE: Duration = Duration::from_secs(4);
-/// How many records of each node are damaged.
-const RECORDS: usize = 5;
-/// How many of the last records stay intact. Damage at the very end of a log is covered by the
+/// How many frames of each node are damaged.
+const FRAMES: usize = 5;
+/// How many of the last frames stay intact. Damage at the very end of a log is covered by the
 /// crash tests of the log.
 const LAST_WHOLE: usize = 50;
 /// How long the repair of all records may take.
@@ -50,6 +49,7 @@ fn shape() -> ClusterShape {
 }
 
 fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
+    write_rows(run)?;
     run.pass(BEFORE)?;
     let mut damaged = BTreeSet::new();
     let one = run.any_node();
@@ -60,7 +60,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     let nodes = run.staying();
     let mut all = Vec::new();
     for node in nodes {
-        all.push((node, rot(run, node, RECORDS, &mut damaged)?));
+        all.push((node, rot(run, node, FRAMES, &mut damaged)?));
     }
     let is_killed = run.chance.below(2) == 0;
     if is_killed {
@@ -76,52 +76,58 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     until_whole(run, &all)
 }
 
-/// Corrupts one byte in each of `records` records on a node's disk, and returns their ids. Skips
-/// records that are already in `damaged`.
+/// Corrupts one byte in each of `frames` frames on a node's disk, and returns the ids of their
+/// records. The last frame is a row of several claims, unless it is the only one.
 fn rot(
     run: &mut SimRun,
     node: usize,
-    records: usize,
+    frames: usize,
     damaged: &mut BTreeSet<RecordId>,
 ) -> Result<Vec<RecordId>, RunFailure> {
-    let disk = run.cluster.disk(node).clone();
-    let places = places_on(&disk).map_err(|error| violated(error.to_string()))?;
+    let mut ids = Vec::new();
+    for number in 1..=frames {
+        let claims_min = if number == FRAMES { 2 } else { 1 };
+        let row = until_found(run, "a node has a frame to damage", HEALED_MAX, |run| {
+            let mut rows = intact_rows(run, node, damaged)?;
+            rows.retain(|row| row.ids.len() >= claims_min);
+            let chosen = (!rows.is_empty()).then(|| rows.swap_remove(run.chance.index(rows.len())));
+            Ok(chosen.ok_or_else(|| format!("node {node} has none with {claims_min} records")))
+        })?;
+        run.cluster.disk(node).rot(&row.file, row.offset);
+        must_be_unreadable(run, node, &row.ids)?;
+        damaged.extend(&row.ids);
+        ids.extend(row.ids);
+    }
+    Ok(ids)
+}
+
+/// The frames of a node that may be damaged without losing a record. None of their records is in
+/// `damaged`, since another node may have lost it already.
+fn intact_rows(
+    run: &SimRun,
+    node: usize,
+    damaged: &BTreeSet<RecordId>,
+) -> Result<Vec<StoredRow>, RunFailure> {
+    let mut rows = rows_on(run.cluster.disk(node)).map_err(|error| violated(error.to_string()))?;
     let mut times: BTreeMap<RecordId, u32> = BTreeMap::new();
-    places
-        .iter()
-        .for_each(|(id, ..)| *times.entry(*id).or_default() += 1);
+    for id in rows.iter().flat_map(|row| &row.ids) {
+        *times.entry(*id).or_default() += 1;
+    }
+    rows.truncate(rows.len().saturating_sub(LAST_WHOLE));
     // A record that was written again, for example with other signatures, is read from its last
     // place.
-    let once = |place: &&(RecordId, PathBuf, usize)| times.get(&place.0) == Some(&1);
-    // Damage to a row takes all its claims, and another node may have lost one of them already.
-    let alone = places
-        .chunk_by(|(.., one), (.., next)| *next == one + CELL_STRIDE as usize)
-        .filter(|row| row.len() == 1);
-    let mut places: Vec<_> = alone
-        .flatten()
-        .filter(once)
-        .rev()
-        .skip(LAST_WHOLE)
-        .cloned()
-        .collect();
-    let mut ids = Vec::new();
-    while ids.len() < records {
-        if places.is_empty() {
-            return Err(violated(format!(
-                "node {node} has too few records to damage"
-            )));
-        }
-        let (id, path, offset) = places.swap_remove(run.chance.index(places.len()));
-        if damaged.insert(id) && disk.rot(&path, offset) {
-            ids.push(id);
-        }
-    }
-    let read = OnDisk::read(&disk).map_err(|error| violated(error.to_string()))?;
+    let is_fit = |id: &RecordId| times.get(id) == Some(&1) && !damaged.contains(id);
+    rows.retain(|row| row.ids.iter().all(is_fit));
+    Ok(rows)
+}
+
+fn must_be_unreadable(run: &SimRun, node: usize, ids: &[RecordId]) -> Result<(), RunFailure> {
+    let read = OnDisk::read(run.cluster.disk(node)).map_err(|error| violated(error.to_string()))?;
     match ids
         .iter()
         .find(|id| matches!(read.get(id), Ok(IdLookup::Found(_))))
     {
-        None => Ok(ids),
+        None => Ok(()),
         Some(id) => Err(violated(format!(
             "{id} can be read on node {node} though a byte of it was changed"
         ))),

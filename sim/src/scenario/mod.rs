@@ -19,6 +19,7 @@ mod an_agent_is_blocked;
 mod an_orchestrator_hurries;
 mod any_two_nodes_are_destroyed;
 mod away_for_a_week;
+mod backups;
 mod bad_network;
 mod calls_are_blocked;
 mod change;
@@ -72,6 +73,7 @@ mod restored_after_an_erasure;
 mod returning_owner;
 mod rolling_restart;
 mod rolling_upgrade;
+mod rows;
 mod rulings_while_leaders_die;
 mod sets_get_another_secret;
 mod sick_disks;
@@ -179,6 +181,8 @@ pub const ALL: &[Scenario] = &[
     replication_factor_of_five::SCENARIO,
     reports_are_lost::SCENARIO,
     restored_after_an_erasure::SCENARIO,
+    backups::OUTLAST_THEIR_LOGS,
+    backups::LACK_ADDED_NODES,
     returning_owner::SCENARIO,
     rolling_restart::SCENARIO,
     rolling_upgrade::SCENARIO,

@@ -1,12 +1,13 @@
-//! A record is erased while a node is away, which comes back. Then a new cluster is made from
-//! copies of all logs, of which one is older than the erasure. The record must not be in it.
+//! A record is erased while a node is away, and a new cluster is made from the backups of all
+//! nodes. The backup of the node that is away is older than the erasure. The record must not be
+//! restored.
 
 use super::change::{CHANGE_MAX, until_found};
 use super::erased_while_an_owner_is_away::{until_erased, write};
 use super::keys::held;
 use super::{LIVENESS_MAX, Scenario};
 use crate::client::HttpRequest;
-use crate::cluster::{ClusterShape, ClusterSite};
+use crate::cluster::{BACKUP_ADDRESS, ClusterShape, ClusterSite};
 use crate::invariants::of_a_cluster;
 use crate::run::{RunFailure, SimRun};
 use std::time::Duration;
@@ -14,10 +15,16 @@ use std::time::Duration;
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "restored_after_an_erasure",
     about: "a record is erased while a node is away, and is not in a cluster that is restored \
-            from an older copy of that node",
+            from an older backup of that node",
     shape: || ClusterShape {
         nodes: 4,
         founders: 3,
+        settings: |settings, node| {
+            if node != RESTORED {
+                settings.backup_address = BACKUP_ADDRESS.to_owned();
+                settings.backup_every_ms = 500;
+            }
+        },
         ..ClusterShape::default()
     },
     faults,
@@ -27,14 +34,15 @@ pub(super) const SCENARIO: Scenario = Scenario {
 
 /// The node that is restored. It never belongs to the cluster of the others.
 const RESTORED: usize = 3;
+/// The time after which every running node has made another backup.
+const BACKED_UP: Duration = Duration::from_secs(2);
 
 fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     run.pass_up_to_seconds(3)?;
     let erased = write(run, 0)?;
     let left = write(run, 1)?;
-    run.pass_up_to_seconds(3)?;
+    run.pass(BACKED_UP)?;
     let away = run.chance.index(RESTORED);
-    let old = run.cluster.disk(away).fork();
     run.cluster.kill(away);
     run.trouble();
     let all = run.staying();
@@ -42,17 +50,17 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     others.retain(|node| *node != away);
     let states = ["erased", "under_way", "already_erased"];
     until_erased(run, &others, &erased, &states)?;
-    run.pass_up_to_seconds(3)?;
+    let acknowledged = run.cluster.history().acknowledged(0);
+    run.pass(BACKED_UP)?;
+    let restored = run.cluster.restore(RESTORED).map_err(RunFailure::Broken)?;
+    let gaps = &restored.report.gaps;
+    held(&SCENARIO, gaps.is_empty(), || format!("{gaps:?}"))?;
     run.cluster.start(away);
     run.until_ready(SCENARIO.liveness_max)?;
     until_erased(run, &all, &erased, &["erased", "already_erased"])?;
 
-    let newer = others.iter().map(|node| run.cluster.disk(*node).fork());
-    let copies: Vec<_> = std::iter::once(old).chain(newer).collect();
-    let acknowledged = run.cluster.history().acknowledged(0);
     let restore_began = run.cluster.elapsed();
-    let restored = run.cluster.restore(RESTORED, &copies);
-    held(&SCENARIO, restored.is_ok(), || format!("{restored:?}"))?;
+    run.cluster.put_restored(RESTORED, restored);
     // A restored node cannot contact the cluster that it replaces.
     run.cluster.isolate(RESTORED);
     // Keep the clients away too: the restored node is discarded with any writes that it accepts.

@@ -21,6 +21,7 @@ pub use traffic::{HostTraffic, PassedTraffic};
 use crate::chance::SimRng;
 use ::cluster::control::VersionRange;
 use node_world::{BlockingWorkers, Entropy, NodeTasks, World};
+use object_store::memory::InMemory;
 use std::io;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -37,6 +38,8 @@ pub struct HostEnvironment {
     pub network_faults: NetworkFaults,
     /// The host's traffic counters.
     pub traffic: HostTraffic,
+    /// The bucket that the host reaches at every backup address.
+    pub bucket: Arc<InMemory>,
     /// Parent of the random streams of the host's processes.
     chance: SimRng,
 }
@@ -50,6 +53,7 @@ impl HostEnvironment {
             // The label seeds the random stream, so renaming it would change every seed's run.
             network_faults: NetworkFaults::new(chance.branch("weather", 0)),
             traffic: HostTraffic::default(),
+            bucket: Arc::default(),
             chance: chance.branch("entropy", 0),
         }
     }
@@ -78,6 +82,7 @@ impl HostEnvironment {
             workers: BlockingWorkers::Inline(Arc::new(self.disk.clone())),
             tasks: NodeTasks::default(),
             engine: Some(IndexEngine::Memory),
+            bucket: Some(self.bucket.clone()),
             speaks,
         }
     }

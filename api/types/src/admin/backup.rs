@@ -19,4 +19,8 @@ pub struct BackupSummary {
     pub bytes: u64,
     /// How many bytes of the log this backup had to copy.
     pub bytes_copied: u64,
+    /// Why the backups of all nodes together would not restore the whole cluster. Absent if they
+    /// would.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub incomplete: Option<String>,
 }

@@ -56,6 +56,11 @@ pub struct ChangeReceipt {
     pub active_version: u16,
     /// The partition counts of each node concerned, before and after the change, sorted by name.
     pub nodes: Vec<NodeShare>,
+    /// The name under which an activation pins the backups first. Absent if no later version is
+    /// activated, or if the node that was asked makes no backups.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(examples("last-of-format-3"))]
+    pub pin: Option<String>,
 }
 
 /// A node's number of partitions before and after a change.

@@ -162,7 +162,7 @@ pub enum CliCommand {
     /// Configures, checks, audits, benchmarks and sizes the cluster
     #[command(subcommand)]
     Cluster(ClusterCommand),
-    /// Copies a node's new data to its backups
+    /// Copies a node's new data to its backups; lists and pins backups
     Backup(BackupCommand),
     /// Restores a node from a cluster's backups, up to any point in time
     ///

@@ -40,7 +40,8 @@ const EXIT_CODES: &str = "Exit codes:
   0  success
   1  failure: no node was reached, or an error occurred
   2  wrong usage or settings
-  3  refused: the input is invalid, and a retry will not help";
+  3  refused: the input is invalid, and a retry will not help
+  4  incomplete: a restore has made a node, but its backups lack records";
 
 /// Parses the command line. The first argument is the program's name.
 ///

@@ -148,6 +148,7 @@ pub(crate) fn activate(
         is_made,
         active_version,
         nodes,
+        pin,
         ..
     } = understood(answer.clone())?;
     if console.is_json {
@@ -161,6 +162,13 @@ pub(crate) fn activate(
         table.add_row([harmless(node_id), speaks.map(versions).unwrap_or_default()]);
     }
     console.line(table.trim_fmt())?;
+    console.line(match (pin.as_deref().map(harmless), is_made) {
+        (Some(pin), true) => format!("the way back is `stemedb restore --pin {pin}`"),
+        (Some(pin), false) => format!("the backups would first be pinned as {pin}"),
+        (None, _) => {
+            "no backup is pinned: this node makes none, or the version does not change".to_owned()
+        }
+    })?;
     let verb = if is_made {
         "is active"
     } else {

@@ -14,7 +14,7 @@ const NODE_ID_DIGITS: usize = 16;
 /// Checks a data folder that no node has open, or backups.
 #[derive(Clone, Debug, clap::Args)]
 pub struct VerifyCommand {
-    /// Verifies every byte of the newest backups at this address instead of a data folder
+    /// Verifies that the newest backups at this address are intact and cover their cluster
     #[arg(long, value_name = "ADDRESS")]
     pub backup: Option<String>,
     /// Verifies, without a node, every signature in a file from `show trace --out` or `assert
@@ -83,6 +83,10 @@ impl VerifyCommand {
             count if self.bundle.is_some() => Err(CommandFailure::Refused(format!(
                 "{count} of its proofs do not verify"
             ))),
+            _ if self.backup.is_some() => Err(CommandFailure::Refused(
+                "the backups are damaged or incomplete: docs/runbooks/disaster-recovery.md"
+                    .to_owned(),
+            )),
             1 => Err(CommandFailure::Refused(
                 "1 problem: nodes never serve damaged data; do not delete the folder".to_owned(),
             )),

@@ -30,7 +30,7 @@ async fn back_up(
         let name = extent.file_name();
         let mut earlier = earlier.iter().flat_map(|earlier| &earlier.files);
         let earlier = earlier.find(|file| file.name == name);
-        let mut file = SnapshotFile::kept(earlier, &name, extent.bytes(), extent.is_sealed());
+        let mut file = earlier.map_or_else(|| SnapshotFile::empty(name.clone()), Clone::clone);
         while file.bytes() < extent.bytes() {
             let bytes = extent.read(file.bytes(), PIECE).unwrap();
             let piece = SnapshotPiece::of(&name, file.bytes(), &bytes, key);

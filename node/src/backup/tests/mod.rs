@@ -1,6 +1,7 @@
 //! Backups of a log in memory, in a real folder.
 
 mod erasure;
+mod keeping;
 mod writing;
 
 use super::erasure::ErasedFrames;
@@ -32,7 +33,12 @@ pub(super) fn repository(folder: &Path, keys: &[u8]) -> BackupRepository {
         .map(|key| BackupKeys::file_text(&[*key; 32]))
         .collect();
     let keys = BackupKeys::parse(&text).unwrap_or_default();
-    BackupRepository::open(folder.to_str().unwrap(), keys).unwrap()
+    BackupRepository::open(
+        &node_world::World::machine(),
+        folder.to_str().unwrap(),
+        keys,
+    )
+    .unwrap()
 }
 
 fn open(disk: &MemoryDisk) -> LogWriter {
@@ -81,31 +87,36 @@ async fn restored(folder: &Path) -> BTreeMap<String, BTreeMap<RecordId, bool>> {
     let repository = repository(folder, &[1, 2]);
     let mut all = BTreeMap::new();
     for name in repository.list(&snapshots(NODE)).await.unwrap() {
-        let disk = MemoryDisk::new();
-        disk.make_dirs(Path::new("/wal")).unwrap();
-        for file in repository.snapshot(NODE, &name).await.unwrap().files {
-            let copy = disk.create(&Path::new("/wal").join(&file.name)).unwrap();
-            let mut from = 0;
-            for piece in &file.pieces {
-                let bytes = repository.piece(NODE, piece).await.unwrap();
-                copy.write_all_at(&bytes, from).unwrap();
-                from += u64::from(piece.bytes);
-            }
-        }
-        let mut found = BTreeMap::new();
-        let scanned = open(&disk).reader().scan(LogPosition::START, &mut |item| {
-            match item {
-                ScanItem::Damage(damage) => panic!("{name}: {damage}"),
-                ScanItem::Frame(_, Frame::Record(record)) => drop(found.insert(record.id, false)),
-                ScanItem::Frame(_, Frame::Erased { id, .. }) => drop(found.insert(id, true)),
-                ScanItem::Frame(..) => {}
-            }
-            ControlFlow::Continue(())
-        });
-        scanned.unwrap();
+        let found = restored_one(&repository, &name).await;
         all.insert(name, found);
     }
     all
+}
+
+async fn restored_one(repository: &BackupRepository, name: &str) -> BTreeMap<RecordId, bool> {
+    let disk = MemoryDisk::new();
+    disk.make_dirs(Path::new("/wal")).unwrap();
+    for file in repository.snapshot(NODE, name).await.unwrap().files {
+        let copy = disk.create(&Path::new("/wal").join(&file.name)).unwrap();
+        let mut from = 0;
+        for piece in &file.pieces {
+            let bytes = repository.piece(NODE, piece).await.unwrap();
+            copy.write_all_at(&bytes, from).unwrap();
+            from += u64::from(piece.bytes);
+        }
+    }
+    let mut found = BTreeMap::new();
+    let scanned = open(&disk).reader().scan(LogPosition::START, &mut |item| {
+        match item {
+            ScanItem::Damage(damage) => panic!("{name}: {damage}"),
+            ScanItem::Frame(_, Frame::Record(record)) => drop(found.insert(record.id, false)),
+            ScanItem::Frame(_, Frame::Erased { id, .. }) => drop(found.insert(id, true)),
+            ScanItem::Frame(..) => {}
+        }
+        ControlFlow::Continue(())
+    });
+    scanned.unwrap();
+    found
 }
 
 fn has_secret(bytes: &[u8]) -> bool {

@@ -1,13 +1,42 @@
 //! A backup that was reported can be restored, whatever happened to the repository or the log.
 
 use super::*;
-use crate::backup::writer::{BackupWriter, NodeContents, WriterSetup};
+use crate::backup::rescue::{HeldRecord, RecordHolder};
+use crate::backup::writer::{BackupWriter, ClusterContents, NodeContents, WriterSetup};
 use crate::backup::{ControlCopy, RepositoryError};
 use crate::store::blocking_pool::BlockingPool;
 use node_world::World;
 use std::path::PathBuf;
 
-async fn start(
+/// Looks records up by a scan of a log.
+#[derive(Debug)]
+struct LogHolder(storage::log::LogReader);
+
+impl RecordHolder for LogHolder {
+    fn held(&self, id: &RecordId) -> HeldRecord {
+        let mut held = HeldRecord::Absent;
+        let scanned = self.0.scan(LogPosition::START, &mut |item| {
+            match item {
+                ScanItem::Frame(_, Frame::Record(it)) if it.id == *id => {
+                    held = HeldRecord::Readable
+                }
+                ScanItem::Frame(_, Frame::Erased { id: it, .. }) if it == *id => {
+                    held = HeldRecord::Erased;
+                }
+                ScanItem::Frame(..) | ScanItem::Damage(_) => {}
+            }
+            ControlFlow::Continue(())
+        });
+        scanned.unwrap();
+        held
+    }
+
+    fn is_ready(&self) -> bool {
+        true
+    }
+}
+
+pub(super) async fn start(
     folder: &Path,
     keys: &[u8],
     log: &LogWriter,
@@ -18,29 +47,39 @@ async fn start(
         keep_days: 7,
         pool: BlockingPool::new(1, world.workers),
         clock: world.clock,
+        holder: Arc::new(LogHolder(log.reader())),
     };
     BackupWriter::open(repository(folder, keys), setup, &log.reader().extents()).await
 }
 
 /// Builds backup contents with a fixed time, and with the secret in a control-plane entry.
-fn contents(log: &LogWriter) -> NodeContents {
+pub(super) fn contents(log: &LogWriter) -> NodeContents {
     let control = ControlCopy {
         entries: [("key/1".to_owned(), SECRET.to_vec())].into(),
         ..ControlCopy::default()
     };
     NodeContents {
         extents: log.reader().extents(),
-        control: Some(("A".to_owned(), 1, control)),
+        cluster: Some(ClusterContents {
+            id: Some("A".to_owned()),
+            commands: 1,
+            control,
+            note: None,
+        }),
         ..NodeContents::default()
     }
 }
 
-async fn back_up(writer: &mut BackupWriter, log: &LogWriter) -> u64 {
-    writer.back_up(contents(log), false).await.unwrap().1
+pub(super) async fn back_up(writer: &mut BackupWriter, log: &LogWriter) -> u64 {
+    writer
+        .back_up(contents(log), false)
+        .await
+        .unwrap()
+        .bytes_copied
 }
 
 /// How many records each snapshot restores.
-async fn counts(folder: &Path) -> Vec<usize> {
+pub(super) async fn counts(folder: &Path) -> Vec<usize> {
     restored(folder).await.values().map(BTreeMap::len).collect()
 }
 
@@ -109,10 +148,11 @@ async fn an_encrypted_backup_shows_nothing_and_never_turns_into_a_plain_or_an_op
     // Back up again with a new key, and without a control state.
     let mut writer = start(folder.path(), &[2, 1], &log).await.unwrap();
     let unknowing = NodeContents {
-        control: None,
+        cluster: None,
         ..contents(&log)
     };
-    assert_eq!(writer.back_up(unknowing, false).await.unwrap().1, bytes);
+    let written = writer.back_up(unknowing, false).await.unwrap();
+    assert_eq!(written.bytes_copied, bytes);
     assert_eq!(counts(folder.path()).await, [15, 15]);
     let only_new = repository(folder.path(), &[2]);
     let newest = only_new
@@ -126,7 +166,7 @@ async fn an_encrypted_backup_shows_nothing_and_never_turns_into_a_plain_or_an_op
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_log_that_went_back_is_copied_anew_and_its_last_backup_stays() {
+async fn a_log_that_went_back_is_copied_anew_and_the_records_that_it_lost_stay() {
     let folder = tempfile::tempdir().unwrap();
     let mut log = open(&MemoryDisk::new());
     append(&mut log, 1..5);
@@ -142,7 +182,7 @@ async fn a_log_that_went_back_is_copied_anew_and_its_last_backup_stays() {
         back_up(&mut twin, &other).await;
     }
     twin.tidy(20).await.unwrap();
-    assert_eq!(counts(folder.path()).await, [vec![4], vec![6; 10]].concat());
+    assert_eq!(counts(folder.path()).await, [vec![2], vec![6; 10]].concat());
 
     twin.check().await.unwrap();
     assert!(!twin.is_shared());

@@ -37,7 +37,17 @@ impl DatabaseControl for SharedDatabase {
         change: MembershipChange,
         plan_only: bool,
     ) -> DatabaseFuture<'_, Result<ChangeReceipt, ChangeError>> {
-        Box::pin(self.0.services.consensus.change(change, plan_only))
+        Box::pin(async move {
+            let consensus = &self.0.services.consensus;
+            let pin = self.pin_before(change);
+            if let Some(name) = pin.clone().filter(|_| !plan_only) {
+                // A refused activation pins nothing.
+                Box::pin(consensus.change(change, true)).await?;
+                self.pin_backups(name).await?;
+            }
+            let receipt = Box::pin(consensus.change(change, plan_only)).await?;
+            Ok(ChangeReceipt { pin, ..receipt })
+        })
     }
 
     fn authorities(&self) -> CurrentAuthorities {

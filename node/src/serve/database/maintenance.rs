@@ -1,7 +1,6 @@
 //! Compacts, backs up, learns and repairs on an operator's order.
 
 use super::{NodeDatabase, SharedDatabase};
-use crate::backup::BackupOrder;
 use crate::store::writer::WriterJob;
 use api::database::{ChangeError, DatabaseFuture, DatabaseMaintenance, ReadError};
 use api_types::admin::{
@@ -31,29 +30,7 @@ impl DatabaseMaintenance for SharedDatabase {
     }
 
     fn backup(&self) -> DatabaseFuture<'_, Result<BackupSummary, ChangeError>> {
-        Box::pin(async {
-            let why = "this node keeps no backups: set backup.address to a folder on another \
-                       disk, or to s3://bucket/folder";
-            let backups = self
-                .0
-                .backups
-                .as_ref()
-                .ok_or_else(|| ChangeError::Refused(why.to_owned()))?;
-            let not_now = |why: String| {
-                ChangeError::Read(ReadError::NotReady {
-                    what: format!("the backup: {why}"),
-                })
-            };
-            let (order, done) = oneshot::channel();
-            backups
-                .orders
-                .send(BackupOrder::Copy(order))
-                .await
-                .map_err(|error| not_now(error.to_string()))?;
-            done.await
-                .map_err(|error| not_now(error.to_string()))?
-                .map_err(not_now)
-        })
+        Box::pin(self.back_up())
     }
 
     fn learn(

@@ -2,6 +2,7 @@
 //! own store. Each role has a file.
 
 mod audit;
+mod backups;
 mod control;
 mod erasures;
 mod health;

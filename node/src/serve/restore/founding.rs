@@ -8,7 +8,7 @@ use crate::backup::ControlCopy;
 use crate::consensus::log_folder::{FOLDER, last_decided};
 use crate::erasure;
 use ::cluster::control::{
-    ClusterMember, ClusterSettings, CommandOutcome, ControlCommand, ControlState, ENTRIES_SINCE,
+    ClusterMember, ClusterSettings, CommandOutcome, ControlCommand, ENTRIES_SINCE, FormatVersion,
     LIFELONG_SINCE, TimedRuling, VersionRange,
 };
 use ::cluster::{NodeId, NodeKey};
@@ -28,25 +28,19 @@ const STEP_DEADLINE: Duration = Duration::from_secs(60);
 
 /// Returns the backed-up cluster's pending erasures. Their records may still be in the backup of an
 /// owner that was down, or in one made just before the erasure.
-pub(super) fn ordered_erasures(
-    world: &World,
-    key: NodeKey,
-    inherited: &ControlCopy,
-) -> Result<Vec<ErasedRecord>, RestoreFault> {
-    let mut state = ControlState::default();
-    for command in commands(key, world.speaks, inherited)? {
-        state.apply(&command);
-    }
-    Ok(erasure::records::orders(&state).collect())
+pub(super) fn ordered_erasures(inherited: &ControlCopy) -> impl Iterator<Item = ErasedRecord> {
+    let entries = inherited.entries.iter();
+    entries.filter_map(|(name, value)| erasure::records::order_in(name, value))
 }
 
-/// Writes the control log of a cluster whose only member has this key.
+/// Writes the control log of a cluster whose only member has this key. Returns its active format
+/// version.
 pub(super) async fn found(
     world: &World,
     data_dir: &Path,
     key: NodeKey,
     inherited: &ControlCopy,
-) -> Result<(), RestoreFault> {
+) -> Result<FormatVersion, RestoreFault> {
     let commands = commands(key, world.speaks, inherited)?;
     let settings = RaftSettings::in_dir(data_dir.join(FOLDER));
     let control = ControlPlane::start(world, settings, key.node(), Arc::new(NoPeers)).await?;
@@ -56,11 +50,8 @@ pub(super) async fn found(
     let kept = last_decided(world.disk.as_ref(), data_dir).unwrap_or_default();
     let entries = inherited.entries.iter();
     let entries = entries.map(|(name, value)| (name.as_str(), value.as_slice()));
-    if kept.cluster().is_some() && kept.entries("").eq(entries) {
-        Ok(())
-    } else {
-        Err("the control log is missing data that was just written".into())
-    }
+    let version = (kept.active_version()).filter(|_| kept.entries("").eq(entries));
+    version.ok_or_else(|| "the control log is missing data that was just written".into())
 }
 
 async fn decide(
@@ -147,7 +138,7 @@ impl RaftPeers for NoPeers {
 
 #[test]
 fn entries_and_rulings_are_inherited_also_when_they_fill_the_control_plane() {
-    use ::cluster::control::{AuthorityRuling, ENTRIES_BYTES_MAX, TYPED_SINCE};
+    use ::cluster::control::{AuthorityRuling, ControlState, ENTRIES_BYTES_MAX, TYPED_SINCE};
     let founded = |inherited: &ControlCopy| {
         let mut state = ControlState::default();
         for command in commands(NodeKey([1; 32]), VersionRange::SHIPPED, inherited).unwrap() {

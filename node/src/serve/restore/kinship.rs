@@ -4,57 +4,42 @@
 //! record gives it another one. So two logs are **kin** if they have a record with the same stamp,
 //! or are kin to a third. A log without records is kin to all.
 
-use super::{PAGE, RestoreFault};
-use model::Stamp;
-use model::tree::TimeSpan;
-use storage::store::{IdLookup, StoreReader};
+use crate::backup::choice::FoundBackup;
+use crate::backup::survey::BackupSurvey;
 
-/// Groups logs that come from the same cluster. Returns each group as indices into `logs`.
-///
-/// Comparing two unrelated logs costs a look-up for every record of one of them.
-pub(super) fn families(logs: &[StoreReader]) -> Result<Vec<Vec<usize>>, RestoreFault> {
-    let is_empty = |log: &StoreReader| log.counts().records() + log.counts().erased == 0;
-    let mut families: Vec<Vec<usize>> = Vec::new();
-    for (place, log) in logs.iter().enumerate().filter(|(_, log)| !is_empty(log)) {
-        let mut own = vec![place];
-        for family in std::mem::take(&mut families) {
-            let mut is_kin = false;
-            for other in family.iter().filter_map(|other| logs.get(*other)) {
-                is_kin = is_kin || share_a_record(log, other)?;
-            }
-            if is_kin {
-                own.extend(family);
-            } else {
-                families.push(family);
-            }
-        }
+/// Fails with a request to name the nodes, unless the backups evidently come from one cluster.
+pub(super) fn must_be_kin(backups: &[FoundBackup], survey: &BackupSurvey) -> Result<(), String> {
+    let families = families(backups, survey);
+    if families.len() < 2 {
+        return Ok(());
+    }
+    let option = |family: &Vec<&str>| {
+        let records: u64 = family.iter().map(|node| survey.count_of(node)).sum();
+        format!(
+            "\n  --nodes {}  ({records} copies of records)",
+            family.join(",")
+        )
+    };
+    Err(format!(
+        "choose the nodes to restore. These backups name no cluster, and judging by their \
+         records they come from {} clusters. Add one of these, or name all nodes if they are one \
+         cluster:{}",
+        families.len(),
+        families.iter().map(option).collect::<String>()
+    ))
+}
+
+/// Groups the nodes whose backups come from the same cluster.
+fn families<'b>(backups: &'b [FoundBackup], survey: &BackupSurvey) -> Vec<Vec<&'b str>> {
+    let nodes = backups.iter().map(|backup| backup.node.as_str());
+    let mut families: Vec<Vec<&str>> = Vec::new();
+    for node in nodes.filter(|node| survey.count_of(node) > 0) {
+        let is_kin =
+            |family: &mut Vec<&str>| family.iter().any(|it| survey.share_a_record(node, it));
+        let mut own = Vec::from_iter(families.extract_if(.., is_kin).flatten());
+        own.push(node);
         own.sort_unstable();
         families.push(own);
     }
-    Ok(families)
-}
-
-fn share_a_record(one: &StoreReader, other: &StoreReader) -> Result<bool, RestoreFault> {
-    for (home, _) in one.homes()? {
-        let mut after = None;
-        loop {
-            let page = one.elements_in(home, TimeSpan::ROOT, after, Stamp::MAX, PAGE)?;
-            for element in &page {
-                let stamp = match other.get(&element.id)? {
-                    IdLookup::Found(record) => Some(record.stamp()),
-                    IdLookup::Erased(erasure) => Some(erasure.stamp),
-                    IdLookup::Absent => other.hint(&element.id)?.map(|hint| hint.stamp()),
-                    IdLookup::Damaged(_) => None,
-                };
-                if stamp == Some(element.stamp) {
-                    return Ok(true);
-                }
-            }
-            after = page.last().map(|last| (last.stamp, last.id));
-            if page.len() < PAGE {
-                break;
-            }
-        }
-    }
-    Ok(false)
+    families
 }

@@ -20,7 +20,7 @@ pub(in crate::serve) fn restore(settings: &Settings) -> Result<(), NodeFailure> 
         from: settings.restore_from.clone(),
         until: until.map(|ms| Stamp::end_of_ms(ms.unsigned_abs())),
         cluster: Some(settings.restore_cluster.clone()).filter(|id| !id.is_empty()),
-        nodes: Vec::new(),
+        ..RestoreOrder::default()
     };
     let report = restore_if(
         settings.clone(),
@@ -28,8 +28,10 @@ pub(in crate::serve) fn restore(settings: &Settings) -> Result<(), NodeFailure> 
         &|chosen, found| must_be_meant(settings, chosen, found),
         &mut |step| tracing::info!("{step}"),
     )?;
+    (report.gaps.iter()).for_each(|gap| tracing::error!("the restore is incomplete: {gap}"));
     (report.left_out.iter()).for_each(|sentence| tracing::warn!("{sentence}"));
     tracing::info!(
+        is_complete = report.gaps.is_empty(),
         records = report.records,
         damaged = report.damaged,
         backups = report.backups.len(),

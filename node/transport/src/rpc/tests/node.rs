@@ -303,6 +303,7 @@ impl RpcService for FakeService {
             findings: None,
             used: Vec::new(),
             loss: None,
+            makes_backups: None,
         })
     }
 

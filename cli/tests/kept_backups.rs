@@ -1,0 +1,319 @@
+//! A backup is complete or everything says that it is not, it never gets worse, and it can be
+//! pinned.
+
+use crate::support::cluster::{ProcessCluster, until};
+use crate::support::{NodeServer, claim, client, get, key, post, program, released};
+use api_types::json::envelope_json;
+use serde_json::Value;
+use std::fs;
+use std::ops::Range;
+use std::os::unix::fs::FileExt as _;
+use std::path::Path;
+use std::process::Command;
+use tempfile::TempDir;
+
+/// A folder for backups, nodes and restores.
+struct BackupSite(TempDir);
+
+impl BackupSite {
+    fn new() -> Self {
+        Self(tempfile::tempdir().unwrap())
+    }
+
+    fn path(&self, name: &str) -> String {
+        self.0.path().join(name).to_str().unwrap().to_owned()
+    }
+
+    /// Starts a single node that makes backups only on request.
+    fn serve(&self, flags: &[&str]) -> NodeServer {
+        let address = self.path("backups");
+        let backups = ["--backup-address", &address, "--backup-every-ms", "1h"];
+        NodeServer::start(self.path("node").as_ref(), &[&backups, flags].concat())
+    }
+
+    /// Runs a command whose last option takes the backup location.
+    fn run(&self, arguments: &[&str]) -> (i32, String) {
+        stemedb(&[arguments, &[&self.path("backups")]].concat())
+    }
+
+    fn restore(&self, into: &str, options: &[&str]) -> (i32, String) {
+        let folder = self.path(into);
+        self.run(&[&["restore", "--data-dir", &folder], options, &["--from"]].concat())
+    }
+
+    fn verify(&self) -> (i32, String) {
+        self.run(&["record", "verify", "--backup"])
+    }
+
+    /// The numbers of the claims in a restored folder.
+    fn claims_in(&self, folder: &str) -> Vec<u64> {
+        claims_at(&NodeServer::start(self.path(folder).as_ref(), &[]))
+    }
+}
+
+/// Runs `stemedb`, and returns its exit code and its standard output followed by its errors.
+fn stemedb(arguments: &[&str]) -> (i32, String) {
+    let output = Command::new(program()).args(arguments).output().unwrap();
+    let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    (output.status.code().unwrap(), said)
+}
+
+/// Runs a command that must succeed on a node.
+#[track_caller]
+fn done(server: &NodeServer, command: &[&str]) -> String {
+    let at = ["--url", &server.url, "--admin-url", &server.admin_url];
+    let (code, said) = stemedb(&[&at, command].concat());
+    assert_eq!(code, 0, "{command:?}: {said}");
+    said
+}
+
+/// Writes claims with these numbers, and returns their ids.
+fn write(url: &str, numbers: Range<u64>) -> Vec<String> {
+    let write = |number| {
+        let text = format!("value-{number}-end");
+        let record = claim(&key(1), &format!("test://{number}"), "is", &text, number);
+        let line = envelope_json(record.envelope());
+        let (status, said) = post(&client(), &format!("{url}/v1/assert"), &line).unwrap();
+        assert!(matches!(status, 200 | 201), "{said}");
+        record.id().to_string()
+    };
+    numbers.map(write).collect()
+}
+
+fn claims_at(server: &NodeServer) -> Vec<u64> {
+    let (_, records) = get(&client(), &format!("{}/v1/records", server.url));
+    let number = |line: &str| {
+        let record: Value = serde_json::from_str(line).unwrap();
+        record["subject"]
+            .as_str()?
+            .strip_prefix("test://")?
+            .parse()
+            .ok()
+    };
+    let mut numbers = Vec::from_iter(records.lines().filter_map(number));
+    numbers.sort_unstable();
+    numbers
+}
+
+/// Changes a byte of the claim with this number, in the segment of a log that has it.
+fn damage(data_dir: &str, number: u64) {
+    let text = format!("value-{number}-end");
+    let files = fs::read_dir(Path::new(data_dir).join("wal")).unwrap();
+    let found = files.map(|file| file.unwrap().path()).find_map(|path| {
+        let bytes = fs::read(&path).ok()?;
+        let at = (bytes.windows(text.len())).position(|bytes| bytes == text.as_bytes())?;
+        Some((path, at))
+    });
+    let (path, at) = found.unwrap();
+    let segment = fs::File::options().write(true).open(path).unwrap();
+    segment.write_all_at(b"X", at as u64).unwrap();
+}
+
+#[test]
+fn partitions_that_only_nodes_without_backups_own_are_reported_everywhere() {
+    let site = BackupSite::new();
+    let mut cluster = ProcessCluster::prepare(3);
+    cluster.set(0, "STEMEDB_BACKUP_ADDRESS", site.path("backups"));
+    (0..3).for_each(|node| cluster.run(node));
+    until("three are one cluster", || cluster.whole());
+    write(cluster.clients[0].url(), 0..30);
+    until("every owner has all", || cluster.rested());
+    let status = |cluster: &ProcessCluster, node| {
+        String::from_utf8(cluster.command(node, &["status"]).stdout).unwrap()
+    };
+    for node in [0, 2] {
+        until("status reports the gap", || {
+            let said = status(&cluster, node);
+            let is_reported = said.contains("✗ the backups are incomplete");
+            is_reported.then_some(()).ok_or(said)
+        });
+    }
+    let said = cluster.done(0, &["backup"]);
+    assert!(said.contains("the backups are incomplete"), "{said}");
+    let (code, said) = site.verify();
+    let gap = "of 257 partitions are in no current backup";
+    assert!(code == 3 && said.contains(gap), "{said}");
+    let (_, said) = site.run(&["backup", "list", "--from"]);
+    assert!(said.contains("incomplete"), "{said}");
+    let (code, said) = site.restore("some", &[]);
+    assert_eq!(code, 4, "{said}");
+    assert!(said.starts_with("✗ the restore is incomplete"), "{said}");
+    assert!(said.contains(gap) && !said.contains("all writes"), "{said}");
+    assert!((1..30).contains(&site.claims_in("some").len()));
+
+    // Two of three nodes have a copy of every partition.
+    cluster.terminate(1);
+    cluster.set(1, "STEMEDB_BACKUP_ADDRESS", site.path("backups"));
+    cluster.run(1);
+    until("status only notes the third node", || {
+        let said = status(&cluster, 0);
+        let is_noted = said.contains("makes no backups") && !said.contains('✗');
+        is_noted.then_some(()).ok_or(said)
+    });
+    until("the second node is ready", || cluster.ready(1));
+    for node in [0, 1] {
+        cluster.done(node, &["backup"]);
+    }
+    let (code, said) = site.verify();
+    assert!(code == 0 && said.contains("1 members without"), "{said}");
+    let (code, said) = site.restore("all", &[]);
+    assert!(code == 0 && said.contains("restored all writes"), "{said}");
+    assert_eq!(site.claims_in("all"), Vec::from_iter(0..30));
+}
+
+#[test]
+fn a_restore_has_what_was_damaged_after_its_backup_and_counts_what_was_damaged_before() {
+    let site = BackupSite::new();
+    let server = site.serve(&["--scrub-bytes-per-second", "0"]);
+    let ids = write(&server.url, 0..10);
+    done(&server, &["backup"]);
+    damage(&site.path("node"), 3);
+    // The erasure has the damaged segment compacted, and rewrites every older backup.
+    done(&server, &["record", "erase", &ids[5], "--yes", "--backups"]);
+    done(&server, &["backup"]);
+    assert_eq!(site.verify().0, 0);
+    let (code, said) = site.restore("kept", &[]);
+    assert_eq!(code, 0, "{said}");
+    assert_eq!(site.claims_in("kept"), [0, 1, 2, 3, 4, 6, 7, 8, 9]);
+
+    write(&server.url, 10..13);
+    damage(&site.path("node"), 11);
+    done(&server, &["backup"]);
+    until("the node knows of the damage without its scrubber", || {
+        let (_, status) = get(&client(), &format!("{}/v1/admin/status", server.admin_url));
+        let damaged = serde_json::from_str::<Value>(&status).unwrap()["damaged"].as_u64();
+        (damaged > Some(0)).then_some(()).ok_or(status)
+    });
+    let gap = "at least 1 record has no intact copy in any backup";
+    let (code, said) = site.verify();
+    assert!(code == 3 && said.contains(gap), "{said}");
+    let (code, said) = site.restore("short", &["--json"]);
+    let report: Value = serde_json::from_str(said.lines().next().unwrap()).unwrap();
+    assert_eq!((code, &report["gaps"][0]), (4, &gap.into()), "{said}");
+    assert_eq!(site.claims_in("short"), [0, 1, 2, 3, 4, 6, 7, 8, 9, 10, 12]);
+}
+
+/// Stores five claims under format version 3 and twelve more under version 4, and erases the first.
+/// Returns a time just before the activation, in milliseconds.
+fn upgrade(site: &BackupSite) -> String {
+    let server = site.serve(&["--bootstrap-compatible"]);
+    done(&server, &["node", "activate", "3"]);
+    let ids = write(&server.url, 0..5);
+    let backup: Value = serde_json::from_str(&done(&server, &["backup", "--json"])).unwrap();
+    let said = done(&server, &["node", "activate", "4"]);
+    assert!(said.contains("restore --pin last-of-format-3"), "{said}");
+    for number in 5..17 {
+        write(&server.url, number..number + 1);
+        done(&server, &["backup"]);
+    }
+    done(&server, &["record", "erase", &ids[0], "--yes"]);
+    server.terminate();
+    // A start expires snapshots.
+    done(&site.serve(&[]), &["backup"]);
+    backup["taken_at_ms"].to_string()
+}
+
+#[test]
+fn an_activation_pins_a_backup_that_restores_the_earlier_format_without_erased_records() {
+    let site = BackupSite::new();
+    let before = upgrade(&site);
+    let (_, listed) = site.run(&["backup", "list", "--json", "--from"]);
+    let listed: Value = serde_json::from_str(&listed).unwrap();
+    let pinned = &listed["points"][1];
+    assert_eq!(pinned["pin"], "last-of-format-3", "{listed}");
+    let snapshot = pinned["snapshots"][0].as_str().unwrap();
+    for (folder, options) in [
+        ("pinned", ["--pin", "last-of-format-3"]),
+        ("until", ["--until", &before]),
+        ("named", ["--nodes", snapshot]),
+    ] {
+        let (code, said) = site.restore(folder, &options);
+        assert_eq!(code, 0, "{said}");
+        let manifest = fs::read_to_string(site.path(&format!("{folder}/wal/MANIFEST"))).unwrap();
+        assert!(!manifest.starts_with("stemedb-log-manifest 4"), "{folder}");
+        assert!(said.contains("has format version 3"), "{said}");
+        assert_eq!(site.claims_in(folder), [1, 2, 3, 4], "{folder}");
+    }
+
+    assert_eq!(site.run(&["backup", "pin", "now", "--from"]).0, 0);
+    let (code, said) = site.run(&["backup", "pin", "now", "--from"]);
+    assert!(code == 3 && said.contains("has a pin named now"), "{said}");
+    let (_, said) = site.restore("now", &["--pin", "now"]);
+    assert!(said.contains("has format version 4"), "{said}");
+    assert_eq!(site.claims_in("now"), Vec::from_iter(1..17));
+    assert_eq!(site.run(&["backup", "unpin", "now", "--from"]).0, 0);
+    let (code, said) = site.restore("gone", &["--pin", "now"]);
+    assert!(code == 3 && said.contains("there is no pin"), "{said}");
+}
+
+#[test]
+fn erased_records_leave_pinned_backups_without_an_order() {
+    let site = BackupSite::new();
+    let server = site.serve(&[]);
+    let ids = write(&server.url, 0..3);
+    done(&server, &["backup"]);
+    assert_eq!(site.run(&["backup", "pin", "kept", "--from"]).0, 0);
+    done(&server, &["record", "erase", &ids[1], "--yes"]);
+    server.terminate();
+    let holds = |text: &str| {
+        let search = ["--recursive", "--quiet", text, &site.path("backups")];
+        Command::new("grep")
+            .args(search)
+            .status()
+            .unwrap()
+            .success()
+    };
+    assert!(holds("value-1-end"));
+    let server = site.serve(&[]);
+    done(&server, &["backup"]);
+    until("the erased value has left the backups", || {
+        (!holds("value-1-end")).then_some(()).ok_or("it is there")
+    });
+    assert_eq!(site.restore("kept", &["--pin", "kept"]).0, 0);
+    assert_eq!(site.claims_in("kept"), [0, 2]);
+}
+
+#[test]
+fn a_restore_that_would_use_the_reserve_names_the_missing_space_and_writes_nothing() {
+    let site = BackupSite::new();
+    let server = site.serve(&[]);
+    write(&server.url, 0..3);
+    done(&server, &["backup"]);
+    let (code, said) = site.restore("new", &["--disk-free-bytes-min", "1000000GiB"]);
+    assert!(code == 3 && said.contains("free"), "{said}");
+    assert_eq!(site.restore("new", &[]).0, 0);
+}
+
+#[test]
+#[ignore = "needs earlier releases"]
+fn the_release_before_format_4_serves_the_pin_of_its_activation_and_reads_new_backups() {
+    let site = BackupSite::new();
+    upgrade(&site);
+    assert_eq!(site.restore("back", &["--pin", "last-of-format-3"]).0, 0);
+    for earlier in released() {
+        let version = Command::new(&earlier).arg("--version").output().unwrap();
+        let version = String::from_utf8(version.stdout).unwrap();
+        if version.contains("formats 1 to 3") {
+            let folder = site.path("back");
+            let server = NodeServer::try_start_program(&earlier, folder.as_ref(), &[], &[]);
+            assert_eq!(claims_at(&server.unwrap()), [1, 2, 3, 4]);
+        } else if version.contains("formats 1 to 4") {
+            let into = site.path("by-earlier");
+            let restore = [
+                "restore",
+                "--from",
+                &site.path("backups"),
+                "--data-dir",
+                &into,
+            ];
+            assert!(
+                Command::new(&earlier)
+                    .args(restore)
+                    .status()
+                    .unwrap()
+                    .success()
+            );
+            assert_eq!(site.claims_in("by-earlier"), Vec::from_iter(1..17));
+        }
+    }
+}

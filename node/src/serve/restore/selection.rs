@@ -1,0 +1,95 @@
+//! Turns the options of a restore into the snapshots to read, and the time to restore.
+
+use super::RestoreOrder;
+use crate::backup::BackupRepository;
+use crate::backup::choice::{self, ChosenBackups, FoundBackup};
+use crate::backup::fetch::{PinnedBackups, find, find_pinned};
+use crate::backup::points::find_pin;
+use crate::backup::reading::FurtherBackups;
+use crate::backup::survey::SegmentUse;
+use crate::failure::NodeFailure;
+use crate::serve::backup_location::unreadable;
+use model::Stamp;
+use std::collections::BTreeSet;
+
+/// What a restore reads, and up to when it takes records.
+#[derive(Debug)]
+pub(super) struct RestoreSelection {
+    pub(super) chosen: ChosenBackups,
+    pub(super) further: FurtherBackups,
+    pub(super) until: Option<Stamp>,
+}
+
+/// Selects the backups that match the options. `found` has the newest backup of each node.
+pub(super) async fn select(
+    repository: &BackupRepository,
+    found: &[FoundBackup],
+    order: &RestoreOrder,
+) -> Result<RestoreSelection, NodeFailure> {
+    let cluster = order.cluster.as_deref();
+    if let Some(name) = &order.pin {
+        return select_pinned(repository, found, name, cluster).await;
+    }
+    if !order.nodes.is_empty() {
+        return select_named(repository, found, order).await;
+    }
+    Ok(RestoreSelection {
+        chosen: choice::choose(found, cluster).map_err(NodeFailure::Refused)?,
+        further: FurtherBackups::of_newest(),
+        until: order.until,
+    })
+}
+
+async fn select_pinned(
+    repository: &BackupRepository,
+    found: &[FoundBackup],
+    name: &str,
+    cluster: Option<&str>,
+) -> Result<RestoreSelection, NodeFailure> {
+    let pin = find_pin(repository, name, cluster).await?;
+    let newest = choice::choose(found, Some(&pin.cluster)).map_err(NodeFailure::Refused)?;
+    let PinnedBackups { pinned, later } = find_pinned(repository, newest.backups, pin.at_ms)
+        .await
+        .map_err(unreadable)?;
+    // The access keys are those of the newest backup that can be read.
+    let all = choice::accept([pinned.clone(), later.clone()].concat(), found);
+    Ok(RestoreSelection {
+        chosen: ChosenBackups {
+            backups: pinned,
+            ..all.map_err(NodeFailure::Refused)?
+        },
+        further: FurtherBackups {
+            later,
+            ..FurtherBackups::of_newest()
+        },
+        until: Some(Stamp::end_of_ms(pin.at_ms)),
+    })
+}
+
+/// Selects the snapshots in `--nodes`. Of their nodes' newest ones, only the erasures count.
+async fn select_named(
+    repository: &BackupRepository,
+    found: &[FoundBackup],
+    order: &RestoreOrder,
+) -> Result<RestoreSelection, NodeFailure> {
+    let mut named = Vec::new();
+    for node in BTreeSet::from_iter(&order.nodes) {
+        let unknown =
+            || NodeFailure::Refused(format!("there is no backup {node} in {}", order.from));
+        let backup = find(repository, node).await.map_err(unreadable)?;
+        named.push(backup.ok_or_else(unknown)?);
+    }
+    let is_later = |newest: &&FoundBackup| {
+        (named.iter()).any(|it| it.node == newest.node && it.name < newest.name)
+    };
+    let further = FurtherBackups {
+        later: found.iter().filter(is_later).cloned().collect(),
+        later_use: SegmentUse::Erasures,
+        may_use_older: false,
+    };
+    Ok(RestoreSelection {
+        chosen: choice::accept(named, found).map_err(NodeFailure::Refused)?,
+        further,
+        until: order.until,
+    })
+}
