@@ -178,7 +178,7 @@ static_resources:
                             typed_config:
                               "@type": "type.googleapis.com/envoy.extensions.\
                                 retry.host.previous_hosts.v3.PreviousHostsPredicate"
-                        host_selection_retry_max_attempts: 5
+                        host_selection_retry_max_attempts: 20
                         # With zones.yaml, the third try goes to another zone.
                         retry_priority: &another_zone
                           name: envoy.retry_priorities.previous_priorities
@@ -206,7 +206,7 @@ static_resources:
                               num_retries: 2
                               retry_host_predicate: *another_node
                               retry_priority: *another_zone
-                              host_selection_retry_max_attempts: 5
+                              host_selection_retry_max_attempts: 20
                           typed_per_filter_config:
                             envoy.filters.http.buffer:
                               "@type": "type.googleapis.com/envoy.extensions.filters.http.buffer.\
@@ -271,11 +271,15 @@ static_resources:
           timeout: 1s
           unhealthy_threshold: 2
           healthy_threshold: 1
-      # Ejects a failing node without waiting for the next health check, but never more than one
-      # node in three.
+      # Ejects a node that does not answer without waiting for the next health check, but never more
+      # than one node in three. No response counts against a node: a 503 may be due to the request,
+      # such as `consistency=all` while another node is down.
       outlier_detection:
-        consecutive_gateway_failure: 3
-        enforcing_consecutive_gateway_failure: 100
+        split_external_local_origin_errors: true
+        consecutive_local_origin_failure: 3
+        enforcing_consecutive_local_origin_failure: 100
+        enforcing_local_origin_success_rate: 0
+        enforcing_consecutive_gateway_failure: 0
         enforcing_consecutive_5xx: 0
         enforcing_success_rate: 0
         interval: 1s

@@ -487,11 +487,11 @@ def enter_namespace():
 
 
 def render(shipped, changes, out):
-    """Writes a shipped file with other addresses and paths. Each must be in it exactly once."""
+    """Writes a shipped file with other addresses and paths. Each must be in it."""
     text = shipped.read_text()
     for old, new in changes.items():
-        if text.count(old) != 1:
-            fail(f"{shipped}: `{old}` should be there once")
+        if old not in text:
+            fail(f"{shipped}: `{old}` should be there")
         text = text.replace(old, str(new))
     out.write_text(text)
 

@@ -14,7 +14,8 @@ may fail while
 - one node has a full disk;
 - the port at which other nodes call one of them is cut off.
 
-At last one node is killed (SIGKILL), and failed requests are reported.
+At last one node is killed (SIGKILL), and failed requests are reported. Queries that the other
+nodes must now refuse may not take them out of a balancer.
 
 Exits 1 if a request failed before that, or a balancer does not do what its file says
 (administration out of reach, limits, HTTP/2, streams, the speed of uploads, Parquet, the request
@@ -43,7 +44,7 @@ import time
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
-from balancers.traffic import limit_faults, log_faults, parquet_faults
+from balancers.traffic import limit_faults, log_faults, parquet_faults, refusal_faults
 from nodes import (  # it is in the folder above
     ACCESS,
     ANSWER_S_MAX,
@@ -199,6 +200,8 @@ def measure(programs, processes, rate, bulk, tls):
         cluster.kill(leader)
         time.sleep(TROUBLE_S)
         tally_all("kill")
+    for name, door in doors.items():
+        report[name]["faults"] += refusal_faults(door, live_nodes=NODES - 1)
     for name in doors:
         processes.end(name, signal.SIGTERM)  # this flushes its log
         report[name]["faults"] += log_faults((processes.work / f"{name}.log").read_text())

@@ -1,4 +1,4 @@
-"""Checks of a load balancer's downloads, rate limits and request log. Each yields its faults."""
+"""Checks of a load balancer's downloads, limits, refusals and log. Each yields its faults."""
 
 import csv
 import json
@@ -14,6 +14,8 @@ from nodes import ACCESS, HOST, Processes, access, run
 ROWS = 5_000
 FLOOD_REQUESTS_MAX = 2_000
 OTHER_CLIENT = "127.0.0.3"
+REFUSED_REQUESTS = 12  # enough for three failures at each node
+PROBES = 40  # each live node gets one of them, unless it was taken out
 
 
 class Balancer(Protocol):
@@ -83,6 +85,27 @@ def is_refused(connection: HTTPSConnection, path: str) -> bool:
     response = connection.getresponse()
     response.read()
     return response.status == 429
+
+
+def refusal_faults(door: Balancer, live_nodes: int) -> Iterator[str]:
+    """Sends queries that every node refuses while one is down. The live nodes must stay in use."""
+    with closing(door.connect()) as connection:
+
+        def ask(path: str) -> tuple[int, dict[str, str]]:
+            connection.request("GET", path, headers=ACCESS)
+            response = connection.getresponse()
+            return response.status, json.loads(response.read())
+
+        refusals = [ask("/v1/query?subject=a&consistency=all") for _ in range(REFUSED_REQUESTS)]
+        probes = [ask("/v1/health") for _ in range(PROBES)]
+    if any(status != 503 for status, _ in refusals):
+        yield f"`consistency=all` with a node down got {[status for status, _ in refusals]}"
+    if not any(problem["code"] == "unavailable" for _, problem in refusals):
+        yield "the reason for a node's refusal does not reach the client"
+    if failed := sum(status != 200 for status, _ in probes):
+        yield f"after refused queries, {failed} of {PROBES} other requests failed"
+    if len({health["node_id"] for status, health in probes if status == 200}) < live_nodes:
+        yield "refused queries took a healthy node out"
 
 
 def log_faults(log: str) -> Iterator[str]:

@@ -16,7 +16,7 @@ NODES = range(2 * len(ZONES))
 
 # How each is started, its file, the block for zones, and what that block replaces.
 BALANCERS: dict[str, tuple[Any, str, str, str]] = {
-    "nginx": (start_nginx, "stemedb.conf", "zones.upstream", r"^upstream .*?^}\n"),
+    "nginx": (start_nginx, "stemedb.conf", "zones.upstream", r"^upstream .*^upstream .*?^}\n"),
     "envoy": (start_envoy, "envoy.yaml", "zones.yaml", r"^ *load_assignment:.*"),
 }
 
