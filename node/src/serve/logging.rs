@@ -7,6 +7,7 @@ use crate::settings::{LogFormat, Settings, TracePlan, unknown_variables};
 use host::outside::OutsideVariables;
 use std::io;
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::filter::ParseError;
 
 /// Targets that a filter may name as modules of `node`, each with the target of its log lines.
 const TARGET_ALIASES: [(&str, &str); 6] = [
@@ -21,7 +22,7 @@ const TARGET_ALIASES: [(&str, &str); 6] = [
 /// Starts logging and trace export. Dropping the result flushes the last spans, so it must outlive
 /// the node.
 pub(super) fn start_logging(settings: &Settings) -> Result<Option<TraceExport>, NodeFailure> {
-    let filter = EnvFilter::try_new(with_crate_names(&settings.logging_filter))
+    let filter = log_filter(&settings.logging_filter)
         .map_err(|error| NodeFailure::Usage(format!("logging.filter: {error}")))?;
     let output = LogOutput::start(io::stderr())
         .map_err(|error| NodeFailure::of("cannot start logging", &error))?;
@@ -49,6 +50,12 @@ pub(super) fn start_logging(settings: &Settings) -> Result<Option<TraceExport>, 
     }))
 }
 
+/// Parses the setting `logging.filter`. The Raft library logs every heartbeat, so a general level
+/// does not apply to it. A directive that names it comes later, and so wins.
+fn log_filter(setting: &str) -> Result<EnvFilter, ParseError> {
+    EnvFilter::try_new(format!("openraft=off,{}", with_crate_names(setting)))
+}
+
 /// Rewrites the aliases in a log filter to their real targets. Targets match by prefix, so `node`
 /// alone covers all crates of the daemon.
 fn with_crate_names(filter: &str) -> String {
@@ -62,4 +69,25 @@ fn a_filter_may_name_a_crate_of_the_daemon_as_a_module_of_node() {
         with_crate_names("node=warn,node::rpc::server=debug,node::control=off"),
         "node=warn,node_transport::rpc::server=debug,node_raft=off"
     );
+}
+
+#[test]
+fn the_raft_library_logs_only_if_the_filter_names_it() {
+    use tracing::{Level, enabled};
+    for (setting, expected) in [
+        ("info", [true, false, false]),
+        ("info,openraft=off", [true, false, false]),
+        ("info,openraft=info", [true, true, true]),
+        ("warn,openraft::engine=info", [false, true, false]),
+    ] {
+        let subscriber = tracing_subscriber::fmt().with_env_filter(log_filter(setting).unwrap());
+        let logged = tracing::subscriber::with_default(subscriber.finish(), || {
+            [
+                enabled!(target: "node::serve", Level::INFO),
+                enabled!(target: "openraft::engine::handler", Level::INFO),
+                enabled!(target: "openraft::core", Level::INFO),
+            ]
+        });
+        assert_eq!(logged, expected, "{setting}");
+    }
 }

@@ -404,7 +404,8 @@ settings! {
     /// The log format: human-readable text, or one JSON object per line.
     logging_format: LogFormat = "text", "logging.format", SettingKind::Word(LogFormat::WORDS);
     /// Which log lines are written, as `level` or `target=level`, comma-separated. The Raft library
-    /// is off by default, since it logs every heartbeat; the node itself logs changes of leader.
+    /// logs every heartbeat, so it stays off unless it is named, as in `info,openraft=info`. The
+    /// node itself logs changes of leader.
     logging_filter: String = "info,openraft=off", "logging.filter", SettingKind::Text;
     /// The OpenTelemetry collector that gets traces by OTLP over HTTP, like
     /// `http://127.0.0.1:4318`. If unset, nothing is traced.
