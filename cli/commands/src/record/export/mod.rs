@@ -119,10 +119,10 @@ impl ExportCommand {
             };
             match RETRIES.run(sleep, attempt) {
                 Ok(body) => return Ok(ExportLines::of_cluster(body)),
-                Err(ClientError::Problem { status: 400, .. }) => tell(
-                    "this node runs an earlier release, and exports no rulings and only its own \
-                     share of a cluster's records: upgrade it, or export from every node",
-                ),
+                Err(ClientError::Problem { status: 400, .. }) => {
+                    must_be_alone(client)?;
+                    tell("this node runs an earlier release, and exports no rulings");
+                }
                 Err(error @ ClientError::Problem { status: 503, .. }) => {
                     return Err(CommandFailure::Failed(format!(
                         "the export would be incomplete: {error}. Try again when more nodes are \
@@ -136,6 +136,26 @@ impl ExportCommand {
             client.stream("/v1/records", &of_node)?,
         ))
     }
+}
+
+/// Fails unless the node is the only member of its cluster, and so stores all records. A query with
+/// `consistency=all` counts the members in every release, and needs no operator's rights.
+fn must_be_alone(client: &NodeClient) -> Result<(), CommandFailure> {
+    let of_all = [("consistency", "all".to_owned()), ("limit", "1".to_owned())];
+    let answer = client.get_in_turn("/v1/query", &of_all)?.taken();
+    let members = answer.map(|answer| answer.pointer("/meta/copies_consulted")?.as_u64());
+    let cluster = match members {
+        Ok(Some(1)) => return Ok(()),
+        Ok(Some(2..)) => "its cluster has other nodes".to_owned(),
+        Ok(Some(0) | None) => "its cluster may have other nodes".to_owned(),
+        Err(error) => format!("its cluster may have other nodes ({error})"),
+    };
+    Err(CommandFailure::Failed(format!(
+        "the export would be incomplete: {} runs an earlier release, which exports only the \
+         records that it stores, and {cluster}. Name an upgraded node with --url, or export from \
+         every node with --node-only",
+        client.url()
+    )))
 }
 
 /// Says what the export lacks according to its first and its last line.
