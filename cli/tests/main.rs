@@ -58,6 +58,7 @@ mod limits;
 mod linked_keys;
 mod lists;
 mod local_folder;
+mod log_folder;
 mod login;
 mod long_histories;
 mod long_questions;

@@ -2,6 +2,7 @@
 //!
 //! Values are not checked here: [`SettingSources::load`] checks those of all sources together.
 
+use super::data_folder::keep_beside_the_log;
 use super::{ALL, LoadedSettings, RefusedSettings, SettingKind, SettingSources};
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
 use std::path::PathBuf;
@@ -30,12 +31,14 @@ impl GivenFlags {
             .as_deref()
             .map(SettingSources::read_file)
             .transpose()?;
-        SettingSources {
+        let sources = SettingSources {
             file,
             variables,
             flags: self.values.clone(),
-        }
-        .load()
+        };
+        let mut loaded = sources.load()?;
+        keep_beside_the_log(&mut loaded);
+        Ok(loaded)
     }
 }
 

@@ -11,6 +11,7 @@
 //! Sources, the later winning: the defaults, one TOML file, the environment, flags.
 
 mod check;
+mod data_folder;
 mod flags;
 mod kind;
 mod load;
@@ -103,7 +104,7 @@ macro_rules! settings {
 
 settings! {
     /// The directory for all of a node's data. The claim log is in its `wal/` subdirectory and the
-    /// index in `db/`.
+    /// index in `db/`. If only wal_dir is set, a new node uses that path with `.node` appended.
     data_dir: PathBuf = "./data", "data_dir", SettingKind::Path;
     /// The directory of the claim log, the only data that cannot be rebuilt. Default: `wal` in
     /// data_dir.

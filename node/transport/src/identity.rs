@@ -33,8 +33,15 @@ pub struct NodeSecret {
 /// Why the node's identity cannot be read or created.
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
-    /// There is a log but no key. Put the key file back, or restore the node under a new identity.
-    #[error("{log} holds a claim log, but {key} is missing: put the key file of this node back")]
+    /// There is a log but no key. Put the key file back, or export the records from a copy.
+    #[error(
+        "{log} holds a claim log, but {key} is missing: put the key file of this node back, or set \
+         data_dir to the folder that has it. If the key is lost, this exports the log's records \
+         for `stemedb import`: `mkdir rescue && cp -R {quoted}/. rescue/wal && od -An -N32 -tx1 -v \
+         /dev/urandom | tr -d ' \\n' > rescue/node.key && stemedb record export --url ./rescue \
+         --records-only --out rescued.ndjson`. In a cluster, do that for the log of every node",
+        quoted = shell_quoted(log)
+    )]
     LogWithoutIdentity {
         /// The folder of the claim log whose node key is missing.
         log: PathBuf,
@@ -196,6 +203,10 @@ fn create(
         path: path.to_owned(),
         source,
     })
+}
+
+fn shell_quoted(path: &Path) -> String {
+    format!("'{}'", path.to_string_lossy().replace('\'', r"'\''"))
 }
 
 /// Whether `dir` exists and is not empty, which means that a log was started there.

@@ -6,6 +6,7 @@ use super::waiting::wait_for;
 use crate::identity::secrets::new_access_key;
 use crate::key::lookup::machine_key;
 use node::address_file::PublishedNode;
+use node_transport::identity::{self, IdentityError};
 use signing::key_folder::write_new;
 use std::fs::{self, DirBuilder, File, Permissions};
 use std::io::{ErrorKind, Write as _};
@@ -160,16 +161,24 @@ impl LocalFolder {
     }
 
     /// The reason why this folder must not be used as a database, or `None` if it may be.
-    fn refusal(&self) -> io::Result<Option<&'static str>> {
+    fn refusal(&self) -> io::Result<Option<String>> {
         if fs::metadata(&self.path)?.uid() != rustix::process::geteuid().as_raw() {
             return Ok(Some(
-                "belongs to another user: name a folder of your own, or the address of a node",
+                "belongs to another user: name a folder of your own, or the address of a node"
+                    .to_owned(),
             ));
         }
         let is_empty = fs::read_dir(&self.path)?
             .all(|entry| entry.is_ok_and(|entry| host::is_system_file(entry.file_name())));
         let is_usable = is_empty || self.path.join(STATE).is_dir() || self.has_node();
-        Ok((!is_usable).then_some("has files, but no database: name a new or an empty folder"))
+        let (log, key) = (self.path.join("wal"), self.path.join(identity::FILE));
+        Ok((!is_usable).then(|| match log.is_dir() && !key.exists() {
+            true => {
+                let why = IdentityError::LogWithoutIdentity { log, key };
+                format!("cannot be opened: {why}")
+            }
+            false => "has files, but no database: name a new or an empty folder".to_owned(),
+        }))
     }
 
     fn has_node(&self) -> bool {
