@@ -270,7 +270,7 @@ fn a_journal_serves_until_version_4_is_active_and_then_moves_into_the_database()
     let ann = Workplace::new(cluster.clients[0].url(), Some(cluster.admins[0].url()));
     let warned = ann.merge_first_edition();
     assert!(
-        warned.contains("once: stemedb node activate 4\n"),
+        warned.contains("once: stemedb node activate 4 --url http://"),
         "{warned}"
     );
     let [preview, _] = ann.run("record erase --subject merged://b/b0");

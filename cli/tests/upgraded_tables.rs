@@ -4,7 +4,7 @@
 use crate::merge_history::{Workplace, expected};
 use crate::support::cluster::{ProcessCluster, pause_between_writes, until};
 use crate::support::folder::NodeFolder;
-use crate::support::program;
+use crate::support::{NodeServer, program};
 use crate::upgrade::{releases_with_format_3, replace, until_all_go_by, write_during};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -255,4 +255,51 @@ fn a_released_importer_is_stopped_before_it_empties_a_cell_of_a_later_edition() 
         assert!(import(&program(), 3).status.success());
         assert_eq!(row().unwrap(), "t://a,3");
     }
+}
+
+#[test]
+fn an_import_or_a_merge_before_version_4_says_what_it_stores_again_and_how_to_avoid_that() {
+    const WARNING: &str = "unchanged claims again";
+    let folder = tempfile::tempdir().unwrap();
+    let compatible = ["--bootstrap-compatible"];
+    let node = NodeServer::start(&folder.path().join("data"), &compatible);
+    let node = NodeFolder { node, folder };
+    node.run("node activate 3");
+    node.add_curator();
+    let edition = |month: u8, flags: &str| {
+        node.write(
+            "shops.csv",
+            &format!("id,town\na,Town {month}\nb,York\nc,Hull\n"),
+        );
+        let date = format!("--date 2026-0{month}-01{flags}");
+        node.run(&format!("import shops.csv --subject shop://{{id}} {date}"))
+    };
+    assert!(!edition(1, "").contains(WARNING));
+    assert!(!edition(2, " --whole").contains(WARNING));
+    assert!(edition(3, " --dry-run").contains(WARNING));
+    let said = edition(3, " --json");
+    assert!(said.contains("storing 2 unchanged claims again"), "{said}");
+    assert!(!edition(3, "").contains(WARNING));
+
+    let merge = |staff: u8| {
+        let rows = format!("name,staff\nAcme Tools,{staff}\nBolt Works,20\nCarr Mills,30\n");
+        node.write("firms.csv", &rows);
+        node.write("sites.csv", "name,town\nAcme Tools,York\nBolt Works,Hull\n");
+        node.run("merge firms.csv sites.csv --out merged.csv")
+    };
+    assert!(!merge(1).contains(WARNING));
+    let merged = merge(2);
+    assert!(merged.contains(WARNING), "{merged}");
+
+    let (_, command) = said.split_once("run once: stemedb ").unwrap();
+    node.run(command.lines().next().unwrap());
+    until("version 4 is active", || {
+        let active = node.json("status")["health"]["active_version"].clone();
+        (active == 4).then_some(()).ok_or(active)
+    });
+    let said = edition(4, "");
+    assert!(
+        said.contains("2 confirmed") && !said.contains(WARNING),
+        "{said}"
+    );
 }

@@ -3,15 +3,9 @@
 use crate::text::{harmless, shell_word};
 use stemedb_client::NodeClient;
 
-/// The command that activates format version 4 in the database behind `client`. For a data folder
-/// it names the folder; for a cluster, the operator's own settings name the admin listener.
+/// The command that activates format version 4 in the database behind `client`. It names that
+/// database, so that it cannot act on another one that the user's environment points to.
 pub fn activation_command(client: &NodeClient) -> String {
-    let is_folder = client.url() != client.address();
-    match is_folder {
-        true => harmless(&format!(
-            "stemedb node activate 4 --url {}",
-            shell_word(client.url())
-        )),
-        false => "stemedb node activate 4".to_owned(),
-    }
+    let url = shell_word(client.url());
+    harmless(&format!("stemedb node activate 4 --url {url}"))
 }

@@ -17,8 +17,11 @@ use model::record::{Brief, CellKey, Meta, Subject};
 use model::{AgentId, Assertion, RecordId, Timestamp};
 use signing::signed_retraction;
 use std::collections::{BTreeMap, BTreeSet};
+use stemedb_client::NodeClient;
 use terminal::failure::CommandFailure;
 use terminal::sorter::EntrySorter;
+use terminal::text::counted;
+use terminal::upgrade::activation_command;
 
 /// The reason stored in an import's retractions.
 const REASON: &str = "its source no longer lists it";
@@ -34,6 +37,8 @@ pub(super) struct Corrections {
     signed: BTreeSet<RecordId>,
     /// The claims that their source has retracted, and that have a value of the file.
     retracted: BTreeSet<RecordId>,
+    /// How many claims are signed again only because the file has a later date.
+    repeated: u64,
     replaced: EntrySorter,
     dropped: EntrySorter,
 }
@@ -51,6 +56,9 @@ impl Corrections {
         };
         let cell = (changed.agent, changed.cell.key());
         self.timestamps.extend(timestamp.map(|it| (cell, it)));
+        if timestamp.is_none() && !add && is_only_newer(changed) {
+            self.repeated += changed.counting().count() as u64;
+        }
         let dates = changed.dates();
         for (at, date) in dates.iter().enumerate().filter(|_| timestamp.is_none()) {
             let moved = timestamp_at(changed, *date, dates.get(at + 1).copied());
@@ -87,6 +95,19 @@ impl Corrections {
             sorter.push(record.packed()).map_err(no_temporary_file)?;
         }
         Ok(())
+    }
+
+    /// Says how many claims an edition would have confirmed without storing them again, and how to
+    /// get editions. `None` if there are no such claims.
+    pub(super) fn cost_warning(&self, client: &NodeClient) -> Option<String> {
+        (self.repeated > 0).then(|| {
+            format!(
+                "format version 4 is not active, so the new date means storing {} again; to \
+                 store only what has changed, upgrade all nodes and run once: {}",
+                counted(self.repeated, "unchanged claim"),
+                activation_command(client)
+            )
+        })
     }
 
     /// Gives a claim of a known source its planned timestamp, and remembers it.
@@ -147,6 +168,12 @@ impl Corrections {
         }
         Ok(has_retracted)
     }
+}
+
+/// Whether the file has the cell's stored values, at a later date.
+fn is_only_newer(changed: &ChangedCell<'_>) -> bool {
+    let is_later = |date| changed.counting().all(|it| it.timestamp < date);
+    changed.common_date().flatten().is_some_and(is_later) && changed.has_the_same_values()
 }
 
 /// The timestamp that stored claims give to the file's claims in a cell, if any: their own, so that

@@ -182,10 +182,14 @@ impl ImportRun<'_, '_> {
             return Ok(());
         }
         let edition = std::mem::take(&mut self.signer.edition);
+        let is_whole = edition.is_whole();
         let mut compared = edition.compare(client, &self.signer.shares, stop)?;
         self.look_at_changed(&mut compared)?;
         if stop.is_asked() {
             return Ok(());
+        }
+        if let Some(cost) = (self.signer.corrections.cost_warning(client)).filter(|_| !is_whole) {
+            terminal::console::warn(&cost);
         }
         compared.place(&mut self.signer.shares)?;
         let refused_before = {

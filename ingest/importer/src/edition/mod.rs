@@ -129,6 +129,11 @@ impl FileEdition {
         }
     }
 
+    /// Whether the user wants unchanged claims signed again.
+    pub(super) fn is_whole(&self) -> bool {
+        self.options.whole
+    }
+
     /// Stops buffering claims, and returns those that were buffered; `None` if there are none.
     pub(super) fn release(&mut self) -> Option<HeldClaims> {
         (self.held.len() > 0).then(|| {
