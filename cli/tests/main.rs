@@ -91,6 +91,7 @@ mod support;
 mod table_changes;
 mod tables;
 mod tails;
+mod targets;
 mod teams;
 mod telemetry;
 mod timelines;

@@ -3,13 +3,17 @@
 use model::lens::Lens;
 use std::time::Duration;
 
-/// A node's id and program version.
+/// A node's id, cluster and program version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeIdentity {
     /// The version of the program, as in `0.1.0`.
     pub version: String,
     /// The node's permanent id.
     pub node_id: String,
+    /// The id of the node's cluster; `None` until the node has founded or joined one.
+    pub cluster_id: Option<String>,
+    /// The wall clock when the node started, in milliseconds.
+    pub started_at_ms: u64,
 }
 
 /// An HTTP event to record in the metrics.

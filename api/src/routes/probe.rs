@@ -34,6 +34,8 @@ pub(crate) async fn health(app: App) -> Json<Health> {
         status: "healthy",
         version: identity.version,
         node_id: identity.node_id,
+        cluster_id: identity.cluster_id,
+        started_at: identity.started_at_ms,
         speaks: versions.speaks,
         active_version: versions.active,
     })

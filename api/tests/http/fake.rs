@@ -833,6 +833,8 @@ impl DatabaseHealth for FakeDatabase {
         NodeIdentity {
             version: "0.1.0".into(),
             node_id: "fake".into(),
+            cluster_id: Some("0f".repeat(16)),
+            started_at_ms: 7,
         }
     }
 

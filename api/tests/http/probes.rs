@@ -187,6 +187,7 @@ async fn health_and_metrics_are_on_both_listeners() {
             health.json(),
             serde_json::json!({
                 "status": "healthy", "version": "0.1.0", "node_id": "fake",
+                "cluster_id": "0f".repeat(16), "started_at": 7,
                 "speaks": {"min": 1, "max": 1}, "active_version": 1,
             })
         );

@@ -4,6 +4,7 @@
 //! database logic, and commands talk to a node only through its HTTP API.
 
 mod acts;
+mod addresses;
 mod agent;
 mod alias;
 pub mod arguments;
@@ -44,7 +45,7 @@ use identity::links::LinkCommand;
 use importer::ImportAction;
 use key::login::LoginPlace;
 pub use key::lookup::machine_key;
-use local::needs::{needs_records, only_inspects};
+use local::needs::{admin_purpose, is_permanent, needs_records, prints_secret};
 use local::takeover::exclusively;
 use local::target::NodeTarget;
 pub use restore::{NodeRestorer, RestoreCommand};
@@ -160,21 +161,16 @@ fn act(
         at,
         json,
         key_dir,
-        command,
+        mut command,
     } = arguments;
     console.is_json = json;
     let target = NodeTarget::new(&at, key_dir.as_deref());
     let keys = target.keys.clone();
     let client = || target.client();
     let reader = || target.reader();
-    let inspects = only_inspects(&command);
-    let admin = || match inspects {
-        true => target.inspector(),
-        false => target.admin(),
-    };
-    if needs_records(&command) {
-        target.must_exist()?;
-    }
+    let purpose = admin_purpose(&command);
+    let admin = || target.admin(purpose);
+    prepare(&mut command, &target, console)?;
     match command {
         Query(it) => it.run(&reader()?, &keys, console),
         Former(Old::Skeptic(it)) => it.run(&reader()?, &keys, console),
@@ -201,8 +197,11 @@ fn act(
         Retract(it) => it.run(&client()?, &keys, console),
         Import(ImportAction::File(it)) => {
             let client = client()?;
-            let admin = target.admin_if_related(it.apply_rulings)?;
-            (it.run_with_admin(&client, admin.as_ref(), &keys, console)?).verdict()
+            let admin = || match it.apply_rulings {
+                true => admin(),
+                false => target.admin_if_given(purpose),
+            };
+            (it.run_with_admin(&client, Some(&admin), &keys, console)?).verdict()
         }
         Import(ImportAction::Past(it)) | Former(Old::Imports(it)) => {
             it.run(&client()?, &keys, console)
@@ -234,17 +233,18 @@ fn act(
         }
         Record(Quarantine(it)) | Former(Old::Quarantine(it)) => it.run(&client()?, &keys, console),
 
+        Key(KeyOrLoginCommand::Manage(key::KeyCommand::Show(it))) => it.run(console),
         Key(KeyOrLoginCommand::Manage(it)) => it.run(&admin()?, console),
         Key(Login(it)) | Former(Old::Login(it)) => {
-            let (client, admin) = (client()?, admin()?);
+            let (client, admin) = (client()?, target.admin_of_login()?);
             it.run(
-                LoginPlace::new(&client, &admin, &keys),
+                LoginPlace::new(&client, admin.as_ref(), &keys),
                 at.ca.as_deref(),
                 console,
             )
         }
         Key(Logout) | Former(Old::Logout) => {
-            LoginPlace::new(&client()?, &admin()?, &keys).log_out(console)
+            LoginPlace::new(&client()?, target.admin_of_login()?.as_ref(), &keys).log_out(console)
         }
         Identity(IdentityCommand::Add(it)) | Former(Old::Keygen(it)) => {
             it.run(&target.writable_keys()?, console)
@@ -260,12 +260,14 @@ fn act(
             it.run(&client()?, &keys, console)
         }
         Agent(Admission(it)) => it.run(&admin()?, &keys, console),
-        Agent(Curator(it)) | Former(Old::Curator(it)) => it.run(&admin()?, &reader, &keys, console),
+        Agent(Curator(it)) | Former(Old::Curator(it)) => {
+            it.run(&admin()?, &|| target.reader_beside_admin(), &keys, console)
+        }
         Agent(Tier(it)) | Former(Old::Tier(it)) => it.run(&admin()?, &keys, console),
 
         Demo(it) => it.run(console),
         Serve(flags) => (node.serve)(node::config::load_quietly(&flags)?.settings),
-        Status(it) => it.run(&reader()?, &admin()?, console),
+        Status(it) => it.run(&target, purpose, console),
         Node(Init(it)) | Former(Old::Init(it)) => it.run(node.init, node.undo_init, console),
         Node(NodeTaskCommand::Config(it)) | Former(Old::Config(it)) => it.run(console),
         Node(Open(it)) => it.run(&at, key_dir, console),
@@ -276,7 +278,10 @@ fn act(
         }
         Cluster(Keygen(it)) => it.of_cluster().run(&keys, console),
         Cluster(Doctor(it)) | Former(Old::Doctor(it)) => it.run(&admin()?, console),
-        Cluster(Audit(it)) | Former(Old::Audit(it)) => it.run(&reader()?, &admin()?, console),
+        Cluster(Audit(it)) | Former(Old::Audit(it)) => {
+            let admin = target.admin_listener(purpose)?.client();
+            it.run(&reader()?, admin.ok().as_ref(), console)
+        }
         Cluster(Bench(it)) | Former(Old::Bench(it)) => it.run(&target.lenient_client()?, console),
         Cluster(Sizing(it)) | Former(Old::Sizing(it)) => it.run(console),
         Backup(it) => match it.stored {
@@ -285,6 +290,40 @@ fn act(
         },
         Restore(it) => it.run(node.restore, console),
     }
+}
+
+/// Points a command at its database, and names that before a change that cannot be undone.
+fn prepare(
+    command: &mut CliCommand,
+    target: &NodeTarget,
+    console: &mut CommandConsole<'_>,
+) -> Result<(), CommandFailure> {
+    if let CliCommand::Restore(restore) = command {
+        target.name_data_folder(&mut restore.flags);
+    }
+    if let CliCommand::Record(RecordCommand::Verify(verify))
+    | CliCommand::Former(FormerCommand::Verify(verify)) = command
+        && verify.backup.is_none()
+        && verify.bundle.is_none()
+    {
+        target.name_data_folder(&mut verify.flags);
+    }
+    if needs_records(command) {
+        target.must_exist()?;
+    }
+    if !is_permanent(command) {
+        return Ok(());
+    }
+    let database = target.database(admin_purpose(command))?;
+    if console.is_json {
+        console.database = Some(serde_json::json!(database));
+    } else if prints_secret(command) {
+        terminal::console::tell(database);
+    } else {
+        console.line(database)?;
+        console.out.flush()?;
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -54,6 +54,7 @@ fn printed_by(arguments: &[&str]) -> Result<String, CommandFailure> {
         columns: 100,
         progress: false,
         now: Timestamp::from_ms(1000).unwrap(),
+        database: None,
     };
     let node = NodeFunctions {
         serve: |_| Err(CommandFailure::Failed("served".to_owned())),
@@ -177,7 +178,16 @@ fn errors_name_the_cause_and_the_next_step() {
             2,
             "must begin with http://",
         ),
-        (&["erase", &"0".repeat(64)], 2, "add --yes"),
+        (
+            &[
+                "erase",
+                &"0".repeat(64),
+                "--admin-url",
+                "http://127.0.0.1:1",
+            ],
+            2,
+            "add --yes",
+        ),
         (
             &["serve", "--index-engine", "rocks"],
             2,

@@ -53,10 +53,9 @@ pub struct NodeArguments {
     )]
     #[arg(default_value = "http://127.0.0.1:18181")]
     pub admin_url: String,
-    /// True if the user named a node but no admin listener. The default one may then belong to
-    /// anybody, so it is not asked for the cluster's members.
+    /// Where the two addresses come from.
     #[arg(skip)]
-    pub is_admin_unrelated: bool,
+    pub origins: AddressOrigins,
     /// CA certificates (PEM) to trust, not the system's
     #[arg(
         long,
@@ -75,6 +74,27 @@ pub struct NodeArguments {
         hide_env_values = true
     )]
     pub access_key_file: Option<PathBuf>,
+}
+
+/// Where the values of `--url` and `--admin-url` come from.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct AddressOrigins {
+    /// The origin of `--url`.
+    pub url: AddressOrigin,
+    /// The origin of `--admin-url`.
+    pub admin: AddressOrigin,
+}
+
+/// Where an address comes from, from the least to the most deliberate.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum AddressOrigin {
+    /// The user gave no address.
+    #[default]
+    Default,
+    /// The address is in an environment variable.
+    Environment,
+    /// The user typed the address on this command line.
+    Flag,
 }
 
 impl NodeArguments {

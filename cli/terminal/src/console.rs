@@ -9,6 +9,7 @@ use comfy_table::{Attribute, Cell, ContentArrangement, Table};
 use host::clock::{NodeClock as _, SystemClock};
 use indicatif::{ProgressBar, ProgressStyle};
 use model::Timestamp;
+use std::borrow::Cow;
 use std::io::{self, IsTerminal as _, Write};
 use std::time::Duration;
 
@@ -28,6 +29,8 @@ pub struct CommandConsole<'a> {
     pub progress: bool,
     /// The wall clock when the command began.
     pub now: Timestamp,
+    /// The database of a change that cannot be undone. Every JSON object that is printed names it.
+    pub database: Option<serde_json::Value>,
 }
 
 /// How much a piece of text should stand out.
@@ -70,6 +73,7 @@ impl<'a> CommandConsole<'a> {
             progress: io::stderr().is_terminal(),
             now: Timestamp::from_ms(SystemClock::start().wall_ms())
                 .unwrap_or_else(|| unreachable!("2^53 ms are far")),
+            database: None,
         }
     }
 }
@@ -85,6 +89,7 @@ impl CommandConsole<'_> {
             columns: self.columns,
             progress: self.progress,
             now: self.now,
+            database: self.database.clone(),
         }
     }
 
@@ -120,6 +125,12 @@ impl CommandConsole<'_> {
     ///
     /// Fails if the output cannot be written.
     pub fn json(&mut self, value: &serde_json::Value) -> io::Result<()> {
+        let mut value = Cow::Borrowed(value);
+        if let Some(database) = &self.database
+            && let Some(fields) = value.to_mut().as_object_mut()
+        {
+            fields.insert("database".to_owned(), database.clone());
+        }
         if self.for_person {
             self.line(format_args!("{value:#}"))
         } else {

@@ -105,6 +105,7 @@ mod tests {
             columns: 80,
             progress: false,
             now: Timestamp::from_ms(1).unwrap(),
+            database: None,
         };
         let mut round = 0;
         for _ in 0..2 {

@@ -152,8 +152,11 @@ struct ImportInputs<'a> {
     digest: Option<ContentDigest>,
     stop: Arc<StopRequest>,
     /// The admin listener, for the rulings of an export.
-    admin: Option<&'a NodeClient>,
+    admin: Option<AdminSource<'a>>,
 }
+
+/// Gives a client of the admin listener, and fails unless that belongs to the import's database.
+pub type AdminSource<'a> = &'a dyn Fn() -> Result<NodeClient, CommandFailure>;
 
 /// The results that an import prints when it ends.
 struct ImportOutcome {
@@ -189,13 +192,13 @@ impl ImportCommand {
     pub fn run_with_admin(
         &self,
         client: &NodeClient,
-        admin: Option<&NodeClient>,
+        admin: Option<AdminSource<'_>>,
         keys: &std::path::Path,
         console: &mut CommandConsole<'_>,
     ) -> Result<ImportSummary, CommandFailure> {
-        if self.apply_rulings {
+        if let Some(admin) = admin.filter(|_| self.apply_rulings) {
             // Find out before the first record whether the operator's rights are missing.
-            self.cluster_admin(client, admin)?;
+            ClusterAdmin::of(&admin()?)?;
         }
         let client = &self.guarded(client);
         let stop = Arc::new(StopRequest::default());
@@ -463,17 +466,15 @@ impl ImportCommand {
         Ok(summary)
     }
 
-    /// Reads the rulings and settings of the cluster. An import that applies no rulings needs no
-    /// operator's rights, so it gets `None` instead of an error.
-    fn cluster_admin<'a>(
+    /// Takes the result of a request to the admin listener. An import that applies no rulings needs
+    /// no operator's rights, so it gets `None` instead of an error.
+    fn of_admin<T>(
         &self,
-        client: &NodeClient,
-        admin: Option<&'a NodeClient>,
-    ) -> Result<Option<ClusterAdmin<'a>>, CommandFailure> {
-        let admin = admin.map(|admin| ClusterAdmin::of(client, admin));
+        result: Option<Result<T, CommandFailure>>,
+    ) -> Result<Option<T>, CommandFailure> {
         match self.apply_rulings {
-            true => admin.transpose(),
-            false => Ok(admin.and_then(Result::ok)),
+            true => result.transpose(),
+            false => Ok(result.and_then(Result::ok)),
         }
     }
 
@@ -482,14 +483,16 @@ impl ImportCommand {
     fn settle_rulings(
         &self,
         run: &ImportRun<'_, '_>,
-        listener: Option<&NodeClient>,
+        source: Option<AdminSource<'_>>,
     ) -> Result<RulingChanges, CommandFailure> {
         let exported = &run.rulings;
         if self.apply_rulings && !exported.are_any() {
             tell("the input has no rulings to apply: `stemedb record export` writes them");
         }
-        let listener = listener.filter(|_| exported.are_any());
-        let admin = self.cluster_admin(run.sender.client, listener)?;
+        let source = source.filter(|_| exported.are_any());
+        let listener = self.of_admin(source.map(|connect| connect()))?;
+        let listener = listener.as_ref();
+        let admin = self.of_admin(listener.map(ClusterAdmin::of))?;
         let order = lock(run.sender.report).order;
         let mut changes = exported.changes(admin.as_ref(), order)?;
         if let Some(admin) = admin

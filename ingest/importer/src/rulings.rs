@@ -52,20 +52,9 @@ pub(super) struct RulingChanges {
 }
 
 impl<'a> ClusterAdmin<'a> {
-    /// Reads the cluster's rulings and settings. Fails unless the node of `client` is one of its
-    /// members, since the default admin listener may belong to another cluster.
-    pub(super) fn of(client: &NodeClient, admin: &'a NodeClient) -> Result<Self, CommandFailure> {
+    /// Reads the cluster's rulings and settings.
+    pub(super) fn of(admin: &'a NodeClient) -> Result<Self, CommandFailure> {
         let cluster: ClusterReport = get(admin, "/v1/admin/cluster")?;
-        let health: Value = get(client, "/v1/health")?;
-        let node = health.get("node_id").and_then(Value::as_str);
-        if !(cluster.members.iter()).any(|member| Some(member.node_id.as_str()) == node) {
-            return Err(CommandFailure::Usage(format!(
-                "{} is the admin listener of another cluster than {}: name the right one with \
-                 --admin-url",
-                admin.url(),
-                client.url()
-            )));
-        }
         Ok(Self {
             client: admin,
             settings: cluster.settings,

@@ -84,6 +84,7 @@ impl FakeNode {
             columns: 100,
             progress: false,
             now: Timestamp::from_ms(now).unwrap(),
+            database: None,
         };
         let result = import.run(&self.client, &folder.join("keys"), &mut console);
         (result, String::from_utf8(out).unwrap())

@@ -368,10 +368,7 @@ impl RunningNode {
         keep_learning(settings, &world, (&services, &relays), &mut tasks);
         let database = Arc::new(NodeDatabase {
             surveys: DisputeSurveys::default(),
-            identity: api::database::NodeIdentity {
-                version: crate::release::VERSION.to_owned(),
-                node_id: identity.name(),
-            },
+            identity: identity_at_start(&identity, clock.wall_ms()),
             engine: engine.as_str(),
             audit,
             relays,
@@ -626,6 +623,16 @@ fn keep_learning(
         let every = Duration::from_millis(settings.learn_every_ms);
         let runs = regular_learning::run(services.clone(), relays.clone(), every);
         tasks.spawn(world.tasks.watch_job("learning", runs));
+    }
+}
+
+/// The identity that a node reports. Its cluster is not known yet, and is looked up on request.
+fn identity_at_start(secret: &NodeSecret, wall_ms: u64) -> api::database::NodeIdentity {
+    api::database::NodeIdentity {
+        version: crate::release::VERSION.to_owned(),
+        node_id: secret.name(),
+        cluster_id: None,
+        started_at_ms: wall_ms,
     }
 }
 

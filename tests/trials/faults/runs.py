@@ -17,7 +17,7 @@ from pathlib import Path
 
 import files
 from answers import LosesAnswers
-from nodes import Unheld, ask_once, get, question, run, stuttering
+from nodes import Unheld, ask_once, get, question, run, stuttering, url
 from trial import KNOWN, SILENT, SMALL_SEGMENTS, Anywhere, Nodes, Trial
 
 SEGMENTS = 300  # long claims, which fill a few segments on every node
@@ -467,7 +467,9 @@ def lost_answers(trial: Trial) -> None:
             return json.loads(said)
 
         def twice(*words: object) -> dict:
-            status, said = trial.command(0, *words, client=client.port, admin=admin.port)
+            # A typed admin address is not checked first, so the change itself loses its answer.
+            typed = ("--admin-url", url(admin.port))
+            status, said = trial.command(0, *words, *typed, client=client.port)
             if status == 0:
                 raise Unheld(
                     f"`stemedb {words[0]}` says that all is well, though nobody answered: {said}"

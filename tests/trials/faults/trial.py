@@ -246,15 +246,13 @@ class Trial:
             self.nodes.tend()
             time.sleep(min(left, 0.5))
 
-    def command(
-        self, node: int, *words: object, client: int | None = None, admin: int | None = None
-    ) -> tuple[int, str]:
-        """Runs a command of the program against a node, or against these ports: how it ended, and
-        what it said."""
+    def command(self, node: int, *words: object, client: int | None = None) -> tuple[int, str]:
+        """Runs a command of the program against a node, or against this client port: how it ended,
+        and what it said."""
         ports = self.nodes.ports[node]
         where = {
             "STEMEDB_URL": client or ports["BIND"],
-            "STEMEDB_ADMIN_URL": admin or ports["ADMIN"],
+            "STEMEDB_ADMIN_URL": ports["ADMIN"],
         }
         settings = {name: f"http://{HOST}:{port}" for name, port in where.items()}
         command = [str(word) for word in (self.program, *words)]

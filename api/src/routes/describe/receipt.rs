@@ -106,6 +106,11 @@ pub(crate) struct Health {
     pub(crate) version: String,
     /// The node's permanent id.
     pub(crate) node_id: String,
+    /// The permanent id of the node's cluster; null until the node has founded or joined one.
+    pub(crate) cluster_id: Option<String>,
+    /// When the node started, in milliseconds since 1970. It tells apart two nodes that run on
+    /// copies of one data folder, and so have the same id.
+    pub(crate) started_at: u64,
     /// The format and protocol versions that the node supports.
     pub(crate) speaks: Speaks,
     /// The version that the node uses; null before there is a cluster, and while the node does not

@@ -261,6 +261,7 @@ mod tests {
             columns: 100,
             progress: false,
             now: Timestamp::from_ms(1).unwrap(),
+            database: None,
         };
         report.print(&mut console).unwrap();
         String::from_utf8(out).unwrap()

@@ -6,6 +6,7 @@ use crate::arguments::{CliArguments, CliCommand};
 use clap::parser::ValueSource;
 use clap::{Arg, Command, CommandFactory as _, FromArgMatches as _};
 use std::ffi::OsString;
+use terminal::connection::{AddressOrigin, AddressOrigins};
 
 /// The top-level commands that the help lists. All others are former names.
 const GROUPS: [(&str, &[&str]); 5] = [
@@ -53,13 +54,20 @@ pub(super) fn parse(
 ) -> Result<CliArguments, clap::Error> {
     let mut command = command();
     let mut matches = command.try_get_matches_from_mut(arguments)?;
-    let names_no_node = matches.value_source("node_url") == Some(ValueSource::DefaultValue);
-    let names_no_admin = matches.value_source("admin_url") == Some(ValueSource::DefaultValue);
+    let origin = |flag| match matches.value_source(flag) {
+        Some(ValueSource::CommandLine) => AddressOrigin::Flag,
+        Some(ValueSource::EnvVariable) => AddressOrigin::Environment,
+        Some(_) | None => AddressOrigin::Default,
+    };
+    let origins = AddressOrigins {
+        url: origin("node_url"),
+        admin: origin("admin_url"),
+    };
     let parsed = CliArguments::from_arg_matches_mut(&mut matches);
     let mut parsed = parsed.map_err(|error| error.format(&mut command))?;
-    parsed.at.is_admin_unrelated = names_no_admin && !names_no_node;
+    parsed.at.origins = origins;
     if let CliCommand::Merge(merge) = &parsed.command
-        && names_no_node
+        && origins.url == AddressOrigin::Default
     {
         parsed.at.url = merge.own_folder();
     }

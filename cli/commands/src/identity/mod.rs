@@ -212,6 +212,7 @@ mod tests {
             columns: 100,
             progress: false,
             now: model::Timestamp::EPOCH,
+            database: None,
         };
         let no_node = || unreachable!("no node is asked");
         command.run(no_node, folder, &mut console)?;

@@ -1,5 +1,6 @@
-//! The commands that create no database in a missing folder, besides those that only read claims.
+//! What each command needs of its target, and what it does to it.
 
+use crate::addresses::AdminPurpose;
 use crate::agent::{AgentCommand, CuratorCommand, TierCommand};
 use crate::cluster::config::SettingsCommand;
 use crate::key::KeyCommand;
@@ -9,8 +10,65 @@ use crate::{
     NodeTaskCommand, RecordCommand,
 };
 
+/// What a command does through the admin listener, if it uses that.
+pub(crate) fn admin_purpose(command: &CliCommand) -> AdminPurpose {
+    AdminPurpose {
+        only_inspects: only_inspects(command),
+        is_about_one_node: is_about_one_node(command),
+        also_uses_url: matches!(
+            command,
+            CliCommand::Import(_)
+                | CliCommand::Cluster(ClusterCommand::Audit(_))
+                | CliCommand::Former(FormerCommand::Audit(_))
+        ),
+    }
+}
+
+/// Whether a command makes or previews a change through the admin listener that cannot be undone.
+pub(crate) fn is_permanent(command: &CliCommand) -> bool {
+    use NodeCommand::{Activate, Drain, Join, Remove, Replace};
+    if let CliCommand::Node(NodeTaskCommand::Repair(repair))
+    | CliCommand::Former(FormerCommand::Repair(repair)) = command
+    {
+        return repair.accept_loss;
+    }
+    matches!(
+        command,
+        CliCommand::Record(RecordCommand::Erase(_))
+            | CliCommand::Former(FormerCommand::Erase(_))
+            | CliCommand::Node(NodeTaskCommand::Membership(
+                Activate(_) | Drain(_) | Join(_) | Remove(_) | Replace(_)
+            ))
+            | CliCommand::Key(KeyOrLoginCommand::Manage(
+                KeyCommand::Revoke(_) | KeyCommand::Rotate(_)
+            ))
+    )
+}
+
+/// Whether a command prints a secret, which programs take to be all of its standard output.
+pub(crate) fn prints_secret(command: &CliCommand) -> bool {
+    matches!(
+        command,
+        CliCommand::Key(KeyOrLoginCommand::Manage(KeyCommand::Rotate(_)))
+    )
+}
+
+fn is_about_one_node(command: &CliCommand) -> bool {
+    if let CliCommand::Node(NodeTaskCommand::Repair(repair))
+    | CliCommand::Former(FormerCommand::Repair(repair)) = command
+    {
+        return !repair.accept_loss;
+    }
+    matches!(
+        command,
+        CliCommand::Status(_)
+            | CliCommand::Backup(_)
+            | CliCommand::Node(NodeTaskCommand::Membership(NodeCommand::OkToStop(_)))
+    )
+}
+
 /// Whether a command uses the admin listener only to read, and so works on a read-only folder too.
-pub(crate) fn only_inspects(command: &CliCommand) -> bool {
+fn only_inspects(command: &CliCommand) -> bool {
     matches!(
         command,
         CliCommand::Status(_)

@@ -1,14 +1,22 @@
-//! The target of `--url`: a node's address, or a data folder.
+//! The database that a command acts on: the target of `--url` and `--admin-url`.
+//!
+//! Commands get their clients only here. No client of an admin listener is handed out before the
+//! two addresses have been checked against each other.
 
 use super::folder::LocalFolder;
 use super::lease::{FolderAccess, NodeLease};
-use crate::key::lookup::find_key;
+use crate::addresses::{
+    AddressAgreement, AddressPair, AdminPurpose, AgreementCheck, NamedDatabase,
+};
+use crate::key::lookup::{find_key, machine_key};
 use merging::PlanConsent;
+use node::settings::GivenFlags;
 use signing::key_folder::KeyFolder;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 use stemedb_client::NodeClient;
-use terminal::connection::NodeArguments;
+use terminal::connection::{AddressOrigin, NodeArguments};
+use terminal::console::warn;
 use terminal::failure::CommandFailure;
 
 /// The node that a command talks to. A folder's node is started only when a client is first needed.
@@ -23,6 +31,29 @@ pub(crate) struct NodeTarget {
     lease: Mutex<Option<Arc<NodeLease>>>,
     /// The client of `--url`. It is kept so that the MCP server remembers a failover.
     remote: OnceLock<NodeClient>,
+    /// The client of `--admin-url`, which is kept for the same reason.
+    remote_admin: OnceLock<NodeClient>,
+    /// The agreement of the two addresses, once it has been found enough for the command.
+    admitted: OnceLock<AddressAgreement>,
+}
+
+/// The admin listener of a command's database.
+#[derive(Debug)]
+pub(crate) enum AdminListener {
+    /// A client with the user's access key.
+    Usable(NodeClient),
+    /// The listener did not answer, so it is not known to which database it belongs.
+    Silent(CommandFailure),
+}
+
+impl AdminListener {
+    /// The client, or the reason why there is none.
+    pub(crate) fn client(self) -> Result<NodeClient, CommandFailure> {
+        match self {
+            Self::Usable(client) => Ok(client),
+            Self::Silent(why) => Err(why),
+        }
+    }
 }
 
 impl NodeTarget {
@@ -42,6 +73,8 @@ impl NodeTarget {
             folder,
             lease: Mutex::default(),
             remote: OnceLock::new(),
+            remote_admin: OnceLock::new(),
+            admitted: OnceLock::new(),
         }
     }
 
@@ -73,28 +106,103 @@ impl NodeTarget {
         self.client_for(FolderAccess::Read)
     }
 
-    /// A client of the node's admin listener, with the user's access key.
-    pub(crate) fn admin(&self) -> Result<NodeClient, CommandFailure> {
-        Ok(self.admin_for(FolderAccess::Write)?.reading_current())
+    /// A client of the admin listener, with the user's access key.
+    pub(crate) fn admin(&self, purpose: AdminPurpose) -> Result<NodeClient, CommandFailure> {
+        self.admin_listener(purpose)?.client()
     }
 
-    /// A client of the admin listener. Unless it `is_needed`, returns `None` if the listener cannot
-    /// be used, or may belong to another cluster than `--url`.
-    pub(crate) fn admin_if_related(
+    /// The admin listener, for commands that can go on if it does not answer. Fails if it may
+    /// belong to another database than the user means.
+    pub(crate) fn admin_listener(
         &self,
-        is_needed: bool,
-    ) -> Result<Option<NodeClient>, CommandFailure> {
-        if is_needed {
-            return self.admin().map(Some);
+        purpose: AdminPurpose,
+    ) -> Result<AdminListener, CommandFailure> {
+        let admin = self.unchecked_admin(purpose)?;
+        let is_unchecked = self.admin_folder().is_none() && self.admitted.get().is_none();
+        if is_unchecked && AgreementCheck::of(self.at.origins, purpose) != AgreementCheck::None {
+            let agreement = match self.agreement(&admin) {
+                Ok(agreement) => agreement,
+                Err(why) => return Ok(AdminListener::Silent(why)),
+            };
+            self.addresses().admit(&agreement, purpose)?;
+            self.admitted.get_or_init(|| agreement);
         }
-        let is_related = self.folder.is_some() || !self.at.is_admin_unrelated;
-        Ok(is_related.then(|| self.admin().ok()).flatten())
+        Ok(AdminListener::Usable(admin))
     }
 
-    /// A client of the admin listener for commands that change nothing.
-    pub(crate) fn inspector(&self) -> Result<NodeClient, CommandFailure> {
-        self.must_exist()?;
-        self.admin_for(FolderAccess::Read)
+    /// Like [`Self::admin`], for a command that can do without the listener. If the user has given
+    /// only `--url`, whoever listens at the default admin address is not asked.
+    pub(crate) fn admin_if_given(
+        &self,
+        purpose: AdminPurpose,
+    ) -> Result<NodeClient, CommandFailure> {
+        match self.may_ask_admin() {
+            true => self.admin(purpose),
+            false => Err(CommandFailure::Usage("--admin-url is not given".to_owned())),
+        }
+    }
+
+    /// The admin address that a login at `--url` is for, unless it is another cluster's. That is an
+    /// error only if the user typed it.
+    pub(crate) fn admin_of_login(&self) -> Result<Option<NodeClient>, CommandFailure> {
+        let purpose = AdminPurpose::default();
+        let admin = self.unchecked_admin(purpose)?;
+        if self.admin_folder().is_none()
+            && let Ok(different @ AddressAgreement::Different(_)) = self.agreement(&admin)
+        {
+            if self.at.origins.admin == AddressOrigin::Flag {
+                self.addresses().admit(&different, purpose)?;
+            }
+            return Ok(None);
+        }
+        Ok(Some(admin))
+    }
+
+    /// Like [`Self::reader`], for a command that acts through the admin listener. Fails unless
+    /// `--url` leads to the same database.
+    pub(crate) fn reader_beside_admin(&self) -> Result<NodeClient, CommandFailure> {
+        let purpose = AdminPurpose {
+            also_uses_url: true,
+            ..AdminPurpose::default()
+        };
+        if self.admin_folder().is_none() {
+            let agreement = self.agreement(&self.unchecked_admin(purpose)?)?;
+            if !agreement.is_proven() {
+                let why = "--url does not lead to the same cluster as --admin-url";
+                return Err(CommandFailure::Failed(why.to_owned()));
+            }
+        }
+        self.reader()
+    }
+
+    /// Whether the user has named the database by its admin address rather than by `--url`.
+    pub(crate) fn is_named_by_admin(&self) -> bool {
+        self.at.origins.admin > self.at.origins.url && self.admin_folder().is_none()
+    }
+
+    /// Whether the user typed `--admin-url` on this command line, and not `--url`.
+    pub(crate) fn is_only_admin_typed(&self) -> bool {
+        self.is_named_by_admin() && self.at.origins.admin == AddressOrigin::Flag
+    }
+
+    /// Names the database that [`Self::admin`] leads to.
+    pub(crate) fn database(&self, purpose: AdminPurpose) -> Result<NamedDatabase, CommandFailure> {
+        let admin = self.admin(purpose)?;
+        let is_at_url = self.admitted.get().is_some_and(AddressAgreement::is_proven);
+        Ok(NamedDatabase::at(&admin, is_at_url.then(|| self.url())))
+    }
+
+    /// Makes a folder that was typed as `--url` the data folder of a command that opens it without
+    /// a node. `--data-dir` comes first.
+    pub(crate) fn name_data_folder(&self, flags: &mut GivenFlags) {
+        let is_named = flags.values.iter().any(|(key, _)| *key == "data_dir");
+        if is_named || self.at.origins.url != AddressOrigin::Flag {
+            return;
+        }
+        match &self.folder {
+            Some(folder) => (flags.values).push(("data_dir", folder.path.display().to_string())),
+            None => warn("--url is ignored: this command uses the folder that --data-dir names"),
+        }
     }
 
     /// Fails if the target is a missing folder. For commands that have no use for a new database.
@@ -110,19 +218,78 @@ impl NodeTarget {
             return self.with_key(client.clone());
         }
         let mut client = self.at.client(&self.at.url)?;
-        // A wrong --admin-url must not stop a command that can do without it.
-        if !self.at.is_admin_unrelated
-            && let Ok(admin) = self.admin()
+        // A wrong --admin-url must not stop a command that can do without it. The client itself
+        // ignores the members of another cluster.
+        if self.may_ask_admin()
+            && let Ok(admin) = self.unchecked_admin(AdminPurpose::default())
         {
             client = client.learning_from(admin);
         }
         self.with_key(self.remote.get_or_init(|| client).clone())
     }
 
-    fn admin_for(&self, access: FolderAccess) -> Result<NodeClient, CommandFailure> {
-        match &self.folder {
-            Some(folder) => self.lease(folder, access)?.admin(&self.at),
-            None => self.with_key(self.at.client(&self.at.admin_url)?),
+    /// The folder whose node has the admin listener. Only a typed `--admin-url` overrides it.
+    fn admin_folder(&self) -> Option<&LocalFolder> {
+        (self.folder.as_ref()).filter(|_| self.at.origins.admin != AddressOrigin::Flag)
+    }
+
+    /// False if the user gave a node's URL and no admin address. The default may be anybody's.
+    fn may_ask_admin(&self) -> bool {
+        self.folder.is_some()
+            || self.at.origins.admin != AddressOrigin::Default
+            || self.at.origins.url == AddressOrigin::Default
+    }
+
+    fn unchecked_admin(&self, purpose: AdminPurpose) -> Result<NodeClient, CommandFailure> {
+        let admin = match self.admin_folder() {
+            Some(folder) if purpose.only_inspects => {
+                folder.must_exist()?;
+                self.lease(folder, FolderAccess::Read)?.admin(&self.at)?
+            }
+            Some(folder) => self.lease(folder, FolderAccess::Write)?.admin(&self.at)?,
+            None => self.remote_admin()?,
+        };
+        Ok(match purpose.only_inspects {
+            true => admin,
+            false => admin.reading_current(),
+        })
+    }
+
+    fn remote_admin(&self) -> Result<NodeClient, CommandFailure> {
+        let admin = match self.remote_admin.get() {
+            Some(admin) => admin.clone(),
+            None => self.at.client(&self.at.admin_url)?,
+        };
+        let admin = self.remote_admin.get_or_init(|| admin).clone();
+        // The address may be that of the folder's own node, as `node open` prints it.
+        let is_of_folder = |folder: &&LocalFolder| {
+            let node = folder.running_node().ok().flatten();
+            node.is_some_and(|node| node.urls.admin_url == admin.address())
+        };
+        match self.folder.as_ref().filter(is_of_folder) {
+            Some(folder) => Ok(admin.with_key(machine_key(&folder.path))),
+            None => self.with_key(admin),
+        }
+    }
+
+    /// Compares `--url` with `admin`. Fails only if `admin` does not answer.
+    fn agreement(&self, admin: &NodeClient) -> Result<AddressAgreement, CommandFailure> {
+        let client = match self.folder {
+            Some(_) => self.reader(),
+            // Unlike `reader`, this client never fails over to the members that `admin` lists.
+            None => self.at.client(&self.at.url),
+        };
+        match client {
+            Ok(client) => Ok(AddressAgreement::find(&client, admin)?),
+            Err(why) => Ok(AddressAgreement::Unknown(why.to_string())),
+        }
+    }
+
+    fn addresses(&self) -> AddressPair<'_> {
+        AddressPair {
+            url: &self.at.url,
+            admin_url: &self.at.admin_url,
+            origins: self.at.origins,
         }
     }
 

@@ -306,6 +306,7 @@ mod tests {
                 columns: 100,
                 progress,
                 now,
+                database: None,
             };
             for line in [
                 line("01", claim),

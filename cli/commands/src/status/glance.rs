@@ -231,7 +231,9 @@ fn access(cluster: &ClusterGlance) -> &'static str {
 /// Formats the fields of a JSON object on one line, skipping nested objects.
 fn words(object: &Value) -> String {
     let members = object.as_object().into_iter().flatten();
-    let members = members.filter(|(_, value)| !value.is_object());
+    let members = members.filter(|(name, value)| {
+        !value.is_object() && !matches!(name.as_str(), "cluster_id" | "started_at")
+    });
     members
         .map(|(name, value)| format!("{name} {}", plain(value)))
         .collect::<Vec<_>>()

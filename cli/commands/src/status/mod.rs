@@ -4,6 +4,8 @@ mod glance;
 #[cfg(test)]
 pub(crate) mod tests;
 
+use crate::addresses::AdminPurpose;
+use crate::local::target::NodeTarget;
 use api_types::admin::NodeReports;
 use glance::SeenCluster;
 use serde_json::{Value, json};
@@ -35,17 +37,26 @@ impl StatusCommand {
     ///
     /// [`CommandFailure::Failed`] if the node does not respond or is not ready. With `--watch`,
     /// that is displayed instead.
-    pub fn run(
+    pub(crate) fn run(
         &self,
-        client: &NodeClient,
-        admin: &NodeClient,
+        target: &NodeTarget,
+        purpose: AdminPurpose,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         if self.ready {
-            return ready(client, console);
+            let node = match target.is_only_admin_typed() {
+                true => target.admin(purpose)?,
+                false => target.reader()?,
+            };
+            return ready(&node, console);
         }
-        self.watch
-            .run(console, |console| status(client, admin, console))
+        // The node at `--url` cannot stand in for one that the user named by its admin address.
+        let client = (!target.is_named_by_admin()).then(|| target.reader());
+        let client = client.transpose()?;
+        self.watch.run(console, |console| {
+            let admin = target.admin_listener(purpose)?.client();
+            status(client.as_ref(), admin, console)
+        })
     }
 }
 
@@ -59,8 +70,8 @@ fn ready(client: &NodeClient, console: &mut CommandConsole<'_>) -> Result<(), Co
 }
 
 fn status(
-    client: &NodeClient,
-    admin: &NodeClient,
+    client: Option<&NodeClient>,
+    admin: Result<NodeClient, CommandFailure>,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
     let NodeAnswers {
@@ -110,7 +121,7 @@ pub(crate) fn overview(
     admin: &NodeClient,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
-    Ok(NodeAnswers::of(admin, admin)?
+    Ok(NodeAnswers::of(None, Ok(admin.clone()))?
         .seen()?
         .print_cluster(console)?)
 }
@@ -127,15 +138,20 @@ struct NodeAnswers {
 
 impl NodeAnswers {
     /// Queries the admin listener. If that is unreachable, gets only health and readiness from the
-    /// client listener.
-    fn of(client: &NodeClient, admin: &NodeClient) -> Result<Self, CommandFailure> {
-        let (at, health, unreached) = match admin.get("/v1/health", &[]) {
-            Ok(reply) => (admin, reply.taken()?, None),
-            Err(why) => (
-                client,
+    /// client listener, if there is one.
+    fn of(
+        client: Option<&NodeClient>,
+        admin: Result<NodeClient, CommandFailure>,
+    ) -> Result<Self, CommandFailure> {
+        let answered = admin.and_then(|admin| Ok((admin.get("/v1/health", &[])?, admin)));
+        let (at, health, unreached) = match (answered, client) {
+            (Ok((reply, admin)), _) => (admin, reply.taken()?, None),
+            (Err(why), Some(client)) => (
+                client.clone(),
                 client.get("/v1/health", &[])?.taken()?,
-                Some(CommandFailure::from(why)),
+                Some(why),
             ),
+            (Err(why), None) => return Err(why),
         };
         let at = at.pinned();
         let ready = at.get("/v1/ready", &[])?;

@@ -15,6 +15,7 @@ pub(crate) fn shown(print: impl FnOnce(&mut CommandConsole<'_>) -> std::io::Resu
         columns: 120,
         progress: false,
         now: Timestamp::from_ms(1_785_000_000_000).unwrap(),
+        database: None,
     };
     print(&mut console).unwrap();
     let text = String::from_utf8(out).unwrap();

@@ -43,7 +43,11 @@ impl DatabaseHealth for SharedDatabase {
     }
 
     fn identity(&self) -> NodeIdentity {
-        self.0.identity.clone()
+        let cluster = self.0.services.node.control_state().cluster();
+        NodeIdentity {
+            cluster_id: cluster.map(|cluster| cluster.to_string()),
+            ..self.0.identity.clone()
+        }
     }
 
     fn versions(&self) -> Versions {

@@ -61,13 +61,13 @@ impl AuditCommand {
     pub fn run(
         &self,
         client: &NodeClient,
-        admin: &NodeClient,
+        admin: Option<&NodeClient>,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         // Each node has its own log, so no request may fail over once a live node is found.
         client.get("/v1/health", &[])?;
         let own = client.pinned();
-        let others = (admin.members().into_iter())
+        let others = (admin.into_iter().flat_map(NodeClient::members))
             .filter(|node| node.address() != own.address())
             .map(|node| node.within(MEMBER_DEADLINE));
         let nodes: Vec<_> = std::iter::once(own.clone()).chain(others).collect();

@@ -55,8 +55,8 @@ struct KeptLogin {
 pub struct LoginPlace<'a> {
     /// A client of the node's client listener.
     pub client: &'a NodeClient,
-    /// A client of the node's admin listener.
-    pub admin: &'a NodeClient,
+    /// A client of the node's admin listener; `None` if `--admin-url` is another cluster's.
+    pub admin: Option<&'a NodeClient>,
     /// The key folder, in which the login is stored.
     pub keys: &'a Path,
 }
@@ -120,7 +120,7 @@ impl LoginCommand {
 
 impl<'a> LoginPlace<'a> {
     /// Bundles the clients of both listeners with the key folder.
-    pub fn new(client: &'a NodeClient, admin: &'a NodeClient, keys: &'a Path) -> Self {
+    pub fn new(client: &'a NodeClient, admin: Option<&'a NodeClient>, keys: &'a Path) -> Self {
         Self {
             client,
             admin,
@@ -132,9 +132,9 @@ impl<'a> LoginPlace<'a> {
     /// the client host is remote, since it may belong to another cluster.
     fn files(&self) -> BTreeSet<PathBuf> {
         let client = self.client.address();
-        let admin = self.admin.address();
-        let is_meant = is_here(client) || !is_here(admin);
-        let urls = [Some(client), Some(admin).filter(|_| is_meant)];
+        let admin = self.admin.map(NodeClient::address);
+        let is_meant = |admin: &&str| is_here(client) || !is_here(admin);
+        let urls = [Some(client), admin.filter(is_meant)];
         let files = urls.into_iter().flatten();
         files.filter_map(|url| file(self.keys, url)).collect()
     }

@@ -131,7 +131,10 @@ impl EraseCommand {
         if is_subject {
             let flags = self.more_flags(client);
             let joined = leftovers::joined_note(&answer.report, is_preview, &flags);
-            let aliased = leftovers::aliased_note(&answer.report, is_preview, target.url(), &flags);
+            // A URL that the user did not choose for this command may be another database's.
+            let url = (!target.is_only_admin_typed()).then(|| target.url());
+            let url = url.unwrap_or("URL");
+            let aliased = leftovers::aliased_note(&answer.report, is_preview, url, &flags);
             let named = leftovers::history_note(&answer.report.named_in_history, &flags);
             let notes = joined.into_iter().chain(aliased).chain(named);
             for line in notes.chain(leftovers::notes(&history)) {
