@@ -170,7 +170,7 @@ fn change(cluster: &ProcessCluster, node: usize, arguments: &[&str]) -> String {
 }
 
 /// Joins a new node to the cluster, and waits until its partitions have moved.
-fn let_join(cluster: &mut ProcessCluster, node: usize) {
+pub(crate) fn let_join(cluster: &mut ProcessCluster, node: usize) {
     let name = run_to_join(cluster, node);
     let plan = cluster.done(0, &["node", "join", &name, "--plan"]);
     assert!(

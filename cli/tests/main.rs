@@ -28,6 +28,7 @@ mod commands;
 mod crash;
 mod decisions;
 mod demo;
+mod disk_space;
 mod disputes;
 mod downloads;
 mod editions;

@@ -50,6 +50,8 @@ pub struct NodeMetrics {
     pub disk_free: IntGaugeVec,
     /// Total bytes of the file systems of the log and the index.
     pub disk_size: IntGaugeVec,
+    /// Bytes of the log that compaction would free.
+    pub disk_reclaimable: IntGauge,
     /// When the HTTPS certificate expires; no series if there is no certificate.
     certificate_expiry: GaugeVec,
     /// Seconds by which this node's clock is ahead of the median of the other nodes' clocks.
@@ -312,10 +314,6 @@ impl NodeMetrics {
         let by_part = |name: &str, help: &str| gauges(name, help, &["part"]);
         // A gauge that has no value at times.
         let at_times = |name: &str, help: &str| float_gauges(name, help, &[]);
-        let commit = HistogramOpts::new(
-            "stemedb_commit_records",
-            "Records made durable by one commit of the log.",
-        );
         let metrics = Self {
             assertions: IntCounter::new(
                 "stemedb_assertions_total",
@@ -339,7 +337,7 @@ impl NodeMetrics {
                 "stemedb_wal_fsync_latency_seconds",
                 "Seconds one fdatasync of the claim log took.",
             ))?,
-            commit_records: Histogram::with_opts(commit.buckets(COMMIT_BUCKETS.to_vec()))?,
+            commit_records: commit_histogram()?,
             http_requests: counters(
                 "stemedb_http_requests_total",
                 "HTTP requests answered, by route and status.",
@@ -359,6 +357,10 @@ impl NodeMetrics {
             disk_free: by_part(
                 "stemedb_disk_free_bytes",
                 "Free bytes on the file system, by part.",
+            )?,
+            disk_reclaimable: IntGauge::new(
+                "stemedb_disk_reclaimable_bytes",
+                "Estimated bytes of the log that compaction would free.",
             )?,
             disk_size: by_part(
                 "stemedb_disk_size_bytes",
@@ -490,6 +492,7 @@ impl NodeMetrics {
             Box::new(self.disk_bytes.clone()),
             Box::new(self.disk_free.clone()),
             Box::new(self.disk_size.clone()),
+            Box::new(self.disk_reclaimable.clone()),
             Box::new(self.certificate_expiry.clone()),
             Box::new(self.clock_offset.clone()),
             Box::new(self.backup_age.clone()),
@@ -737,6 +740,14 @@ impl NodeMetrics {
             }
         }
     }
+}
+
+fn commit_histogram() -> Result<Histogram, prometheus::Error> {
+    let options = HistogramOpts::new(
+        "stemedb_commit_records",
+        "Records made durable by one commit of the log.",
+    );
+    Histogram::with_opts(options.buckets(COMMIT_BUCKETS.to_vec()))
 }
 
 fn gauges(name: &str, help: &str, labels: &[&str]) -> Result<IntGaugeVec, prometheus::Error> {

@@ -146,11 +146,16 @@ impl DiskReserve {
         })
     }
 
-    /// Describes a write that failed for lack of space, whatever the file system reports as free.
-    pub(crate) fn after_failure(&self, work: DiskWork, folder: &Path) -> SpaceShortage {
+    /// Describes work that failed for lack of space, whatever the file system reports as free.
+    pub(crate) fn after_failure(
+        &self,
+        work: DiskWork,
+        folder: &Path,
+        needed_bytes: u64,
+    ) -> SpaceShortage {
         SpaceShortage {
             work,
-            needed_bytes: LAST_BYTES,
+            needed_bytes,
             reserve_bytes: 0,
             free_bytes: self.free_bytes(folder),
         }
@@ -192,7 +197,7 @@ impl SpaceShortage {
 impl fmt::Display for SpaceShortage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (work, disk) = match self.work {
-            DiskWork::IndexRebuild => ("rebuilding the index", "the index's disk"),
+            DiskWork::IndexRebuild => ("building the index", "the index's disk"),
             DiskWork::TextIndexRebuild => ("building the text index", "the data folder's disk"),
             DiskWork::Compaction => ("compacting the log", "the log's disk"),
             DiskWork::Conversion => ("converting the log", "the log's disk"),
@@ -269,7 +274,7 @@ mod tests {
         assert_eq!((check(300, 44 * MIB), check(1, 0)), (Ok(()), Ok(())));
         assert_eq!(
             check(300, 1536 * MIB).unwrap_err().to_string(),
-            "no disk space: rebuilding the index needs about 1.5 GiB beside a reserve of 256.0 \
+            "no disk space: building the index needs about 1.5 GiB beside a reserve of 256.0 \
              MiB, and 300.0 MiB are free; free at least 1.5 GiB more on the index's disk"
         );
         assert_eq!(check(300, 45 * MIB).unwrap_err().lacking_bytes(), MIB);

@@ -19,7 +19,8 @@ use storage::disk::{Disk, DiskCrash, MemoryDisk, StdDisk};
 use storage::index::IndexEngine;
 use storage::log::{self, DamageKind, FIRST_VERSION, LogDamage, ROWS_SINCE};
 use storage::store::{
-    IdLookup, OpenReport, Store, StoreReader, StoreSettings, StoreSetup, StoreWriter,
+    CompactionScope, IdLookup, OpenReport, Store, StoreReader, StoreSettings, StoreSetup,
+    StoreWriter,
 };
 
 const WALL_MS: u64 = 1_785_000_000_000;
@@ -276,7 +277,7 @@ fn heal(world: &BlockWorld, (mut appender, reader, _): OpenedStore, said: &Store
         assert!(round < 3, "it stays damaged: {damages:?}");
         damages.iter().for_each(|damage| maintenance.mend(damage));
         maintenance.close_gaps().unwrap();
-        appender.roll().unwrap();
+        appender.roll(CompactionScope::AllGarbage).unwrap();
         while maintenance.compact().unwrap().is_some() {}
     }
     appender.seal().unwrap();

@@ -86,9 +86,10 @@ pub(crate) async fn erase(
     }))
 }
 
-/// Compact the log: rewrite sealed segments without the data that is no longer needed.
+/// Compact the log: rewrite every segment that holds data that is no longer needed.
 ///
-/// After an erasure the index is rewritten, too.
+/// After an erasure the index is rewritten, too. If disk space is lacking, `shortage` says how
+/// much; if that keeps erased data in the files, the response is 503.
 #[utoipa::path(
     post, path = "/v1/admin/compact", tag = "admin",
     responses(

@@ -597,6 +597,7 @@ impl DatabaseMaintenance for FakeDatabase {
                 segments: 1,
                 bytes_before: 2,
                 bytes_after: 1,
+                ..CompactionReport::default()
             })
         })
     }

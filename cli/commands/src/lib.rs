@@ -151,7 +151,7 @@ fn act(
     use ClusterCommand::{Audit, Bench, Doctor, Keygen, Sizing};
     use FormerCommand as Old;
     use KeyOrLoginCommand::{Login, Logout};
-    use NodeTaskCommand::{Init, Membership, Open, Repair};
+    use NodeTaskCommand::{Compact, Init, Membership, Open, Repair};
     use RecordCommand::{Add, Embed, Erase, Export, Quarantine, Value, Verify};
     use ShowCommand::{
         Changes, Completions, Constraints, Feed, Manual, Names, Report, Table, Trace,
@@ -272,6 +272,7 @@ fn act(
         Node(NodeTaskCommand::Config(it)) | Former(Old::Config(it)) => it.run(console),
         Node(Open(it)) => it.run(&at, key_dir, console),
         Node(Membership(it)) => it.run(&admin()?, console),
+        Node(Compact(it)) => it.run(&admin()?, console),
         Node(Repair(it)) | Former(Old::Repair(it)) => it.run(&admin()?, console),
         Cluster(ClusterCommand::Config(it)) | Former(Old::Settings(it)) => {
             it.run(&admin()?, console)

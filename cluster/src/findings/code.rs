@@ -120,6 +120,10 @@ codes! {
     RecordsDamaged: "records_damaged", Log, NeedsAttention,
         "the other owners serve these records, and send intact copies",
         "if this persists, no node has an intact copy: docs/runbooks/restore-from-backup.md";
+    /// Segments of an earlier format version are being rewritten.
+    LogConverting: "log_converting", Log, Note,
+        "everything",
+        "nothing: the conversion runs in the background, and resumes after a restart";
     /// The last attempt to make a backup failed.
     BackupFailed: "backup_failed", Disk, NeedsAttention,
         "reads and writes; no backup has the new records",
@@ -228,6 +232,11 @@ codes! {
     DiskFull: "disk_full", Disk, NeedsAttention,
         "reads, and writes to the other nodes",
         "free some space, or give the node a larger disk: docs/runbooks/disk-full.md";
+    /// A rebuild, compaction, conversion or purge waits for disk space.
+    SpaceLacking: "space_lacking", Disk, NeedsAttention,
+        "whatever does not need this work, which continues by itself once there is space",
+        "free disk space, enlarge the disk, or lower the reserve (`disk.free_bytes_min`): \
+         docs/runbooks/disk-full.md";
     /// The node has waited seconds for its disk.
     DiskSlow: "disk_slow", Disk, Note,
         "everything; reads prefer the other nodes",

@@ -104,6 +104,15 @@ pub fn of_node(node: NodeId, facts: &NodeFacts) -> Vec<Finding> {
         .iter()
         .map(|(code, what)| finding(*code, what.clone()))
         .collect();
+    // Waiting does not help a rebuild that lacks space.
+    if findings.iter().any(|it| it.is(Code::SpaceLacking)) {
+        for rebuild in findings
+            .iter_mut()
+            .filter(|it| it.is(Code::IndexRebuilding))
+        {
+            rebuild.remedy = Code::SpaceLacking.remedy().into();
+        }
+    }
     if facts.damaged_records > 0 {
         let what = match facts.damaged_records {
             1 => "1 record is damaged on this node and not repaired yet".to_owned(),

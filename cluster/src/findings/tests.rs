@@ -264,6 +264,19 @@ fn a_process_that_has_only_its_reserve_of_files_left_refuses_traffic() {
 }
 
 #[test]
+fn a_rebuild_that_lacks_space_does_not_advise_waiting() {
+    let remedy = |codes: &[Code]| {
+        let facts = NodeFacts {
+            noticed: Vec::from_iter(codes.iter().map(|code| (*code, "so".to_owned()))),
+            ..NodeFacts::default()
+        };
+        of_node(A, &facts).remove(0).remedy
+    };
+    assert!(remedy(&[Code::IndexRebuilding]).starts_with("wait"));
+    assert!(remedy(&[Code::SpaceLacking, Code::IndexRebuilding]).starts_with("free"));
+}
+
+#[test]
 fn the_most_severe_finding_comes_first() {
     let noticed = [Code::IndexUnchecked, Code::DiskFull, Code::Stopping]
         .map(|code| (code, "so".to_owned()))

@@ -30,6 +30,11 @@ impl LocalReplica {
         })
     }
 
+    /// Whether partitions are still to move between nodes, or to be removed from this one.
+    pub(crate) fn has_partitions_moving(&self) -> bool {
+        self.node.control_state().homes_to_move() > 0 || self.count_former_homes() > 0
+    }
+
     /// The partitions that this node holds but does not own under `table`; `None` if the store
     /// cannot be read. It never waits for the disk, so a partition with only tombstones counts
     /// until [`Self::orphaned_homes`] has read it.

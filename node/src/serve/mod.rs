@@ -72,7 +72,7 @@ use crate::services::NodeServices;
 use crate::set_aside::SetAsideData;
 use crate::settings::Settings;
 use crate::status::StatusReporter;
-use crate::store::blocking_pool::BlockingPool;
+use crate::store::compaction::Compactor;
 use crate::store::loops::{start_loops, start_text_index};
 use crate::store::state::{ClockReport, NodeState};
 use crate::store::tally::TallyFile;
@@ -90,7 +90,7 @@ use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use storage::store::{Store, StoreError};
 use tokio::sync::{mpsc, watch};
@@ -311,7 +311,6 @@ impl RunningNode {
         }
         workers.settle().await;
 
-        let for_operators = appender.maintenance();
         let for_compactions = appender.maintenance();
         let (mut loops, local) = start_loops(
             settings,
@@ -347,13 +346,9 @@ impl RunningNode {
             None => joining::alone(parts, client_addr).await?,
         };
         let backups = keep_backups(backup_terms, &world, &services, &mut tasks);
-        let compactions = BlockingPool::new(1, workers.clone());
-        let compaction = crate::store::compaction::run(
-            (for_compactions, reader.clone()),
-            compactions.clone(),
-            workers.clone(),
-            Arc::clone(&state),
-        );
+        let compactor = Arc::new(Compactor::new(for_compactions, &local, workers));
+        let replica = Arc::clone(&services.replica);
+        let compaction = Arc::clone(&compactor).run(move || replica.has_partitions_moving());
         tasks.spawn(world.tasks.watch_job("compaction", compaction));
         let decisions = Arc::clone(&services.node).follow_loss_decisions();
         tasks.spawn(world.tasks.watch("losses", decisions));
@@ -375,9 +370,8 @@ impl RunningNode {
             services,
             reader,
             writer: local.writer,
-            maintenance: Mutex::new(for_operators),
             blocking_pool: local.blocking_pool,
-            compactions,
+            compactor,
             backups,
             started: clock.monotonic(),
             write_deadline: Duration::from_millis(settings.write_deadline_ms),

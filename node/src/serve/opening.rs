@@ -88,6 +88,7 @@ fn store_settings(settings: &Settings, version_max: u16) -> store::StoreSettings
         },
         clock_offset_ms_max: settings.clock_offset_max_ms,
         garbage_percent_max: u8::try_from(settings.compaction_garbage_percent).unwrap_or(100),
+        reserve_bytes: settings.disk_free_bytes_min,
         ..store::StoreSettings::with_log(log)
     }
 }

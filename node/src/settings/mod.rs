@@ -173,7 +173,8 @@ settings! {
     log_segment_bytes_max: u64 = "64MiB", "log.segment_bytes_max",
         SettingKind::Bytes { min: MIB, max: GIB };
     /// The minimum free space on the disks of the log and the index. Below it, other nodes store
-    /// new records; if none can, writes get 507.
+    /// new records; if none can, writes get 507. A rebuild or conversion waits until it fits above
+    /// this reserve.
     disk_free_bytes_min: u64 = "256MiB", "disk.free_bytes_min",
         SettingKind::Bytes { min: 0, max: 1 << 50 };
     /// How fast the scrubber re-reads the claim log, per second; 0 switches it off.
@@ -182,8 +183,9 @@ settings! {
     /// How fast this node fetches missing records, per second. Most of them belong to partitions
     /// that were just assigned to it.
     repair_bytes_per_second: u64 = "16MiB", "repair.bytes_per_second", REPAIR_RATE;
-    /// The percentage of garbage allowed in a sealed segment before it is rewritten; with 100 it is
-    /// rewritten only after an erasure.
+    /// The percentage of garbage allowed in a sealed segment before it is rewritten. After
+    /// partitions have moved away, and on a full disk, the limit is 2. With 100, a segment is
+    /// rewritten only after an erasure or by `stemedb node compact`.
     compaction_garbage_percent: u64 = "50", "compaction.garbage_percent",
         SettingKind::Count { min: 1, max: 100 };
     /// Where this node backs up its log: a directory on another disk, or s3://bucket/folder with

@@ -53,9 +53,11 @@ struct LostRecords {
 }
 
 impl DamagedParts {
-    /// Remembers unreadable records for repair, up to `DAMAGED_MAX` in total.
-    pub(crate) fn note(&self, found: impl IntoIterator<Item = (Home, RecordId)>) {
+    /// Remembers unreadable records for repair, up to `DAMAGED_MAX` in total. Returns how many of
+    /// them are new.
+    pub(crate) fn note(&self, found: impl IntoIterator<Item = (Home, RecordId)>) -> usize {
         let mut all = self.lock();
+        let known = all.len();
         for (home, id) in found {
             if all.len() < DAMAGED_MAX {
                 all.entry(id).or_insert(LostRecords {
@@ -65,6 +67,7 @@ impl DamagedParts {
                 });
             }
         }
+        all.len() - known
     }
 
     /// Has maintenance examine damaged ranges of the log, without waiting for the scrubber.
@@ -198,7 +201,8 @@ impl DamagedParts {
 fn records_take_turns_with_growing_waits_and_their_number_is_limited() {
     let ids: Vec<_> = (0..4_u8).map(|byte| RecordId([byte; 32])).collect();
     let damaged = DamagedParts::default();
-    damaged.note(ids.iter().map(|id| (Home::GLOBAL, *id)));
+    let note = || damaged.note(ids.iter().map(|id| (Home::GLOBAL, *id)));
+    assert_eq!([note(), note()], [4, 0]);
     let ask = |now, limit| {
         damaged
             .take_due(Millis(now), limit)

@@ -25,6 +25,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use storage::index::IndexEngine;
 use storage::log::LogPosition;
+use storage::space::DiskWork;
 use storage::store::{IncomingRecord, MergeOutcome, StampError, Stamper, StoreReader, StoreState};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 
@@ -309,6 +310,7 @@ impl LocalStore {
         let mut facts = self.state.facts();
         let state = self.reader.state();
         let is_checking = self.reader.checking();
+        let lacks_space = self.state.shortages.has(DiskWork::IndexRebuild);
         facts.noticed.extend(match state {
             StoreState::Ready if is_checking => {
                 let what =
@@ -316,6 +318,11 @@ impl LocalStore {
                 Some((Code::IndexUnchecked, what.to_owned()))
             }
             StoreState::Ready => None,
+            StoreState::Rebuilding { progress, .. } if lacks_space => {
+                let percent = progress.percent();
+                let what = format!("the rebuild has stopped at {percent} % for lack of disk space");
+                Some((Code::IndexRebuilding, what))
+            }
             StoreState::Rebuilding { progress, .. } => Some((
                 Code::IndexRebuilding,
                 format!("rebuilding from the log, {progress}"),

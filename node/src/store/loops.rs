@@ -7,7 +7,6 @@ use crate::store::local::LocalStore;
 use crate::store::loss_watch::LossWatch;
 use crate::store::maintenance::MaintenanceWorker;
 use crate::store::rebuild_pace::RebuildPace;
-use crate::store::reserve::DiskReserve;
 use crate::store::state::NodeState;
 use crate::store::tally::TallyFile;
 use crate::store::text_index::TextIndex;
@@ -61,8 +60,8 @@ pub(crate) fn start_loops(
         writer: writer_queue.downgrade(),
         disk: Arc::clone(disk),
         workers: workers.clone(),
-        wal_dir: wal_dir.clone(),
-        db_dir: db_dir.clone(),
+        wal_dir,
+        db_dir,
         scrub_bytes_per_second: settings.scrub_bytes_per_second,
         to_scrub: (0, state.clock.monotonic()),
         rebuild: RebuildPace::default(),
@@ -79,11 +78,6 @@ pub(crate) fn start_loops(
         state: Arc::clone(state),
         tally: Arc::clone(&tally),
         eraser,
-        reserve: DiskReserve::new(
-            Arc::clone(disk),
-            vec![wal_dir, db_dir],
-            settings.disk_free_bytes_min,
-        ),
         spares,
         workers: workers.clone(),
         commits: 0,
@@ -143,11 +137,9 @@ pub(crate) fn start_text_index(
         reader: local.reader.clone(),
         clock: Arc::clone(&world.clock),
         folder,
-        reserve: DiskReserve::new(
-            Arc::clone(&world.disk),
-            vec![settings.data_dir.clone()],
-            settings.disk_free_bytes_min,
-        ),
+        data_dir: settings.data_dir.clone(),
+        reserve: local.reader.reserve().clone(),
+        shortages: Arc::clone(&local.state.shortages),
         stored: local.state.watch_stored(),
         stop,
     };

@@ -5,9 +5,11 @@
 
 use crate::store::loss_watch::LossWatch;
 use crate::store::rebuild_pace::RebuildPace;
+use crate::store::shortages::shortage_of;
 use crate::store::state::NodeState;
 use crate::store::writer::WriterJob;
 use ::cluster::throttle::BackgroundWork;
+use model::{Home, RecordId};
 use node_world::BlockingWorkers;
 use node_world::open_files;
 use std::collections::BTreeSet;
@@ -16,8 +18,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::disk::Disk;
-use storage::log::{DamageKind, LogDamage, SpareJob};
-use storage::store::{StoreMaintenance, StoreReader};
+use storage::log::{DamageKind, LogDamage, LogPosition, SpareJob};
+use storage::space::DiskWork;
+use storage::store::{IdLookup, StoreMaintenance, StoreReader};
 use tokio::sync::mpsc::error::TryRecvError;
 use tokio::sync::mpsc::{Receiver, WeakSender};
 
@@ -119,7 +122,15 @@ impl MaintenanceWorker {
             return true;
         }
         self.foretell_rebuild();
-        let busy = self.maintenance.step().unwrap_or_else(|error| {
+        let stepped = self.maintenance.step();
+        let shortage = shortage_of(&stepped);
+        self.state.shortages.set(DiskWork::IndexRebuild, shortage);
+        if shortage.is_some() {
+            self.rebuild.end();
+            self.maintenance.expect_rebuilt_in(None);
+            return false;
+        }
+        let busy = stepped.unwrap_or_else(|error| {
             tracing::error!(
                 error = &error as &dyn Error,
                 "the index cannot be rebuilt now; trying again"
@@ -169,6 +180,9 @@ impl MaintenanceWorker {
             let due = u128::from(self.scrub_bytes_per_second) * millis / 1_000;
             self.to_scrub = (left.max(u64::try_from(due).unwrap_or(u64::MAX)), now);
             self.measure();
+            if self.state.shortages.has_any() || self.reader.is_short_of_space() {
+                self.maintenance.remove_unused_index();
+            }
             self.compare();
         }
     }
@@ -205,20 +219,9 @@ impl MaintenanceWorker {
                     scrubbed.damages.len() + scrubbed.misnamed.len(),
                     scrubbed.finished,
                 );
-                for damage in &scrubbed.damages {
-                    tracing::error!(
-                        %damage,
-                        "the scrubber found damage; the records there are not served"
-                    );
-                }
                 self.note_unreadable(&scrubbed.damages);
-                for (position, home, id) in &scrubbed.misnamed {
-                    tracing::error!(
-                        %position,
-                        %id,
-                        "the scrubber found a record that does not hash to its id; it is not served"
-                    );
-                    self.state.damaged.note([(*home, *id)]);
+                for (position, home, id) in scrubbed.misnamed {
+                    self.note_misnamed(position, home, id);
                 }
             }
             Err(error) => {
@@ -233,7 +236,7 @@ impl MaintenanceWorker {
     }
 
     /// Notes the unreadable records in damaged log ranges, so that they are requested from other
-    /// nodes.
+    /// nodes. Every pass finds a range again until it is compacted, so only changes are logged.
     fn note_unreadable(&mut self, damages: &[LogDamage]) {
         for damage in damages {
             let place = (damage.segment, damage.generation, damage.from, damage.to);
@@ -243,9 +246,23 @@ impl MaintenanceWorker {
             }
             match self.maintenance.unreadable_in(damage) {
                 Ok(found) if found.is_empty() && self.healed.len() < HEALED_MAX => {
+                    tracing::warn!(
+                        %damage,
+                        "the log has a damaged range, but the index lists no record there; \
+                         compaction will remove it"
+                    );
                     self.healed.insert(place);
                 }
-                Ok(found) => self.state.damaged.note(found),
+                Ok(found) => {
+                    let records = self.state.damaged.note(found);
+                    if records > 0 {
+                        tracing::error!(
+                            %damage,
+                            records,
+                            "the log is damaged; the records there are not served until repaired"
+                        );
+                    }
+                }
                 Err(error) => {
                     tracing::warn!(
                         error = &error as &dyn Error,
@@ -255,6 +272,21 @@ impl MaintenanceWorker {
             }
         }
         self.state.metrics.set_damaged(self.state.damaged.count());
+    }
+
+    /// Notes a record that does not hash to its id, unless an intact copy has replaced it.
+    fn note_misnamed(&self, position: LogPosition, home: Home, id: RecordId) {
+        let is_replaced = matches!(
+            self.reader.get(&id),
+            Ok(IdLookup::Found(_) | IdLookup::Erased(_))
+        );
+        if !is_replaced && self.state.damaged.note([(home, id)]) > 0 {
+            tracing::error!(
+                %position,
+                %id,
+                "the scrubber found a record that does not hash to its id; it is not served"
+            );
+        }
     }
 
     fn measure(&self) {

@@ -13,7 +13,7 @@ pub(crate) mod loops;
 pub(crate) mod loss_watch;
 pub(crate) mod maintenance;
 pub(crate) mod rebuild_pace;
-pub(crate) mod reserve;
+pub(crate) mod shortages;
 pub(crate) mod state;
 pub(crate) mod tally;
 pub(crate) mod text_index;

@@ -2,6 +2,7 @@
 
 use crate::metrics::NodeMetrics;
 use crate::store::damaged::DamagedParts;
+use crate::store::shortages::SpaceShortages;
 use ::cluster::Millis;
 use ::cluster::findings::{Code, FindingSeverity, NodeFacts, OpenFiles};
 use ::cluster::membership::disk_watch::DiskCondition;
@@ -49,6 +50,7 @@ pub(crate) struct NodeState {
     pub(crate) clock: Arc<dyn NodeClock>,
     pub(crate) metrics: NodeMetrics,
     pub(crate) damaged: DamagedParts,
+    pub(crate) shortages: Arc<SpaceShortages>,
     /// Wakes the task that compacts the log.
     pub(crate) compaction_due: Notify,
     clock_trouble: Mutex<Option<String>>,
@@ -92,6 +94,7 @@ impl NodeState {
             clock,
             metrics,
             damaged: DamagedParts::default(),
+            shortages: Arc::default(),
             compaction_due: Notify::new(),
             clock_trouble,
             clock_word,
@@ -179,6 +182,7 @@ impl NodeState {
         NodeFacts {
             noticed: noticed
                 .into_iter()
+                .chain(self.shortages.findings())
                 .chain(failed)
                 .chain(leaving)
                 .chain(ended)

@@ -57,6 +57,8 @@ pub(crate) struct TextIndex {
 pub(super) enum TextIndexState {
     /// The index is being built or opened, and has this many records so far.
     Filling(u64),
+    /// The index must be built, and its disk has no space for that.
+    LacksSpace,
     Whole(IndexedClaims),
 }
 
@@ -96,6 +98,9 @@ impl TextIndex {
             TextIndexState::Filling(records) => Err(ReadError::NotReady {
                 what: format!("the text index is being built: it has {records} records"),
             }),
+            TextIndexState::LacksSpace => Err(ReadError::NotReady {
+                what: "the text index cannot be built: the node lacks disk space".to_owned(),
+            }),
         }
     }
 
@@ -120,7 +125,7 @@ impl TextIndex {
             TextIndexState::Whole(claims) => {
                 claims.end >= end || (1..claims.at_ms).contains(&since_ms)
             }
-            TextIndexState::Filling(_) => false,
+            TextIndexState::Filling(_) | TextIndexState::LacksSpace => false,
         };
         let mut state = self.state.subscribe();
         let has_all = is_current(&state.borrow());

@@ -1,10 +1,10 @@
 //! Keeps the text index up to date: reuses the previous run's index or builds a new one, and adds
 //! new records once a second. It commits only when a search finds it behind or writes pause, since
 //! each commit creates a segment that is merged repeatedly. On a full disk it writes nothing, and
-//! searches use the last commit.
+//! searches use the last commit. A new index is built only if it fits above the disk's reserve.
 
 use crate::store::embeddings::has_embeddings;
-use crate::store::reserve::DiskReserve;
+use crate::store::shortages::SpaceShortages;
 use crate::store::text_index::{IndexedClaims, TextIndex, TextIndexState};
 use crate::store::text_tail::{FollowingIndex, IndexFailure};
 use ::cluster::throttle::BackgroundWork;
@@ -15,8 +15,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
+use storage::disk::{Disk as _, StdDisk};
 use storage::log::LogPosition;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
+use storage::space::{DiskReserve, DiskWork};
 use storage::store::{ReadError, StoreReader, TailError};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -35,6 +37,8 @@ const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(30);
 /// The `nice` value of the indexer's threads. Searches wait for them, so on a busy machine they
 /// still get a tenth of a normal thread's CPU time.
 const NICENESS: i32 = 10;
+/// A log of ordinary claims is about this many times as large as its text index.
+const LOG_BYTES_PER_INDEX_BYTE: u64 = 4;
 
 /// Updates the text index from the log, on its own thread.
 #[derive(Debug)]
@@ -44,8 +48,10 @@ pub(crate) struct TextIndexWorker {
     pub(crate) clock: Arc<dyn NodeClock>,
     /// The folder with a numbered subfolder for each index. No other task writes to it.
     pub(crate) folder: PathBuf,
-    /// The free space required on the disk of `folder`.
+    /// The parent of `folder`, which exists before any index does.
+    pub(crate) data_dir: PathBuf,
     pub(crate) reserve: DiskReserve,
+    pub(crate) shortages: Arc<SpaceShortages>,
     /// Signals whenever a record was stored.
     pub(crate) stored: watch::Receiver<LogPosition>,
     pub(crate) stop: watch::Receiver<bool>,
@@ -64,6 +70,8 @@ struct FollowedIndexes {
     deferrals_left: u8,
     /// Number of erasures reflected in the commit that serves searches.
     erased: u64,
+    /// The least space that the next index needs, judging by a build that ran out of space.
+    needed_bytes_min: u64,
 }
 
 impl TextIndexWorker {
@@ -150,7 +158,11 @@ impl TextIndexWorker {
             .whole
             .as_ref()
             .is_some_and(FollowingIndex::is_current);
-        if indexes.next.is_none() && !is_current && self.has_work()? {
+        if indexes.next.is_none()
+            && !is_current
+            && self.has_work()?
+            && self.has_space_to_build(indexes)
+        {
             let number = *indexes.made.insert(indexes.made.unwrap_or(0) + 1);
             let folder = self.folder.join(number.to_string());
             indexes.next = Some(FollowingIndex::begin(
@@ -164,6 +176,15 @@ impl TextIndexWorker {
         };
         let began = self.clock.monotonic();
         if !next.fill(&self.reader)? {
+            // An unfinished index would keep writes refused, and erasures waiting.
+            if self.reserve.is_short(&self.data_dir) {
+                indexes.needed_bytes_min =
+                    indexes.needed_bytes_min.max(2 * folder_bytes(&next.folder));
+                let unfinished = next.folder.clone();
+                drop(next);
+                indexes.is_tidy = std::fs::remove_dir_all(unfinished).is_ok();
+                return Ok(Some(Duration::ZERO));
+            }
             if indexes.whole.is_none() {
                 self.index
                     .state
@@ -177,14 +198,36 @@ impl TextIndexWorker {
         tracing::info!(records = next.records, "the text index is complete");
         (indexes.whole, indexes.is_tidy) = (Some(next), false);
         indexes.erased = erased;
+        indexes.needed_bytes_min = 0;
         Ok(Some(Duration::ZERO))
+    }
+
+    /// Whether a new index fits above the reserve. If not, reports what it lacks.
+    fn has_space_to_build(&self, indexes: &FollowedIndexes) -> bool {
+        let work = DiskWork::TextIndexRebuild;
+        let checked = (self.reserve).check(work, &self.data_dir, self.needed_bytes(indexes));
+        self.shortages.set(work, checked.err());
+        if checked.is_err() && indexes.whole.is_none() {
+            self.index.state.send_replace(TextIndexState::LacksSpace);
+        }
+        checked.is_ok()
+    }
+
+    /// Estimates the size of a new index from that of the present one, or else from the log's.
+    fn needed_bytes(&self, indexes: &FollowedIndexes) -> u64 {
+        let estimate = match &indexes.whole {
+            Some(whole) => folder_bytes(&whole.folder),
+            None if self.reader.counts().records() == 0 => 0,
+            None => self.reader.log_bytes() / LOG_BYTES_PER_INDEX_BYTE,
+        };
+        estimate.max(indexes.needed_bytes_min)
     }
 
     /// Whether indexing is paused because the disk is full. A pending erasure overrides the pause.
     fn waits_for_room(&self, indexes: &FollowedIndexes) -> bool {
         indexes.whole.is_some()
             && indexes.erased == self.reader.counts().erased
-            && self.reserve.is_used_up()
+            && self.reserve.is_used_up(&self.data_dir)
     }
 
     /// Resumes the newest complete index from a previous run, if it matches the store.
@@ -253,6 +296,7 @@ impl TextIndexWorker {
             *indexes = FollowedIndexes::default();
             return LOOK_EVERY;
         }
+        self.shortages.set(DiskWork::TextIndexRebuild, None);
         self.index.state.send_replace(TextIndexState::Filling(0));
         self.index.swept.send_replace(0); // a rebuilt store recounts its erasures
         *indexes = FollowedIndexes {
@@ -274,6 +318,11 @@ impl TextIndexWorker {
             }
         }
     }
+}
+
+/// The size of an index's files, which its library writes to the real disk.
+fn folder_bytes(folder: &Path) -> u64 {
+    StdDisk.used_bytes(folder).unwrap_or(0)
 }
 
 /// Removes all index subfolders of `folder` except `kept`.
@@ -302,7 +351,7 @@ mod tests {
     use model::table::ValueFingerprint;
     use model::{Record, RecordBody};
     use search::ValueLookup;
-    use storage::disk::{Disk as _, MemoryDisk};
+    use storage::disk::MemoryDisk;
 
     const CLAIM: WrittenChange = WrittenChange::Claim {
         author: 1,
@@ -321,7 +370,9 @@ mod tests {
             reader,
             clock: Arc::new(SystemClock::start()),
             folder: folder.to_owned(),
-            reserve: DiskReserve::new(Arc::new(disk.clone()), vec!["/data".into()], 1),
+            data_dir: "/data".into(),
+            reserve: DiskReserve::new(Arc::new(disk.clone()), 1),
+            shortages: Arc::default(),
             stored: watch::channel(LogPosition::START).1,
             stop: watch::channel(false).1,
         }
@@ -349,6 +400,29 @@ mod tests {
             worker.step(&mut indexes).unwrap();
             assert_eq!(found(), expected);
         }
+    }
+
+    #[test]
+    fn a_build_waits_for_space_and_gives_way_if_the_disk_fills_up() {
+        let folder = tempfile::tempdir().unwrap();
+        let disk = MemoryDisk::new();
+        let (mut writer, reader) = open();
+        let worker = worker(reader, folder.path(), &disk);
+        let mut indexes = FollowedIndexes::default();
+        writer.append(rows(0..4_100), WALL_MS).unwrap();
+        let mut step = |capacity| {
+            disk.set_capacity(capacity);
+            worker.step(&mut indexes).unwrap();
+            let folders = std::fs::read_dir(folder.path()).unwrap().count();
+            (worker.shortages.has_any(), folders)
+        };
+        assert_eq!(step(Some(1_000)), (true, 0));
+        let refusal = worker.index.claims().unwrap_err().to_string();
+        assert!(refusal.contains("lacks disk space"), "{refusal}");
+        assert_eq!(step(None), (false, 1));
+        assert_eq!([Some(0); 2].map(&mut step), [(false, 0), (true, 0)]);
+        assert_eq!([None; 3].map(&mut step), [(false, 1); 3]);
+        assert_eq!(worker.index.claims().unwrap().finder.documents(), 4_100);
     }
 
     /// Signs a claim on each numbered subject. Every fiftieth value is `Rare`.

@@ -5,7 +5,6 @@
 //! after the store has made them durable and visible. It never verifies signatures.
 
 use crate::store::clock_watch::ClockWatch;
-use crate::store::reserve::DiskReserve;
 use crate::store::state::{ClockReport, NodeState};
 use crate::store::tally::TallyFile;
 use crate::store::verifier::SubmitResults;
@@ -26,9 +25,10 @@ use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::log::{LogError, SpareJob};
+use storage::space::SpaceShortage;
 use storage::store::{
-    self, AppendError, AppendOutcome, IdLookup, IncomingRecord, MergeOutcome, StoreError,
-    StoreReader, StoreWriter,
+    self, AppendError, AppendOutcome, CompactionScope, IdLookup, IncomingRecord, MergeOutcome,
+    StoreError, StoreReader, StoreWriter,
 };
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -91,8 +91,11 @@ pub(crate) enum WriterJob {
         orders: Vec<(ErasedRecord, bool)>,
         reply: oneshot::Sender<Result<(), SubmitError>>,
     },
-    /// Begin a new segment, so that everything before it can be compacted.
-    Roll { reply: oneshot::Sender<()> },
+    /// Begin a new segment, if the open one is due for compaction in `scope`.
+    Roll {
+        scope: CompactionScope,
+        reply: oneshot::Sender<Option<SpaceShortage>>,
+    },
     /// Check the clock, so that problems show even without writes.
     CheckClock,
     /// Reply without doing any work, as a liveness check.
@@ -122,8 +125,6 @@ pub(crate) struct StoreWriterTask {
     /// The key under which erasures are recorded: the node's own, since its operator asked for
     /// them.
     pub(crate) eraser: AgentId,
-    /// The disk space that must stay free for the log and the index.
-    pub(crate) reserve: DiskReserve,
     /// Asks maintenance to prepare the next segment. A full queue means that one is in progress.
     pub(crate) spares: mpsc::Sender<SpareJob>,
     pub(crate) workers: BlockingWorkers,
@@ -218,11 +219,11 @@ impl StoreWriterTask {
                         .send(carried_out.map_err(|error| refused(&error)))
                         .ok(); // the orders will be resent
                 }
-                WriterJob::Roll { reply } => {
+                WriterJob::Roll { scope, reply } => {
                     self.commit(&mut waiting).await;
-                    self.roll();
+                    let shortage = self.roll(scope);
                     self.workers.settle().await;
-                    reply.send(()).ok(); // the caller may be gone
+                    reply.send(shortage).ok(); // the caller may be gone
                 }
                 WriterJob::CheckClock => self.keep_time(),
                 WriterJob::Answer { reply } => {
@@ -324,7 +325,7 @@ impl StoreWriterTask {
         }
         let (hints, replies): (Vec<_>, Vec<_>) = discharges.into_iter().unzip();
         // An index that runs out of disk space can no longer serve queries.
-        let discharged = if self.reserve.is_used_up() {
+        let discharged = if self.reader.is_reserve_used_up() {
             Err(SubmitError::DiskFull)
         } else {
             let discharged = self.appender.discharge(hints.concat());
@@ -355,10 +356,12 @@ impl StoreWriterTask {
         dropped.map_err(|error| refused(&error))
     }
 
-    /// Seals the open log segment if it is worth compacting.
-    fn roll(&mut self) {
-        match self.appender.roll() {
+    /// Seals the open log segment if it is worth compacting. Returns what the next one lacks.
+    fn roll(&mut self, scope: CompactionScope) -> Option<SpaceShortage> {
+        match self.appender.roll(scope) {
             Ok(()) => {}
+            Err(StoreError::Read(_)) => {} // the index is being rebuilt, or closed
+            Err(StoreError::Space(shortage)) => return Some(shortage),
             Err(error @ StoreError::Log(LogError::Stopped(_))) => {
                 self.state.stop_for_good(chain(&error))
             }
@@ -366,6 +369,7 @@ impl StoreWriterTask {
                 tracing::warn!(error = &error as &dyn Error, "cannot begin a new segment")
             }
         }
+        None
     }
 
     /// Lets the time of queries advance without writes, also on a full disk. Otherwise queries here
@@ -483,7 +487,7 @@ impl StoreWriterTask {
     /// Returns the wall time for a write. Fails if the disk is full or the clock is not trusted.
     fn time_to_write(&mut self) -> Result<u64, SubmitError> {
         let time = self.time();
-        if self.reserve.is_short() {
+        if self.reader.is_short_of_space() {
             self.state.set_disk_full(true);
             return Err(SubmitError::DiskFull);
         }

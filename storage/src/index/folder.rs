@@ -3,8 +3,9 @@
 //! Nothing here opens an engine. The index of a store is in `index-N` below the folder it was
 //! given; a rebuild takes the next N, so that an engine which still holds the old files open is
 //! never in the way. The newest abandoned folder is kept as `set-aside-N`, so that operators can
-//! examine it, until the next erasure.
+//! examine it, until the next erasure or until its space is needed.
 
+use crate::space::LAST_BYTES;
 use std::fmt::Write as _;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -15,8 +16,6 @@ const INDEX: &str = "index-";
 const SET_ASIDE: &str = "set-aside-";
 /// Name of the temporary file that probes for free disk space.
 const ROOM: &str = "room";
-/// Free space required before an index that hit a full disk is retried: 16 MiB.
-const ROOM_BYTES: usize = 16 << 20;
 /// Filler for the probe file. It is non-zero, because some file systems do not store zeros.
 const ROOM_CHUNK: [u8; 4 << 10] = [0xA5; 4 << 10];
 
@@ -88,6 +87,26 @@ pub fn remove_before(dir: &Path, current: u32) -> io::Result<()> {
     std::fs::File::open(dir)?.sync_all()
 }
 
+/// Removes the index folders in `dir` that were set aside. Returns whether there were any.
+///
+/// # Errors
+///
+/// Fails on an I/O error.
+pub fn remove_set_aside(dir: &Path) -> io::Result<bool> {
+    let aside = numbers(dir, SET_ASIDE)?;
+    for number in &aside {
+        let folder = dir.join(format!("{SET_ASIDE}{number}"));
+        let mut paths = Vec::new();
+        collect(&folder, &folder, &mut paths)?;
+        // An abandoned engine keeps its files open, so removing them would free nothing.
+        for path in paths {
+            std::fs::File::create(folder.join(path))?;
+        }
+        remove_if_there(&folder)?;
+    }
+    Ok(!aside.is_empty())
+}
+
 /// Removes the probe file that a process leaves in `dir` if it is killed during `has_room`.
 pub fn remove_leftovers(dir: &Path) {
     // The file rarely exists. If it cannot be removed, the next probe overwrites it.
@@ -98,7 +117,9 @@ pub fn remove_leftovers(dir: &Path) {
 pub fn has_room(dir: &Path) -> bool {
     let path = dir.join(ROOM);
     let filled = std::fs::File::create(&path).and_then(|mut file| {
-        (0..ROOM_BYTES / ROOM_CHUNK.len()).try_for_each(|_| file.write_all(&ROOM_CHUNK))?;
+        (0..LAST_BYTES)
+            .step_by(ROOM_CHUNK.len())
+            .try_for_each(|_| file.write_all(&ROOM_CHUNK))?;
         file.sync_all()
     });
     filled.and(std::fs::remove_file(&path)).is_ok()
@@ -174,6 +195,18 @@ fn only_one_folder_is_kept_aside_and_its_number_is_not_reused() {
         assert_eq!(set_aside_all(dir.path()).unwrap(), number + 1);
         assert_eq!(names(), [format!("set-aside-{number}")]);
     }
+}
+
+#[test]
+fn removing_what_was_set_aside_frees_even_the_files_that_are_still_open() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::create_dir(folder(dir.path(), 1)).unwrap();
+    let mut open = std::fs::File::create(folder(dir.path(), 1).join("db")).unwrap();
+    open.write_all(b"entries").unwrap();
+    assert!(!remove_set_aside(dir.path()).unwrap());
+    set_aside_all(dir.path()).unwrap();
+    assert!(remove_set_aside(dir.path()).unwrap() && !is_used(dir.path()));
+    assert_eq!(open.metadata().unwrap().len(), 0);
 }
 
 #[test]

@@ -10,20 +10,21 @@ use super::walk::{BatchPiece, WalkItem, pieces};
 use std::io;
 
 impl LogCompactor {
-    /// The oldest sealed segment with claims that compaction would pack into rows.
+    /// The sealed segments with claims that compaction would pack into rows, oldest first.
     ///
     /// Reads the start of each segment once while the log is open. A segment that cannot be read is
     /// passed over, since the scrubber reports it.
-    pub fn next_to_convert(&self) -> Option<u32> {
+    pub fn to_convert(&self) -> Vec<u32> {
         if !self.shared.has_rows() {
-            return None;
+            return Vec::new();
         }
         let is_old = |segment: &SharedSegment| {
             let look = || self.begins_without_rows(segment).unwrap_or(false);
             *segment.predates_rows.get_or_init(look)
         };
-        let mut sealed = self.shared.sealed().into_iter();
-        sealed.find(|number| self.shared.segment(*number).is_some_and(|it| is_old(&it)))
+        let mut sealed = self.shared.sealed();
+        sealed.retain(|number| self.shared.segment(*number).is_some_and(|it| is_old(&it)));
+        sealed
     }
 
     fn begins_without_rows(&self, segment: &SharedSegment) -> io::Result<bool> {

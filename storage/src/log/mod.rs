@@ -18,6 +18,7 @@ mod compact;
 mod conversion;
 mod copied;
 mod copy_reader;
+mod density;
 mod draft;
 mod error;
 mod extent;

@@ -7,6 +7,7 @@
 use super::LogSettings;
 use super::batch::BatchOwner;
 use super::bytes::narrow;
+use super::density::FrameDensity;
 use super::error::LogError;
 use super::frame::{Frame, ROWS_SINCE};
 use super::manifest::LogManifest;
@@ -43,6 +44,8 @@ pub(super) struct SharedSegment {
     pub(super) last_at: u32,
     /// Whether this sealed segment was written before the log had rows, once that is known.
     pub(super) predates_rows: OnceLock<bool>,
+    /// How densely the frames are packed, once appends can no longer change the sample.
+    pub(super) density: OnceLock<FrameDensity>,
 }
 
 impl SharedSegment {
@@ -63,6 +66,7 @@ impl SharedSegment {
             path: OnceLock::new(),
             last_at,
             predates_rows: OnceLock::new(),
+            density: OnceLock::new(),
         }
     }
 

@@ -167,6 +167,21 @@ impl LogWriter {
         }
     }
 
+    /// The bytes that [`LogWriter::roll_early`] would allocate for the next segment.
+    pub fn bytes_to_roll(&self) -> u32 {
+        let spare = *self.shared.spare();
+        match spare {
+            SpareSegment::Ready(_) => 0,
+            SpareSegment::Absent | SpareSegment::BeingMade => self.shared.next_segment_bytes(),
+        }
+    }
+
+    /// The preallocated bytes at the end of the open segment, which sealing it frees.
+    pub fn unused_bytes(&self) -> u32 {
+        let active = self.active.as_ref();
+        active.map_or(0, |active| active.capacity.saturating_sub(active.end))
+    }
+
     /// Records a data loss that left no trace in the log's files, by skipping a segment number and
     /// continuing in a new segment. Later starts report the skipped segment as missing, until
     /// [`LogCompactor::close_gap`] is called. Returns the damage report for it.

@@ -2,6 +2,7 @@
 
 use crate::index::IndexError;
 use crate::log::{self, LogError, LogPosition};
+use crate::space::SpaceShortage;
 use model::clock::ClockError;
 use std::{fmt, io};
 
@@ -17,6 +18,12 @@ pub struct RebuildProgress {
 }
 
 impl RebuildProgress {
+    /// The share of the rebuild that is done, from 0 to 100.
+    pub fn percent(&self) -> u64 {
+        let percent = self.done.saturating_mul(100).checked_div(self.total);
+        percent.unwrap_or(0).min(100)
+    }
+
     /// Whether the log is read for the second time, which takes longer than the first.
     pub fn is_second_pass(&self) -> bool {
         self.done >= self.total / 2
@@ -25,12 +32,7 @@ impl RebuildProgress {
 
 impl fmt::Display for RebuildProgress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let percent = self
-            .done
-            .saturating_mul(100)
-            .checked_div(self.total)
-            .unwrap_or(0);
-        write!(f, "{} %", percent.min(100))?;
+        write!(f, "{} %", self.percent())?;
         let about = if self.is_second_pass() {
             "about"
         } else {
@@ -53,6 +55,9 @@ pub enum StoreError {
     /// The log could not be read to build the index. Check the disk and try again.
     #[error("cannot read the log to build the index")]
     Read(#[from] ReadError),
+    /// The work needs more disk space. Free it, and try again.
+    #[error(transparent)]
+    Space(#[from] SpaceShortage),
     /// An engine cannot make a new index in an empty folder. Check the folder's disk.
     #[error("cannot create a new index in {folder}")]
     NewIndex {

@@ -43,6 +43,7 @@ mod tests;
 pub use entries::element::HomeElement;
 pub use entries::summary::RecordCounts;
 pub use error::{AppendError, EraseError, ReadError, RebuildProgress, StoreError};
+pub use maintenance::backlog::{CompactionBacklog, CompactionScope};
 pub use maintenance::index_state::RebuildReason;
 pub use maintenance::tasks::{ScrubResult, StoreMaintenance};
 pub use maintenance::verify::{RecordFault, StoreVerification};

@@ -18,6 +18,7 @@ use super::write::append::StoreWriter;
 use crate::disk::Disk;
 use crate::index::{IndexEngine, folder};
 use crate::log::{DamageKind, LogError, LogPosition, LogRecovery, LogWriter};
+use crate::space::DiskReserve;
 use model::clock::HybridClock;
 use model::set::SetKey;
 use model::{Home, Stamp};
@@ -82,7 +83,8 @@ impl Store {
     ///
     /// Returns once the store is ready, or after reading `open_frames_max` frames. In the latter
     /// case, writes and queries are refused until [`super::StoreMaintenance::step`] has finished
-    /// the work.
+    /// the work. That also holds for a rebuild that lacks disk space, unless `open_frames_max`
+    /// demands that it finishes.
     ///
     /// # Errors
     ///
@@ -132,6 +134,7 @@ impl Store {
             .max(Stamp::new(wall_ms, 0).unwrap_or(Stamp::ZERO));
         let held_until = recovery.greatest_stamp;
         let place = StorePlace {
+            reserve: DiskReserve::new(Arc::clone(&disk), settings.reserve_bytes),
             disk,
             wal_dir,
             db_dir,
@@ -228,8 +231,13 @@ impl SharedStore {
         }
         if reason.is_some() {
             lost = 0;
-            self.start_over(&mut writer)?;
-            self.work_off(&mut writer, &mut frames_max.clone())?;
+            match self.start_over(&mut writer) {
+                Err(StoreError::Space(_)) if self.may_open_unfinished() => {}
+                started => {
+                    started?;
+                    self.work_off(&mut writer, &mut frames_max.clone())?;
+                }
+            }
         } else {
             self.mark(writer.number, IndexCondition::Open)?;
         }
@@ -310,6 +318,7 @@ impl SharedStore {
         }
         writer.number = number;
         writer.summary = summary;
+        writer.is_rebuilding = summary.postings < summary.ids;
         writer.is_doubted = !trusted;
         writer.check = (!trusted).then(|| CheckProgress::new(writer));
         self.publish_check(writer);
@@ -325,6 +334,7 @@ impl SharedStore {
             let frames = match self.step(writer) {
                 Ok(frames) => frames,
                 Err(StoreError::Read(ReadError::Index(_))) => return Ok(false),
+                Err(StoreError::Space(_)) if self.may_open_unfinished() => break,
                 Err(error) => return Err(error),
             };
             if frames == 0 {
@@ -333,6 +343,11 @@ impl SharedStore {
             *budget = budget.saturating_sub(frames.max(STEP_FRAMES));
         }
         Ok(true)
+    }
+
+    /// Whether the caller goes on to run maintenance, which finishes a rebuild.
+    fn may_open_unfinished(&self) -> bool {
+        self.place.settings.open_frames_max < u64::MAX
     }
 }
 

@@ -143,7 +143,7 @@ def disk_full(trial):
     run("fallocate", "--length", "750M", foreign)
     trial.follow(full, "Check", "Something else lies there")
     foreign.unlink()
-    trial.follow(full, "Proof")
+    trial.follow(full, "The log holds records that the node no longer needs", "Proof")
     run("fallocate", "--length", "750M", foreign)
     trial.follow(full, "Check")
     site.grow_disk(2, "2G")

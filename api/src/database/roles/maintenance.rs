@@ -7,7 +7,7 @@ use api_types::admin::{
 
 /// Compacts, backs up, learns and repairs on an operator's order.
 pub trait DatabaseMaintenance: Send + Sync {
-    /// Rewrites sealed log segments without obsolete data. Has no timeout.
+    /// Rewrites the log segments that hold obsolete data. Has no timeout.
     fn compact(&self) -> DatabaseFuture<'_, Result<CompactionReport, ReadError>>;
 
     /// Backs up the new part of this node's log, and returns when it is stored. Fails if backups

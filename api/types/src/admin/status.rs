@@ -77,7 +77,7 @@ pub struct NodeGauges {
 }
 
 /// The result of a log compaction.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Compaction)]
 pub struct CompactionReport {
     /// The number of log segments that the compaction rewrote.
@@ -86,4 +86,10 @@ pub struct CompactionReport {
     pub bytes_before: u64,
     /// The size of the rewritten segments after compaction, in bytes.
     pub bytes_after: u64,
+    /// An estimate of the bytes that a later compaction can still free. Earlier releases omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bytes_reclaimable: Option<u64>,
+    /// The disk space that the compaction lacked to finish, in words; absent if it lacked none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shortage: Option<String>,
 }

@@ -27,6 +27,7 @@ use crate::learn::LearnCommand;
 use crate::local::open::OpenCommand;
 use crate::merge::MergeCommand;
 use crate::node::NodeCommand;
+use crate::node::compact::CompactCommand;
 use crate::node::config::ConfigCommand;
 use crate::node::init::InitCommand;
 use crate::node::repair::RepairCommand;
@@ -298,6 +299,12 @@ pub enum NodeTaskCommand {
     /// Subcommands that list and change the members of the cluster.
     #[command(flatten)]
     Membership(NodeCommand),
+    /// Frees the disk space of records that a node no longer needs
+    ///
+    /// The node at --admin-url rewrites every segment of its log that holds such records, and keeps
+    /// serving meanwhile. Nodes do this by themselves after an erasure, after partitions have moved
+    /// away, and on a full disk. The metric stemedb_disk_reclaimable_bytes shows the gain.
+    Compact(CompactCommand),
     /// Shows how far a node is in sync with the others; pauses, limits or forces repair
     ///
     /// Nodes compare their shared records every second or two and send each other the missing ones.

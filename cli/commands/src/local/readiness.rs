@@ -70,6 +70,13 @@ pub(super) fn wait_until_ready(
 
 /// Describes why the node is not ready, if none of the causes passes by itself.
 fn lasting_cause(folder: &LocalFolder, mut findings: Vec<ReportedFinding>) -> Option<String> {
+    let has = |code: Code| findings.iter().find(|it| it.code == code.as_str());
+    if let Some(shortage) = has(Code::IndexRebuilding).and(has(Code::SpaceLacking)) {
+        return Some(format!(
+            "the node on {folder} is not ready: {}",
+            shortage.what
+        ));
+    }
     findings.retain(|finding| finding.severity == ReportedSeverity::RefusesTraffic);
     let lasts = |it: &ReportedFinding| LASTING.iter().any(|code| it.code == code.as_str());
     let cause = findings.first().filter(|_| findings.iter().all(lasts))?;

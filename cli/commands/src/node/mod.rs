@@ -1,6 +1,7 @@
 //! `stemedb node`: sets up a node, and lists or changes the members of its cluster.
 
 mod change;
+pub(crate) mod compact;
 pub(crate) mod config;
 pub(crate) mod init;
 pub(crate) mod list;

@@ -20,16 +20,16 @@ use crate::read::gather::ClaimGatherer;
 use crate::read::query::QueryCoordinator;
 use crate::services::NodeServices;
 use crate::store::blocking_pool::BlockingPool;
+use crate::store::compaction::Compactor;
 use crate::store::state::NodeState;
 use crate::store::writer::WriterQueue;
 use api::database::{Database, DatabaseFuture, NodeIdentity, ReadError};
 use node_world::Entropy;
 use std::path::PathBuf;
-use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use storage::disk::Disk;
-use storage::store::{StoreMaintenance, StoreReader};
+use storage::store::StoreReader;
 use tokio::sync::mpsc;
 
 /// Answers the requests of this node's clients and operators, for its whole cluster.
@@ -43,10 +43,8 @@ pub(super) struct NodeDatabase {
     pub(super) audit: AuditSender,
     pub(super) reader: StoreReader,
     pub(super) writer: WriterQueue,
-    pub(super) maintenance: Mutex<StoreMaintenance>,
     pub(super) blocking_pool: BlockingPool,
-    /// Runs log compactions one at a time, outside the pool that serves clients.
-    pub(super) compactions: BlockingPool,
+    pub(super) compactor: Arc<Compactor>,
     /// `None` if this node keeps no backups.
     pub(super) backups: Option<KeptBackups>,
     pub(super) state: Arc<NodeState>,
@@ -106,17 +104,8 @@ impl SharedDatabase {
         &self,
         read: impl FnOnce(&NodeDatabase) -> Result<T, ReadError> + Send + 'static,
     ) -> DatabaseFuture<'_, Result<T, ReadError>> {
-        self.read_until(&self.0.blocking_pool, |database, _| read(database))
-    }
-
-    /// Runs work in a blocking pool; a flag tells the work when the caller no longer waits.
-    fn read_until<'a, T: Send + 'static>(
-        &self,
-        blocking_pool: &'a BlockingPool,
-        read: impl FnOnce(&NodeDatabase, &AtomicBool) -> Result<T, ReadError> + Send + 'static,
-    ) -> DatabaseFuture<'a, Result<T, ReadError>> {
         let database = Arc::clone(&self.0);
-        let run = blocking_pool.run(move |abandoned| read(&database, abandoned));
+        let run = self.0.blocking_pool.run(move |_| read(&database));
         Box::pin(async move { run.await.unwrap_or(Err(ReadError::Fault)) })
     }
 }

@@ -125,15 +125,15 @@ fn compaction_converts_an_old_segment_once_and_keeps_its_positions() {
     let mut log = open_roomy(&disk, FIRST_VERSION);
     let expected = stored(&mut log, &records(&archives));
     log.roll_early().unwrap();
-    assert_eq!(log.compactor().next_to_convert(), None);
+    assert_eq!(log.compactor().to_convert(), [0; 0]);
     log.raise(WITH_ROWS).unwrap();
-    assert_eq!(log.compactor().next_to_convert(), Some(1));
+    assert_eq!(log.compactor().to_convert().first(), Some(&1));
     let converted = compact(&log);
     assert!(
         converted.bytes_after * 2 < converted.bytes_before,
         "{converted:?}"
     );
-    assert_eq!(log.compactor().next_to_convert(), None);
+    assert_eq!(log.compactor().to_convert(), [0; 0]);
     check(&log, &expected);
 
     // A scan that resumes near the end reads no earlier batch, and so misses the damage there.

@@ -1,12 +1,13 @@
-//! Decides which frames of a segment compaction keeps, and removes the entries of the others.
+//! Compacts a segment: decides which of its frames to keep, and removes the entries of the others.
 
+use super::backlog::{CompactionScope, DueSegment};
 use crate::index::IndexBatch;
 use crate::index::entry::IdEntry;
-use crate::log::{Frame, FrameKnowledge, LogPosition, LostRecord};
+use crate::log::{Frame, FrameKnowledge, LogError, LogPosition, LostRecord, SegmentCompaction};
 use crate::store::entries::summary::{
     SegmentGarbage, all_superseded, superseded, superseded_position,
 };
-use crate::store::error::ReadError;
+use crate::store::error::{ReadError, StoreError};
 use crate::store::shared::state::SharedStore;
 use model::{Home, RecordId};
 use std::collections::BTreeMap;
@@ -19,17 +20,17 @@ const FORGOTTEN_AT_ONCE: usize = 64;
 const FRAMES_A_REST: usize = 64;
 
 /// Uses the index to tell compaction which frames of a segment to keep.
-pub(super) struct CompactionKnowledge<'s> {
-    pub(super) shared: &'s SharedStore,
+struct CompactionKnowledge<'s> {
+    shared: &'s SharedStore,
     /// For each dropped partition, the position before which its records are durably removed from
     /// the index.
-    pub(super) dropped: &'s BTreeMap<Home, LogPosition>,
-    pub(super) erases: bool,
+    dropped: &'s BTreeMap<Home, LogPosition>,
+    erases: bool,
     /// Whether a frame was kept only because its index lookup failed.
-    pub(super) in_doubt: bool,
+    in_doubt: bool,
     /// Number of frames examined since the last pause.
-    pub(super) looked_at: usize,
-    pub(crate) rest: &'s mut dyn FnMut(),
+    looked_at: usize,
+    rest: &'s mut dyn FnMut(),
 }
 
 impl FrameKnowledge for CompactionKnowledge<'_> {
@@ -71,14 +72,91 @@ impl FrameKnowledge for CompactionKnowledge<'_> {
 }
 
 impl SharedStore {
-    /// Whether a segment holds frames that are no longer needed.
-    pub(crate) fn has_garbage(&self, segment: u32) -> Result<bool, ReadError> {
-        self.with_index(|index| Ok(index.get(&SegmentGarbage::key(segment))?.is_some()))
+    /// See [`crate::store::StoreMaintenance::compact_gently`].
+    pub(super) fn compact_next(
+        &self,
+        scope: CompactionScope,
+        rest: &mut dyn FnMut(),
+    ) -> Result<Option<SegmentCompaction>, StoreError> {
+        self.must_have_postings()?;
+        let due = self.due_segments(scope)?;
+        // While a partition is being dropped, its garbage frames cannot be removed yet.
+        let Some(dropped) = self.dropped_for_good() else {
+            return Ok(None);
+        };
+        let mut first_shortage = None;
+        for segment in due {
+            let rewrite = || self.compact_segment(&segment, &dropped, rest);
+            match self.with_space_to_compact(&segment, rewrite) {
+                Ok(None) => {}
+                Err(StoreError::Space(shortage)) => {
+                    first_shortage.get_or_insert(shortage);
+                }
+                done => return done,
+            }
+        }
+        first_shortage.map_or(Ok(None), |shortage| Err(shortage.into()))
+    }
+
+    /// Rewrites a segment, and updates its entries in the index. Returns `None` if it is missing.
+    fn compact_segment(
+        &self,
+        due: &DueSegment,
+        dropped: &BTreeMap<Home, LogPosition>,
+        rest: &mut dyn FnMut(),
+    ) -> Result<Option<SegmentCompaction>, StoreError> {
+        let segment = due.number;
+        let before = due.garbage;
+        // Flush first: after a crash, a stale index would point to frames that compaction
+        // drops.
+        self.with_index(|index| Ok(index.flush()?))?;
+        let superseded = self.superseded_in(segment)?;
+        let mut known = CompactionKnowledge {
+            shared: self,
+            dropped,
+            erases: before.erased > 0,
+            in_doubt: false,
+            looked_at: 0,
+            rest: &mut *rest,
+        };
+        let compacted = match self
+            .compactor
+            .compact_knowing(segment, self.stamp(), &mut known)
+        {
+            Err(LogError::NotSealed(_)) => return Ok(None),
+            compacted => compacted?,
+        };
+        self.mended().remove(&segment);
+        let is_clean = !known.in_doubt && compacted.damages.is_empty();
+        // Damaged bytes that were copied aside may belong to any frame.
+        let is_gone = is_clean && self.compactor.has_copies(segment).is_ok_and(|has| !has);
+        if is_gone {
+            self.forget(superseded, rest)?;
+        }
+        let _writer = self.writer();
+        self.with_index(|index| {
+            let key = SegmentGarbage::key(segment);
+            let now = index
+                .get(&key)?
+                .as_deref()
+                .and_then(SegmentGarbage::decode)
+                .unwrap_or_default();
+            let mut batch = IndexBatch::default();
+            match now.without(before) {
+                SegmentGarbage {
+                    bytes: 0,
+                    erased: 0,
+                } => batch.delete(key),
+                left => batch.put(key, left.encode()),
+            }
+            Ok(index.apply(batch)?)
+        })?;
+        Ok(Some(compacted))
     }
 
     /// For each dropped partition, the position before which only its erased ids remain. Returns
     /// `None` while any drop is in progress.
-    pub(super) fn dropped_for_good(&self) -> Option<BTreeMap<Home, LogPosition>> {
+    fn dropped_for_good(&self) -> Option<BTreeMap<Home, LogPosition>> {
         let sums = self.sums();
         sums.going().is_none().then(|| {
             sums.all_dropped()
@@ -158,7 +236,7 @@ impl SharedStore {
     }
 
     /// The keys of the `superseded` entries for a segment's frames. Scans all `superseded` entries.
-    pub(super) fn superseded_in(&self, segment: u32) -> Result<Vec<Vec<u8>>, ReadError> {
+    fn superseded_in(&self, segment: u32) -> Result<Vec<Vec<u8>>, ReadError> {
         self.with_index(|index| {
             let mut keys = Vec::new();
             index.scan(&all_superseded(), &[], &mut |key, _| {

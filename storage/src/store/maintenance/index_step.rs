@@ -1,6 +1,7 @@
 //! Chooses the next step of work on the index, and resumes after its disk was full.
 
 use crate::index::{IndexError, folder};
+use crate::space::{DiskWork, LAST_BYTES};
 use crate::store::error::{ReadError, StoreError};
 use crate::store::shared::state::{IndexWriter, SharedStore, StoreState};
 use model::Stamp;
@@ -15,8 +16,8 @@ impl SharedStore {
         if !self.has_index() {
             self.start_over(writer)?;
         }
-        if self.lacks_room() && !self.try_again(writer)? {
-            return Ok(0);
+        if self.lacks_room() {
+            self.try_again(writer)?;
         }
         match self.catch_up(writer)? {
             0 if writer.is_doubted => Ok(self.check_on(writer)?),
@@ -29,10 +30,13 @@ impl SharedStore {
     }
 
     /// Recovers from a full index disk once space is free: resumes the index, or starts a rebuild
-    /// if the engine still refuses writes. Returns `false` while the disk is full.
-    fn try_again(&self, writer: &mut IndexWriter) -> Result<bool, StoreError> {
-        if self.place.engine.has_folder() && !folder::has_room(&self.place.db_dir) {
-            return Ok(false);
+    /// if the engine still refuses writes. Fails while the disk is full.
+    fn try_again(&self, writer: &mut IndexWriter) -> Result<(), StoreError> {
+        let place = &self.place;
+        let db_dir = &place.db_dir;
+        if place.engine.has_folder() {
+            let lack = || (place.reserve).after_failure(DiskWork::IndexRebuild, db_dir, LAST_BYTES);
+            self.making_space(|| folder::has_room(db_dir).then_some(()).ok_or_else(lack))?;
         }
         self.room_found();
         // Reload the summary, since only the index knows whether the failed batch was applied.
@@ -54,6 +58,6 @@ impl SharedStore {
             }
             Err(error) => return Err(error.into()),
         }
-        Ok(true)
+        Ok(())
     }
 }

@@ -3,6 +3,7 @@
 //! Nothing here appends a record. [`tasks::StoreMaintenance`] is the handle. The writer calls in
 //! here too, to bring the index up to date after a failed append and to close it.
 
+pub(super) mod backlog;
 mod census;
 pub(super) mod check;
 mod check_entries;
@@ -14,5 +15,6 @@ pub(super) mod missing;
 pub(super) mod purge;
 pub(super) mod read_ahead;
 pub(super) mod rebuild;
+mod space;
 pub(super) mod tasks;
 pub(super) mod verify;

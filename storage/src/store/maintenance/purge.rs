@@ -68,9 +68,11 @@ impl SharedStore {
             return Ok(false);
         };
         if self.place.engine.has_folder() {
-            let number = self.rewrite_index(due, rest)?;
-            folder::remove_before(&self.place.db_dir, number)
-                .map_err(failed("remove the earlier folders of the index"))?;
+            self.with_space_to_purge(|| {
+                let number = self.rewrite_index(due, rest)?;
+                folder::remove_before(&self.place.db_dir, number)
+                    .map_err(failed("remove the earlier folders of the index"))
+            })?;
         }
         self.remove_damaged_copies()?;
         let mut batch = IndexBatch::default();
@@ -110,29 +112,13 @@ impl SharedStore {
         let made = folder::make_next(db_dir, current);
         drop(writer);
         let number = made.map_err(failed("make a folder for the copy of the index"))?;
-        let rewritten = self
-            .must_have_room(current)
-            .and_then(|()| self.copy_index(due, number, rest));
+        let rewritten = self.copy_index(due, number, rest);
         if rewritten.is_err() {
             drop(self.mirror.end());
             // If this fails too, the next purge removes it.
             std::fs::remove_dir_all(folder::folder(db_dir, number)).ok();
         }
         rewritten.map(|()| number)
-    }
-
-    /// Fails unless twice the index's size is free, since a copy that filled the disk would stop
-    /// all writes.
-    fn must_have_room(&self, current: u32) -> Result<(), StoreError> {
-        let disk = &self.place.disk;
-        let path = folder::folder(&self.place.db_dir, current);
-        match (disk.used_bytes(&path), disk.room(&path)) {
-            (Ok(used), Ok(room)) if room.free_bytes < used.saturating_mul(2) => {
-                let doing = "copy the index, which takes twice its size in free space";
-                Err(failed(doing)(io::ErrorKind::StorageFull.into()))
-            }
-            _ => Ok(()),
-        }
     }
 
     fn copy_index(

@@ -41,16 +41,23 @@ struct RebuildStep {
 }
 
 impl SharedStore {
-    /// Begins a new, empty index, under a new number; the old one is set aside.
+    /// Begins a new, empty index, under a new number; the old one is set aside. Without space for
+    /// the new index, the store is left with none.
     pub(crate) fn start_over(&self, writer: &mut IndexWriter) -> Result<(), StoreError> {
         let place = &self.place;
         let failed = |doing| move |source| StoreError::Folder { doing, source };
         (writer.check, writer.is_doubted) = (None, false);
         self.publish_check(writer);
         writer.summary = IndexSummary::EMPTY;
+        self.discard_index();
+        self.sums().clear();
         if place.engine.has_folder() {
-            let number = folder::set_aside_all(&place.db_dir)
+            let unused = folder::set_aside_all(&place.db_dir)
                 .map_err(failed("set the index folder aside"))?;
+            // An abandoned engine may still write to its folder's path, even if that is removed.
+            writer.number = writer.number.max(unused - 1);
+            self.must_have_space_to_rebuild(writer)?;
+            let number = writer.number + 1;
             let note = self.note(number, IndexCondition::Open);
             note.write(&*place.disk, &place.wal_dir)
                 .map_err(failed("record which folder holds the index"))?;
@@ -70,7 +77,7 @@ impl SharedStore {
         batch.put(key, value);
         batch.put(IndexSummary::key(), IndexSummary::EMPTY.encode());
         index.apply(batch).map_err(unusable)?;
-        self.sums().clear();
+        writer.is_rebuilding = true;
         self.put(index);
         self.publish(&writer.summary);
         Ok(())
@@ -81,8 +88,12 @@ impl SharedStore {
     pub(super) fn catch_up(&self, writer: &mut IndexWriter) -> Result<u64, StoreError> {
         let end = self.log.end();
         if writer.summary.postings >= end {
+            writer.end_rebuild();
             self.publish(&writer.summary);
             return Ok(0);
+        }
+        if writer.is_rebuilding {
+            self.must_have_space_to_rebuild(writer)?;
         }
         let pass = self.next_pass(&writer.summary, end);
         let before = writer.summary;
@@ -93,6 +104,7 @@ impl SharedStore {
         self.publish(&ran.summary);
         self.watches.touch(ran.concerned);
         if ran.summary.postings >= end {
+            writer.end_rebuild();
             tracing::info!(
                 records = ran.summary.counts.records(),
                 %end,

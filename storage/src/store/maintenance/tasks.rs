@@ -3,21 +3,18 @@
 //! This module decides which work is due, but not when to run it. The caller is a node's
 //! maintenance thread, or a simulation.
 
-use super::compaction::CompactionKnowledge;
+use super::backlog::{CompactionBacklog, CompactionScope};
 use super::read_ahead::IndexReadAhead;
-use crate::index::IndexBatch;
 use crate::index::entry::IdEntry;
 use crate::log::{
-    DamageKind, Frame, FrameReadError as LogReadError, LogDamage, LogError, LogPosition,
-    LogScrubber, ScanItem, SegmentCompaction,
+    DamageKind, Frame, FrameReadError as LogReadError, LogDamage, LogPosition, LogScrubber,
+    ScanItem, SegmentCompaction,
 };
-use crate::store::entries::summary::SegmentGarbage;
 use crate::store::error::{ReadError, RebuildProgress, StoreError};
 use crate::store::shared::check_progress::CheckProgress;
 use crate::store::shared::state::{SharedStore, StoreState};
 use crate::stored::StoredRecord;
 use model::{Home, RecordId};
-use std::ops::ControlFlow;
 use std::sync::Arc;
 
 /// The handle for a store's background work. Several may be used at once.
@@ -61,8 +58,8 @@ impl StoreMaintenance {
     ///
     /// # Errors
     ///
-    /// Returns a [`StoreError`] for a problem that a rebuild cannot fix, such as a full disk. Retry
-    /// later.
+    /// Returns a [`StoreError`] for a problem that a rebuild cannot fix, such as
+    /// [`StoreError::Space`]. Retry later.
     pub fn step(&mut self) -> Result<bool, StoreError> {
         if let Some(ahead) = self.ahead.take_if(|_| self.shared.may_read_ahead()) {
             // The next step handles any error that this one met.
@@ -143,84 +140,48 @@ impl StoreMaintenance {
         Ok(all)
     }
 
-    /// Compacts a log segment like [`StoreMaintenance::compact_gently`], but without pauses.
+    /// Compacts a log segment like [`StoreMaintenance::compact_gently`], in the routine scope and
+    /// without pauses.
     ///
     /// # Errors
     ///
     /// Fails in the same cases as `compact_gently`.
     pub fn compact(&mut self) -> Result<Option<SegmentCompaction>, StoreError> {
-        self.compact_gently(&mut || {})
+        self.compact_gently(CompactionScope::Routine, &mut || {})
     }
 
-    /// Compacts the sealed segment that needs it most. Returns `None` if no segment is due.
+    /// Compacts the sealed segment in `scope` that needs it most, among those for which there is
+    /// disk space. Returns `None` if no segment is due.
     ///
-    /// A segment is due if it holds an erased body, exceeds the garbage limit, predates rows, or
-    /// was passed to [`StoreMaintenance::mend`]. Reads and appends continue; `rest` is called every
-    /// few milliseconds to yield CPU and disk time to them.
+    /// Reads and appends continue; `rest` is called every few milliseconds to yield CPU and disk
+    /// time to them.
     ///
     /// # Errors
     ///
-    /// Returns a [`StoreError`] if the index or the disk fails. The segment stays readable.
+    /// Returns [`StoreError::Space`] if there is space for none of the segments that are due, or
+    /// another [`StoreError`] if the index or the disk fails. The segment stays readable.
     pub fn compact_gently(
         &mut self,
+        scope: CompactionScope,
         rest: &mut dyn FnMut(),
     ) -> Result<Option<SegmentCompaction>, StoreError> {
-        let shared = &self.shared;
-        shared.must_have_postings()?;
-        let due = self.due()?;
-        // While a partition is being dropped, its garbage frames cannot be removed yet.
-        let Some(dropped) = shared.dropped_for_good() else {
-            return Ok(None);
-        };
-        for (segment, before) in due {
-            // Flush first: after a crash, a stale index would point to frames that compaction
-            // drops.
-            shared.with_index(|index| Ok(index.flush()?))?;
-            let superseded = shared.superseded_in(segment)?;
-            let mut known = CompactionKnowledge {
-                shared,
-                dropped: &dropped,
-                erases: before.erased > 0,
-                in_doubt: false,
-                looked_at: 0,
-                rest: &mut *rest,
-            };
-            let compacted =
-                match shared
-                    .compactor
-                    .compact_knowing(segment, shared.stamp(), &mut known)
-                {
-                    Err(LogError::NotSealed(_)) => continue,
-                    compacted => compacted?,
-                };
-            shared.mended().remove(&segment);
-            let is_clean = !known.in_doubt && compacted.damages.is_empty();
-            // Damaged bytes that were copied aside may belong to any frame.
-            let is_gone = is_clean && shared.compactor.has_copies(segment).is_ok_and(|has| !has);
-            if is_gone {
-                shared.forget(superseded, rest)?;
-            }
-            let _writer = shared.writer();
-            shared.with_index(|index| {
-                let key = SegmentGarbage::key(segment);
-                let now = index
-                    .get(&key)?
-                    .as_deref()
-                    .and_then(SegmentGarbage::decode)
-                    .unwrap_or_default();
-                let mut batch = IndexBatch::default();
-                match now.without(before) {
-                    SegmentGarbage {
-                        bytes: 0,
-                        erased: 0,
-                    } => batch.delete(key),
-                    left => batch.put(key, left.encode()),
-                }
-                Ok(index.apply(batch)?)
-            })?;
-            return Ok(Some(compacted));
-        }
-        Ok(None)
+        self.shared.compact_next(scope, rest)
+    }
+
+    /// Sums up the work that is left for compaction. Reads the start of each segment with garbage,
+    /// once while the store is open.
+    ///
+    /// # Errors
+    ///
+    /// Returns a [`ReadError`] if the index is unavailable.
+    pub fn backlog(&self) -> Result<CompactionBacklog, ReadError> {
+        self.shared.backlog()
+    }
+
+    /// Removes the index that was set aside at the last rebuild, if there is one, to free its
+    /// space.
+    pub fn remove_unused_index(&self) {
+        self.shared.remove_unused_index();
     }
 
     /// Removes the traces of erased records outside the log: subjects and predicates in the index
@@ -295,46 +256,5 @@ impl StoreMaintenance {
             }
         }
         Ok(unreadable)
-    }
-
-    /// The segments due for compaction: those with erased bodies first, then by most garbage.
-    fn due(&self) -> Result<Vec<(u32, SegmentGarbage)>, ReadError> {
-        let mut due = Vec::new();
-        self.shared.with_index(|index| {
-            index.scan(&SegmentGarbage::prefix(), &[], &mut |key, value| {
-                due.extend(SegmentGarbage::segment(key).zip(SegmentGarbage::decode(value)));
-                ControlFlow::Continue(())
-            })?;
-            Ok(())
-        })?;
-        let settings = &self.shared.place.settings;
-        let is_wasteful = |segment: u32, garbage: &SegmentGarbage| {
-            let length = self.shared.log.segment_bytes(segment);
-            let length = u64::from(length.max(settings.log.segment_bytes_after(0)));
-            // A claim counts with the length of a separate frame, which overstates a row's cells.
-            garbage.bytes.min(length) > length * u64::from(settings.garbage_percent_max) / 100
-        };
-        let open = self.shared.log.end().segment;
-        let mut requested = self.shared.mended().clone();
-        if settings.garbage_percent_max < 100 {
-            requested.extend(self.shared.compactor.next_to_convert());
-        }
-        let is_due = |segment: &u32, garbage: &SegmentGarbage| {
-            garbage.erased > 0 || is_wasteful(*segment, garbage) || requested.contains(segment)
-        };
-        let unnamed: Vec<_> = requested
-            .iter()
-            .filter(|segment| due.iter().all(|(other, _)| other != *segment))
-            .collect();
-        due.extend(
-            unnamed
-                .into_iter()
-                .map(|segment| (*segment, SegmentGarbage::default())),
-        );
-        due.retain(|(segment, garbage)| *segment < open && is_due(segment, garbage));
-        due.sort_by_key(|(segment, garbage)| {
-            (garbage.erased == 0, u64::MAX - garbage.bytes, *segment)
-        });
-        Ok(due)
     }
 }

@@ -18,6 +18,8 @@ pub struct StoreSettings {
     /// A sealed segment is compacted when its garbage exceeds this percentage, or when it holds an
     /// erased body. Default 50.
     pub garbage_percent_max: u8,
+    /// The [reserve](crate::space) in bytes on the disks of the log and the index. Default 0.
+    pub reserve_bytes: u64,
 }
 
 impl StoreSettings {
@@ -29,6 +31,7 @@ impl StoreSettings {
             open_frames_max: 20_000,
             clock_offset_ms_max: model::clock::OFFSET_MS_MAX,
             garbage_percent_max: 50,
+            reserve_bytes: 0,
         }
     }
 }

@@ -20,6 +20,7 @@ use crate::disk::Disk;
 use crate::index::mirror::IndexMirror;
 use crate::index::{Index, IndexEngine, IndexError};
 use crate::log::{LogCompactor, LogPosition, LogReader};
+use crate::space::DiskReserve;
 use crate::store::entries::dropped_home::DroppedHome;
 use crate::store::entries::summary::{IndexSummary, RecordCounts};
 use crate::store::error::{ReadError, RebuildProgress, StoreError};
@@ -44,6 +45,7 @@ pub(crate) struct StorePlace {
     pub(crate) db_dir: PathBuf,
     pub(crate) engine: IndexEngine,
     pub(crate) settings: StoreSettings,
+    pub(crate) reserve: DiskReserve,
     /// The secret key for computing set sums.
     pub(crate) set_key: SetKey,
     /// The newest stamp of a record that the log held when it was opened.
@@ -57,6 +59,10 @@ pub(crate) struct IndexWriter {
     pub(crate) summary: IndexSummary,
     /// The number of the index folder.
     pub(crate) number: u32,
+    /// Whether the index is being built from nothing, rather than catching up after a crash.
+    pub(crate) is_rebuilding: bool,
+    /// The estimated size of the index that is being built, once the log has been sampled.
+    pub(crate) expected_bytes: Option<u64>,
     /// The progress of the running index check, if any.
     pub(crate) check: Option<CheckProgress>,
     /// Whether the index was left by an unclean stop, and may lack entries until its check
@@ -166,12 +172,20 @@ impl IndexWriter {
         Self {
             summary: IndexSummary::EMPTY,
             number: 0,
+            is_rebuilding: false,
+            expected_bytes: None,
             check: None,
             is_doubted: false,
             checks: 0,
             rewrites: 0,
             discharges: 0,
         }
+    }
+
+    /// Notes that the index is complete.
+    pub(crate) fn end_rebuild(&mut self) {
+        self.is_rebuilding = false;
+        self.expected_bytes = None;
     }
 }
 
@@ -409,7 +423,19 @@ impl SharedStore {
             error = error as &dyn std::error::Error,
             "the index is discarded and rebuilt from the log"
         );
-        if let IndexSlot::Open(index) = std::mem::replace(&mut *slot, IndexSlot::Broken) {
+        self.vacate(&mut slot);
+    }
+
+    /// Abandons the index, if one is open, before a rebuild.
+    pub(crate) fn discard_index(&self) {
+        let mut slot = self.slot.write().unwrap_or_else(PoisonError::into_inner);
+        if !matches!(*slot, IndexSlot::Closed) {
+            self.vacate(&mut slot);
+        }
+    }
+
+    fn vacate(&self, slot: &mut IndexSlot) {
+        if let IndexSlot::Open(index) = std::mem::replace(slot, IndexSlot::Broken) {
             abandon(index);
         }
         let progress = RebuildProgress {

@@ -1,6 +1,7 @@
 //! Tests the closed time: only records from other owners change the set at or below it, despite
 //! crashes and failures.
 
+use super::super::CompactionScope;
 use super::super::{
     IdLookup, IncomingRecord, MergeOutcome, RecordSource, StoreError, StoreReader, StoreState,
     StoreWriter,
@@ -151,7 +152,7 @@ proptest! {
                 CloseStep::Raise(ms) => drop(appender.raise_ceiling(at(ms), world.wall_ms)),
                 CloseStep::Pass(ms) => world.wall_ms += ms,
                 CloseStep::Tidy => {
-                    drop(appender.roll());
+                    drop(appender.roll(CompactionScope::AllGarbage));
                     drop(appender.maintenance().compact());
                 }
                 CloseStep::Restart => {

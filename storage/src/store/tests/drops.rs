@@ -1,6 +1,7 @@
 //! Dropped partitions leave the index and the log in steps, despite interruptions, and no other
 //! data is removed.
 
+use super::super::CompactionScope;
 use super::super::entries::dropped_home::STEP;
 use super::super::{
     AppendOutcome, IdLookup, IncomingRecord, MergeOutcome, RecordSource, StoreError, StoreReader,
@@ -87,7 +88,7 @@ fn a_dropped_home_leaves_the_index_and_the_log_and_a_rebuild_agrees() {
         settle(&mut appender.maintenance());
         expected.check(&reader);
         assert!(!reader.holds_records(home).unwrap());
-        appender.roll().unwrap();
+        appender.roll(CompactionScope::AllGarbage).unwrap();
         compact_all(&mut appender);
         expected.check(&reader);
         for n in (0..RECORDS).filter(|n| !expected.erased.contains(n)) {
@@ -274,7 +275,7 @@ fn the_frame_of_an_earlier_drop_leaves_the_log_and_the_last_stays() {
         }
         drop_home(&mut appender, &reader, 0, &mut expected);
         settle(&mut appender.maintenance());
-        appender.roll().unwrap();
+        appender.roll(CompactionScope::AllGarbage).unwrap();
         compact_all(&mut appender);
         expected.check(&reader);
         assert!(!held(&world, 0), "round {round}");

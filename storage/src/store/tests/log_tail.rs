@@ -1,6 +1,7 @@
 //! A reader that starts with all records of a store and follows the tail knows every record, or is
 //! told that it missed some.
 
+use super::super::CompactionScope;
 use super::super::{EraseError, StoreChange, StoreReader, StoreTail, TailError};
 use super::merges::{MergeEntry, drop_home, entry, incoming};
 use super::world::{ExpectedStore, RECORDS, TestStore, agent, record};
@@ -122,7 +123,7 @@ proptest! {
                 }
                 TailStep::Maintain => drop(appender.maintenance().step().unwrap()),
                 TailStep::Compact => drop(appender.maintenance().compact().unwrap()),
-                TailStep::Roll => appender.roll().unwrap(),
+                TailStep::Roll => appender.roll(CompactionScope::AllGarbage).unwrap(),
                 TailStep::ReadOn => follower.read_on(&reader),
                 TailStep::ReadOne => {
                     follower.read_one(&reader);

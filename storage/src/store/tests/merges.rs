@@ -1,6 +1,7 @@
 //! Merged records and hints: every order of arrival ends in the same sets, and no acknowledged
 //! record is lost.
 
+use super::super::CompactionScope;
 use super::super::{
     EraseError, IdLookup, IncomingRecord, MergeOutcome, RecordSource, StoreError, StoreReader,
     StoreWriter,
@@ -170,7 +171,7 @@ proptest! {
                 MergeStep::Maintain => drop(appender.maintenance().step().unwrap()),
                 MergeStep::Erase(n) => erase(&mut appender, n, &mut expected),
                 MergeStep::Compact => drop(appender.maintenance().compact().unwrap()),
-                MergeStep::Roll => appender.roll().unwrap(),
+                MergeStep::Roll => appender.roll(CompactionScope::AllGarbage).unwrap(),
                 // Reload the sums as if starting with an existing index. A real restart always
                 // rebuilds the in-memory engine.
                 MergeStep::Reload => {
@@ -383,7 +384,7 @@ fn delivered_hints_leave_the_log_and_others_do_not() {
         let delivered: Vec<usize> = (0..40).filter(|n| n % 8 != 0).collect();
         discharge(&mut appender, &delivered, &mut expected);
         expected.check(&reader);
-        appender.roll().unwrap();
+        appender.roll(CompactionScope::AllGarbage).unwrap();
         compact_all(&mut appender);
         expected.check(&reader);
         for n in 0..40 {

@@ -21,6 +21,7 @@ mod records;
 mod room;
 mod rows;
 mod sets;
+mod space;
 mod stamps;
 mod watch;
 mod world;

@@ -12,7 +12,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 
 /// Ten claims by one author, on one subject, with one time and source.
-fn row(subject: &str) -> Vec<Record> {
+pub(super) fn row(subject: &str) -> Vec<Record> {
     let cell = |column: u8| {
         let RecordBody::Assertion(mut claim) = record(3).envelope().body().clone() else {
             panic!("the first records are claims")
@@ -36,7 +36,7 @@ fn open(world: &TestStore, version: u16) -> (StoreWriter, StoreReader) {
     (writer, reader)
 }
 
-fn check_served(reader: &StoreReader, claims: &[Record]) {
+pub(super) fn check_served(reader: &StoreReader, claims: &[Record]) {
     for claim in claims {
         let IdLookup::Found(found) = reader.get(&claim.id()).unwrap() else {
             panic!("{} is not served", claim.id())
@@ -47,20 +47,16 @@ fn check_served(reader: &StoreReader, claims: &[Record]) {
     assert!(verified.is_sound(), "{verified:?}");
 }
 
-fn log_bytes(reader: &StoreReader) -> u64 {
-    reader.shared.log.bytes_before(reader.shared.log.end())
-}
-
 #[test]
 fn a_claim_in_a_row_takes_little_more_than_its_id_and_signature() {
     let bytes_a_claim = |version, cells: u8| {
         let world = TestStore::new();
         let (mut writer, reader) = open(&world, version);
         writer.append(vec![record(0)], world.wall_ms).unwrap();
-        let before = log_bytes(&reader);
+        let before = reader.log_bytes();
         let claims = row("item://i0000001")[..cells.into()].to_vec();
         writer.append(claims, world.wall_ms).unwrap();
-        (log_bytes(&reader) - before) / u64::from(cells)
+        (reader.log_bytes() - before) / u64::from(cells)
     };
     let versions = [FIRST_VERSION, ROWS_SINCE.into()];
     let bytes = [10, 1].map(|cells| versions.map(|version| bytes_a_claim(version, cells)));
@@ -127,13 +123,13 @@ fn old_segments_are_converted_once_the_version_has_rows_unless_compaction_is_off
         let claims = Vec::from_iter((0..20).flat_map(|n| row(&format!("item://{n}"))));
         writer.append(claims.clone(), world.wall_ms).unwrap();
         assert_eq!(writer.maintenance().compact().unwrap(), None);
-        let before = log_bytes(&reader);
+        let before = reader.log_bytes();
         writer.raise_version(ROWS_SINCE.into()).unwrap();
         for _ in writer.sealed_segments() {
             assert_eq!(writer.maintenance().compact().unwrap().is_some(), converts);
         }
         assert_eq!(writer.maintenance().compact().unwrap(), None);
-        assert_eq!(log_bytes(&reader) < before * 3 / 5, converts);
+        assert_eq!(reader.log_bytes() < before * 3 / 5, converts);
         check_served(&reader, &claims);
         drop((writer, reader));
         check_served(&world.open().1, &claims);

@@ -10,6 +10,7 @@ use crate::log::{Frame, LogError, LogWriter, SpareJob};
 use crate::store::entries::summary::IndexSummary;
 use crate::store::error::{AppendError, ReadError, StoreError};
 use crate::store::indexing::change::IndexChanges;
+use crate::store::maintenance::backlog::CompactionScope;
 use crate::store::maintenance::tasks::StoreMaintenance;
 use crate::store::read::reader::StoreReader;
 use crate::store::shared::state::{IndexWriter, SharedStore, StoreState};
@@ -138,21 +139,21 @@ impl StoreWriter {
         shared.close_index()
     }
 
-    /// Seals the open segment early if it holds garbage, so that [`StoreMaintenance::compact`] can
-    /// rewrite it.
+    /// Seals the open segment early if it is due for compaction in `scope`, so that
+    /// [`StoreMaintenance::compact_gently`] can rewrite it.
     ///
     /// # Errors
     ///
-    /// Returns a [`StoreError`] if the index or the log fails. Nothing changes, unless the log has
-    /// stopped.
-    pub fn roll(&mut self) -> Result<(), StoreError> {
+    /// Returns [`StoreError::Space`] if there is no space for the next segment, or another
+    /// [`StoreError`] if the index or the log fails. Nothing changes, unless the log has stopped.
+    pub fn roll(&mut self, scope: CompactionScope) -> Result<(), StoreError> {
         let shared = Arc::clone(&self.shared);
         let mut writer = shared.writer();
-        if shared.has_garbage(self.log.end().segment)? {
-            Ok(self.end_segment(&mut writer)?)
-        } else {
-            Ok(())
+        if let Some(open) = shared.due_open_segment(scope)? {
+            let _loan = shared.space_to_roll(&open, &self.log)?;
+            self.end_segment(&mut writer)?;
         }
+        Ok(())
     }
 
     /// Returns a handle for the store's background work, to run on its own thread.
