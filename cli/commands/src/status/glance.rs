@@ -17,6 +17,7 @@ use terminal::text::{grouped, harmless};
 pub(crate) struct SeenCluster {
     pub(crate) url: String,
     pub(crate) health: Value,
+    pub(crate) is_ready: bool,
     pub(crate) ready: ReadyAnswer,
     pub(crate) figures: Result<StatusReport, CommandFailure>,
     /// The queried node's status as raw JSON, so that fields added by later releases can be shown
@@ -74,6 +75,7 @@ impl SeenCluster {
         }
         let (tone, well) = match self.figures {
             _ if !findings.is_empty() => return Ok(()),
+            _ if !self.is_ready => (TextTone::Bad, "✗ this node is not ready"),
             Ok(_) => (TextTone::Good, "✓ all is well"),
             Err(_) => (
                 TextTone::Warning,
@@ -102,11 +104,12 @@ impl SeenCluster {
 
     fn print_node(&self, console: &mut CommandConsole<'_>) -> io::Result<()> {
         let heading = console.paint(TextTone::Strong, "node");
-        console.line(format_args!(
-            "{heading}  {}  {}",
-            self.url,
-            words(&self.health)
-        ))?;
+        // `/v1/health` says "healthy" for as long as the process answers.
+        let mut health = self.health.clone();
+        if let Some(status) = health.get_mut("status").filter(|_| !self.is_ready) {
+            *status = "not ready".into();
+        }
+        console.line(format_args!("{heading}  {}  {}", self.url, words(&health)))?;
         for part in &self.ready.parts {
             let (tone, mark) = if part.ok {
                 (TextTone::Good, "✓")

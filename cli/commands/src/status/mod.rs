@@ -173,6 +173,7 @@ impl NodeAnswers {
         Ok(SeenCluster {
             url: self.url,
             health: self.health,
+            is_ready: self.is_ready,
             ready: understood::<ReadyAnswer>(self.parts)?,
             own: self.figures.as_ref().ok().cloned().unwrap_or_default(),
             figures: self.figures.and_then(|json| Ok(understood(json)?)),

@@ -147,6 +147,7 @@ fn glance(cluster: &Value, nodes: &[Value], findings: &[Value], is_ready: bool) 
     let seen = SeenCluster {
         url: "http://127.0.0.1:18181".to_owned(),
         health: json!({"node_id": NAMES[0], "status": "healthy", "version": "0.1.0"}),
+        is_ready,
         ready: understood(parts).unwrap(),
         figures: Ok(understood(whole).unwrap()),
         own: figures,
