@@ -1,7 +1,7 @@
 //! Detects that the control plane commits nothing although enough voters are alive.
 //!
 //! Having a leader does not prove progress: it stays leader even while all its messages time out.
-//! So this module watches the applied index.
+//! So this module watches the applied index, and the snapshot that a node is receiving.
 
 use crate::id::Millis;
 
@@ -21,12 +21,17 @@ pub struct CommitSample {
     /// The index of the last entry that this node knows of: in its own log, or applied by another
     /// member.
     pub known: u64,
+    /// How many bytes of a snapshot this node has received; 0 if it is receiving none.
+    pub snapshot_bytes: u64,
 }
 
 /// Tracks how long the control plane has made no progress.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct CommitWatch {
     applied: u64,
+    /// The most bytes of a snapshot that have arrived since an entry was last applied. A transfer
+    /// that keeps starting again is no progress.
+    snapshot_bytes: u64,
     waits_since: Option<Millis>,
 }
 
@@ -34,10 +39,15 @@ impl CommitWatch {
     /// Records a sample. Returns how long the control plane has been stalled, or `None` below
     /// `STALLED_AFTER`.
     pub fn observe(&mut self, sample: CommitSample, now: Millis) -> Option<Millis> {
-        let has_advanced = sample.applied > self.applied;
+        let has_applied = sample.applied > self.applied;
+        let has_advanced = has_applied || sample.snapshot_bytes > self.snapshot_bytes;
         let is_idle = sample.is_led && sample.applied >= sample.known;
         let waits = sample.sees_quorum && !has_advanced && !is_idle;
         self.applied = sample.applied;
+        self.snapshot_bytes = match has_applied {
+            true => 0,
+            false => self.snapshot_bytes.max(sample.snapshot_bytes),
+        };
         self.waits_since = waits.then(|| self.waits_since.unwrap_or(now));
         let waited = now - self.waits_since?;
         (waited >= STALLED_AFTER).then_some(waited)
@@ -53,6 +63,7 @@ mod tests {
         is_led: true,
         applied: 7,
         known: 7,
+        snapshot_bytes: 0,
     };
 
     /// Feeds one sample per second for twenty seconds, and returns whether a stall is reported.
@@ -74,6 +85,17 @@ mod tests {
             known: 8 + second,
             ..IDLE
         }));
+    }
+
+    #[test]
+    fn a_snapshot_is_progress_unless_it_keeps_starting_again() {
+        let receiving = |snapshot_bytes| CommitSample {
+            known: 900,
+            snapshot_bytes,
+            ..IDLE
+        };
+        assert!(!is_stalled(receiving));
+        assert!(is_stalled(|second| receiving(second % 3)));
     }
 
     #[test]

@@ -175,6 +175,10 @@ codes! {
         "reads and writes; keys cannot be created or revoked, and nodes cannot join or leave",
         "look at the round trips between nodes (300 ms at most) and at their disks: \
          docs/runbooks/lost-quorum.md";
+    /// The node missed so many decisions that the leader sends it the whole control state.
+    SnapshotArriving: "snapshot_arriving", Cluster, Note,
+        "the other nodes; after a minute this node refuses access keys, which may be revoked",
+        "wait: a million rulings take over a minute at 10 Mbit/s";
     /// Automatic membership does not make a change that is asked for. The leader reports it.
     MembershipWaits: "membership_waits", Cluster, NeedsAttention,
         "everything that worked before; the change is made once it is safe",

@@ -4,6 +4,9 @@
 //! also during a sync, and a candidate waits for votes that are being synced. A slow disk only ever
 //! makes its own node stand later. So it never delays an election among the other nodes, and a
 //! leader whose disk stalls gives way to a faster node, but not to an equally slow one.
+//!
+//! A node that lacks committed entries cannot win, so it never stands: its candidacy would only
+//! depose the leader that is sending it those entries.
 
 use super::{HEARTBEAT_EVERY, LEADER_GONE_AFTER, REMOTE_HEARTBEAT_EVERY, call_allowance};
 use crate::id::{Millis, NodeId};
@@ -70,11 +73,16 @@ pub struct ElectionView {
     pub may_be_remote: bool,
     /// Whether the leader is alive and may run a release that paces heartbeats by its own disk.
     pub leader_has_own_pace: bool,
+    /// Whether the node knows of a committed entry beyond the end of its log.
+    pub lacks_committed: bool,
 }
 
 impl ElectionView {
     /// Whether the node may stand now. Raft's own election timeout must have passed as well.
     pub fn may_stand(&self) -> bool {
+        if self.lacks_committed {
+            return false;
+        }
         // A node hears nothing while it writes, so every wait begins after its last write.
         let Some(idle) = self.activity.idle else {
             return false;
@@ -141,6 +149,7 @@ mod tests {
             farthest: Millis(0),
             may_be_remote: false,
             leader_has_own_pace: false,
+            lacks_committed: false,
         }
     }
 
@@ -161,6 +170,15 @@ mod tests {
         led.silence = Millis(100);
         assert_eq!(wait_ms(led), None);
         assert_eq!(wait_ms(view(Leader, 1)), None);
+    }
+
+    #[test]
+    fn a_node_that_lacks_committed_entries_never_stands() {
+        for role in [Follower, Candidate, Behind, Supporter, Unattached] {
+            let mut behind = view(role, 0);
+            behind.lacks_committed = true;
+            assert_eq!(wait_ms(behind), None);
+        }
     }
 
     #[test]

@@ -63,8 +63,15 @@ pub const CONTROL_LOG_HUNG_AFTER: Duration = Duration::from_secs(5);
 /// The shortest and the longest election timeout, as Raft's authors recommend for a LAN.
 pub const ELECTION_TIMEOUT: (Duration, Duration) =
     (Duration::from_millis(150), Duration::from_millis(300));
-/// How long one message with a part of a snapshot may take.
-pub const SNAPSHOT_CHUNK_DEADLINE_MS: u64 = 2_000;
+/// How long one message with a chunk of a snapshot may take.
+pub const SNAPSHOT_CHUNK_DEADLINE: Duration = Duration::from_secs(2);
+/// The extra time of the last chunk for each mebibyte of the snapshot: the receiver decodes and
+/// saves all of it before it answers.
+pub const SNAPSHOT_INSTALL_PER_MIB: Duration = Duration::from_secs(1);
+/// How long a leader retries one chunk before it starts again with its newest snapshot.
+pub const SNAPSHOT_RETRY_MAX: Duration = Duration::from_secs(30);
+/// A node counts as catching up for this long after its last chunk of a snapshot or old entries.
+pub const CATCH_UP_LASTS: Duration = Duration::from_secs(15);
 /// How long to wait for a change of voters. openraft never answers for an entry that the snapshot
 /// of a later leader has replaced.
 pub const VOTERS_DEADLINE: Duration = Duration::from_secs(10);
@@ -95,7 +102,7 @@ pub const HIGH_WATER_DEADLINE: Duration = Duration::from_millis(500);
 pub const HIGH_WATER_WAIT_MAX: Duration = Duration::from_secs(2);
 /// How often to retry the fetch of a newer placement table.
 pub const FETCH_TABLE_EVERY: Duration = Duration::from_millis(200);
-/// How long a member may take to send its whole control state, of up to a megabyte.
+/// How long a member may take to send its control state, or a part of it, of up to a megabyte.
 pub const CONTROL_STATE_DEADLINE: Duration = Duration::from_secs(2);
 
 // Anti-entropy.

@@ -10,7 +10,7 @@
 //!   too short for membership to notice still costs one such election: about half a second without
 //!   a leader.
 //! - **Timeouts are the same on every node**, whatever its disk. A leader's heartbeats continue
-//!   during a slow sync, and calls wait for the peer's syncs.
+//!   during a slow sync or a long transfer, and calls wait for the peer's syncs.
 //! - **A leader is identified by its vote**, the pair of term and node. openraft draws the election
 //!   timeout once per process. Two nodes that drew nearly the same one would split the votes for
 //!   ever. So within a term, a candidate with a higher id may still win after another one has. At
@@ -24,13 +24,14 @@
 //! Large futures are boxed: the body of an `async fn` is compiled into each crate that awaits it.
 
 mod activity;
+mod catch_up;
 mod failure;
 mod heartbeats;
 mod kept;
-#[expect(clippy::result_large_err, reason = "the error is openraft's")]
 mod machine;
 mod network;
 mod runtime;
+mod snapshot_sender;
 mod snapshots;
 #[expect(clippy::result_large_err, reason = "the error is openraft's")]
 mod store;
@@ -48,6 +49,7 @@ pub use types::{COMMAND_BYTES_MAX, RaftSettings};
 pub use wire::WireError;
 
 use activity::SharedActivity;
+use catch_up::CatchUpProgress;
 use cluster::NodeId;
 use cluster::control::{CommandOutcome, ControlCommand, ControlState, HighWater, VOTERS_MAX};
 use cluster::timing::VoterActivity;
@@ -58,9 +60,9 @@ use machine::ControlStateMachine;
 use network::RaftChannels;
 use node_world::{BrokenWork, World};
 use openraft::ServerState;
-use openraft::error::{ClientWriteError, Fatal, InitializeError, InstallSnapshotError, RaftError};
+use openraft::error::{ClientWriteError, Fatal, InitializeError, RaftError};
 use proto::RaftKind;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::pending;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -93,6 +95,7 @@ pub struct ControlPlane {
     failures: FirstFailure,
     released: Arc<watch::Sender<()>>,
     activity: SharedActivity,
+    catch_up: Arc<CatchUpProgress>,
     /// Ends the calls to other nodes at shutdown: they may be waiting for a hung disk.
     stop: watch::Sender<bool>,
 }
@@ -260,10 +263,12 @@ impl OpenedControlLog {
             let (publisher, state) = watch::channel(Arc::default());
             let activity = store.activity.clone();
             let (stop, stopped) = watch::channel(false);
+            let catch_up = Arc::<CatchUpProgress>::default();
             let channels = RaftChannels {
                 peers,
                 heartbeat: settings.heartbeat,
                 activity: activity.clone(),
+                catch_up: Arc::clone(&catch_up),
                 stopped,
             };
             let starting = async {
@@ -291,7 +296,12 @@ impl OpenedControlLog {
                     .tasks
                     .watch_part("voters", voters::keep(raft.clone(), state.clone())),
             );
-            let taking = snapshots::take(raft.clone(), state.clone(), settings.snapshot_every);
+            let taking = snapshots::take(
+                raft.clone(),
+                state.clone(),
+                Arc::clone(&catch_up),
+                settings.snapshot_every,
+            );
             tokio::spawn(world.tasks.watch_part("snapshots", taking));
             let leader = raft.clone();
             tokio::spawn(world.tasks.watch_part("heartbeats", async move {
@@ -308,6 +318,7 @@ impl OpenedControlLog {
                 failures,
                 released,
                 activity,
+                catch_up,
                 stop,
             })
         })
@@ -443,6 +454,23 @@ impl ControlPlane {
         self.activity.borrow().summary(self.id)
     }
 
+    /// The highest index that a leader has told this node to be committed.
+    pub fn known_committed(&self) -> u64 {
+        self.catch_up.committed()
+    }
+
+    /// How many bytes of a snapshot have arrived; `None` unless this node is receiving or
+    /// installing one.
+    pub fn snapshot_received(&self) -> Option<u64> {
+        let applied = self.raft.metrics().borrow().last_applied;
+        (self.catch_up).received_bytes(applied.map_or(0, |applied| applied.index))
+    }
+
+    /// The nodes to which this leader is sending a snapshot, with the bytes that have arrived.
+    pub fn snapshots_sent(&self) -> BTreeMap<NodeId, u64> {
+        self.catch_up.sent_bytes()
+    }
+
     /// Resets the count of lost elections, and with it this node's backoff.
     pub fn forget_candidacies(&self) {
         self.activity.send_modify(|it| it.candidacies = 0);
@@ -489,7 +517,9 @@ impl ControlPlane {
             }
             match kind {
                 RaftKind::Append => {
-                    let response = self.raft.append_entries(decode(message)?).await;
+                    let append = decode(message)?;
+                    self.catch_up.note_append_received(&append);
+                    let response = self.raft.append_entries(append).await;
                     Ok(encode(&response.or(Err(HandleError::Stopped))?))
                 }
                 RaftKind::Vote => {
@@ -500,13 +530,16 @@ impl ControlPlane {
                     }
                     Ok(encode(&response))
                 }
-                RaftKind::Snapshot => match self.raft.install_snapshot(decode(message)?).await {
-                    Ok(installed) => Ok(encode(&Ok::<_, InstallSnapshotError>(installed))),
-                    Err(RaftError::APIError(error)) => {
-                        Ok(encode(&Err::<InstalledSnapshot, _>(error)))
-                    }
-                    Err(RaftError::Fatal(_)) => Err(HandleError::Stopped),
-                },
+                RaftKind::Snapshot => {
+                    let chunk = decode(message)?;
+                    self.catch_up.note_chunk_received(&chunk);
+                    let response = match self.raft.install_snapshot(chunk).await {
+                        Ok(taken) => Ok(taken),
+                        Err(RaftError::APIError(mismatch)) => Err(mismatch),
+                        Err(RaftError::Fatal(_)) => return Err(HandleError::Stopped),
+                    };
+                    Ok(encode(&response))
+                }
                 RaftKind::HighWater => Err(HandleError::NotRaft),
             }
         })
@@ -595,5 +628,3 @@ impl ControlPlane {
         }
     }
 }
-
-type InstalledSnapshot = openraft::raft::InstallSnapshotResponse<u64>;

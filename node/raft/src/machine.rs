@@ -58,7 +58,8 @@ impl ControlStateMachine {
             let meta = machine
                 .store
                 .decode(ErrorSubject::Snapshot(None), &kept.about)?;
-            machine.take_over(&meta, &kept.state)?;
+            let (state, _) = machine.decode(kept.state).await?;
+            machine.take_over(&meta, state);
         }
         Ok(machine)
     }
@@ -71,13 +72,18 @@ impl ControlStateMachine {
             .await
     }
 
+    /// Decodes the state of a snapshot, and hands its bytes back.
+    async fn decode(&self, bytes: Vec<u8>) -> Result<(ControlState, Vec<u8>), StorageError> {
+        let decode = move || ControlState::decode(&bytes).map(|state| (state, bytes));
+        let decoded = self.snapshots.convert(decode).await?;
+        decoded.map_err(|error| self.ahead(error))
+    }
+
     /// Replaces the state by that of a snapshot.
-    fn take_over(&mut self, meta: &SnapshotMeta, state: &[u8]) -> Result<(), StorageError> {
-        let state = ControlState::decode(state).map_err(|error| self.ahead(error))?;
+    fn take_over(&mut self, meta: &SnapshotMeta, state: ControlState) {
         self.applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
         self.state.send_replace(Arc::new(state));
-        Ok(())
     }
 
     fn ahead(&self, error: cluster::WireError) -> StorageError {
@@ -150,10 +156,10 @@ impl RaftStateMachine<Types> for ControlStateMachine {
         meta: &SnapshotMeta,
         snapshot: Box<Cursor<Vec<u8>>>,
     ) -> Result<(), StorageError> {
-        let state = snapshot.into_inner();
-        ControlState::decode(&state).map_err(|error| self.ahead(error))?;
-        self.snapshots.keep(meta, state.clone()).await?;
-        self.take_over(meta, &state)
+        let (state, bytes) = self.decode(snapshot.into_inner()).await?;
+        self.snapshots.keep(meta, bytes).await?;
+        self.take_over(meta, state);
+        Ok(())
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot<Types>>, StorageError> {
@@ -172,7 +178,8 @@ impl RaftStateMachine<Types> for ControlStateMachine {
 
 impl RaftSnapshotBuilder<Types> for StateSnapshotBuilder {
     async fn build_snapshot(&mut self) -> Result<Snapshot<Types>, StorageError> {
-        let state = self.state.encode();
+        let state = Arc::clone(&self.state);
+        let state = self.snapshots.convert(move || state.encode()).await?;
         self.snapshots.keep(&self.meta, state.clone()).await?;
         Ok(Snapshot {
             meta: self.meta.clone(),

@@ -1,23 +1,27 @@
 //! Sends Raft's messages to other nodes, over any [`RaftPeers`].
 //!
-//! This module never retries; openraft does. Every transport error is reported to openraft as
+//! openraft retries, except within a snapshot. Every transport error is reported to it as
 //! "unreachable", so it waits for one heartbeat interval before retrying.
 
 use super::activity::SharedActivity;
-use super::types::Types;
+use super::catch_up::CatchUpProgress;
+use super::types::{Types, Vote};
 use super::wire::{WireError, decode, encode};
+use super::{heartbeats, snapshot_sender};
 use cluster::NodeId;
 use cluster::timing::RAFT_SYNC_ALLOWANCE;
-use node_transport::rpc::{self, CallError};
-use openraft::EmptyNode;
-use openraft::error::{InstallSnapshotError, RPCError, RaftError, RemoteError, Unreachable};
+use node_transport::rpc::{self, CallError, RAFT_LARGE_BYTES};
+use openraft::error::{
+    Fatal, InstallSnapshotError, RPCError, RaftError, RemoteError, ReplicationClosed,
+    StreamingError, Unreachable,
+};
 use openraft::network::{Backoff, RPCOption, RaftNetwork, RaftNetworkFactory};
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
-    VoteRequest, VoteResponse,
+    SnapshotResponse, VoteRequest, VoteResponse,
 };
+use openraft::{EmptyNode, OptionalSend, Snapshot};
 use proto::{RaftKind, RaftRequest};
-use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::future::Future;
 use std::pin::Pin;
@@ -71,14 +75,15 @@ pub(super) struct RaftChannels {
     /// The heartbeat interval, which is also the wait after a failed call.
     pub(super) heartbeat: Duration,
     pub(super) activity: SharedActivity,
+    pub(super) catch_up: Arc<CatchUpProgress>,
     /// Becomes true when the control plane shuts down.
     pub(super) stopped: watch::Receiver<bool>,
 }
 
 /// Sends Raft's messages to one other node.
 pub(super) struct RaftChannel {
-    shared: RaftChannels,
-    to: u64,
+    pub(super) shared: RaftChannels,
+    pub(super) to: NodeId,
 }
 
 impl RaftChannels {
@@ -99,14 +104,14 @@ impl RaftNetworkFactory<Types> for RaftChannels {
     async fn new_client(&mut self, target: u64, _: &EmptyNode) -> RaftChannel {
         RaftChannel {
             shared: self.clone(),
-            to: target,
+            to: NodeId(target),
         }
     }
 }
 
 /// Why a call to another node failed.
 #[derive(Debug, thiserror::Error)]
-enum RaftChannelError {
+pub(super) enum RaftChannelError {
     #[error("the call failed")]
     Call(#[from] CallError),
     #[error("the response is malformed")]
@@ -115,22 +120,23 @@ enum RaftChannelError {
     Stopped,
 }
 
+impl From<RaftChannelError> for Unreachable {
+    fn from(error: RaftChannelError) -> Self {
+        Self::new(&error)
+    }
+}
+
 impl RaftChannel {
-    async fn ask<Q: Serialize, A: DeserializeOwned>(
+    /// Sends an encoded message, and decodes the response.
+    pub(super) async fn ask<A: DeserializeOwned>(
         &self,
         kind: RaftKind,
-        question: &Q,
-        option: &RPCOption,
-    ) -> Result<A, Unreachable> {
-        let call =
-            self.shared
-                .peers
-                .raft(NodeId(self.to), kind, encode(question), option.hard_ttl());
-        let answer = async move {
-            let ended = self.shared.unless_stopped(call).await;
-            Ok::<_, RaftChannelError>(decode(&ended.ok_or(RaftChannelError::Stopped)??)?)
-        };
-        answer.await.map_err(|error| Unreachable::new(&error))
+        message: Vec<u8>,
+        deadline: Duration,
+    ) -> Result<A, RaftChannelError> {
+        let call = self.shared.peers.raft(self.to, kind, message, deadline);
+        let ended = self.shared.unless_stopped(call).await;
+        Ok(decode(&ended.ok_or(RaftChannelError::Stopped)??)?)
     }
 }
 
@@ -142,7 +148,16 @@ impl RaftNetwork<Types> for RaftChannel {
         rpc: AppendEntriesRequest<Types>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<u64>, RaftCallError> {
-        Ok(self.ask(RaftKind::Append, &rpc, &option).await?)
+        let message = encode(&rpc);
+        let is_large = message.len() >= RAFT_LARGE_BYTES;
+        let call = self.ask(RaftKind::Append, message, option.hard_ttl());
+        let answer = match is_large {
+            true => heartbeats::send_beside(call, self, rpc.vote).await,
+            false => call.await,
+        };
+        let answer = answer.map_err(Unreachable::from)?;
+        self.shared.catch_up.note_append_sent(&rpc);
+        Ok(answer)
     }
 
     async fn vote(
@@ -152,22 +167,42 @@ impl RaftNetwork<Types> for RaftChannel {
     ) -> Result<VoteResponse<u64>, RaftCallError> {
         let activity = &self.shared.activity;
         activity.send_modify(|it| it.begin_vote_request(rpc.vote));
-        let answer: Result<VoteResponse<u64>, _> = self.ask(RaftKind::Vote, &rpc, &option).await;
+        let answer: Result<VoteResponse<u64>, _> =
+            (self.ask(RaftKind::Vote, encode(&rpc), option.hard_ttl())).await;
         let is_behind = answer
             .as_ref()
             .is_ok_and(|it| it.last_log_id > rpc.last_log_id);
         activity.send_modify(|it| it.end_vote_request(rpc.vote, is_behind));
-        Ok(answer?)
+        Ok(answer.map_err(Unreachable::from)?)
     }
 
+    async fn full_snapshot(
+        &mut self,
+        vote: Vote,
+        snapshot: Snapshot<Types>,
+        cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
+        _: RPCOption,
+    ) -> Result<SnapshotResponse<u64>, StreamingError<Types, Fatal<u64>>> {
+        let sending =
+            snapshot_sender::send(self, vote, &snapshot.meta, snapshot.snapshot.get_ref());
+        tokio::select! {
+            biased;
+            closed = cancel => Err(closed.into()),
+            sent = heartbeats::send_beside(sending, self, vote) => {
+                Ok(SnapshotResponse::new(sent.map_err(Unreachable::from)?))
+            }
+        }
+    }
+
+    /// The trait requires this method, but only openraft's own sender calls it.
     async fn install_snapshot(
         &mut self,
         rpc: InstallSnapshotRequest<Types>,
         option: RPCOption,
     ) -> Result<InstallSnapshotResponse<u64>, RaftCallError<InstallSnapshotError>> {
-        let answer: Result<_, InstallSnapshotError> =
-            self.ask(RaftKind::Snapshot, &rpc, &option).await?;
-        answer.map_err(|error| RemoteError::new(self.to, RaftError::APIError(error)).into())
+        let call = self.ask(RaftKind::Snapshot, encode(&rpc), option.hard_ttl());
+        let answer: Result<_, InstallSnapshotError> = call.await.map_err(Unreachable::from)?;
+        answer.map_err(|error| RemoteError::new(self.to.0, RaftError::APIError(error)).into())
     }
 
     fn backoff(&self) -> Backoff {

@@ -49,6 +49,17 @@ pub(super) struct SnapshotKeeper {
 }
 
 impl SnapshotKeeper {
+    /// Runs the encoding or decoding of a snapshot on a blocking worker: a large one takes seconds.
+    pub(super) async fn convert<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, StorageError> {
+        self.store.workers.run(work).await.map_err(|broken| {
+            let failure = ControlFailure::Broken(broken);
+            (self.store.failures).note(ErrorSubject::Snapshot(None), ErrorVerb::Read, failure)
+        })
+    }
+
     /// Saves a snapshot durably, if it is not older than the last one.
     pub(super) async fn keep(
         &self,

@@ -6,7 +6,6 @@ use cluster::NodeKey;
 use cluster::control::{ClusterMember, ClusterSetting, ClusterSettings, VersionRange};
 use node_world::{BlockingWorkers, DiskPace};
 use openraft::testing::{StoreBuilder, Suite};
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::num::NonZeroU8;
 use std::path::{Path, PathBuf};

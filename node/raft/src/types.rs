@@ -2,7 +2,7 @@
 
 use super::runtime::RaftRuntime;
 use cluster::control::CommandOutcome;
-use cluster::timing::{ELECTION_TIMEOUT, HEARTBEAT_EVERY, SNAPSHOT_CHUNK_DEADLINE_MS};
+use cluster::timing::{ELECTION_TIMEOUT, HEARTBEAT_EVERY};
 use openraft::{Config, EmptyNode, SnapshotPolicy};
 use std::io::Cursor;
 use std::path::PathBuf;
@@ -34,10 +34,9 @@ pub(super) type StoredMembership = openraft::StoredMembership<u64, EmptyNode>;
 /// Maximum size of an encoded command, in bytes: enough for a founding command with the maximum
 /// number of rulings. It fits in one message between nodes, including Raft's overhead.
 pub const COMMAND_BYTES_MAX: usize = 768 << 10;
-/// Maximum bytes of entries per message. A single larger entry is still sent.
-pub(super) const ENTRIES_BYTES_MAX: usize = 512 << 10;
-/// Maximum bytes of a snapshot per message.
-const CHUNK_BYTES: u64 = 512 << 10;
+/// Maximum bytes of entries per message: a second's worth at 1 Mbit/s, so that the pings behind
+/// them are answered in time. A single larger entry is still sent.
+pub(super) const ENTRIES_BYTES_MAX: usize = 128 << 10;
 
 /// The settings of the control plane.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,8 +73,6 @@ impl RaftSettings {
             heartbeat_interval: millis(self.heartbeat),
             election_timeout_min: millis(self.election.0),
             election_timeout_max: millis(self.election.1),
-            install_snapshot_timeout: SNAPSHOT_CHUNK_DEADLINE_MS,
-            snapshot_max_chunk_size: CHUNK_BYTES,
             snapshot_policy: SnapshotPolicy::Never, // see `snapshots`
             replication_lag_threshold: self.snapshot_every.saturating_mul(2),
             max_in_snapshot_log_to_keep: self.snapshot_every / 5,

@@ -67,6 +67,7 @@ impl ConsensusMember {
                     let end = self.take_part_in(&control, founding).await;
                     lock(&self.control).take();
                     self.node.store.notice(Code::ControlStalled, None);
+                    self.node.store.notice(Code::SnapshotArriving, None);
                     control.shutdown().await;
                     end
                 }
@@ -180,7 +181,8 @@ impl ConsensusMember {
             let state = self.node.control_state();
             let raft = control.metrics();
             let sees_quorum = self.sees_quorum(&raft, founding.map(|(founders, _)| founders));
-            if sees_quorum {
+            // A node that waits for a snapshot hears the leader, but none of its decisions.
+            if sees_quorum && control.snapshot_received().is_none() {
                 self.leader_contact
                     .see_quorum(self.node.now(), raft.is_leader);
             }
@@ -330,7 +332,7 @@ impl ConsensusMember {
             return self.keep_high_water(from, &request.payload);
         }
         let control = self.control().ok_or_else(not_running)?;
-        let is_of_a_leader = request.kind == RaftKind::Append;
+        let is_of_a_leader = matches!(request.kind, RaftKind::Append | RaftKind::Snapshot);
         let answer = control.handle_raft(request.kind, &request.payload).await;
         if is_of_a_leader && answer.is_ok() {
             self.leader_contact.hear_leader(self.node.now());

@@ -16,6 +16,7 @@ use std::time::Duration;
 
 /// How often Raft's state is checked.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
+const MEGABYTE: u64 = 1_000_000;
 
 impl ConsensusMember {
     /// Monitors the leader and commit progress while this node takes part in the control plane.
@@ -40,6 +41,8 @@ impl ConsensusMember {
             if !sees_quorum {
                 control.forget_candidacies();
             }
+            let last_index = raft.last_index.unwrap_or(0);
+            let committed = (control.known_committed()).max(self.node.reports.applied_max(now));
             let election = ElectionView {
                 node: self.node.id,
                 activity: control.activity(),
@@ -47,6 +50,7 @@ impl ConsensusMember {
                 farthest,
                 may_be_remote: zones.topology.may_be_remote(),
                 leader_has_own_pace: raft.leader.is_some_and(|leader| self.has_own_pace(leader)),
+                lacks_committed: committed > last_index,
             };
             // Elections must be off before a process pause: Raft's timer fires as soon as it ends.
             let has_woken = is_follower && self.node.has_stalled_since(now - GRACE_AFTER_STALL);
@@ -58,27 +62,43 @@ impl ConsensusMember {
                 control.beat().await;
             }
 
+            let received = control.snapshot_received();
             let sample = CommitSample {
                 sees_quorum: sees_quorum && self.node.removed().is_none(),
                 is_led: (is_follower && silence < QUORUM_UNHEARD_MAX.into())
                     || leads(control, &raft),
                 applied: raft.applied_index.unwrap_or(0),
-                known: raft
-                    .last_index
-                    .unwrap_or(0)
-                    .max(self.node.reports.applied_max(now)),
+                known: last_index.max(committed),
+                snapshot_bytes: received.unwrap_or(0),
             };
-            let stalled = commits.observe(sample, now).map(|waited| {
+            let stalled = commits.observe(sample, now);
+            let stalled = stalled.map(|waited| self.describe_stall(control, waited));
+            self.node.store.notice(Code::ControlStalled, stalled);
+            let arriving = received.map(|bytes| {
                 format!(
-                    "node {} has seen no decision of the control plane for {} s, though most nodes \
-                     are alive: a key that is revoked meanwhile may keep working",
-                    self.node.id,
-                    waited.0 / 1_000
+                    "it is receiving the control state from the leader: {} MB have arrived",
+                    bytes / MEGABYTE
                 )
             });
-            self.node.store.notice(Code::ControlStalled, stalled);
+            self.node.store.notice(Code::SnapshotArriving, arriving);
             tokio::time::sleep(LOOK_EVERY).await;
         }
+    }
+
+    /// Describes a stall. A leader names the snapshots on their way, since its quorum may need one
+    /// of their receivers.
+    fn describe_stall(&self, control: &ControlPlane, waited: Millis) -> String {
+        let stall = format!(
+            "node {} has seen no decision of the control plane for {} s, though most nodes are \
+             alive: a key that is revoked meanwhile may keep working",
+            self.node.id,
+            waited.0 / 1_000
+        );
+        let transfers = control.snapshots_sent().into_iter().map(|(node, bytes)| {
+            let megabytes = bytes / MEGABYTE;
+            format!("node {node} is receiving the control state, and has {megabytes} MB so far")
+        });
+        Vec::from_iter([stall].into_iter().chain(transfers)).join("; ")
     }
 
     /// Whether a node is alive and may pace its heartbeats by its own disk. The common pace shipped

@@ -45,7 +45,26 @@ struct RaftWires {
     sides: Mutex<BTreeMap<NodeId, u64>>,
     /// Messages lost per thousand.
     loss: Mutex<u64>,
+    /// The links to nodes that have little bandwidth.
+    slow: Mutex<BTreeMap<NodeId, Arc<SlowLink>>>,
     chance: Mutex<SimRng>,
+}
+
+/// A link of limited bandwidth. Messages take turns by packets, as separate connections do.
+struct SlowLink {
+    bytes_per_ms: usize,
+    /// The bytes that have passed.
+    passed: tokio::sync::Mutex<usize>,
+}
+
+impl SlowLink {
+    async fn carry(&self, message: &[u8]) {
+        for packets in message.chunks(self.bytes_per_ms * 10) {
+            let mut passed = self.passed.lock().await;
+            sleep(MS * u32::try_from(packets.len() / self.bytes_per_ms).unwrap()).await;
+            *passed += packets.len();
+        }
+    }
 }
 
 /// The network endpoint of one process of a node.
@@ -87,6 +106,11 @@ impl RaftPeers for WireEnd {
     ) -> RaftAnswer<'_> {
         let call = async move {
             self.wires.transfer().await;
+            let slow = lock(&self.wires.slow).get(&to).cloned();
+            if let Some(slow) = slow {
+                self.wires.reach(self, to)?;
+                slow.carry(&message).await;
+            }
             let there = self.wires.reach(self, to)?;
             let answer = there.handle_raft(kind, &message).await.ok();
             self.wires.transfer().await;
@@ -116,6 +140,7 @@ async fn pace_elections(node: NodeId, control: ControlPlane) {
             farthest: Millis(0),
             may_be_remote: false,
             leader_has_own_pace: false,
+            lacks_committed: Some(control.known_committed()) > control.metrics().last_index,
         };
         control.allow_elections(election.may_stand());
         sleep(100 * MS).await;
@@ -154,6 +179,7 @@ impl RaftGroup {
             running: Mutex::default(),
             sides: Mutex::default(),
             loss: Mutex::new(0),
+            slow: Mutex::default(),
             chance: Mutex::new(chance.branch("wires", 0)),
         };
         let host = |node| {
@@ -283,6 +309,21 @@ impl RaftGroup {
     /// Sets the number of messages lost per thousand.
     pub(crate) fn set_loss(&self, per_mille: u64) {
         *lock(&self.wires.loss) = per_mille;
+    }
+
+    /// Limits the bandwidth of the link to a node.
+    pub(crate) fn set_speed(&self, node: NodeId, mbit_per_second: usize) {
+        let link = SlowLink {
+            bytes_per_ms: mbit_per_second * 125,
+            passed: tokio::sync::Mutex::default(),
+        };
+        lock(&self.wires.slow).insert(node, Arc::new(link));
+    }
+
+    /// The bytes that a node has been sent since [`RaftGroup::set_speed`].
+    pub(crate) async fn bytes_sent_to(&self, node: NodeId) -> usize {
+        let link = Arc::clone(&lock(&self.wires.slow)[&node]);
+        *link.passed.lock().await
     }
 
     /// The leader that a majority follows, if any.

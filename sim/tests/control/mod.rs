@@ -3,6 +3,7 @@
 #![allow(clippy::expect_used, reason = "a test fails by panicking")]
 
 mod group;
+mod slow_links;
 
 use cluster::NodeId;
 use cluster::control::{CommandOutcome, VOTERS_MAX};

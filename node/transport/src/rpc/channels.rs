@@ -16,6 +16,8 @@ use tonic::transport::{Channel, Endpoint, Uri};
 /// their late frames are ignored. A late frame of a forgotten call counts as a protocol error.
 /// After a thousand such errors, the connection is closed and all its calls fail.
 const GIVEN_UP_KEPT: usize = 4_096;
+/// A Raft message of at least this many bytes is large. It takes a quarter of a second at 1 Mbit/s.
+pub const RAFT_LARGE_BYTES: usize = 32 << 10;
 /// HTTP/2 flow-control window per stream: the maximum unread bytes in flight.
 pub(crate) const STREAM_WINDOW: u32 = 1 << 20;
 /// HTTP/2 flow-control window per connection: the maximum unread bytes in flight on all its
@@ -38,6 +40,8 @@ const _: () = assert!(
 #[derive(Clone, Debug)]
 pub(crate) struct PeerChannels {
     pub(crate) raft: Channel,
+    /// The connection for large Raft messages, so that heartbeats do not wait behind them.
+    pub(crate) raft_large: Channel,
     pub(crate) control: Channel,
     pub(crate) bulk: Channel,
     /// The connection for subscriptions, which stay open indefinitely.
@@ -56,10 +60,11 @@ pub(crate) enum KeepAlive {
 }
 
 impl PeerChannels {
-    /// Creates all four connections by calling `channel` for each.
+    /// Creates all five connections by calling `channel` for each.
     pub(crate) fn of(channel: impl Fn() -> Channel) -> Self {
         Self {
             raft: channel(),
+            raft_large: channel(),
             control: channel(),
             bulk: channel(),
             feed: channel(),

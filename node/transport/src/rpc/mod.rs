@@ -3,8 +3,8 @@
 //! This module carries messages without interpreting them. [`RpcPeers`] makes the calls, and an
 //! [`RpcService`] serves them.
 //!
-//! Every call has a deadline. There are four connections to each peer, so that a stream which is
-//! not read delays neither Raft nor control.
+//! Every call has a deadline. There are up to five connections to each peer, so that neither a
+//! large message nor a stream which is not read delays heartbeats or control.
 //!
 //! On a network that others can access, every connection uses mutual TLS, and a caller must use the
 //! node id that belongs to its key. Only members, according to the newest known control state, are
@@ -41,6 +41,7 @@ mod tests;
 
 pub use crate::rpc::scan_stream::{ScanItem, ScanStream};
 pub use certificate::{NoCertificate, NodeCertificate};
+pub use channels::RAFT_LARGE_BYTES;
 pub use conversation::{SyncAnswer, SyncStream};
 pub use credentials::Credentials;
 pub use error::CallError;

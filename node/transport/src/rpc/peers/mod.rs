@@ -15,7 +15,9 @@ use super::credentials::{CallDemand, Credentials};
 use super::error::CallError;
 use super::latency::PeerLatency;
 use super::pages::PageStream;
-use crate::rpc::channels::{FOLLOWED_MAX, KeepAlive, PeerChannels, STREAMS_MAX, channel};
+use crate::rpc::channels::{
+    FOLLOWED_MAX, KeepAlive, PeerChannels, RAFT_LARGE_BYTES, STREAMS_MAX, channel,
+};
 use crate::rpc::client::RpcClient;
 use crate::rpc::scan_stream::ScanStream;
 use cluster::{NodeId, NodeKey, TableEpoch};
@@ -192,9 +194,13 @@ impl RpcPeers {
     ) -> BoxFuture<'_, Result<RaftReply, CallError>> {
         Box::pin(async move {
             let peer = self.peer(to)?;
+            let channel = match request.payload.len() < RAFT_LARGE_BYTES {
+                true => &peer.channels.raft,
+                false => &peer.channels.raft_large,
+            };
             let send = |wire| {
-                let mut stub = RaftClient::new(peer.channels.raft.clone())
-                    .max_decoding_message_size(MESSAGE_BYTES_MAX);
+                let mut stub =
+                    RaftClient::new(channel.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX);
                 async move { stub.call(wire).await }
             };
             let ask = (peer.client).ask("raft", CallDemand::Member, deadline, request, send);
