@@ -2,16 +2,12 @@
 
 use super::LocalNode;
 use crate::store::state::ClockReport;
-use ::cluster::control::{ControlState, StateTransfer, TransferProgress};
+use ::cluster::control::ControlState;
 use ::cluster::placement::PlacementTable;
-use ::cluster::timing::FETCH_TABLE_EVERY;
 use ::cluster::{NodeId, TableEpoch};
 use model::Home;
-use proto::TableRequest;
 use std::collections::BTreeSet;
-use std::error::Error;
 use std::sync::Arc;
-use std::time::Duration;
 
 impl LocalNode {
     /// Adopts a control state if it is newer than the current one. A node never goes back to an
@@ -149,105 +145,6 @@ impl LocalNode {
             .borrow()
             .table()
             .is_some_and(|table| table.holds(self.id, home))
-    }
-
-    /// Fetches the first control state from any live node. A node that has just joined knows no
-    /// member that would send it one.
-    pub(crate) async fn fetch_first_table(&self) {
-        while self.table().is_none() {
-            let alive: Vec<NodeId> = self.view.borrow().alive.keys().copied().collect();
-            for node in alive {
-                self.refetch(TableEpoch(1), Some(node)).await;
-            }
-            tokio::time::sleep(FETCH_TABLE_EVERY).await;
-        }
-    }
-
-    /// Fetches every newer placement table that another node names.
-    pub(crate) async fn follow_tables(&self) {
-        let mut named = self.peers.newer_table();
-        loop {
-            let newer = *named.borrow_and_update();
-            if let Some((epoch, node)) = newer {
-                while !self.refetch(epoch, Some(node)).await {
-                    tokio::time::sleep(FETCH_TABLE_EVERY).await;
-                }
-            }
-            if named.changed().await.is_err() {
-                return;
-            }
-        }
-    }
-
-    /// Fetches a placement table of `epoch` or later, from `first` or else from the other members.
-    /// Returns whether this node has one now.
-    pub(crate) async fn refetch(&self, epoch: TableEpoch, first: Option<NodeId>) -> bool {
-        let others = self
-            .member_ids()
-            .into_iter()
-            .filter(|node| *node != self.id && Some(*node) != first);
-        for node in first.into_iter().chain(others) {
-            if self.epoch() >= epoch {
-                return true;
-            }
-            self.fetch_table(node, self.settings.owner_deadline).await;
-        }
-        self.epoch() >= epoch
-    }
-
-    /// Fetches the placement table of `epoch`, so that an incoming call under that epoch can be
-    /// served. `caller` is the calling node, if it may be asked.
-    ///
-    /// If no node responds promptly, asks the caller again with the write deadline. The caller is
-    /// up, has the table, and may have no other node to turn to. It need not wait that long itself.
-    pub(crate) async fn catch_up(&self, epoch: TableEpoch, caller: Option<NodeId>) {
-        let has_it = self.refetch(epoch, caller).await;
-        if !has_it && let Some(caller) = caller {
-            tokio::select! {
-                biased;
-                () = self.until_epoch(Some(epoch)) => {}
-                () = self.fetch_table(caller, self.settings.write_deadline) => {}
-            }
-        }
-        self.finish_learning();
-    }
-
-    /// Adopts a node's control state, if that node has a newer placement table and responds in
-    /// time.
-    async fn fetch_table(&self, node: NodeId, deadline: Duration) {
-        self.fetch_state(node, self.epoch(), deadline).await;
-    }
-
-    /// Fetches a node's control state, and adopts it if it is newer. Returns whether the node sent
-    /// one in time. A state with many rulings comes in parts, and `deadline` applies to each.
-    pub(crate) async fn learn_from(&self, node: NodeId, deadline: Duration) -> bool {
-        self.fetch_state(node, TableEpoch(0), deadline).await
-    }
-
-    async fn fetch_state(&self, node: NodeId, newer_than: TableEpoch, deadline: Duration) -> bool {
-        let mut transfer = Box::new(StateTransfer::to(&self.control_state()));
-        loop {
-            let request = TableRequest {
-                newer_than: newer_than.0,
-                known_rulings: transfer.known_rulings(),
-            };
-            let reply = self.peers.table(node, request, deadline).await;
-            let Some(bytes) = reply.ok().and_then(|reply| reply.state) else {
-                return false;
-            };
-            match transfer.take(&bytes) {
-                Ok(TransferProgress::Partial) => {}
-                Ok(TransferProgress::Older) => return true,
-                Ok(TransferProgress::Complete(state)) => {
-                    self.learn(Arc::from(state));
-                    return true;
-                }
-                Err(error) => {
-                    tracing::warn!(%node, error = &error as &dyn Error, "unreadable control state");
-                    return false;
-                }
-            }
-        }
     }
 }
 

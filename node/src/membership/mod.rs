@@ -18,6 +18,7 @@ pub(crate) mod readiness;
 pub(crate) mod removal;
 pub(crate) mod reports;
 mod stalls;
+mod state_fetch;
 pub(crate) mod versions;
 pub(crate) mod zones;
 
@@ -114,6 +115,8 @@ pub(crate) struct LocalNode {
     /// The live members, by gossip and by calls.
     pub(crate) view: watch::Receiver<Arc<MembershipView>>,
     newest: NewestControlState,
+    /// Locked for writing by the background task that is receiving a control state in parts.
+    long_fetch: tokio::sync::RwLock<()>,
     key: NodeKey,
     generation: NodeGeneration,
     started: Millis,
@@ -192,6 +195,7 @@ impl LocalNode {
             founding: watch::Sender::new(FoundingState::Fresh { expect: 1 }),
             superseded: OnceLock::new(),
             removed: watch::Sender::default(),
+            long_fetch: tokio::sync::RwLock::default(),
             removal_delay: RemovalDelay::default(),
             clock_readings: Mutex::default(),
             setup_trouble: Mutex::default(),
