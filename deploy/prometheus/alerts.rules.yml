@@ -69,8 +69,8 @@ groups:
 
       # The delay allows for a restart, which takes seconds, or a reboot, which takes two minutes.
       # A pending pod has no address, and so no `up`. It shows when a node misses a member, and
-      # knows of more nodes than Prometheus has targets. Gossip must miss the member too: one that
-      # only answers no calls is both alive and reported as down, and would count twice.
+      # knows of more nodes than Prometheus has targets. Gossip must miss the member too: up to
+      # release 0.3.0, one that only answers no calls is reported as down, and would count twice.
       - alert: StemeDBNodeDown
         expr: |
           (
@@ -139,7 +139,8 @@ groups:
       # Covers every finding that has no alert of its own; docs/findings.md lists the codes. A
       # flapping node reports its findings only intermittently, so the rule looks back two minutes,
       # which is longer than a restart. A node that gossips but does not answer one peer's calls
-      # stays ready, so StemeDBNodeDown does not cover that peer's `node_down`.
+      # stays ready, so StemeDBNodeDown does not cover it. That peer reports `node_unreached`, or
+      # `node_down` up to release 0.3.0.
       - alert: StemeDBFinding
         expr: |
           max by (code, node) (

@@ -13,3 +13,4 @@ mod control;
 mod faults;
 mod operations;
 mod reads;
+mod status;

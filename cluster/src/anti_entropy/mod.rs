@@ -17,6 +17,7 @@
 
 pub mod catch_up;
 pub mod drain_state;
+pub mod drain_wait;
 pub mod handover;
 pub mod peer_sync;
 pub mod question;

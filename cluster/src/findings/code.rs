@@ -188,6 +188,10 @@ codes! {
     Draining: "draining", Cluster, RefusesTraffic,
         "the other nodes take its clients",
         "wait until the node is removed: docs/membership.md";
+    /// The node is being drained. The finding's sentence names what the drain waits for.
+    DrainWaits: "drain_waits", Cluster, Note,
+        "everything",
+        "wait, or repair the nodes that the finding names: docs/runbooks/remove-node.md";
     /// The roster cannot be read.
     RosterUnreadable: "roster_unreadable", Cluster, NeedsAttention,
         "reads and writes; no member is drained or removed automatically",
@@ -205,6 +209,11 @@ codes! {
     CutOff: "cut_off", Cluster, RefusesTraffic,
         "the other nodes take reads and writes",
         "open the port for other nodes (`rpc_addr`, 18182): docs/runbooks/high-replication-lag.md";
+    /// Members answer this node's calls, but their own calls do not reach it.
+    CallsBlocked: "calls_blocked", Cluster, NeedsAttention,
+        "reads and writes; this node reads from other nodes instead of its own copies",
+        "let the other nodes reach this node's RPC port (`rpc_addr`, TCP 18182): \
+         docs/runbooks/high-replication-lag.md";
     /// The node cannot bring writes to a second zone as its cluster promises.
     ZoneCutOff: "zone_cut_off", Cluster, RefusesTraffic,
         "reads, which may be stale; zones that reach each other take reads and writes",
@@ -321,11 +330,16 @@ codes! {
         "the other nodes serve its partitions",
         "start the node; if it is lost, run `stemedb node replace` with a new node: \
          docs/runbooks/replace-node.md";
-    /// Gossip hears a member, but calls do not reach it.
+    /// A member is running, but calls do not reach it.
     NodeUnreached: "node_unreached", Cluster, NeedsAttention,
         "the other nodes serve its partitions, and keep the writes that it misses",
-        "let this node reach that node's RPC port (`rpc_addr`, 18182): \
+        "let this node reach that node's RPC port (`rpc_addr`, TCP 18182): \
          docs/runbooks/high-replication-lag.md";
+    /// A member answers calls, but gossip does not hear it.
+    GossipBlocked: "gossip_blocked", Cluster, NeedsAttention,
+        "reads and writes; a failure or a new address of that node is noticed later",
+        "open the gossip port (`gossip_addr`, UDP 18183) between the two nodes, in both \
+         directions: docs/runbooks/high-replication-lag.md";
     /// A member is alive, but responds late or stalls repeatedly.
     NodeSlow: "node_slow", Cluster, NeedsAttention,
         "reads and writes; the other nodes do not wait for it",

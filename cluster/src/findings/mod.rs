@@ -20,6 +20,7 @@ use crate::placement::{PlacementTable, homes};
 use crate::zones::Topology;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 
 /// This many crashes within [`CRASHES_WITHIN`] raise a finding.
 const CRASHES_MIN: usize = 3;
@@ -171,6 +172,10 @@ pub struct MemberFacts {
     pub lag: Millis,
     /// Whether the member responds, but often late.
     pub is_slow: bool,
+    /// Whether the member has answered calls for some time without being heard by gossip.
+    pub is_gossip_blocked: bool,
+    /// The member's address for calls.
+    pub rpc: SocketAddr,
 }
 
 /// Whether a member is alive, according to gossip.
@@ -183,6 +188,8 @@ pub enum GossipContact {
     /// Gossip hears the member, but the last call timed out, or failed just after the member
     /// reported being slow.
     Late,
+    /// Gossip does not hear the member, but its own calls keep arriving.
+    Calling,
     /// Gossip heard the member before, and does not hear it any more.
     Down,
     /// Gossip has not heard the member since the node that checks started.
@@ -250,14 +257,26 @@ pub fn of_cluster(facts: ClusterFacts<'_>) -> (Vec<Finding>, HomeAvailability) {
             .iter()
             .flat_map(|(node, member)| of_member(*node, member)),
     );
+    let has = |code| findings.iter().any(|finding| finding.is(code));
+    let are_all_running =
+        has(Code::NodeUnreached) && !has(Code::NodeDown) && !has(Code::NodeUnheard);
     for finding in &mut findings {
+        // These codes share the advice to start the nodes that are down.
+        if are_all_running && finding.remedy == Code::NoLeader.remedy() {
+            finding.remedy = Code::CutOff.remedy().into();
+        }
         if let Some(zone) = lost_zone(finding, facts) {
             finding.what = format!("{}, as is all of zone {zone}", finding.what);
             finding.remedy = Code::ZoneCutOff.remedy().into();
         }
         // The `meanwhile` texts of these codes assume that other nodes do the work, which is false
         // in an outage.
-        let relies_on_others = [Code::NodeDown, Code::CopiesLate, Code::CopiesMissing];
+        let relies_on_others = [
+            Code::NodeDown,
+            Code::NodeUnreached,
+            Code::CopiesLate,
+            Code::CopiesMissing,
+        ];
         if let Some(outage) = &outage
             && relies_on_others.into_iter().any(|code| finding.is(code))
         {
@@ -296,10 +315,22 @@ fn of_member(node: NodeId, member: &MemberFacts) -> Vec<Finding> {
             format!("node {node} does not report its health"),
         )],
         (None, GossipContact::Alive) => {
-            vec![finding(
-                Code::NodeUnreached,
-                format!("node {node} sends gossip, but does not answer this node's calls"),
-            )]
+            let what = format!(
+                "node {node} sends gossip, but does not answer this node's calls to {}",
+                member.rpc
+            );
+            vec![finding(Code::NodeUnreached, what)]
+        }
+        (None, GossipContact::Calling) => {
+            let what = format!(
+                "node {node} is running and calls this node, but answers neither gossip nor calls \
+                 to {}",
+                member.rpc
+            );
+            let mut unreached = finding(Code::NodeUnreached, what);
+            unreached.remedy =
+                format!("open its gossip port (UDP), and {}", unreached.remedy).into();
+            vec![unreached]
         }
         (None, GossipContact::Silent) => {
             let what = format!("node {node} has just stopped answering");
@@ -325,6 +356,10 @@ fn of_member(node: NodeId, member: &MemberFacts) -> Vec<Finding> {
             .remedy
             .replace("node replace`", &format!("node replace {node} NEW`"));
         finding.remedy = named.into();
+    }
+    if member.is_gossip_blocked {
+        let what = format!("node {node} answers this node's calls, but not its gossip");
+        findings.push(finding(Code::GossipBlocked, what));
     }
     if member.is_slow && !findings.iter().any(|finding| finding.is(Code::NodeSlow)) {
         let what = format!("node {node} repeatedly answers late");

@@ -45,6 +45,8 @@ fn judged_in(
         }),
         lag: Millis(0),
         is_slow: false,
+        is_gossip_blocked: false,
+        rpc: ([10, 0, 0, 2], 18_182).into(),
     };
     let mut members = [A, B, C].map(|node| (node, well.clone())).into();
     change(&mut members);
@@ -138,6 +140,8 @@ fn homes_on_too_few_nodes_are_a_finding_even_without_missing_records() {
         said,
         lag: Millis(0),
         is_slow: false,
+        is_gossip_blocked: false,
+        rpc: ([10, 0, 0, 2], 18_182).into(),
     };
     let members = [A, B].map(|node| (node, well.clone())).into();
     let (findings, _) = of_cluster(ClusterFacts {
@@ -165,6 +169,36 @@ fn a_node_that_gossips_but_answers_no_call_is_a_finding() {
     assert_eq!(
         (codes(&findings), service.writes),
         (vec!["node_unreached", "copies_late"], 257)
+    );
+}
+
+#[test]
+fn no_finding_advises_starting_or_replacing_nodes_that_are_running() {
+    for contact in [GossipContact::Alive, GossipContact::Calling] {
+        let (findings, _) = judged(|members| {
+            for node in [B, C] {
+                is_away(members.get_mut(&node).unwrap(), contact);
+            }
+        });
+        assert_eq!(
+            codes(&findings),
+            ["writes_fail", "node_unreached", "node_unreached"]
+        );
+        assert!(findings[1].what.ends_with("10.0.0.2:18182"));
+        for Finding { remedy, .. } in findings {
+            assert!(remedy.contains("`rpc_addr`"), "{remedy}");
+            assert!(!remedy.contains("start") && !remedy.contains("replace"));
+        }
+    }
+}
+
+#[test]
+fn blocked_gossip_is_a_finding_that_limits_no_service() {
+    let (findings, service) =
+        judged(|members| members.get_mut(&B).unwrap().is_gossip_blocked = true);
+    assert_eq!(
+        (codes(&findings), service.writes),
+        (vec!["gossip_blocked"], 257)
     );
 }
 

@@ -14,6 +14,8 @@ use std::collections::BTreeMap;
 
 /// A member is slow if at least this many of its last sixteen reports were late.
 const LATE_MIN: u32 = 5;
+/// A member is still running if it calls this long after it stopped answering.
+const OUTLIVES_MIN: Millis = Millis(1_000);
 
 /// Which path between this node and a member is blocked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,7 +28,9 @@ pub enum BlockedPath {
     CallsThere,
     /// The member answers calls, but makes none to this node, so its writes do not reach this node.
     CallsHere,
-    /// Neither gossip nor answers arrive: the member is down, or every path is blocked.
+    /// Neither gossip nor answers arrive, but the member keeps calling this node.
+    EverythingThere,
+    /// Nothing arrives from the member: it is down, or every path is blocked.
     Everything,
 }
 
@@ -34,6 +38,11 @@ impl BlockedPath {
     /// Whether RPCs from this node reach the member.
     pub fn answers(self) -> bool {
         matches!(self, Self::Nothing | Self::Gossip | Self::CallsHere)
+    }
+
+    /// Whether the member is running, although RPCs from this node do not reach it.
+    pub fn hides_a_live_node(self) -> bool {
+        matches!(self, Self::CallsThere | Self::EverythingThere)
     }
 }
 
@@ -178,8 +187,12 @@ impl Reachability {
         let is_passed_by = answered.is_some_and(|(since, _)| {
             now - came.map_or(since, |came| came.max(since)) >= calls.uncalled_max()
         });
+        let still_calls = unanswered.zip(came).is_some_and(|(since, came)| {
+            came >= since + OUTLIVES_MIN && now - came < calls.uncalled_max()
+        });
         match (is_gossiping, answered.is_some()) {
             (true, false) if is_silent => BlockedPath::CallsThere,
+            (false, false) if still_calls => BlockedPath::EverythingThere,
             (false, false) => BlockedPath::Everything,
             (_, true) if is_passed_by => BlockedPath::CallsHere,
             (false, true) => BlockedPath::Gossip,
@@ -214,6 +227,7 @@ mod tests {
         assert_eq!(found(true, true, false), BlockedPath::Gossip);
         assert_eq!(found(false, true, true), BlockedPath::CallsThere);
         assert_eq!(found(true, false, true), BlockedPath::CallsHere);
+        assert_eq!(found(false, true, false), BlockedPath::EverythingThere);
         assert_eq!(found(false, false, false), BlockedPath::Everything);
         let nobody_was_called = Reachability::default();
         assert_eq!(
@@ -225,6 +239,18 @@ mod tests {
             nobody_was_called.closed(PEER, false, Millis(99_000)),
             BlockedPath::Everything
         );
+    }
+
+    #[test]
+    fn the_last_calls_of_a_dead_member_are_no_sign_of_life() {
+        let mut reach = Reachability::default();
+        reach.called(PEER, false, Millis(1_000));
+        reach.came(PEER, Millis(1_200));
+        let closed = |reach: &Reachability, now| reach.closed(PEER, false, Millis(now));
+        assert_eq!(closed(&reach, 4_000), BlockedPath::Everything);
+        reach.came(PEER, Millis(4_000));
+        assert_eq!(closed(&reach, 8_999), BlockedPath::EverythingThere);
+        assert_eq!(closed(&reach, 9_000), BlockedPath::Everything);
     }
 
     #[test]

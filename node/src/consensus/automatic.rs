@@ -77,7 +77,8 @@ impl ConsensusMember {
             .chain(candidates.iter().cloned());
         let named = greetings.filter(|greeting| !greeting.name.is_empty());
         let mut reports = self.node.reports.lately(self.node.now());
-        reports.retain(|node, _| !absent.contains_key(node));
+        let view = Arc::clone(&self.node.view.borrow());
+        reports.retain(|node, _| *node == self.node.id || view.alive.contains_key(node));
         let intact = reports.iter().filter(|(_, report)| is_intact(report));
         let stopping = reports
             .iter()
@@ -102,10 +103,13 @@ impl ConsensusMember {
         waits
     }
 
+    /// The members that show no sign of life. One behind a blocked port must not be replaced.
     fn absent_members(&self) -> impl Iterator<Item = NodeId> {
         let view = Arc::clone(&self.node.view.borrow());
         let members = self.node.member_ids().into_iter();
-        members.filter(move |node| *node != self.node.id && !view.alive.contains_key(node))
+        members.filter(move |node| {
+            *node != self.node.id && !view.alive.contains_key(node) && !view.is_out_of_reach(*node)
+        })
     }
 
     async fn take_step(

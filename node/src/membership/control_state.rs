@@ -84,9 +84,10 @@ impl LocalNode {
             .unwrap_or_default()
     }
 
-    /// Whether this node is being drained.
+    /// Whether this node is being drained, and has not been removed yet.
     pub(crate) fn is_draining(&self) -> bool {
-        self.newest.borrow().draining().any(|node| node == self.id)
+        self.removed.borrow().is_none()
+            && self.newest.borrow().draining().any(|node| node == self.id)
     }
 
     /// Whether this node is the only member.

@@ -16,8 +16,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// For how long a path must be blocked before the log says so: a node that starts gossips before it
-/// answers calls.
+/// For how long a path must be blocked before the log and the findings say so: a node that starts
+/// gossips before it answers calls, and gossip takes seconds to miss a node that has died.
 const WARN_AFTER: Millis = Millis(3_000);
 
 /// The live members, by gossip and by calls. It is advice, never proof.
@@ -31,12 +31,21 @@ pub(crate) struct MembershipView {
     pub(crate) back: BTreeMap<NodeId, Millis>,
     /// The path that is blocked between this node and a live member, where one is.
     pub(crate) closed: BTreeMap<NodeId, BlockedPath>,
+    /// Since when each member in `closed` has had a blocked path.
+    closed_since: BTreeMap<NodeId, Millis>,
     /// The RPC address of a process that may have this node's id.
     pub(crate) duplicate: Option<SocketAddr>,
     /// Why this node has found no peer.
     pub(crate) trouble: Option<String>,
     /// Why this node has found no peer, if a wrong setting is certainly the cause.
     pub(crate) misfit: Option<String>,
+}
+
+impl MembershipView {
+    /// Whether a member is running, although this node's calls do not reach it.
+    pub(crate) fn is_out_of_reach(&self, node: NodeId) -> bool {
+        (self.closed.get(&node)).is_some_and(|closed| closed.hides_a_live_node())
+    }
 }
 
 impl LocalNode {
@@ -162,36 +171,57 @@ impl LocalNode {
         })
     }
 
-    /// The blocked path to each live member, for operators.
-    pub(crate) fn closed_ways(&self) -> Vec<(NodeId, String)> {
-        let view = self.view.borrow();
-        let problems = view.closed.iter().filter_map(|(node, closed)| {
-            if self.reports.says_it_is_slow(*node, self.now()) {
-                return None; // no firewall is to blame
-            }
-            let name = self.called_at(*node);
-            let problem = match closed {
-                BlockedPath::Nothing | BlockedPath::Everything => return None,
-                BlockedPath::Gossip => {
-                    format!(
-                        "{name} answers calls, but its gossip does not arrive: allow UDP between \
-                         the gossip_addr of both"
-                    )
-                }
-                BlockedPath::CallsThere => format!(
-                    "{name} sends gossip, but does not answer calls: allow TCP to its rpc_addr"
-                ),
-                BlockedPath::CallsHere => {
-                    format!(
-                        "{name} answers calls, but its own calls do not reach {}: allow TCP to \
-                         that address",
-                        self.info.rpc()
-                    )
-                }
-            };
-            Some((*node, problem))
+    /// The paths that have been blocked for long enough to tell operators.
+    pub(crate) fn blocked_paths(&self) -> BTreeMap<NodeId, BlockedPath> {
+        let now = self.now();
+        let view = Arc::clone(&self.view.borrow());
+        let mut blocked = view.closed.clone();
+        blocked.retain(|node, _| {
+            let has_lasted = |since: &Millis| now - *since >= WARN_AFTER;
+            // No firewall is to blame for a slow node, or for members that shun a removed one.
+            view.closed_since.get(node).is_some_and(has_lasted)
+                && !self.reports.says_it_is_slow(*node, now)
+                && self.removed.borrow().is_none()
         });
-        problems.collect()
+        blocked
+    }
+
+    /// Returns an explanation if some members cannot call this node, although it can call them.
+    pub(crate) fn blocked_callers(&self) -> Option<String> {
+        let mut blocked = self.blocked_paths();
+        blocked.retain(|_, path| *path == BlockedPath::CallsHere);
+        let callers = Vec::from_iter(blocked.keys().map(|node| format!("node {node}")));
+        (!callers.is_empty()).then(|| {
+            let callers = callers.join(" and ");
+            format!(
+                "the calls of {callers} do not reach it at {}",
+                self.info.rpc()
+            )
+        })
+    }
+
+    /// Describes a blocked path for the log.
+    fn describe_blocked(&self, node: NodeId, path: BlockedPath) -> Option<String> {
+        let name = self.called_at(node);
+        Some(match path {
+            BlockedPath::Nothing | BlockedPath::Everything => return None,
+            BlockedPath::Gossip => format!(
+                "{name} answers calls, but its gossip does not arrive: allow UDP between the \
+                 gossip_addr of both"
+            ),
+            BlockedPath::CallsThere => {
+                format!("{name} sends gossip, but does not answer calls: allow TCP to its rpc_addr")
+            }
+            BlockedPath::EverythingThere => format!(
+                "{name} calls this node, but answers neither gossip nor calls: allow UDP to its \
+                 gossip_addr, and TCP to its rpc_addr"
+            ),
+            BlockedPath::CallsHere => format!(
+                "{name} answers calls, but its own calls do not reach {}: allow TCP to that \
+                 address",
+                self.info.rpc()
+            ),
+        })
     }
 
     /// Drops the cached state of a node that gossip has forgotten.
@@ -252,6 +282,9 @@ impl LocalNode {
             .keys()
             .filter_map(|node| Some((*node, since(node)?)))
             .collect();
+        let closed_since = (half_closed.keys())
+            .map(|node| (*node, *before.closed_since.get(node).unwrap_or(&now)))
+            .collect();
         let trouble = gossip.trouble();
         let misfit = misfit(self, gossip);
         MembershipView {
@@ -259,6 +292,7 @@ impl LocalNode {
             down,
             back,
             closed: half_closed,
+            closed_since,
             duplicate: gossip.duplicate,
             trouble,
             misfit,
@@ -274,9 +308,7 @@ pub(crate) async fn detect_failures(
     view: watch::Sender<Arc<MembershipView>>,
 ) {
     let mut called = this.reach.subscribe();
-    let mut seen = BTreeMap::new();
     let mut warned = BTreeMap::new();
-    let mut since = this.now();
     loop {
         let now = {
             let gossip_view = gossip.borrow_and_update();
@@ -300,15 +332,15 @@ pub(crate) async fn detect_failures(
             }
             is_new
         });
-        let closed = view.borrow().closed.clone();
-        if closed != seen {
-            (seen, since) = (closed, this.now());
-        } else if closed != warned && this.now() - since >= WARN_AFTER {
-            warned = closed;
-            this.closed_ways()
-                .iter()
-                .for_each(|(_, problem)| tracing::warn!("{problem}"));
+        let blocked = this.blocked_paths();
+        for (node, path) in &blocked {
+            if warned.get(node) != Some(path)
+                && let Some(problem) = this.describe_blocked(*node, *path)
+            {
+                tracing::warn!("{problem}");
+            }
         }
+        warned = blocked;
         tokio::select! {
             biased;
             changed = gossip.changed() => if changed.is_err() { return },

@@ -1,10 +1,13 @@
 //! Tracks the partitions that this node still holds but no longer owns, and its drain progress.
 
+use crate::membership::reports::has_finding;
 use crate::replica::LocalReplica;
 use ::cluster::NodeId;
 use ::cluster::anti_entropy::drain_state::DrainState;
+use ::cluster::anti_entropy::drain_wait::{DrainWait, OwnerHindrance};
 use ::cluster::anti_entropy::former_homes;
-use ::cluster::placement::PlacementTable;
+use ::cluster::findings::Code;
+use ::cluster::placement::{PlacementTable, homes};
 use host::lock;
 use model::Home;
 use model::set::SetSum;
@@ -80,6 +83,62 @@ impl LocalReplica {
         };
         self.health
             .note_drain(is_spare, is_spare && holds_none() && has_none(hints))
+    }
+
+    /// What this node's drain waits for; `None` unless it is draining. `leader` leads the control
+    /// plane.
+    pub(crate) fn drain_wait(&self, leader: impl FnOnce() -> Option<NodeId>) -> Option<DrainWait> {
+        let state = self.node.control_state();
+        let table = state.table().filter(|_| self.node.is_draining())?;
+        if !state.is_spare(self.node.id) {
+            return Some(match state.is_paused() {
+                true => DrainWait::Resume,
+                false => DrainWait::Moves {
+                    homes: homes()
+                        .filter(|home| table.holds(self.node.id, *home))
+                        .count(),
+                    hindered: self.hindrances(self.node.member_ids()),
+                },
+            });
+        }
+        let held = self.held_of_others(table)?;
+        let mut hints = self.node.store.reader().hints_by_home();
+        hints.retain(|_, count| *count > 0);
+        if !held.is_empty() || !hints.is_empty() {
+            let left = held.iter().chain(hints.keys());
+            let owners = left.flat_map(|home| table.owners(*home)).copied();
+            return Some(DrainWait::Confirmations {
+                homes: held.len(),
+                hints: hints.values().sum(),
+                hindered: self.hindrances(owners.collect()),
+            });
+        }
+        Some(match self.health.drain_state() {
+            _ if self.node.is_removal_deferred() => DrainWait::Clients,
+            DrainState::Open | DrainState::Shut => DrainWait::Writes,
+            DrainState::Ready => DrainWait::Removal(leader()),
+        })
+    }
+
+    /// Those of `nodes` that cannot take this node's records now, each with the reason.
+    fn hindrances(&self, nodes: BTreeSet<NodeId>) -> BTreeMap<NodeId, OwnerHindrance> {
+        const REPORTED: [(Code, OwnerHindrance); 3] = [
+            (Code::DiskFull, OwnerHindrance::DiskFull),
+            (Code::DiskStalled, OwnerHindrance::DiskStalled),
+            (Code::RepairPaused, OwnerHindrance::RepairPaused),
+        ];
+        let reports = self.node.reports.lately(self.node.now());
+        let hindrance = |node: NodeId| {
+            if node != self.node.id && !self.node.view.borrow().alive.contains_key(&node) {
+                return Some((node, OwnerHindrance::Silent));
+            }
+            let report = reports.get(&node)?;
+            let (_, why) = REPORTED
+                .iter()
+                .find(|(code, _)| has_finding(report, *code))?;
+            Some((node, *why))
+        };
+        nodes.into_iter().filter_map(hindrance).collect()
     }
 }
 

@@ -9,6 +9,7 @@ use ::cluster::control::ClusterMember;
 use ::cluster::findings::{
     self, ClusterFacts, Code, Finding, FindingSeverity, GossipContact, MemberFacts, MemberReport,
 };
+use ::cluster::membership::BlockedPath;
 use ::cluster::{Millis, NodeId};
 use api_types::admin::{NodeJudgement, ServedHomes};
 use proto::{HomeSet, NodeReport};
@@ -58,6 +59,10 @@ impl StatusReporter {
             let what = "it is being drained, and takes no new clients".to_owned();
             facts.noticed.push((Code::Draining, what));
         }
+        let drain = self.replica.drain_wait(|| self.consensus.leader());
+        (facts.noticed).extend(drain.map(|wait| (Code::DrainWaits, wait.to_string())));
+        let callers = self.node.blocked_callers();
+        (facts.noticed).extend(callers.map(|what| (Code::CallsBlocked, what)));
         let cut_off = self.node.zone_trouble(self.node.zones().policy.durability);
         (facts.noticed).extend(cut_off.map(|what| (Code::ZoneCutOff, what)));
         let fetching = self.fetching_copies();
@@ -124,11 +129,14 @@ impl StatusReporter {
         rule: impl FnOnce(ClusterFacts<'_>) -> T,
     ) -> Option<T> {
         let state = self.node.control_state();
-        let belongs =
-            |members: &&BTreeMap<NodeId, ClusterMember>| members.contains_key(&self.node.id);
+        let belongs = |members: &&BTreeMap<NodeId, ClusterMember>| {
+            members.contains_key(&self.node.id) && self.node.removed().is_none()
+        };
         let (table, members) = state.table().zip(state.members().filter(belongs))?;
         let reports = self.node.reports.lately(self.node.now());
-        let facts = |node: &NodeId| {
+        let blocked = self.node.blocked_paths();
+        let facts = |(node, member): (&NodeId, &ClusterMember)| {
+            let blocked = blocked.get(node).copied();
             // A report from before the member stopped answering no longer counts.
             let report = reports
                 .get(node)
@@ -155,14 +163,16 @@ impl StatusReporter {
             (
                 *node,
                 MemberFacts {
-                    contact: self.contact(*node),
+                    contact: self.contact(*node, blocked),
                     said,
                     lag: Millis(lag_ms_of(*node, reports.values())),
                     is_slow: self.node.reachability().is_slow(*node),
+                    is_gossip_blocked: blocked == Some(BlockedPath::Gossip),
+                    rpc: member.rpc,
                 },
             )
         };
-        let members: BTreeMap<_, _> = members.keys().map(facts).collect();
+        let members: BTreeMap<_, _> = members.iter().map(facts).collect();
         let copies = state
             .settings()
             .map_or(1, |settings| settings.replication_factor.get());
@@ -178,17 +188,20 @@ impl StatusReporter {
         Some(rule(facts))
     }
 
-    fn contact(&self, node: NodeId) -> GossipContact {
+    /// What this node hears of a member, given the path to it that has long been `blocked`.
+    fn contact(&self, node: NodeId, blocked: Option<BlockedPath>) -> GossipContact {
         let says_it_is_slow = self.node.reports.says_it_is_slow(node, self.node.now());
         let is_overdue = self.node.reachability().is_overdue(node);
         let is_silent = self.node.reachability().is_silent(node);
         let view = self.node.view.borrow();
-        if node == self.node.id {
+        if node == self.node.id || blocked == Some(BlockedPath::CallsThere) {
             GossipContact::Alive
+        } else if blocked == Some(BlockedPath::EverythingThere) {
+            GossipContact::Calling
         } else if is_silent && says_it_is_slow {
             GossipContact::Late
-        } else if view.alive.contains_key(&node) {
-            match is_silent && !view.closed.contains_key(&node) {
+        } else if view.alive.contains_key(&node) || view.is_out_of_reach(node) {
+            match is_silent {
                 true if is_overdue => GossipContact::Late,
                 true => GossipContact::Silent,
                 false => GossipContact::Alive,

@@ -17,11 +17,8 @@ impl StatusReporter {
     /// The cluster as this node knows it.
     pub(crate) fn described(&self) -> api_types::admin::Cluster {
         let state = self.node.control_state();
-        let members = state
-            .members()
-            .into_iter()
-            .flatten()
-            .map(|(node, member)| self.member(*node, member));
+        let members =
+            (self.listed_members(&state)).map(|(node, member)| self.member(*node, member));
         let standing = self.node.standing(Stamp::MAX);
         let policy = state.ack_policy();
         api_types::admin::Cluster {
@@ -55,10 +52,8 @@ impl StatusReporter {
     /// The state of every node. A node that does not answer in time is listed without figures.
     pub(crate) async fn nodes(&self) -> Vec<NodeView> {
         let state = self.node.control_state();
-        let ask = state
-            .members()
-            .into_iter()
-            .flatten()
+        let ask = self
+            .listed_members(&state)
             .map(|(node, member)| async move {
                 let report = if *node == self.node.id {
                     Ok(self.report())
@@ -92,11 +87,24 @@ impl StatusReporter {
         views.collect()
     }
 
-    /// Returns whether gossip sees `node` as alive, down or unknown.
+    /// The members of `state`, without this node if it was removed. The leader sends a removed node
+    /// no more entries, so that node's own state may show it as a draining member for ever.
+    fn listed_members<'a>(
+        &self,
+        state: &'a control::ControlState,
+    ) -> impl Iterator<Item = (&'a NodeId, &'a control::ClusterMember)> + use<'a> {
+        let removed = self.node.removed().map(|_| self.node.id);
+        let members = state.members().into_iter().flatten();
+        members.filter(move |(node, _)| Some(**node) != removed)
+    }
+
+    /// The state of `node`, by gossip and by calls.
     fn state_of(&self, node: NodeId) -> NodeState {
         let view = self.node.view.borrow();
         if node == self.node.id || view.alive.contains_key(&node) {
             NodeState::Alive
+        } else if view.is_out_of_reach(node) {
+            NodeState::Suspect
         } else if view.down.contains(&node) {
             NodeState::Down
         } else {

@@ -54,7 +54,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
             &format!("node {other} says that {node} is out of reach"),
             left,
             |run| {
-                Ok(if takes_for_down(run, other, node)? {
+                Ok(if takes_for_suspect(run, other, node)? {
                     Ok(())
                 } else {
                     Err("it does not".to_owned())
@@ -68,8 +68,8 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     run.pass_up_to_seconds(3)
 }
 
-/// Whether node `asked` reports `node` as down.
-fn takes_for_down(run: &mut SimRun, asked: usize, node: usize) -> Result<bool, RunFailure> {
+/// Whether node `asked` reports `node` as running, but out of reach.
+fn takes_for_suspect(run: &mut SimRun, asked: usize, node: usize) -> Result<bool, RunFailure> {
     let name = node_on(run.cluster.disk(node)).map(|id| id.to_string());
     let answer = run.ask_admin(asked, HttpRequest::get("/v1/admin/nodes"))?;
     let nodes = answer.map(|answer| answer.json()).unwrap_or_default();
@@ -81,6 +81,6 @@ fn takes_for_down(run: &mut SimRun, asked: usize, node: usize) -> Result<bool, R
         .into_iter()
         .flatten();
     Ok(all.any(|other| {
-        text(other, "node_id") == name && text(other, "state").as_deref() == Some("down")
+        text(other, "node_id") == name && text(other, "state").as_deref() == Some("suspect")
     }))
 }

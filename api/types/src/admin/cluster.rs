@@ -204,7 +204,7 @@ pub struct NodeView {
 pub enum NodeState {
     /// The node responds.
     Alive,
-    /// The node missed a probe, and has a short time to show that it is alive.
+    /// The node seems to be running, but does not answer the queried node's calls.
     Suspect,
     /// No other node can reach the node.
     Down,

@@ -1,30 +1,21 @@
 //! `stemedb node join|drain|keep|remove|replace|pause|resume`: previews and applies membership
-//! changes, and follows their progress.
+//! changes.
 //!
 //! The cluster carries out the change itself, even if the command is stopped. Running the same
 //! command again resumes watching.
 
 use super::list::versions;
-use api_types::admin::{
-    ChangeReceipt, ClusterReport, NodeReport, NodeReports, NodeShare, NodeState,
-};
+use super::progress::watch;
+use api_types::admin::{ChangeReceipt, NodeReport, NodeReports, NodeShare, NodeState};
 use api_types::request::{ChangeKind, ChangeRequest};
 use comfy_table::{Cell, CellAlignment};
-use host::stop::StopRequest;
-use indicatif::{ProgressBar, ProgressStyle};
-use std::time::Duration;
 use stemedb_client::NodeClient;
 use stemedb_client::typed::{get, post, understood};
 use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
-use terminal::text::{harmless, span};
-use terminal::waiting::progress_target;
+use terminal::text::harmless;
 
 const PATH: &str = "/v1/admin/changes";
-/// Interval between polls of the cluster's progress.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// Number of polls between progress lines when there is no progress bar.
-const LOOKS_A_LINE: u32 = 20;
 
 /// Arguments of a membership change that concerns one node.
 #[derive(Clone, Debug, clap::Args)]
@@ -106,7 +97,7 @@ pub(crate) fn make(
         return Ok(());
     }
     console.out.flush()?; // show the table while the partitions move
-    watch(admin, changed.homes_to_move.into(), console)?;
+    watch(admin, &request, changed.homes_to_move.into(), console)?;
     if console.is_json {
         Ok(())
     } else {
@@ -117,16 +108,22 @@ pub(crate) fn make(
 /// Fails if the member to be removed is alive and still owns partitions, and so should be drained.
 pub(crate) fn must_be_dead(admin: &NodeClient, node: &str) -> Result<(), CommandFailure> {
     let NodeReports { nodes } = get(admin, "/v1/admin/nodes")?;
-    let lives = |member: &&NodeReport| {
-        member.node_id == node && member.state == NodeState::Alive && member.homes > 0
-    };
-    let Some(member) = nodes.iter().find(lives) else {
+    let owns = |member: &&NodeReport| member.node_id == node && member.homes > 0;
+    let Some(NodeReport { state, homes, .. }) = nodes.iter().find(owns) else {
         return Ok(());
     };
+    let (condition, first) = match state {
+        NodeState::Down | NodeState::Unknown => return Ok(()),
+        NodeState::Alive => ("is alive", ""),
+        NodeState::Suspect => (
+            "is running but does not answer calls",
+            "once its RPC port is open, ",
+        ),
+    };
     Err(CommandFailure::Refused(format!(
-        "node {node} is alive, and {} partitions have a copy there: `stemedb node drain {node}` \
-         hands them over and then removes the node. --force removes it at once, permanently",
-        member.homes
+        "node {node} {condition}, and {homes} partitions have a copy there: {first}`stemedb node \
+         drain {node}` hands them over and then removes the node. --force removes it at once, \
+         permanently"
     )))
 }
 
@@ -200,176 +197,4 @@ fn show(changed: &ChangeReceipt, console: &mut CommandConsole<'_>) -> std::io::R
         "would move"
     };
     console.line(format_args!("{} partitions {verb}", changed.homes_to_move))
-}
-
-/// Waits until no partition is moving and no node is draining. Ctrl-C ends only the wait, not the
-/// change.
-fn watch(
-    admin: &NodeClient,
-    homes: u64,
-    console: &CommandConsole<'_>,
-) -> Result<(), CommandFailure> {
-    let target = progress_target(console.progress);
-    let style = ProgressStyle::with_template("{bar:32.cyan/dim} {pos} of {len} partitions  {msg}");
-    let style = style
-        .unwrap_or_else(|_| ProgressStyle::default_bar())
-        .progress_chars("━╸─");
-    let bar = ProgressBar::with_draw_target(Some(homes), target).with_style(style);
-    let stop = StopRequest::default();
-    let mut looks = 0_u32;
-    let mut down = None;
-    let watched = stop.on_interrupt(|| {
-        loop {
-            let cluster = ClusterProgress(get(admin, "/v1/admin/cluster")?);
-            let left = u64::from(cluster.0.moves.homes_left);
-            // The total can grow: moves are planned shortly after the change, and replanned after
-            // other changes.
-            bar.set_length(bar.length().unwrap_or(0).max(left));
-            bar.set_position(bar.length().unwrap_or(0) - left);
-            if cluster.is_done() {
-                return Ok(());
-            }
-            let time_left = (bar.position() > 0).then(|| bar.eta());
-            if looks.is_multiple_of(LOOKS_A_LINE) {
-                let NodeReports { nodes } = get(admin, "/v1/admin/nodes")?;
-                down = nodes.into_iter().find(|node| node.state == NodeState::Down);
-            }
-            let waiting_for = match &down {
-                Some(node) if left > 0 => waiting_for_dead(node),
-                _ => cluster.waiting_for(time_left),
-            };
-            if looks.is_multiple_of(LOOKS_A_LINE) {
-                console.note(format_args!(
-                    "{left} partitions are still to move: {waiting_for}"
-                ));
-            }
-            bar.set_message(waiting_for);
-            looks = looks.wrapping_add(1);
-            if !stop.wait(LOOK_EVERY) {
-                return Err(cluster.left_alone());
-            }
-        }
-    });
-    bar.finish_and_clear();
-    watched
-}
-
-/// The progress message while a member is down. It may hold the only copy of some records, so its
-/// partitions move only once it returns or is declared lost.
-fn waiting_for_dead(node: &NodeReport) -> String {
-    let node = harmless(&node.node_id);
-    format!(
-        "cannot move the partitions of node {node}, which is down: start it, or run `stemedb node \
-         replace {node} NEW` if it is lost"
-    )
-}
-
-/// The progress of a change, as the report of the cluster shows it.
-struct ClusterProgress(ClusterReport);
-
-impl ClusterProgress {
-    fn is_done(&self) -> bool {
-        self.0.moves.homes_left == 0 && self.draining().is_empty()
-    }
-
-    fn draining(&self) -> Vec<String> {
-        let draining = self.0.members.iter().filter(|member| member.is_draining);
-        draining.map(|member| harmless(&member.node_id)).collect()
-    }
-
-    /// Describes the work in progress. `time_left` is `None` until the first partition has moved.
-    fn waiting_for(&self, time_left: Option<Duration>) -> String {
-        if self.0.moves.is_paused {
-            return "paused: `stemedb node resume` continues".to_owned();
-        }
-        let draining = Some(self.draining()).filter(|draining| !draining.is_empty());
-        let draining = draining.map(|draining| format!("draining {}", draining.join(", ")));
-        let left = match time_left {
-            _ if self.0.moves.homes_left == 0 => {
-                "the remaining data is being transferred".to_owned()
-            }
-            Some(left) => format!("{} left", span(left.as_secs_f64())),
-            None => "the first partitions are being copied".to_owned(),
-        };
-        draining
-            .into_iter()
-            .chain([left])
-            .collect::<Vec<_>>()
-            .join(", ")
-    }
-
-    /// Builds the error for a user who stops waiting for a membership change. It says how much work
-    /// is left, and that the cluster continues.
-    fn left_alone(&self) -> CommandFailure {
-        let left = match self.0.moves.homes_left {
-            0 => format!("{} is still draining", self.draining().join(", ")),
-            1 => "1 partition is still to move".to_owned(),
-            left => format!("{left} partitions are still to move"),
-        };
-        CommandFailure::Failed(format!(
-            "not done: {left}. The cluster continues in the background; run the same command to \
-             watch it again"
-        ))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::status::tests::{NAMES, member};
-
-    fn cluster(homes_left: u16, is_paused: bool, is_draining: bool) -> ClusterProgress {
-        let mut cluster = ClusterReport::default();
-        cluster.members.push(member(NAMES[0], is_draining));
-        cluster.moves.homes_left = homes_left;
-        cluster.moves.is_paused = is_paused;
-        ClusterProgress(cluster)
-    }
-
-    #[test]
-    fn time_left_is_shown_once_something_has_arrived() {
-        let message = |cluster: ClusterProgress, left: Option<u64>| {
-            cluster.waiting_for(left.map(Duration::from_secs))
-        };
-        assert_eq!(
-            message(cluster(257, false, false), None),
-            "the first partitions are being copied"
-        );
-        assert_eq!(
-            message(cluster(7, false, true), Some(9)),
-            "draining 3b6a27bcceb6a42d, 9.0 s left"
-        );
-        assert_eq!(
-            message(cluster(0, false, true), Some(0)),
-            "draining 3b6a27bcceb6a42d, the remaining data is being transferred"
-        );
-        assert_eq!(
-            message(cluster(7, true, true), Some(9)),
-            "paused: `stemedb node resume` continues"
-        );
-    }
-
-    #[test]
-    fn a_change_is_not_reported_as_done_when_watching_stops() {
-        for (cluster, left) in [
-            (
-                cluster(108, false, true),
-                "108 partitions are still to move",
-            ),
-            (cluster(1, false, false), "1 partition is still to move"),
-            (
-                cluster(0, false, true),
-                "3b6a27bcceb6a42d is still draining",
-            ),
-        ] {
-            assert!(!cluster.is_done());
-            assert!(
-                cluster
-                    .left_alone()
-                    .to_string()
-                    .starts_with(&format!("not done: {left}."))
-            );
-        }
-        assert!(cluster(0, false, false).is_done());
-    }
 }

@@ -6,6 +6,7 @@ pub(crate) mod config;
 pub(crate) mod init;
 pub(crate) mod list;
 mod ok_to_stop;
+mod progress;
 pub(crate) mod repair;
 
 use api_types::admin::{Candidate, ClusterReport, NodeReports};

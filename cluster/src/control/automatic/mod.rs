@@ -8,7 +8,7 @@
 //! Invariants:
 //!
 //! - A node without a name is never admitted, drained, replaced or removed.
-//! - A member that answers is never replaced, and leaves only by a drain.
+//! - A member that is running is never replaced, and leaves only by a drain.
 //! - An absent member is replaced or removed only if the responding members have a copy of every
 //!   acknowledged record.
 //! - No drain leaves fewer nodes than copies.
@@ -60,7 +60,7 @@ pub struct MembershipFacts<'a> {
     pub greeted: &'a BTreeMap<NodeId, String>,
     /// The live nodes that belong to no cluster yet.
     pub candidates: &'a BTreeSet<NodeId>,
-    /// The members that do not answer, and for how long.
+    /// The members that show no sign of life, and for how long.
     pub absent: &'a BTreeMap<NodeId, Millis>,
     /// The members that answer, and report no loss or damage.
     pub intact: &'a BTreeSet<NodeId>,
