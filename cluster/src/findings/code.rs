@@ -178,7 +178,7 @@ codes! {
     /// The node missed so many decisions that the leader sends it the whole control state.
     SnapshotArriving: "snapshot_arriving", Cluster, Note,
         "the other nodes; after a minute this node refuses access keys, which may be revoked",
-        "wait: a million rulings take over a minute at 10 Mbit/s";
+        "wait for the transfer, which reports its progress";
     /// Automatic membership does not make a change that is asked for. The leader reports it.
     MembershipWaits: "membership_waits", Cluster, NeedsAttention,
         "everything that worked before; the change is made once it is safe",
