@@ -63,6 +63,7 @@ fn is_about_one_node(command: &CliCommand) -> bool {
         command,
         CliCommand::Status(_)
             | CliCommand::Backup(_)
+            | CliCommand::Node(NodeTaskCommand::Compact(_))
             | CliCommand::Node(NodeTaskCommand::Membership(NodeCommand::OkToStop(_)))
     )
 }
