@@ -5,7 +5,6 @@ use api::database::{ChangeError, DatabaseFuture, DatabaseMaintenance, ReadError}
 use api_types::admin::{
     BackupSummary, CompactionReport, LearningOrder, LearningReport, RepairStatus, RepairSteering,
 };
-use tokio::sync::oneshot;
 
 #[deny(clippy::missing_trait_methods)]
 impl DatabaseMaintenance for SharedDatabase {
