@@ -2,8 +2,9 @@
 
 use crate::support::folder::NodeFolder;
 use crate::support::{copy_folder, program};
+use std::io::Read as _;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 #[test]
 fn the_commands_in_the_refusal_of_a_copied_log_export_its_claims() {
@@ -32,6 +33,30 @@ fn the_commands_in_the_refusal_of_a_copied_log_export_its_claims() {
     assert!(rescue.status.success(), "{rescue:?}");
     fresh.run("import rescued.ndjson");
     assert!(fresh.prints("query p://ada town").contains("Leeds"));
+}
+
+#[test]
+fn a_node_whose_key_is_beside_its_log_does_not_start_anew_while_that_disk_is_missing() {
+    let here = tempfile::tempdir().unwrap();
+    let serve = || {
+        let mut command = Command::new(program());
+        command.args(["serve", "--wal-dir", "disk/wal", "--db-dir", "db"]);
+        command.args(["--bind-addr", "127.0.0.1:0", "--admin-addr", "127.0.0.1:0"]);
+        command.current_dir(&here).stderr(Stdio::piped());
+        command.stdout(Stdio::piped()).spawn().unwrap()
+    };
+    let mut first = serve();
+    let banner = first.stdout.as_mut().unwrap().read(&mut [0]).unwrap();
+    first.kill().unwrap();
+    first.wait().unwrap();
+    assert!(banner == 1 && here.path().join("data/node.key").exists());
+
+    std::fs::rename(here.path().join("disk"), here.path().join("unmounted")).unwrap();
+    let mut second = serve();
+    let banner = second.stdout.as_mut().unwrap().read(&mut [0]).unwrap();
+    second.kill().unwrap();
+    let said = String::from_utf8(second.wait_with_output().unwrap().stderr).unwrap();
+    assert!(banner == 0 && said.contains("Mount its disk"), "{said}");
 }
 
 #[test]

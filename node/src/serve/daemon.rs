@@ -10,6 +10,7 @@ use crate::serve::logging::start_logging;
 use crate::serve::preparation::prepare;
 use crate::serve::roster_watch::RosterVerdict;
 use crate::serve::supervisor::{self, NodePulse, NotifyState};
+use crate::settings::data_folder::{link_from_default, must_be_mounted};
 use crate::settings::{LogFormat, Settings};
 use host::stop::HeededSignals;
 use node_world::World;
@@ -257,12 +258,14 @@ fn new_runtime() -> Result<Runtime, StartError> {
 pub fn serve(settings: Settings) -> Result<(), NodeFailure> {
     let world = World::machine();
     let _telemetry = start_logging(&settings)?;
+    must_be_mounted(&settings)?;
     crate::private_files::restrict_node(&settings);
     let settings = crate::serve::open_files::fit(settings);
     let settings = prepare(settings, &world)?;
     let disk = Arc::clone(&world.disk);
     let (mut node, mut signals) = Daemon::start_with_signals(&settings, world)
         .map_err(|error| NodeFailure::of("the node did not start", &error))?;
+    link_from_default(&settings);
     let addresses = node.publish(&settings);
     if let Err(error) = node.introduce(&settings) {
         tracing::warn!(

@@ -11,7 +11,7 @@
 //! Sources, the later winning: the defaults, one TOML file, the environment, flags.
 
 mod check;
-mod data_folder;
+pub(crate) mod data_folder;
 mod flags;
 mod kind;
 mod load;
