@@ -297,7 +297,7 @@ impl TextIndexWorker {
             return LOOK_EVERY;
         }
         self.shortages.set(DiskWork::TextIndexRebuild, None);
-        self.index.state.send_replace(TextIndexState::Filling(0));
+        let before = self.index.state.send_replace(TextIndexState::Filling(0));
         self.index.swept.send_replace(0); // a rebuilt store recounts its erasures
         *indexes = FollowedIndexes {
             made: indexes.made,
@@ -308,7 +308,9 @@ impl TextIndexWorker {
         }
         match failure {
             IndexFailure::Tail(TailError::Lost | TailError::Read(ReadError::Rebuilding(_))) => {
-                tracing::info!(why = %failure, "the text index is being rebuilt");
+                if !matches!(before, TextIndexState::Filling(0)) {
+                    tracing::info!(why = %failure, "the text index is being rebuilt");
+                }
                 FOLLOW_EVERY
             }
             IndexFailure::Tail(TailError::Read(_)) | IndexFailure::Search(_) => {

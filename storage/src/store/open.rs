@@ -89,7 +89,8 @@ impl Store {
     /// # Errors
     ///
     /// Returns a [`StoreError`] if the log cannot be opened or read, or the index's folder or state
-    /// file cannot be written. An index that fails to open is set aside and rebuilt instead.
+    /// file cannot be written. An index that fails to open is set aside and rebuilt instead, unless
+    /// its disk is full.
     pub fn open(setup: StoreSetup) -> Result<(StoreWriter, StoreReader, OpenReport), StoreError> {
         let StoreSetup {
             disk,
@@ -300,6 +301,11 @@ impl SharedStore {
         let path = folder::folder(&self.place.db_dir, number);
         let index = match self.place.engine.open(&path, &self.place.settings.index) {
             Ok(index) => index,
+            // The index may be intact, and a new one would need more space.
+            Err(error) if error.is_no_room() => {
+                self.mark(number, IndexCondition::Open)?;
+                return Err(ReadError::Index(error).into());
+            }
             Err(error) => return Ok(Some(RebuildReason::Failed(error))),
         };
         let summary = match self.summary_of(index.as_ref()) {
