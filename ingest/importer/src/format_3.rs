@@ -103,7 +103,8 @@ impl Corrections {
         (self.repeated > 0).then(|| {
             format!(
                 "format version 4 is not active, so the new date means storing {} again; to \
-                 store only what has changed, upgrade all nodes and run once: {}",
+                 store only what has changed, upgrade all nodes, and on a node's machine or with \
+                 --admin-url run once: {}",
                 counted(self.repeated, "unchanged claim"),
                 activation_command(client)
             )
