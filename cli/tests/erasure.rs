@@ -248,8 +248,8 @@ fn backups_are_rewritten_without_an_erased_record_also_those_of_a_node_that_was_
     assert!(
         said.ends_with(
             "the backups of all nodes were rewritten without the erased records\nnot rewritten: \
-             backups of a cluster that this one was restored from, and lost records that only \
-             backups still have\n"
+             backups of a cluster that this one was restored from, backups in a location that \
+             their node no longer uses, and lost records that only backups still have\n"
         ),
         "{said}"
     );

@@ -162,6 +162,105 @@ fn partitions_that_only_nodes_without_backups_own_are_reported_everywhere() {
 }
 
 #[test]
+fn backups_that_went_on_in_another_location_leave_the_first_one_incomplete() {
+    let site = BackupSite::new();
+    let mut cluster = ProcessCluster::prepare(3);
+    for node in 0..3 {
+        cluster.set(node, "STEMEDB_BACKUP_ADDRESS", site.path("backups"));
+        cluster.set(node, "STEMEDB_BACKUP_EVERY_MS", "1s");
+        cluster.run(node);
+    }
+    until("three are one cluster", || cluster.whole());
+    write(cluster.clients[0].url(), 0..10);
+    (0..3).for_each(|node| drop(cluster.done(node, &["backup"])));
+    assert_eq!(site.verify().0, 0);
+    for node in [1, 2] {
+        cluster.terminate(node);
+        cluster.set(node, "STEMEDB_BACKUP_ADDRESS", site.path("elsewhere"));
+        cluster.run(node);
+        until("the node is ready", || cluster.ready(node));
+    }
+    until("verify and status report the outdated backups", || {
+        cluster.done(0, &["backup"]);
+        let (code, said) = site.verify();
+        let status = String::from_utf8(cluster.command(0, &["status"]).stdout).unwrap();
+        let is_reported = said.contains("are in no current backup")
+            && status.contains("it lacks the newest backups of");
+        (code == 3 && is_reported)
+            .then_some(())
+            .ok_or(said + &status)
+    });
+    assert_eq!(site.restore("some", &[]).0, 4);
+}
+
+#[test]
+fn every_node_backs_up_for_the_pin_of_an_activation() {
+    let site = BackupSite::new();
+    let mut cluster = ProcessCluster::prepare(3);
+    for node in 0..3 {
+        cluster.set(node, "STEMEDB_BACKUP_ADDRESS", site.path("backups"));
+        cluster.set(node, "STEMEDB_BACKUP_EVERY_MS", "1h");
+        cluster.set(node, "STEMEDB_BOOTSTRAP_COMPATIBLE", "true");
+        cluster.run(node);
+    }
+    until("three are one cluster", || cluster.whole());
+    cluster.done(0, &["node", "activate", "3"]);
+    (0..3).for_each(|node| drop(cluster.done(node, &["backup"])));
+    write(cluster.clients[0].url(), 0..30);
+    until("every owner has all", || cluster.rested());
+    cluster.done(0, &["node", "activate", "4"]);
+    until("the backups have two copies of each claim", || {
+        let (_, said) = site.run(&["record", "verify", "--json", "--backup"]);
+        let report: Value = serde_json::from_str(said.lines().next().unwrap()).unwrap();
+        (report["records"] == 60).then_some(()).ok_or(said)
+    });
+    assert_eq!(site.restore("back", &["--pin", "last-of-format-3"]).0, 0);
+    assert_eq!(site.claims_in("back"), Vec::from_iter(0..30));
+}
+
+#[test]
+fn a_damaged_pin_is_reported_and_restored_from_the_later_backups() {
+    let site = BackupSite::new();
+    let server = site.serve(&[]);
+    write(&server.url, 0..3);
+    done(&server, &["backup"]);
+    assert_eq!(site.run(&["backup", "pin", "kept", "--from"]).0, 0);
+    write(&server.url, 3..5);
+    done(&server, &["backup"]);
+    server.terminate();
+    let (_, listed) = site.run(&["backup", "list", "--json", "--from"]);
+    let listed: Value = serde_json::from_str(&listed).unwrap();
+    let mut points = listed["points"].as_array().unwrap().iter();
+    let pinned = points.find(|point| point["pin"] == "kept").unwrap();
+    let snapshot = pinned["snapshots"][0].as_str().unwrap();
+    let file = site.path(&format!("backups/{}", snapshot.replace('/', "/snapshots/")));
+    fs::write(file, "damaged").unwrap();
+
+    let (code, said) = site.verify();
+    assert!(code == 3 && said.contains(snapshot), "{said}");
+    let (code, said) = site.restore("kept", &["--pin", "kept"]);
+    assert!(code == 0 && said.contains("was left out"), "{said}");
+    assert_eq!(site.claims_in("kept"), [0, 1, 2]);
+}
+
+#[test]
+fn a_pin_lacks_what_was_erased_in_the_cluster_that_was_restored_from_it() {
+    let site = BackupSite::new();
+    let server = site.serve(&[]);
+    let ids = write(&server.url, 0..3);
+    done(&server, &["backup"]);
+    assert_eq!(site.run(&["backup", "pin", "kept", "--from"]).0, 0);
+    server.terminate();
+    fs::remove_dir_all(site.path("node")).unwrap();
+    assert_eq!(site.restore("node", &["--pin", "kept"]).0, 0);
+    let successor = site.serve(&[]);
+    done(&successor, &["record", "erase", &ids[1], "--yes"]);
+    done(&successor, &["backup"]);
+    assert_eq!(site.restore("again", &["--pin", "kept"]).0, 0);
+    assert_eq!(site.claims_in("again"), [0, 2]);
+}
+
+#[test]
 fn a_restore_has_what_was_damaged_after_its_backup_and_counts_what_was_damaged_before() {
     let site = BackupSite::new();
     let server = site.serve(&["--scrub-bytes-per-second", "0"]);

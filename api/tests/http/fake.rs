@@ -652,6 +652,7 @@ impl DatabaseControl for FakeDatabase {
                 active_version: version,
                 nodes: Vec::new(),
                 pin: None,
+                pin_incomplete: None,
             }),
             MembershipChange::Remove(_) => Err(ChangeError::Refused("no other node has it".into())),
             MembershipChange::Drain(_)
@@ -664,6 +665,7 @@ impl DatabaseControl for FakeDatabase {
                 active_version: 1,
                 nodes: Vec::new(),
                 pin: None,
+                pin_incomplete: None,
             }),
         };
         Box::pin(async { answer })

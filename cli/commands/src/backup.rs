@@ -102,7 +102,10 @@ impl StoredBackups {
             Self::Pin { pin, at } => {
                 let location = pin.location.open()?;
                 let pinned = location.pin(&pin.name, pin.cluster.as_deref(), at.map(Stamp::ms));
-                Ok(show_pin("pinned", &pinned.map_err(node_failure)?, console)?)
+                let pinned = pinned.map_err(node_failure)?;
+                show_pin("pinned", &pinned, console)?;
+                let points = location.points().map_err(node_failure)?;
+                Ok(warn_of_gaps(&pinned, &points, console)?)
             }
             Self::Unpin(pin) => {
                 let unpinned = pin
@@ -141,6 +144,23 @@ fn show_pin(verb: &str, pin: &BackupPin, console: &mut CommandConsole<'_>) -> st
     ))
 }
 
+fn warn_of_gaps(
+    pin: &BackupPin,
+    points: &[RestorePoint],
+    console: &mut CommandConsole<'_>,
+) -> std::io::Result<()> {
+    let is_pin =
+        |it: &&RestorePoint| it.cluster.as_ref() == Some(&pin.cluster) && it.at_ms == pin.at_ms;
+    let point = points.iter().find(is_pin);
+    match point.and_then(|point| point.partitions_not_backed_up) {
+        Some(count @ 1..) if !console.is_json => {
+            let gap = format!("the pinned backups are incomplete: {count} partitions are missing");
+            console.line(console.paint(TextTone::Warning, &gap))
+        }
+        _ => Ok(()),
+    }
+}
+
 fn list(points: &[RestorePoint], console: &mut CommandConsole<'_>) -> std::io::Result<()> {
     if console.is_json {
         let describe = |point: &RestorePoint| {
@@ -164,8 +184,8 @@ fn list(points: &[RestorePoint], console: &mut CommandConsole<'_>) -> std::io::R
         }
         console.line(table.trim_fmt())?;
     }
-    let hint = "`restore --until` also takes any time in between. `record verify --backup` reads \
-                every record.";
+    let hint = "`restore --until` also takes any time in between. This list does not read the \
+                records: `record verify --backup` does.";
     console.line(console.paint(TextTone::Dim, hint))
 }
 

@@ -134,6 +134,10 @@ codes! {
         "reads and writes; the node uploads the affected objects again",
         "stop whatever deletes the objects, such as a bucket's expiry rule: \
          docs/runbooks/disaster-recovery.md";
+    /// The newest backups of other members are not in this node's backup location.
+    BackupsElsewhere: "backups_elsewhere", Disk, Note,
+        "everything; a restore needs the folders of all nodes in one location",
+        "give all nodes the same `backup.address`, and check that it is mounted: docs/backups.md";
     /// The index is being rebuilt from the log.
     IndexRebuilding: "index_rebuilding", Index, RefusesTraffic,
         "the other nodes serve its partitions",

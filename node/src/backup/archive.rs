@@ -5,7 +5,8 @@
 //! shows when the last complete one was made.
 
 use super::erasure::ErasedFrames;
-use super::note::SnapshotNote;
+use super::neighbours::BackupNeighbours;
+use super::note::{BackupTimes, SnapshotNote};
 use super::retention::{DAY_MS, forget_removed};
 use super::writer::{BackupWriter, ClusterContents, NodeContents, WriterSetup};
 use super::{Ancestor, BackupKeys, BackupPin, BackupRepository, ControlCopy, RepositoryError};
@@ -16,7 +17,7 @@ use ::cluster::control::ControlState;
 use ::cluster::findings::Code;
 use ::cluster::placement::homes;
 use api_types::admin::BackupSummary;
-use host::chain;
+use host::{chain, lock};
 use node_world::World;
 use proto::HomeSet;
 use std::fmt::Debug;
@@ -72,6 +73,9 @@ pub(crate) struct BackupTerms {
 pub(crate) trait ClusterCoverage: Debug + Send + Sync {
     /// The partitions that no running owner backs up.
     fn homes_not_backed_up(&self) -> HomeSet;
+
+    /// The latest backups of the other members that are running.
+    fn reported_backups(&self) -> BackupTimes;
 }
 
 /// The state of the task that backs up this node.
@@ -92,6 +96,7 @@ pub(crate) struct NodeBackups {
 struct BackupTask {
     backups: NodeBackups,
     writer: Option<BackupWriter>,
+    neighbours: BackupNeighbours,
     backup_at: Duration,
     check_at: Duration,
     tidy_at: Duration,
@@ -106,6 +111,7 @@ pub(crate) async fn run(backups: NodeBackups, mut orders: mpsc::Receiver<BackupO
     let now = backups.world.clock.monotonic();
     let mut task = BackupTask {
         writer: None,
+        neighbours: BackupNeighbours::default(),
         backup_at: now + backups.terms.every,
         check_at: now + RETRY_AFTER,
         tidy_at: now,
@@ -114,11 +120,31 @@ pub(crate) async fn run(backups: NodeBackups, mut orders: mpsc::Receiver<BackupO
         erased_in_pins: 0,
         backups,
     };
+    let mut states = task.backups.newest.clone();
+    let mut version = states.borrow().active_version();
     loop {
         let wake_at = task.backup_at.min(task.check_at);
         let wait = wake_at.saturating_sub(task.backups.world.clock.monotonic());
+        let is_later = |state: &Arc<ControlState>| state.active_version() > version;
+        let activation = async {
+            states
+                .wait_for(is_later)
+                .await
+                .map(|it| it.active_version())
+        };
+        let order = tokio::select! {
+            biased;
+            order = tokio::time::timeout(wait, orders.recv()) => order,
+            Ok(activated) = activation => {
+                // The pin of an activation needs every node's records up to now.
+                if std::mem::replace(&mut version, activated).is_some() {
+                    task.backup_at = Duration::ZERO;
+                }
+                continue;
+            }
+        };
         // The requester may have gone.
-        match tokio::time::timeout(wait, orders.recv()).await {
+        match order {
             Err(_) => {
                 if task.turn(false).await.is_ok() {
                     task.erase_in_pins().await;
@@ -244,6 +270,14 @@ impl BackupTask {
         };
         if is_check_due {
             self.check_at = backups.world.clock.monotonic() + writer.check_every();
+            let reported = backups.coverage.reported_backups();
+            let checked = (self.neighbours).check(&writer.repository, &reported, is_ordered);
+            // This node's backup is made even if it may not list the folders of the others.
+            if let Err(error) = checked.await {
+                tracing::debug!(why = chain(&error), "other nodes' backups were not checked");
+            }
+            let what = self.neighbours.finding(&backups.terms.address);
+            backups.local.state.notice(Code::BackupsElsewhere, what);
         }
         backups.report_loss(writer);
         if !is_ordered && now < self.backup_at && writer.lost() == 0 {
@@ -255,6 +289,7 @@ impl BackupTask {
         let records = contents.records;
         let written = writer.back_up(contents, tidies).await?;
         backups.local.damaged().suspect(written.damages);
+        *lock(&backups.local.state.backup_changed_at_ms) = written.changed_at_ms;
         backups.report_loss(writer);
         self.backup_at = backups.world.clock.monotonic() + backups.terms.every;
         if tidies {
@@ -331,6 +366,7 @@ impl NodeBackups {
                 held,
                 not_backed_up: self.coverage.homes_not_backed_up(),
                 tallies,
+                others: self.coverage.reported_backups(),
             }),
         });
         Ok(NodeContents {

@@ -19,6 +19,8 @@ pub(crate) struct FoundBackup {
     pub(crate) node: String,
     /// The name of the snapshot.
     pub(crate) name: String,
+    /// Whether the repository has no later snapshot of the node.
+    pub(crate) is_newest: bool,
     pub(crate) head: SnapshotHead,
     pub(crate) note: Option<SnapshotNote>,
     /// The size of the log in the snapshot.
@@ -48,6 +50,7 @@ impl FoundBackup {
         Self {
             node: node.to_owned(),
             name: name.to_owned(),
+            is_newest: false,
             bytes: snapshot.bytes(),
             control_at_ms: snapshot.head.taken_at_ms,
             head: snapshot.head,
@@ -150,6 +153,20 @@ pub(super) fn is_dispensable(backup: &FoundBackup, found: &[FoundBackup]) -> boo
     let mut clusters = found.iter().filter_map(|it| it.control.cluster.as_ref());
     is_succeeded(backup, cluster_of(backup, found), found)
         || clusters.any(|cluster| cluster.removed.contains(&backup.node))
+}
+
+/// The backups of the clusters that replaced the chosen one: they were restored from it, and it has
+/// made no backup since.
+pub(crate) fn successors(chosen: &ChosenBackups, found: &[FoundBackup]) -> Vec<FoundBackup> {
+    let cluster = chosen.cluster.as_deref();
+    let succeeds = |other: &FoundBackup| {
+        let mut backups = chosen.backups.iter();
+        backups.all(|backup| is_succeeded(backup, cluster, std::slice::from_ref(other)))
+    };
+    // Only the restored node knows the ancestors, and not the nodes that joined it.
+    let later = by_cluster(found).into_values();
+    let later = later.filter(|backups| backups.iter().any(|backup| succeeds(backup)));
+    later.flatten().cloned().collect()
 }
 
 fn by_cluster(found: &[FoundBackup]) -> BTreeMap<Option<&str>, Vec<&FoundBackup>> {

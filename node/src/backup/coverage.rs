@@ -5,6 +5,7 @@
 //! [note](super::note), and are judged by whole nodes. This module does no I/O.
 
 use super::choice::FoundBackup;
+use super::retention::taken_at;
 use super::snapshot::ClusterCopy;
 use super::survey::BackupSurvey;
 use ::cluster::placement::homes;
@@ -43,25 +44,46 @@ pub(super) fn gaps<'b>(
     coverage.into_iter().chain(records).collect()
 }
 
-/// The partitions that no snapshot holds, or that a later snapshot knew to have no backup. `None`
-/// if a snapshot without a note may hold them.
+/// The partitions that no current snapshot holds, or that a later snapshot knew to have no backup.
+/// `None` if a snapshot without a note may hold them.
 pub(super) fn uncovered_homes(backups: &[&FoundBackup]) -> Option<HomeSet> {
-    let is_covered = |home: &Home| {
+    let current = Vec::from_iter(
+        backups
+            .iter()
+            .copied()
+            .filter(|it| !is_outdated(it, backups)),
+    );
+    // The time of the latest statement on a partition, and whether it says that it is held.
+    let latest = |home: &Home| {
         let statement = |backup: &&FoundBackup| {
             let note = backup.note.as_ref()?;
             let is_held = note.held.contains(*home);
             (is_held || note.not_backed_up.contains(*home))
                 .then_some((backup.head.taken_at_ms, is_held))
         };
-        let latest = backups.iter().filter_map(statement).max();
-        latest.is_some_and(|(_, is_held)| is_held)
+        current.iter().filter_map(statement).max()
     };
-    let uncovered: HomeSet = homes().filter(|home| !is_covered(home)).collect();
+    let is_uncovered = |home: &Home| latest(home).is_none_or(|(_, is_held)| !is_held);
+    let uncovered: HomeSet = homes().filter(is_uncovered).collect();
     // A node that waits to join has neither a note nor a cluster, and holds nothing.
     let is_known =
         |it: &&FoundBackup| it.note.is_some() || it.head.cluster.is_none() && it.head.records == 0;
     let has_notes = backups.iter().any(|it| it.note.is_some()) && backups.iter().all(is_known);
-    (has_notes || uncovered.is_empty()).then_some(uncovered)
+    if has_notes || uncovered.is_empty() {
+        return Some(uncovered);
+    }
+    // A snapshot without a note does not count against a statement that was made after it.
+    let unknown = current.iter().filter(|it| !is_known(it));
+    let unknown_at_ms = unknown.map(|it| it.head.taken_at_ms).max();
+    let is_sure = |home: &Home| latest(home).map(|(at_ms, _)| at_ms) > unknown_at_ms;
+    Some(uncovered.iter().filter(is_sure).collect()).filter(|sure: &HomeSet| !sure.is_empty())
+}
+
+/// Whether another snapshot knows of a later backup of this node, which the repository lacks.
+fn is_outdated(backup: &FoundBackup, backups: &[&FoundBackup]) -> bool {
+    let notes = backups.iter().filter_map(|other| other.note.as_ref());
+    let reported = notes.filter_map(|note| note.others.get(&backup.node)).max();
+    backup.is_newest && reported.copied() > taken_at(&backup.name)
 }
 
 /// The members without an intact backup, if there are enough of them to own a partition alone.
@@ -146,6 +168,7 @@ mod tests {
                 held: set(held),
                 not_backed_up: set(not_backed_up),
                 tallies: Vec::new(),
+                others: BTreeMap::new(),
             }),
             ..of_earlier_release(node, at_ms)
         }
@@ -154,6 +177,8 @@ mod tests {
     fn of_earlier_release(node: &str, at_ms: u64) -> FoundBackup {
         let mut backup = FoundBackup {
             node: node.to_owned(),
+            name: format!("{at_ms:015}.json"),
+            is_newest: true,
             ..FoundBackup::default()
         };
         backup.head.cluster = Some("A".to_owned());
@@ -190,9 +215,24 @@ mod tests {
     }
 
     #[test]
+    fn a_backup_does_not_cover_its_partitions_if_a_later_one_went_to_another_location() {
+        let mut witness = noted("b", 9, 100..257, 0..0);
+        witness.note.as_mut().unwrap().others = [("a".to_owned(), 7)].into();
+        let with = |backup| judged(&[backup, witness.clone()]);
+        let gap = [BackupGap::Partitions(set(0..100))];
+        assert_eq!(with(noted("a", 5, 0..200, 0..0)), gap);
+        assert_eq!(with(noted("a", 7, 0..200, 0..0)), []);
+        let mut older_by_choice = noted("a", 5, 0..200, 0..0);
+        older_by_choice.is_newest = false;
+        assert_eq!(with(older_by_choice), []);
+    }
+
+    #[test]
     fn backups_of_earlier_releases_may_lack_fewer_members_than_there_are_copies() {
         let a = of_earlier_release("a", 1);
         assert_eq!(judged(&[a.clone(), noted("b", 1, 0..9, 0..0)]), []);
+        let gap = [BackupGap::Partitions(set(9..20))];
+        assert_eq!(judged(&[a.clone(), noted("b", 2, 0..9, 9..20)]), gap);
         let lacking = BackupGap::Members(vec!["b".to_owned(), "c".to_owned()]);
         assert_eq!(
             judged(std::slice::from_ref(&a)),

@@ -34,7 +34,8 @@ pub(crate) async fn find(
         return Ok(None);
     };
     let (mut found, is_format_1) = read(repository, node, name).await?;
-    if is_format_1 {
+    found.is_newest = names.iter().rfind(|name| !is_branch(name)) == Some(name);
+    if is_format_1 || found.problem.is_some() && found.head.cluster.is_none() {
         recall_cluster(repository, &mut found, &names).await?;
     }
     Ok(Some(found))
@@ -94,7 +95,7 @@ async fn read(
 }
 
 /// Fills in the cluster id and access keys from the newest snapshot that has them. A node that was
-/// downgraded to an earlier release backs up neither.
+/// downgraded to an earlier release backs up neither, and a damaged snapshot may have lost both.
 async fn recall_cluster(
     repository: &BackupRepository,
     found: &mut FoundBackup,
@@ -103,7 +104,9 @@ async fn recall_cluster(
     for name in names.iter().rev() {
         match repository.snapshot(&found.node, name).await {
             Ok(mut earlier) if earlier.head.cluster.is_some() => {
-                earlier.control.rulings = std::mem::take(&mut found.control.rulings);
+                if found.problem.is_none() {
+                    earlier.control.rulings = std::mem::take(&mut found.control.rulings);
+                }
                 found.control = earlier.control;
                 found.control_at_ms = earlier.head.taken_at_ms;
                 found.head.cluster = earlier.head.cluster;

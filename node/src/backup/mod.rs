@@ -19,6 +19,7 @@ pub(crate) mod fetch;
 mod inventory;
 mod key;
 mod layout;
+mod neighbours;
 mod note;
 mod pin;
 pub(crate) mod points;
@@ -38,6 +39,7 @@ pub(crate) use repository::LOG_BYTES_MAX;
 
 pub(crate) use archive::{BackupOrder, BackupTerms, ClusterCoverage, NodeBackups, run};
 pub use key::{BackupKeyError, BackupKeys};
+pub(crate) use note::BackupTimes;
 pub use pin::BackupPin;
 pub(crate) use repository::{BackupRepository, RepositoryError};
 pub(crate) use retention::kept_for_ms;

@@ -7,9 +7,13 @@ use ::cluster::placement::homes;
 use model::Stamp;
 use proto::HomeSet;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The name of the entry that holds the note.
 pub(super) const NOTE_ENTRY: &str = "backup/note";
+
+/// For each node, the time in the name of its latest snapshot that had a changed log.
+pub(crate) type BackupTimes = BTreeMap<String, u64>;
 
 /// A node's account of one of its snapshots.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,6 +25,9 @@ pub(crate) struct SnapshotNote {
     /// How many records the held partitions have: the node's current counts, and earlier counts if
     /// it has lost records since.
     pub(crate) tallies: Vec<RecordTally>,
+    /// The backups that the other members have reported. A location that lacks one of them has an
+    /// outdated backup of that member.
+    pub(crate) others: BackupTimes,
 }
 
 /// The encoded form of a note. Sets have a bit for each partition, and tallies a count.
@@ -30,6 +37,7 @@ struct NoteWire {
     held: Vec<u8>,
     not_backed_up: Vec<u8>,
     tallies: Vec<TallyWire>,
+    others: BackupTimes,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -51,6 +59,7 @@ impl SnapshotNote {
             held: bits_of(self.held),
             not_backed_up: bits_of(self.not_backed_up),
             tallies: self.tallies.iter().map(tally).collect(),
+            others: self.others.clone(),
         };
         postcard::to_allocvec(&wire).unwrap_or_else(|_| unreachable!("all its lengths are known"))
     }
@@ -67,6 +76,7 @@ impl SnapshotNote {
             held: set_of(&wire.held),
             not_backed_up: set_of(&wire.not_backed_up),
             tallies: wire.tallies.into_iter().map(tally).collect(),
+            others: wire.others,
         })
     }
 }
@@ -96,10 +106,12 @@ fn a_note_reads_back_for_its_own_node_only() {
             until: Stamp::from_bits(7),
             counts: [(home(1), 300), (Home::GLOBAL, 2)].into(),
         }],
+        others: [("b".to_owned(), 9)].into(),
     };
     let bytes = note.encode("a");
     assert_eq!(bytes[..5], [1, b'a', 33, 0b1, 0b10]);
     assert_eq!(bytes[70..78], [1, 7, 0x81, 2, 0, 0xac, 2, 0]);
+    assert!(bytes.ends_with(&[1, 1, b'b', 9]));
     assert_eq!(SnapshotNote::decode(&bytes, "b"), None);
     assert_eq!(SnapshotNote::decode(&bytes, "a"), Some(note));
 }

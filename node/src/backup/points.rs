@@ -7,6 +7,7 @@ use super::pin::{BackupPin, NearestSnapshots};
 use super::repository::snapshots;
 use super::retention::{DAY_MS, taken_at};
 use super::{BackupRepository, RepositoryError};
+use proto::HomeSet;
 use std::collections::BTreeMap;
 
 /// A time for which a cluster's backups keep snapshots.
@@ -20,7 +21,8 @@ pub struct RestorePoint {
     pub pin: Option<String>,
     /// The last snapshot of each node up to that time, as `NODE/SNAPSHOT`.
     pub snapshots: Vec<String>,
-    /// How many partitions no owner backed up then; `None` if the snapshots do not say.
+    /// How many partitions no owner has backed up, then or since; `None` if the snapshots do not
+    /// say.
     pub partitions_not_backed_up: Option<usize>,
 }
 
@@ -41,6 +43,10 @@ pub(crate) async fn list(
     let pins = repository.pins().await?;
     let mut points = Vec::new();
     for cluster in choice::all_clusters(&find_all(repository).await?) {
+        // Nodes that wait to join have nothing to restore.
+        if cluster.cluster.is_none() && cluster.backups.iter().all(|it| it.head.records == 0) {
+            continue;
+        }
         let mut names = BTreeMap::new();
         for FoundBackup { node, .. } in &cluster.backups {
             names.insert(node.as_str(), repository.list(&snapshots(node)).await?);
@@ -78,10 +84,17 @@ async fn point_at(
                 Err(error) if !error.is_lasting() => return Err(error),
                 root => root.unwrap_or_default(),
             };
-            backups.push(FoundBackup::of(node, name, root));
+            backups.push(FoundBackup {
+                is_newest: nearest.after.is_none(),
+                ..FoundBackup::of(node, name, root)
+            });
         }
     }
-    let uncovered = uncovered_homes(&Vec::from_iter(&backups));
+    // A restore also reads the later backups, which have the records of the earlier ones.
+    let members = cluster.backups.iter();
+    let members = members.filter(|it| !cluster.has_removed(&it.node));
+    let uncovered = uncovered_homes(&Vec::from_iter(members)).filter(HomeSet::is_empty);
+    let uncovered = uncovered.or_else(|| uncovered_homes(&Vec::from_iter(&backups)));
     Ok(RestorePoint {
         cluster: cluster.cluster.clone(),
         at_ms,

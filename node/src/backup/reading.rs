@@ -26,6 +26,8 @@ pub(crate) struct FurtherBackups {
     pub(crate) later: Vec<FoundBackup>,
     /// What to take from the later snapshots.
     pub(crate) later_use: SegmentUse,
+    /// The newest snapshots of the clusters that replaced this one. Only their erasures count.
+    pub(crate) successors: Vec<FoundBackup>,
     /// Whether to read all older snapshots too, if records are missing.
     pub(crate) may_use_older: bool,
 }
@@ -51,15 +53,21 @@ impl FurtherBackups {
         Self {
             later: Vec::new(),
             later_use: SegmentUse::Records,
+            successors: Vec::new(),
             may_use_older: true,
         }
+    }
+
+    /// Whether the records of a later snapshot of the same node are restored too.
+    fn stands_in_for(&self, backup: &FoundBackup) -> bool {
+        self.later_use == SegmentUse::Records && self.later.iter().any(|it| it.node == backup.node)
     }
 }
 
 /// Reads the chosen snapshots with their branches, and the `further` ones.
 ///
-/// Branches and backups of removed nodes are left out if they are unreadable: no node repairs them,
-/// and the counts show whether they were needed.
+/// Branches, backups of removed nodes, and snapshots that a later one stands in for are left out if
+/// they are unreadable: no node repairs them, and the counts show whether they were needed.
 ///
 /// # Errors
 ///
@@ -80,7 +88,7 @@ pub(crate) async fn read_backups(
     for backup in &chosen.backups {
         let faults = reader.read(&backup.node, &backup.name, SegmentUse::Log);
         let faults = faults.await?;
-        if chosen.has_removed(&backup.node) {
+        if chosen.has_removed(&backup.node) || further.stands_in_for(backup) {
             reader.leave_out(&backup.node, &backup.name, &faults);
         } else {
             reader.reading.unreadable.extend(faults);
@@ -88,11 +96,18 @@ pub(crate) async fn read_backups(
         reader.read_branches(backup, SegmentUse::Records).await?;
     }
     let mut later_gaps = Vec::new();
-    for backup in &further.later {
-        let faults = reader.read(&backup.node, &backup.name, further.later_use);
-        let why = faults.await?.first().map(|fault| chain(fault));
-        later_gaps.extend(why.map(BackupGap::LaterBackup));
-        reader.read_branches(backup, further.later_use).await?;
+    let later = further.later.iter().map(|it| (it, further.later_use));
+    let successors = further.successors.iter();
+    for (backup, usage) in later.chain(successors.map(|it| (it, SegmentUse::Erasures))) {
+        let faults = reader.read(&backup.node, &backup.name, usage);
+        let faults = faults.await?;
+        // The newest snapshot of a node has all of its tombstones.
+        if backup.is_newest {
+            later_gaps.extend(faults.first().map(|it| BackupGap::LaterBackup(chain(it))));
+        } else {
+            reader.leave_out(&backup.node, &backup.name, &faults);
+        }
+        reader.read_branches(backup, usage).await?;
     }
     let mut found = judge(chosen, further, &reader.reading.survey);
     if !found.is_empty() && further.may_use_older && reader.reading.unreadable.is_empty() {

@@ -127,6 +127,22 @@ impl RecordRescue<'_> {
         Ok(())
     }
 
+    /// Moves the records of branches under another key into a branch under the current one, so that
+    /// the other key can be removed like after any key change.
+    pub(super) async fn encrypt_anew(&mut self) -> Result<(), RepositoryError> {
+        let key = self.copier.repository.current_key().map(|it| it.id.clone());
+        for branch in self.branches.clone() {
+            let found = self.read(&branch.snapshot).await?;
+            if let Some(found) = found.filter(|found| found.head.key != key) {
+                for file in &found.files {
+                    self.replace(file, Arc::default()).await?;
+                }
+                self.branches.retain(|kept| *kept != branch);
+            }
+        }
+        Ok(())
+    }
+
     /// Downloads `file`, and adds the segments that `choose` makes of it to today's branch.
     async fn keep(
         &mut self,

@@ -1,9 +1,10 @@
 //! Checks backups in place, without restoring them.
 
 use super::choice::{self, ChosenBackups, FoundBackup, is_dispensable};
-use super::fetch::find_all;
+use super::fetch::{find_all, find_pinned};
 use super::reading::{FurtherBackups, SegmentSink, read_backups};
 use super::repository::pieces;
+use super::survey::SegmentUse;
 use super::{BackupRepository, RepositoryError};
 use host::chain;
 
@@ -65,6 +66,22 @@ pub(crate) async fn verify(
     Ok(Some(VerifyReport { counts, problems }))
 }
 
+/// The older snapshots that the cluster's pins keep, except those under an unknown key.
+async fn pinned_snapshots(
+    repository: &BackupRepository,
+    cluster: &ChosenBackups,
+) -> Result<Vec<FoundBackup>, RepositoryError> {
+    let mut kept = Vec::new();
+    for pin in repository.pins().await? {
+        if cluster.cluster.as_ref() == Some(&pin.cluster) {
+            let found = find_pinned(repository, cluster.backups.clone(), pin.at_ms).await?;
+            kept.extend(found.pinned.into_iter().chain(found.later));
+        }
+    }
+    kept.retain(|it| !it.is_newest && repository.key(it.head.key.as_deref(), &it.name).is_ok());
+    Ok(kept)
+}
+
 /// Counts what was read.
 #[derive(Debug, Default)]
 struct CheckedBackups {
@@ -85,8 +102,10 @@ impl CheckedBackups {
         is_needed: bool,
     ) -> Result<Vec<String>, RepositoryError> {
         let further = FurtherBackups {
+            later: pinned_snapshots(repository, cluster).await?,
+            later_use: SegmentUse::Erasures,
+            successors: Vec::new(),
             may_use_older: is_needed,
-            ..FurtherBackups::of_newest()
         };
         let reading = read_backups(repository, cluster, &further, &mut Discarded).await?;
         self.nodes += cluster.backups.len() as u64;

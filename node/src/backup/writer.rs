@@ -71,6 +71,8 @@ pub(super) struct WrittenBackup {
     pub(super) bytes_copied: u64,
     /// The damage in bytes of the log that were copied for the first time.
     pub(super) damages: Vec<LogDamage>,
+    /// The time in the name of the latest snapshot that had a changed log.
+    pub(super) changed_at_ms: Option<u64>,
 }
 
 /// Writes one node's backups to a repository.
@@ -81,6 +83,9 @@ pub(super) struct BackupWriter {
     inventory: BackupInventory,
     /// The newest snapshot in the repository.
     newest: Option<BackupSnapshot>,
+    /// The time in the name of the latest snapshot that had a changed log. Other members note it in
+    /// their snapshots, so a snapshot with only a new note must not change it.
+    changed_at_ms: Option<u64>,
     /// The latest copy of each segment, by the segment's number.
     copied: BTreeMap<String, SnapshotFile>,
     /// The names of the copies that are not a prefix of their segments.
@@ -108,6 +113,7 @@ impl BackupWriter {
             setup,
             inventory: BackupInventory::default(),
             newest: None,
+            changed_at_ms: None,
             copied: BTreeMap::new(),
             diverged: BTreeSet::new(),
             branches: Vec::new(),
@@ -254,7 +260,12 @@ impl BackupWriter {
             given_up_until,
         };
         let lasts_ms = kept_for_ms(self.setup.keep_days);
+        // The keys change only at a start.
+        let is_first = self.changed_at_ms.is_none();
         let mut rescue = self.rescue(now_ms, &mut written.bytes_copied);
+        if is_first {
+            rescue.encrypt_anew().await?;
+        }
         rescue.expire(lasts_ms, owed).await?;
         snapshot.head.branches.clone_from(&self.branches);
         written.bytes = snapshot.bytes();
@@ -270,10 +281,15 @@ impl BackupWriter {
             self.repository
                 .put_snapshot(&self.setup.node, &mut snapshot, stored)
                 .await?;
+            let earlier_files = self.newest.as_ref().map(|newest| &newest.files);
+            if self.changed_at_ms.is_none() || earlier_files != Some(&snapshot.files) {
+                self.changed_at_ms = taken_at(&snapshot.name);
+            }
             self.newest = Some(snapshot);
             self.is_due = false;
             self.lost = 0;
         }
+        written.changed_at_ms = self.changed_at_ms;
         Ok(written)
     }
 
@@ -335,7 +351,15 @@ impl BackupWriter {
             note: newest.note.clone(),
         };
         let cluster = contents.cluster.or_else(|| self.newest.as_ref().map(last));
-        let cluster = cluster.unwrap_or_default();
+        let mut cluster = cluster.unwrap_or_default();
+        // What a member has reported still holds while it is down.
+        let earlier = self.newest.as_ref().and_then(|newest| newest.note.as_ref());
+        if let (Some(note), Some(copy)) = (&mut cluster.note, &cluster.control.cluster) {
+            for (node, at_ms) in earlier.iter().flat_map(|earlier| &earlier.others) {
+                note.others.entry(node.clone()).or_insert(*at_ms);
+            }
+            note.others.retain(|node, _| copy.members.contains(node));
+        }
         // The newest snapshot has the greatest name, also after the clock was set back.
         let after_ms = self.inventory.last_name().and_then(|name| taken_at(name));
         let name_ms = now_ms.max(after_ms.map_or(0, |ms| ms.saturating_add(1)));

@@ -240,6 +240,7 @@ fn changed(now: &ControlState, then: &ControlState, is_made: bool) -> ChangeRece
     };
     ChangeReceipt {
         pin: None,
+        pin_incomplete: None,
         is_made,
         homes_to_move: number(then.homes_to_move()),
         active_version: then.active_version().map_or(0, |version| version.0),

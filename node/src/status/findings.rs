@@ -3,7 +3,7 @@
 //! It uses this node's own state and the last reports of the others, and makes no calls.
 
 use crate::access::key_findings;
-use crate::backup::ClusterCoverage;
+use crate::backup::{BackupTimes, ClusterCoverage};
 use crate::status::{StatusReporter, lag_ms_of};
 use ::cluster::control::ClusterMember;
 use ::cluster::findings::{
@@ -219,6 +219,14 @@ impl ClusterCoverage for StatusReporter {
         let rule = |facts: ClusterFacts<'_>| findings::homes_not_backed_up(facts).collect();
         let homes = self.with_facts(&self.own_findings(), |_, all| all, rule);
         homes.unwrap_or(HomeSet::NONE)
+    }
+
+    fn reported_backups(&self) -> BackupTimes {
+        let reports = self.node.reports.lately(self.node.now()).into_iter();
+        let others = reports.filter(|(node, _)| *node != self.node.id);
+        others
+            .filter_map(|(node, report)| Some((node.to_string(), report.backup_at_ms?)))
+            .collect()
     }
 }
 

@@ -53,6 +53,8 @@ pub(crate) struct NodeState {
     pub(crate) shortages: Arc<SpaceShortages>,
     /// Wakes the task that compacts the log.
     pub(crate) compaction_due: Notify,
+    /// When this node last backed up a changed log, by the name of that snapshot.
+    pub(crate) backup_changed_at_ms: Mutex<Option<u64>>,
     clock_trouble: Mutex<Option<String>>,
     clock_word: Mutex<ClockReport>,
     /// The node's current problems, each with its message for operators.
@@ -86,6 +88,7 @@ impl NodeState {
         let clock_word = Mutex::new(ClockReport::Pending);
         Self {
             tasks,
+            backup_changed_at_ms: Mutex::default(),
             crashes: Mutex::default(),
             started: clock.monotonic(),
             files: Mutex::default(),

@@ -69,6 +69,8 @@ pub struct NodeReport {
     pub loss: Option<RecordLoss>,
     /// Whether the node has a backup location; `None` if its release does not report this.
     pub makes_backups: Option<bool>,
+    /// When the node last backed up a changed log: the time in the name of that snapshot.
+    pub backup_at_ms: Option<u64>,
 }
 
 /// Records that a node lost with a part of its log.
@@ -208,6 +210,7 @@ impl Message for NodeReport {
                 .collect(),
             loss: self.loss.map(RecordLoss::into_wire),
             makes_backups: self.makes_backups,
+            backup_at_ms: self.backup_at_ms,
         };
         wire::ReportReply {
             header: header.into_wire(),
@@ -251,6 +254,7 @@ impl Message for NodeReport {
             used: KeyUse::all(&wire.used)?,
             loss: wire.loss.as_ref().map(RecordLoss::from_wire).transpose()?,
             makes_backups: wire.makes_backups,
+            backup_at_ms: wire.backup_at_ms,
         })
     }
 }
@@ -511,6 +515,7 @@ mod tests {
                             homes: taken.clone(),
                         }),
                         makes_backups: leader.map(|leader| leader % 2 == 0),
+                        backup_at_ms: leader.map(|_| 7),
                         taken,
                         findings,
                         used: used
@@ -558,6 +563,7 @@ mod tests {
             used: Vec::new(),
             loss: None,
             makes_backups: None,
+            backup_at_ms: None,
         }
     }
 

@@ -806,6 +806,9 @@ pub struct Report {
     /// Whether the node has a backup location. Absent from releases that do not report this.
     #[prost(bool, optional, tag = "46")]
     pub makes_backups: ::core::option::Option<bool>,
+    /// When the node last backed up a changed log: the time in the name of that snapshot.
+    #[prost(uint64, optional, tag = "47")]
+    pub backup_at_ms: ::core::option::Option<u64>,
 }
 /// Records that a node lost with a part of its log.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -61,6 +61,9 @@ pub struct ChangeReceipt {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(examples("last-of-format-3"))]
     pub pin: Option<String>,
+    /// Why a restore of the pin would lack records. Absent if the backups are complete.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pin_incomplete: Option<String>,
 }
 
 /// A node's number of partitions before and after a change.

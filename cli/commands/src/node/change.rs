@@ -146,6 +146,7 @@ pub(crate) fn activate(
         active_version,
         nodes,
         pin,
+        pin_incomplete,
         ..
     } = understood(answer.clone())?;
     if console.is_json {
@@ -166,6 +167,9 @@ pub(crate) fn activate(
             "no backup is pinned: this node makes none, or the version does not change".to_owned()
         }
     })?;
+    if let Some(why) = &pin_incomplete {
+        console.line(console.paint(TextTone::Warning, &harmless(why)))?;
+    }
     let verb = if is_made {
         "is active"
     } else {

@@ -67,6 +67,7 @@ async fn back_up_on(
             until: Stamp::MAX,
             counts: [(Home::GLOBAL, records)].into(),
         }],
+        others: [].into(),
     });
     writer.insist();
     let written = writer.back_up(contents, true).await.unwrap();
@@ -135,6 +136,22 @@ async fn a_record_that_compaction_could_not_read_stays_until_it_is_back_or_given
     };
     writer.back_up(accepted, false).await.unwrap();
     assert_eq!(restored_branches(folder.path()).await, [] as [usize; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn kept_records_are_encrypted_anew_so_that_the_old_key_can_go() {
+    let folder = tempfile::tempdir().unwrap();
+    let disk = MemoryDisk::new();
+    let mut log = open(&disk);
+    append(&mut log, 1..13);
+    let mut writer = start(folder.path(), &[2], &log).await.unwrap();
+    back_up_on(0, &mut writer, &log, HomeSet::all(), 12).await;
+    damage(&disk);
+    compact(&log, &mut |_, _| true);
+    back_up_on(1, &mut writer, &log, HomeSet::all(), 12).await;
+    let mut writer = start(folder.path(), &[1, 2], &log).await.unwrap();
+    back_up_on(1, &mut writer, &log, HomeSet::all(), 12).await;
+    assert_eq!(restored_branches(folder.path()).await, [2]);
 }
 
 /// The number of records in each branch, when it is opened as a log, as earlier releases do.

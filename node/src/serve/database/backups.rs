@@ -11,12 +11,17 @@ impl SharedDatabase {
     /// Makes a backup of this node, and says if the cluster's backups are incomplete.
     pub(super) async fn back_up(&self) -> Result<BackupSummary, ChangeError> {
         let summary = self.order_backup("the backup", BackupOrder::Copy).await?;
-        let mut findings = self.0.services.status.judged().findings.into_iter();
-        let gap = findings.find(|it| it.code == Code::PartitionsNotBackedUp.as_str());
         Ok(BackupSummary {
-            incomplete: gap.map(|finding| finding.what),
+            incomplete: self.gap_in_backups(),
             ..summary
         })
+    }
+
+    /// Says why the cluster's backups are incomplete, if they are.
+    pub(super) fn gap_in_backups(&self) -> Option<String> {
+        let mut findings = self.0.services.status.judged().findings.into_iter();
+        let gap = findings.find(|it| it.code == Code::PartitionsNotBackedUp.as_str());
+        gap.map(|finding| finding.what)
     }
 
     /// The name of the pin that must precede a change: an activation of a later version, if this

@@ -46,7 +46,11 @@ impl DatabaseControl for SharedDatabase {
                 self.pin_backups(name).await?;
             }
             let receipt = Box::pin(consensus.change(change, plan_only)).await?;
-            Ok(ChangeReceipt { pin, ..receipt })
+            Ok(ChangeReceipt {
+                pin_incomplete: pin.as_ref().and_then(|_| self.gap_in_backups()),
+                pin,
+                ..receipt
+            })
         })
     }
 

@@ -259,8 +259,8 @@ impl<'a> NodeRestoration<'a> {
         if chosen.cluster.is_none() && self.order.nodes.is_empty() {
             kinship::must_be_kin(&chosen.backups, &reading.survey).map_err(NodeFailure::Refused)?;
         }
-        let later = further.later.iter().map(|backup| &backup.control);
-        let controls = later.chain([&chosen.control]);
+        let later = further.later.iter().chain(&further.successors);
+        let controls = later.map(|it| &it.control).chain([&chosen.control]);
         let ordered = controls.flat_map(founding::ordered_erasures).collect();
         Ok(FetchedBackups {
             selection,

@@ -48,6 +48,7 @@ async fn select_pinned(
 ) -> Result<RestoreSelection, NodeFailure> {
     let pin = find_pin(repository, name, cluster).await?;
     let newest = choice::choose(found, Some(&pin.cluster)).map_err(NodeFailure::Refused)?;
+    let successors = choice::successors(&newest, found);
     let PinnedBackups { pinned, later } = find_pinned(repository, newest.backups, pin.at_ms)
         .await
         .map_err(unreadable)?;
@@ -60,6 +61,7 @@ async fn select_pinned(
         },
         further: FurtherBackups {
             later,
+            successors,
             ..FurtherBackups::of_newest()
         },
         until: Some(Stamp::end_of_ms(pin.at_ms)),
@@ -85,6 +87,7 @@ async fn select_named(
     let further = FurtherBackups {
         later: found.iter().filter(is_later).cloned().collect(),
         later_use: SegmentUse::Erasures,
+        successors: Vec::new(),
         may_use_older: false,
     };
     Ok(RestoreSelection {

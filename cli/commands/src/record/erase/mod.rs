@@ -38,7 +38,8 @@ const FOUND: [&str; 9] = [
 ];
 /// The notice on backups that `--backups` cannot rewrite.
 const NOT_REWRITTEN: &str = "not rewritten: backups of a cluster that this one was restored from, \
-                             and lost records that only backups still have";
+                             backups in a location that their node no longer uses, and lost \
+                             records that only backups still have";
 
 /// Permanently removes the body of a record, or of all records about a subject.
 #[derive(Clone, Debug, clap::Args)]

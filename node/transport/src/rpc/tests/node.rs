@@ -304,6 +304,7 @@ impl RpcService for FakeService {
             used: Vec::new(),
             loss: None,
             makes_backups: None,
+            backup_at_ms: None,
         })
     }
 
