@@ -212,7 +212,9 @@ fn every_node_backs_up_for_the_pin_of_an_activation() {
     until("the backups have two copies of each claim", || {
         let (_, said) = site.run(&["record", "verify", "--json", "--backup"]);
         let report: Value = serde_json::from_str(said.lines().next().unwrap()).unwrap();
-        (report["records"] == 60).then_some(()).ok_or(said)
+        (report["counts"]["records"] == 60)
+            .then_some(())
+            .ok_or(said)
     });
     assert_eq!(site.restore("back", &["--pin", "last-of-format-3"]).0, 0);
     assert_eq!(site.claims_in("back"), Vec::from_iter(0..30));

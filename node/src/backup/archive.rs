@@ -7,7 +7,7 @@
 use super::erasure::ErasedFrames;
 use super::neighbours::BackupNeighbours;
 use super::note::{BackupTimes, SnapshotNote};
-use super::retention::{DAY_MS, forget_removed};
+use super::retention::{DAY_MS, expired_nodes};
 use super::writer::{BackupWriter, ClusterContents, NodeContents, WriterSetup};
 use super::{Ancestor, BackupKeys, BackupPin, BackupRepository, ControlCopy, RepositoryError};
 use crate::private_files;
@@ -400,7 +400,10 @@ impl NodeBackups {
     async fn tidy(&self, writer: &mut BackupWriter, now_ms: u64) -> Result<bool, RepositoryError> {
         let has_pins = writer.tidy(now_ms).await?;
         let removed = self.newest.borrow().removed().collect();
-        forget_removed(&writer.repository, &removed, now_ms, self.terms.keep_days).await?;
+        let keep_days = self.terms.keep_days;
+        for node in expired_nodes(&writer.repository, &removed, now_ms, keep_days).await? {
+            writer.forget(&node, now_ms).await?;
+        }
         Ok(has_pins)
     }
 }

@@ -5,6 +5,7 @@
 //! says that it has changed. It repairs nothing.
 
 use super::repository::{pieces, snapshots};
+use super::rescue::is_branch;
 use super::{BackupRepository, BackupSnapshot, RepositoryError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -84,7 +85,8 @@ impl BackupInventory {
         }
         let nodes = repository.nodes().await?;
         let is_foreign = |name: &String| {
-            self.seen_until.as_ref().is_some_and(|seen| name > seen) && !self.written.contains(name)
+            let is_new = self.seen_until.as_ref().is_some_and(|seen| name > seen);
+            is_new && !is_branch(name) && !self.written.contains(name)
         };
         let is_newcomer = |other: &String| other != node && !self.nodes.contains(other);
         let found = InventoryCheck {

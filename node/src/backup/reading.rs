@@ -195,7 +195,9 @@ impl BackupReader<'_> {
         usage: SegmentUse,
     ) -> Result<(), RepositoryError> {
         for branch in &backup.head.branches {
-            let faults = self.read(&backup.node, &branch.snapshot, usage).await?;
+            let mut faults = self.read(&backup.node, &branch.snapshot, usage).await?;
+            // The branches of an older snapshot expire; later ones have what is still needed.
+            faults.retain(|it| backup.is_newest || !matches!(it, RepositoryError::Missing(_)));
             self.leave_out(&backup.node, &branch.snapshot, &faults);
         }
         Ok(())

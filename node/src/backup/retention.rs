@@ -53,33 +53,25 @@ pub(super) async fn discard(
     repository.remove(&snapshots(node), names).await
 }
 
-/// Deletes the backups of nodes that were removed from the cluster, once the last backup of each
-/// has expired. The other nodes have all records that were acknowledged with two copies. The
-/// backups may still hold bodies that were erased since; those go with them.
-pub(super) async fn forget_removed(
+/// The nodes that were removed from the cluster, and whose last backup has expired. The other nodes
+/// have all records that were acknowledged with two copies.
+pub(super) async fn expired_nodes(
     repository: &BackupRepository,
     removed: &BTreeSet<NodeId>,
     now_ms: u64,
     keep_days: u64,
-) -> Result<(), RepositoryError> {
+) -> Result<Vec<String>, RepositoryError> {
+    let mut expired = Vec::new();
     for node in repository.nodes().await? {
-        if !u64::from_str_radix(&node, 16).is_ok_and(|id| removed.contains(&NodeId(id))) {
-            continue;
+        if u64::from_str_radix(&node, 16).is_ok_and(|id| removed.contains(&NodeId(id))) {
+            let taken = repository.list(&snapshots(&node)).await?;
+            let last = taken.last().and_then(|name| taken_at(name));
+            if last.is_none_or(|last| now_ms.saturating_sub(last) >= keep_days * DAY_MS) {
+                expired.push(node);
+            }
         }
-        let taken = repository.list(&snapshots(&node)).await?;
-        if taken
-            .last()
-            .and_then(|name| taken_at(name))
-            .is_some_and(|last| now_ms.saturating_sub(last) < keep_days * DAY_MS)
-        {
-            continue;
-        }
-        // The snapshots go first: as long as a snapshot exists, all pieces that it names must
-        // exist.
-        repository.remove(&snapshots(&node), taken).await?;
-        sweep(repository, &node, &[]).await?;
     }
-    Ok(())
+    Ok(expired)
 }
 
 /// Parses a snapshot's start time, in Unix milliseconds, from its name.
@@ -113,7 +105,7 @@ pub(super) fn kept(names: &[String], now_ms: u64, keep_days: u64) -> BTreeSet<St
 }
 
 #[tokio::test]
-async fn backups_of_a_removed_node_are_deleted_once_the_last_has_expired() {
+async fn backups_of_a_removed_node_expire_with_the_last_one() {
     let folder = tempfile::tempdir().unwrap();
     let repository = super::tests::repository(folder.path(), &[]);
     let now = 20 * DAY_MS;
@@ -126,23 +118,10 @@ async fn backups_of_a_removed_node_are_deleted_once_the_last_has_expired() {
             )
             .await
             .unwrap();
-        repository
-            .put(&format!("{}/piece-{day}", pieces(node)), vec![1])
-            .await
-            .unwrap();
     }
-    forget_removed(&repository, &[NodeId(1), NodeId(2)].into(), now, 7)
-        .await
-        .unwrap();
-    let mut left = Vec::new();
-    for node in [removed, lately, member] {
-        let [taken, copied] = [snapshots(&node), pieces(&node)];
-        left.push((
-            repository.list(&taken).await.unwrap().len(),
-            repository.list(&copied).await.unwrap().len(),
-        ));
-    }
-    assert_eq!(left, [(0, 0), (1, 1), (1, 1)]);
+    let gone = [NodeId(1), NodeId(2)].into();
+    let expired = expired_nodes(&repository, &gone, now, 7).await.unwrap();
+    assert_eq!(expired, [removed]);
 }
 
 #[test]

@@ -91,6 +91,9 @@ pub(super) struct BackupWriter {
     /// The names of the copies that are not a prefix of their segments.
     diverged: BTreeSet<String>,
     branches: Vec<LogBranch>,
+    owed: OwedRecords,
+    /// The removed nodes whose lost records are in `branches`.
+    taken_over: BTreeSet<String>,
     /// How many objects of the newest snapshot are known to be missing or damaged.
     lost: usize,
     /// Until when another process is assumed to write to this node's folder, by the monotonic
@@ -117,6 +120,11 @@ impl BackupWriter {
             copied: BTreeMap::new(),
             diverged: BTreeSet::new(),
             branches: Vec::new(),
+            owed: OwedRecords {
+                homes: HomeSet::all(),
+                given_up_until: None,
+            },
+            taken_over: BTreeSet::new(),
             lost: 0,
             shared_until: Duration::ZERO,
             is_due: true,
@@ -167,6 +175,7 @@ impl BackupWriter {
             self.copied.insert(segment_number(&file.name), file.clone());
         }
         self.branches.clone_from(&newest.head.branches);
+        self.owed.homes = (newest.note.as_ref()).map_or_else(HomeSet::all, |note| note.held);
         self.newest = Some(newest);
         Ok(())
     }
@@ -241,6 +250,10 @@ impl BackupWriter {
         merges: bool,
     ) -> Result<WrittenBackup, RepositoryError> {
         let now_ms = contents.taken_at_ms;
+        if let Some(note) = contents.cluster.as_ref().and_then(|it| it.note.as_ref()) {
+            self.owed.homes = note.held;
+        }
+        self.owed.given_up_until = contents.given_up_until;
         let mut written = WrittenBackup::default();
         let mut files = Vec::with_capacity(contents.extents.len());
         for extent in &contents.extents {
@@ -253,12 +266,7 @@ impl BackupWriter {
             rescue.replace(&former, Arc::default()).await?;
             self.copied.remove(&segment_number(&former.name));
         }
-        let given_up_until = contents.given_up_until;
         let mut snapshot = self.draft(contents, files);
-        let owed = OwedRecords {
-            homes: (snapshot.note.as_ref()).map_or_else(HomeSet::all, |note| note.held),
-            given_up_until,
-        };
         let lasts_ms = kept_for_ms(self.setup.keep_days);
         // The keys change only at a start.
         let is_first = self.changed_at_ms.is_none();
@@ -266,7 +274,7 @@ impl BackupWriter {
         if is_first {
             rescue.encrypt_anew().await?;
         }
-        rescue.expire(lasts_ms, owed).await?;
+        rescue.expire(lasts_ms).await?;
         snapshot.head.branches.clone_from(&self.branches);
         written.bytes = snapshot.bytes();
         let is_the_same = |newest: &BackupSnapshot| {
@@ -336,6 +344,7 @@ impl BackupWriter {
             },
             holder: &self.setup.holder,
             branches: &mut self.branches,
+            owed: self.owed,
             now_ms,
         }
     }
@@ -406,6 +415,20 @@ impl BackupWriter {
         erasure.rewrite(&taken).await?;
         let left = self.repository.list(&snapshots(node)).await?;
         sweep(&self.repository, node, &left).await
+    }
+
+    /// Deletes the backups of a removed node. If they have lost records, it takes those over
+    /// instead, and deletes at the next call. A backup must be made between two calls.
+    pub(super) async fn forget(&mut self, node: &str, now_ms: u64) -> Result<(), RepositoryError> {
+        if !self.taken_over.contains(node) && self.rescue(now_ms, &mut 0).take_over(node).await? {
+            self.taken_over.insert(node.to_owned());
+            return Ok(());
+        }
+        // The snapshots go first: as long as a snapshot exists, all pieces that it names must
+        // exist.
+        let names = self.repository.list(&snapshots(node)).await?;
+        self.repository.remove(&snapshots(node), names).await?;
+        sweep(&self.repository, node, &[]).await
     }
 
     /// Removes expired snapshots, and the objects that no remaining snapshot names. Returns whether

@@ -1,6 +1,6 @@
 //! A backup never gets worse: what it had stays restorable, whatever happens to the log.
 
-use super::writing::{back_up, contents, counts, start};
+use super::writing::{back_up, contents, counts, start, start_as};
 use super::*;
 use crate::backup::BackupPin;
 use crate::backup::choice::choose;
@@ -136,6 +136,33 @@ async fn a_record_that_compaction_could_not_read_stays_until_it_is_back_or_given
     };
     writer.back_up(accepted, false).await.unwrap();
     assert_eq!(restored_branches(folder.path()).await, [] as [usize; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn lost_records_outlast_the_move_of_their_partition_and_the_removal_of_their_node() {
+    const REMOVED: &str = "00000000000000bb";
+    let folder = tempfile::tempdir().unwrap();
+    let disk = MemoryDisk::new();
+    let mut log = open(&disk);
+    append(&mut log, 1..13);
+    let mut writer = start_as(REMOVED, folder.path(), &[1], &log).await.unwrap();
+    back_up_on(0, &mut writer, &log, HomeSet::all(), 12).await;
+    damage(&disk);
+    compact(&log, &mut |_, _| true);
+    back_up_on(1, &mut writer, &log, HomeSet::all(), 12).await;
+    writer.check().await.unwrap();
+    assert!(!writer.is_shared(), "its branch is its own");
+    back_up_on(9, &mut writer, &log, HomeSet::NONE, 0).await;
+    assert_eq!(has(folder.path()).await, (1..13).collect());
+
+    let log = open(&MemoryDisk::new());
+    let mut heir = start(folder.path(), &[1], &log).await.unwrap();
+    for day in [20, 21, 40] {
+        back_up_on(day, &mut heir, &log, HomeSet::NONE, 0).await;
+        heir.forget(REMOVED, day * DAY_MS).await.unwrap();
+    }
+    let left = heir.repository.list(&pieces(REMOVED)).await.unwrap();
+    assert_eq!((left.len(), has(folder.path()).await), (0, [2, 3].into()));
 }
 
 #[tokio::test(start_paused = true)]

@@ -41,9 +41,18 @@ pub(super) async fn start(
     keys: &[u8],
     log: &LogWriter,
 ) -> Result<BackupWriter, RepositoryError> {
+    start_as(NODE, folder, keys, log).await
+}
+
+pub(super) async fn start_as(
+    node: &str,
+    folder: &Path,
+    keys: &[u8],
+    log: &LogWriter,
+) -> Result<BackupWriter, RepositoryError> {
     let world = World::machine();
     let setup = WriterSetup {
-        node: NODE.to_owned(),
+        node: node.to_owned(),
         keep_days: 7,
         pool: BlockingPool::new(1, world.workers),
         clock: world.clock,
