@@ -285,7 +285,12 @@ impl SharedStore {
                 Ok(_) | Err(_) => return Ok(IndexPlan::Rebuild(RebuildReason::Changed)),
             },
         };
-        self.mark(number, now)?;
+        let is_recorded = self.mark(number, now)?;
+        let is_full = || place.disk.room(&path).is_ok_and(|it| it.free_bytes == 0);
+        // sled writes when it opens. It would fail, and leave files that the next start distrusts.
+        if !is_recorded && place.engine == IndexEngine::Sled && is_full() {
+            return Err(no_space_to_open());
+        }
         Ok(IndexPlan::Keep { number, trusted })
     }
 
@@ -304,7 +309,7 @@ impl SharedStore {
             // The index may be intact, and a new one would need more space.
             Err(error) if error.is_no_room() => {
                 self.mark(number, IndexCondition::Open)?;
-                return Err(ReadError::Index(error).into());
+                return Err(no_space_to_open());
             }
             Err(error) => return Ok(Some(RebuildReason::Failed(error))),
         };
@@ -354,6 +359,13 @@ impl SharedStore {
     /// Whether the caller goes on to run maintenance, which finishes a rebuild.
     fn may_open_unfinished(&self) -> bool {
         self.place.settings.open_frames_max < u64::MAX
+    }
+}
+
+fn no_space_to_open() -> StoreError {
+    StoreError::Folder {
+        doing: "open the index until a few MiB of its disk are free",
+        source: io::ErrorKind::StorageFull.into(),
     }
 }
 

@@ -111,13 +111,14 @@ impl SharedStore {
         let failed = |doing| move |source| StoreError::Folder { doing, source };
         let path = folder::folder(&place.db_dir, writer.number);
         let contents = folder::contents(&path).map_err(failed("read the index folder"))?;
-        self.mark(writer.number, IndexCondition::Clean(contents))
+        self.mark(writer.number, IndexCondition::Clean(contents))?;
+        Ok(())
     }
 
     /// Durably records the state of index folder `number`. A full disk is ignored, so that reads
     /// continue. A stale `Clean` state is safe: the files will differ at the next start, which
-    /// causes a rebuild.
-    pub(crate) fn mark(&self, number: u32, condition: IndexCondition) -> Result<(), StoreError> {
+    /// causes a rebuild. Returns whether the state was recorded.
+    pub(crate) fn mark(&self, number: u32, condition: IndexCondition) -> Result<bool, StoreError> {
         let place = &self.place;
         match self
             .note(number, condition)
@@ -126,9 +127,9 @@ impl SharedStore {
             Err(error) if is_full(&error) => {
                 let error = &error as &dyn std::error::Error;
                 tracing::warn!(error, "no space to record the state of the index folder");
-                Ok(())
+                Ok(false)
             }
-            noted => noted.map_err(|source| StoreError::Folder {
+            noted => noted.map(|()| true).map_err(|source| StoreError::Folder {
                 doing: "record the state of the index folder",
                 source,
             }),

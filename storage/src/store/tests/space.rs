@@ -53,6 +53,19 @@ fn compact_in(writer: &mut StoreWriter, scope: CompactionScope) -> usize {
 }
 
 #[test]
+fn a_start_on_a_full_disk_leaves_the_index_for_the_next_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let world = with_reserve(TestStore::on(IndexEngine::Sled, dir.path()).filled(0..RECORDS));
+    world.disk.make_dirs(&folder::folder(dir.path(), 1)).ok();
+    leave_free(&world, 0);
+    let refused = world.try_open().map(drop).unwrap_err();
+    assert!(crate::disk::is_full(&refused), "{refused}");
+    leave_free(&world, RESERVE_BYTES / 2);
+    let (_, _, report) = world.open();
+    assert!(report.rebuilt.is_none(), "{report:?}");
+}
+
+#[test]
 fn a_rebuild_removes_the_old_index_waits_for_space_and_then_goes_on() {
     let dir = tempfile::tempdir().unwrap();
     let earlier = TestStore::on(IndexEngine::Fjall, dir.path()).filled(0..RECORDS);
