@@ -21,6 +21,15 @@ const LOOKS_A_STATUS: u32 = 2;
 /// Number of polls between progress lines when there is no progress bar.
 const LOOKS_A_LINE: u32 = 20;
 
+/// The findings of nodes that may keep partitions from moving.
+const OBSTACLES: [&str; 5] = [
+    "disk_full",
+    "space_lacking",
+    "calls_blocked",
+    "node_unreached",
+    "repair_paused",
+];
+
 /// Waits until no partition is moving and no node is draining. Ctrl-C ends only the wait, not the
 /// change.
 pub(super) fn watch(
@@ -48,7 +57,7 @@ pub(super) fn watch(
             bar.set_length(bar.length().unwrap_or(0).max(left));
             bar.set_position(bar.length().unwrap_or(0) - left);
             if cluster.is_done() {
-                return Ok(());
+                return cluster.must_have_made(request);
             }
             if looks.is_multiple_of(LOOKS_A_STATUS) {
                 let status: StatusReport = get(admin, "/v1/admin/status")?;
@@ -131,6 +140,21 @@ impl ClusterProgress {
         self.0.moves.homes_left == 0 && self.draining().is_empty()
     }
 
+    /// Fails if the cluster has come to rest because a drain was cancelled: the node still has
+    /// data.
+    fn must_have_made(&self, request: &ChangeRequest) -> Result<(), CommandFailure> {
+        let is_member = |node: &&String| self.0.members.iter().any(|it| it.node_id == **node);
+        match request.node.as_ref().filter(is_member) {
+            Some(node) if request.change == ChangeKind::Drain => {
+                Err(CommandFailure::Failed(format!(
+                    "not done: the drain was cancelled, and node {} is still a member",
+                    harmless(node)
+                )))
+            }
+            _ => Ok(()),
+        }
+    }
+
     fn draining(&self) -> Vec<String> {
         let draining = self.0.members.iter().filter(|member| member.is_draining);
         draining.map(|member| harmless(&member.node_id)).collect()
@@ -144,6 +168,11 @@ impl ClusterProgress {
         let draining = Some(self.draining()).filter(|draining| !draining.is_empty());
         let draining = draining.map(|draining| format!("draining {}", draining.join(", ")));
         let is_wait = |finding: &&ReportedFinding| finding.code == "drain_waits";
+        let is_obstacle = |finding: &&ReportedFinding| OBSTACLES.contains(&finding.code.as_str());
+        let obstacle = findings.iter().find(is_obstacle).map(|it| {
+            let node = it.node_id.as_deref().unwrap_or_default();
+            harmless(&format!("node {node}: {}", it.what))
+        });
         let left = match time_left {
             _ if self.0.moves.homes_left == 0 => match findings.iter().find(is_wait) {
                 Some(wait) => harmless(&wait.what),
@@ -155,6 +184,7 @@ impl ClusterProgress {
         draining
             .into_iter()
             .chain([left])
+            .chain(obstacle)
             .collect::<Vec<_>>()
             .join(", ")
     }
@@ -208,6 +238,24 @@ mod tests {
         assert_eq!(is_done(NAMES[0], ChangeKind::Drain, NAMES[1]), Some(false));
         assert_eq!(is_done(NAMES[0], ChangeKind::Remove, NAMES[0]), Some(false));
         assert_eq!(is_done(NAMES[1], ChangeKind::Drain, NAMES[1]), None);
+    }
+
+    #[test]
+    fn a_drain_is_not_done_while_its_node_is_a_member() {
+        let is_made = |change, node: &str| {
+            let request = ChangeRequest::new(change, Some(node.to_owned()));
+            cluster(0, false, false).must_have_made(&request).is_ok()
+        };
+        assert!(!is_made(ChangeKind::Drain, NAMES[0]));
+        assert!(is_made(ChangeKind::Drain, NAMES[1]));
+        assert!(is_made(ChangeKind::Keep, NAMES[0]));
+    }
+
+    #[test]
+    fn a_move_names_a_full_disk() {
+        let full = [finding("disk_full", "the disk is full")];
+        let message = cluster(9, false, false).waiting_for(None, &full);
+        assert!(message.ends_with(&format!("node {}: the disk is full", NAMES[0])));
     }
 
     #[test]

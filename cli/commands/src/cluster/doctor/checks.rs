@@ -318,7 +318,7 @@ pub(super) fn of_cluster(
             points_max: 20,
             verdict: holds(cluster.nodes_up == cluster.nodes),
             finding: format!("{} of {} are up", cluster.nodes_up, cluster.nodes),
-            remedy: "start those that are down, or replace them: docs/runbooks/replace-node.md"
+            remedy: "`stemedb status` says whether a node is down or cut off, and what helps"
                 .into(),
         },
         DoctorCheck {
