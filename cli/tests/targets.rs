@@ -109,6 +109,24 @@ fn a_copy_of_a_data_folder_is_another_database() {
 }
 
 #[test]
+fn a_copy_of_a_cluster_is_another_database_at_any_of_its_nodes() {
+    let mut production = ProcessCluster::start(3);
+    let mut staging = ProcessCluster::prepare(3);
+    production.terminate(1);
+    copy_folder(&production.data_dir(1), &staging.data_dir(1));
+    production.run(1);
+    staging.run(1);
+    until("the original is whole", || production.whole());
+    let url = staging.clients[1].url();
+    until("the copy is refused", || {
+        let output = production.command(0, &["node", "list", "--url", url]);
+        let said = String::from_utf8(output.stderr).unwrap();
+        let is_refused = output.status.code() == Some(2) && said.contains("two copies");
+        is_refused.then_some(()).ok_or(said)
+    });
+}
+
+#[test]
 fn an_address_that_is_down_lets_no_other_database_stand_in() {
     let node = node_with_ada();
     let admin = &node.node.admin_url;

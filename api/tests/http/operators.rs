@@ -37,6 +37,7 @@ fn nodes() -> (Cluster, Vec<NodeView>) {
         hints_pending,
         under_replicated: Shortfall { records, is_exact },
         log_version: None,
+        started_at: 7,
     };
     let views = vec![
         NodeView {

@@ -363,7 +363,7 @@ impl RunningNode {
         keep_learning(settings, &world, (&services, &relays), &mut tasks);
         let database = Arc::new(NodeDatabase {
             surveys: DisputeSurveys::default(),
-            identity: identity_at_start(&identity, clock.wall_ms()),
+            identity: identity_at_start(&identity),
             engine: engine.as_str(),
             audit,
             relays,
@@ -620,13 +620,13 @@ fn keep_learning(
     }
 }
 
-/// The identity that a node reports. Its cluster is not known yet, and is looked up on request.
-fn identity_at_start(secret: &NodeSecret, wall_ms: u64) -> api::database::NodeIdentity {
+/// The identity that a node reports. Its cluster and its start are looked up on request.
+fn identity_at_start(secret: &NodeSecret) -> api::database::NodeIdentity {
     api::database::NodeIdentity {
         version: crate::release::VERSION.to_owned(),
         node_id: secret.name(),
         cluster_id: None,
-        started_at_ms: wall_ms,
+        started_at_ms: 0,
     }
 }
 

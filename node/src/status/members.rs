@@ -150,6 +150,7 @@ fn figures(report: &NodeReport, replication_lag_ms: u64) -> NodeFigures {
             is_exact: report.shortfalls.iter().all(|home| home.exact) && has_looked(report),
         },
         log_version: None,
+        started_at: report.generation,
     }
 }
 

@@ -238,6 +238,8 @@ pub struct NodeFigures {
     pub under_replicated: Shortfall,
     /// The format version of the node's log; only for the queried node.
     pub log_version: Option<u16>,
+    /// When the node started, in milliseconds since 1970.
+    pub started_at: u64,
 }
 
 /// How many records are under-replicated.
@@ -287,6 +289,7 @@ mod tests {
             hints_pending: 0,
             under_replicated,
             log_version: None,
+            started_at: 0,
         });
         let member = Member {
             node_id: "n".to_owned(),

@@ -125,6 +125,9 @@ pub struct NodeReport {
     /// The format version of the node's log; only for the queried node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub log_version: Option<u16>,
+    /// When the node started, as its `/v1/health` says. Absent if it did not answer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub started_at: Option<u64>,
 }
 
 impl NodeReport {
@@ -163,6 +166,7 @@ impl NodeReport {
             hints_pending: figures.as_ref().map(|figures| figures.hints_pending),
             under_replicated: figures.as_ref().map(|figures| figures.under_replicated),
             log_version: figures.as_ref().and_then(|figures| figures.log_version),
+            started_at: figures.as_ref().map(|figures| figures.started_at),
             version: figures.map(|figures| figures.version),
         }
     }

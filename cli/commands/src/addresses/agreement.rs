@@ -5,7 +5,7 @@
 //! their cluster there, and for a node that is down.
 
 use crate::key::lookup::is_here;
-use api_types::admin::ClusterReport;
+use api_types::admin::{ClusterReport, NodeReports};
 use serde::Deserialize;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -41,8 +41,11 @@ impl AddressAgreement {
     pub(crate) fn find(client: &NodeClient, admin: &NodeClient) -> Result<Self, ClientError> {
         let at_admin = ReportedIdentity::of(admin)?;
         let at_url = ReportedIdentity::of(&client.clone().within(IDENTITY_DEADLINE));
-        if let Some(agreement) = (at_url.as_ref().ok()).and_then(|it| it.compare(&at_admin)) {
-            return Ok(agreement);
+        if let Ok(node) = &at_url
+            && let Some(agreement) = node.compare(&at_admin)
+        {
+            let is_copy = agreement == Self::SameCluster && node.has_a_twin_at(admin);
+            return Ok(if is_copy { node.as_a_copy() } else { agreement });
         }
         Ok(match (at_url, cluster_at(admin)) {
             (Ok(node), Ok(cluster)) => node.find_in(&cluster),
@@ -70,10 +73,7 @@ impl ReportedIdentity {
         if self.node_id == admin.node_id {
             return Some(match self.started_at == admin.started_at {
                 true => AddressAgreement::SameNode,
-                false => AddressAgreement::Different(format!(
-                    "they run on two copies of the data folder of node {}",
-                    self.node_id
-                )),
+                false => self.as_a_copy(),
             });
         }
         let (own, other) = self.cluster_id.as_ref().zip(admin.cluster_id.as_ref())?;
@@ -81,6 +81,23 @@ impl ReportedIdentity {
             true => AddressAgreement::SameCluster,
             false => AddressAgreement::Different(format!("their ids are {other} and {own}")),
         })
+    }
+
+    /// Whether another process is the member with this node's id, in the cluster at `admin`. A copy
+    /// of all the folders of a cluster has the same ids as the original.
+    fn has_a_twin_at(&self, admin: &NodeClient) -> bool {
+        get(admin, "/v1/admin/nodes").is_ok_and(|NodeReports { nodes }| {
+            let member = nodes.iter().find(|member| member.node_id == self.node_id);
+            let started_at = member.and_then(|member| member.started_at);
+            started_at.is_some() && started_at != self.started_at
+        })
+    }
+
+    fn as_a_copy(&self) -> AddressAgreement {
+        AddressAgreement::Different(format!(
+            "they run on two copies of the data folder of node {}",
+            self.node_id
+        ))
     }
 
     /// Looks for this node among the members of `cluster`, and among the nodes that wait to join.

@@ -46,6 +46,8 @@ impl DatabaseHealth for SharedDatabase {
         let cluster = self.0.services.node.control_state().cluster();
         NodeIdentity {
             cluster_id: cluster.map(|cluster| cluster.to_string()),
+            // The other members know this run by the same number.
+            started_at_ms: self.0.services.node.generation().0,
             ..self.0.identity.clone()
         }
     }
