@@ -493,6 +493,8 @@ class Door:
             "its own answers are no problem details",
             headers["content-type"] == "application/problem+json",
         )
+        _, _, body = self.ask("POST", "/v1/sources", b" " * 2_500_000)
+        check(f"a node's 413 became {body!r}", b"too_large" in body)
         status, _, said = self.ask(
             "POST", "/v1/query", json.dumps({"vector": [0.123456789] * 4096})
         )

@@ -100,7 +100,7 @@ def refusal_faults(door: Balancer, live_nodes: int) -> Iterator[str]:
         probes = [ask("/v1/health") for _ in range(PROBES)]
     if any(status != 503 for status, _ in refusals):
         yield f"`consistency=all` with a node down got {[status for status, _ in refusals]}"
-    if not any(problem["code"] == "unavailable" for _, problem in refusals):
+    if any(problem["code"] != "unavailable" for _, problem in refusals):
         yield "the reason for a node's refusal does not reach the client"
     if failed := sum(status != 200 for status, _ in probes):
         yield f"after refused queries, {failed} of {PROBES} other requests failed"
