@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::fmt::Debug;
 use std::sync::Arc;
-use storage::log::{CopyError, Frame, SegmentDraft, frames_in_copy};
+use storage::log::{CopyError, Frame, RecordFrame, SegmentDraft, frames_in_copy};
 use storage::store::{IdLookup, StoreReader};
 
 /// The start of the name of a branch's snapshot. It sorts before all times, so no release takes the
@@ -310,24 +310,27 @@ fn content(frame: &Frame<'_>) -> Option<FrameContent> {
 impl OwedRecords {
     /// The kind of branch for a frame that has left the log; `None` if it is not to be kept.
     fn kind_of(self, frame: &Frame<'_>, holder: &dyn RecordHolder) -> Option<BranchKind> {
-        let is_lost = match frame {
-            Frame::Erased { id, .. } => holder.held(id) != HeldRecord::Erased,
-            Frame::Hint(hint) if holder.held(&hint.id) != HeldRecord::Erased => false,
-            Frame::Record(record) => {
-                let is_lacking = match holder.held(&record.id) {
-                    HeldRecord::Erased => return None,
-                    HeldRecord::Readable => false,
-                    HeldRecord::Damaged => true,
-                    HeldRecord::Absent => Some(record.stamp) > self.given_up_until,
-                };
-                is_lacking && self.homes.contains(record.home)
-            }
-            _ => return None,
+        let is_lost = match content(frame)? {
+            FrameContent::Tombstone(id) => holder.held(&id) != HeldRecord::Erased,
+            FrameContent::Body(id) => match holder.held(&id) {
+                HeldRecord::Erased => return None,
+                held => matches!(frame, Frame::Record(it) if self.lacks(it, held)),
+            },
         };
         Some(match is_lost {
             true => BranchKind::Lost,
             false => BranchKind::Left,
         })
+    }
+
+    /// Whether the node should have this record, and what it has of it is not enough.
+    fn lacks(self, record: &RecordFrame<'_>, held: HeldRecord) -> bool {
+        self.homes.contains(record.home)
+            && match held {
+                HeldRecord::Readable | HeldRecord::Erased => false,
+                HeldRecord::Damaged => true,
+                HeldRecord::Absent => Some(record.stamp) > self.given_up_until,
+            }
     }
 }
 
