@@ -149,7 +149,8 @@ fn restore_if(
 
 /// Makes a node with the records of backups on the disk of `world`, as [`restore`] does. Its
 /// cluster begins like a new one, without their decisions. A simulation uses this, since it cannot
-/// run Raft outside a host.
+/// run Raft outside a host. It reads only the newest snapshots: the older ones would hide a loss
+/// until they expire, and no simulation lasts that long.
 ///
 /// # Errors
 ///
@@ -159,7 +160,10 @@ pub fn restore_records(
     world: &World,
     order: &RestoreOrder,
 ) -> Result<RestoreReport, NodeFailure> {
-    let restoration = NodeRestoration::new(settings, world, order)?;
+    let restoration = NodeRestoration {
+        may_use_older: false,
+        ..NodeRestoration::new(settings, world, order)?
+    };
     let fetched = restoration.fetch(&|_, _| Ok(()), &mut |_| ())?;
     let report = restoration.unite(&fetched, &mut |_| ())?;
     for segment in &fetched.segments {
@@ -204,6 +208,8 @@ struct NodeRestoration<'a> {
     location: BackupLocation,
     identity: NodeSecret,
     cluster_key: Option<ClusterKeyFile>,
+    /// Whether older snapshots may supply the records that the chosen ones lack.
+    may_use_older: bool,
 }
 
 /// The backups of a restore, once they are on the new node's disk.
@@ -233,6 +239,7 @@ impl<'a> NodeRestoration<'a> {
             order,
             location: BackupLocation::open_in(world.clone(), &order.from, backup_key)?,
             identity: NodeSecret::new(secret),
+            may_use_older: true,
             cluster_key: cluster_key.map_err(|error| cannot(&error))?,
         })
     }
@@ -277,6 +284,7 @@ impl<'a> NodeRestoration<'a> {
             return Err(self.location.has_no_backup());
         }
         let mut selection = selection::select(repository, &found, self.order).await?;
+        selection.further.may_use_older &= self.may_use_older;
         let chosen = &mut selection.chosen;
         check(chosen, &found).map_err(NodeFailure::Refused)?;
         if let Some(until) = selection.until {
