@@ -312,10 +312,10 @@ impl OwedRecords {
     fn kind_of(self, frame: &Frame<'_>, holder: &dyn RecordHolder) -> Option<BranchKind> {
         let is_lost = match content(frame)? {
             FrameContent::Tombstone(id) => holder.held(&id) != HeldRecord::Erased,
-            FrameContent::Body(id) => match holder.held(&id) {
-                HeldRecord::Erased => return None,
-                held => matches!(frame, Frame::Record(it) if self.lacks(it, held)),
-            },
+            FrameContent::Body(id) => {
+                let held = Some(holder.held(&id)).filter(|it| *it != HeldRecord::Erased)?;
+                matches!(frame, Frame::Record(record) if self.lacks(record, held))
+            }
         };
         Some(match is_lost {
             true => BranchKind::Lost,
