@@ -4,7 +4,7 @@
 #   docker compose up -d --wait
 #       then http://127.0.0.1:18180/docs
 #   docker compose exec node-1 /stemedb key show
-#       the access key for you; others get their own: docs/access.md
+#       the access key for you; others get their own: docs/guide/access.md
 #   docker compose down
 #       stops them; the data stays. With -v it goes, and all keys with it
 #

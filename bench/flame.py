@@ -3,9 +3,9 @@
 
 Three nodes on loopback that keep their index in fjall, and `stemedb bench` asks for more than they
 can do; meanwhile perf looks some 100 times a second at what they are at. Writes
-docs/flame-write.svg and docs/flame-query.svg: the wider, the more time; hover for names, click to
-look closer. Threads are at the bottom: `tokio-rt-worker` speaks with clients and other nodes,
-`verifier` verifies, `writer` writes the log and the index.
+flame-write.svg and flame-query.svg in docs/internals: the wider, the more time; hover for names,
+click to look closer. Threads are at the bottom: `tokio-rt-worker` speaks with clients and other
+nodes, `verifier` verifies, `writer` writes the log and the index.
 
 Needs perf (Debian: linux-perf) and inferno (`cargo install inferno`), and a node with symbols: the
 release build has them. A node that is built already can be named with STEMEDB.
@@ -41,7 +41,7 @@ def main():
         metavar="KIND",
     )
     arguments.add_argument(
-        "--out", type=Path, default=ROOT / "docs", help="the folder of the pictures (default docs)"
+        "--out", type=Path, default=ROOT / "docs/internals", help="the folder of the pictures"
     )
     options = arguments.parse_args()
     missing = [tool for tool in TOOLS if not shutil.which(tool)]

@@ -1,6 +1,6 @@
 //! Measures a large cluster whose machines join and leave: false failure verdicts, crash detection
 //! time, gossip traffic, copies moved, and the size of the control state. The figures are in
-//! `docs/scaling.md`.
+//! `docs/internals/scaling.md`.
 //!
 //! ```text
 //! cargo run --release -p cluster --example churn -- --machines 50 --rounds 10

@@ -2,7 +2,7 @@
 //!
 //! Runs the production membership code on three simulated machines, with 5 % packet loss and 0.2 to
 //! 1 ms of latency. The machines are killed and stalled in turn. The figures for the defaults are
-//! in `docs/benchmarks.md`.
+//! in `docs/internals/benchmarks.md`.
 //!
 //! ```text
 //! cargo run --release -p cluster --example membership -- --node-hours 1000

@@ -136,11 +136,11 @@ groups:
           impact: It stamps records with a wrong time, and from 10 s on it refuses writes.
           runbook: '{{ $externalLabels.runbooks }}/server-wont-start.md'
 
-      # Covers every finding that has no alert of its own; docs/findings.md lists the codes. A
-      # flapping node reports its findings only intermittently, so the rule looks back two minutes,
-      # which is longer than a restart. A node that gossips but does not answer one peer's calls
-      # stays ready, so StemeDBNodeDown does not cover it. That peer reports `node_unreached`, or
-      # `node_down` up to release 0.3.0.
+      # Covers every finding that has no alert of its own; docs/reference/findings.md lists the
+      # codes. A flapping node reports its findings only intermittently, so the rule looks back two
+      # minutes, which is longer than a restart. A node that gossips but does not answer one peer's
+      # calls stays ready, so StemeDBNodeDown does not cover it. That peer reports `node_unreached`,
+      # or `node_down` up to release 0.3.0.
       - alert: StemeDBFinding
         expr: |
           max by (code, node) (
@@ -383,7 +383,7 @@ groups:
           impact: None yet. Compaction needs room, and a node that is full refuses writes.
           runbook: '{{ $externalLabels.runbooks }}/disk-full.md'
 
-      # docs/limits.md lists the limits, each with its way out.
+      # docs/reference/limits.md lists the limits, each with its way out.
       - alert: StemeDBCapacityLow
         expr: max by (limit) (last_over_time(stemedb_capacity_used_ratio[2m])) >= 0.8
         for: 15m
@@ -391,7 +391,7 @@ groups:
           severity: ticket
         annotations:
           summary: The limit {{ $labels.limit }} is {{ $value | humanizePercentage }} used
-          impact: None yet. docs/limits.md says what happens at the limit, and what helps.
+          impact: None yet. docs/reference/limits.md says what happens at the limit, and what helps.
           runbook: '{{ $externalLabels.runbooks }}/disk-full.md'
 
       # Fires until the records are restored or an operator accepts the loss.

@@ -1,11 +1,11 @@
-//! Recomputes the example of `docs/answers.md`.
+//! Recomputes the example of `docs/reference/answers.md`.
 
 use model::id::ArchivedAgentId;
 use model::lens::*;
 use model::record::{Confidence, Lifecycle, SourceClass, Validity};
 use model::{AgentId, RecordId, Stamp, Timestamp};
 
-const PAGE: &str = include_str!("../../docs/answers.md");
+const PAGE: &str = include_str!("../../docs/reference/answers.md");
 
 /// The cells of the table with this header.
 fn table(header: &str) -> Vec<Vec<&'static str>> {

@@ -1,11 +1,12 @@
-//! Checks `docs/lenses.md`: resolves the page's claims and compares the results with its tables.
+//! Checks `docs/reference/lenses.md`: resolves the page's claims and compares the results with its
+//! tables.
 
 use model::id::{AgentId, ArchivedAgentId, RecordId};
 use model::lens::*;
 use model::record::{Lifecycle, SourceClass, Validity};
 use model::time::{Stamp, Timestamp};
 
-const PAGE: &str = include_str!("../../docs/lenses.md");
+const PAGE: &str = include_str!("../../docs/reference/lenses.md");
 const NOW_MS: u64 = 1_785_000_000_000;
 const DAY_MS: u64 = 86_400_000;
 
@@ -25,7 +26,7 @@ fn check(what: &str, rows: &[String]) {
     let is_said = PAGE.replace('\n', " ").contains(&rows.join(" "));
     assert!(
         is_said,
-        "docs/lenses.md should say of {what}:\n{}",
+        "docs/reference/lenses.md should say of {what}:\n{}",
         rows.join("\n")
     );
 }

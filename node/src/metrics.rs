@@ -764,7 +764,7 @@ fn counters(name: &str, help: &str, labels: &[&str]) -> Result<IntCounterVec, pr
 
 #[test]
 fn the_document_has_a_row_for_every_metric_and_no_other() {
-    let page = std::fs::read_to_string("../docs/metrics.md").unwrap();
+    let page = std::fs::read_to_string("../docs/reference/metrics.md").unwrap();
     let rows = page
         .lines()
         .filter_map(|line| line.strip_prefix("| `")?.split('`').next());

@@ -20,7 +20,7 @@ sys.path.extend([str(ROOT / "tests/trials"), str(ROOT / "deploy/release")])
 from nodes import Processes, fail, find_stemedb, say, start_alone, url
 from wheels import with_program
 
-PAGE = ROOT / "docs/python.md"
+PAGE = ROOT / "docs/guide/python.md"
 EXAMPLE = re.compile(r"^```python\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
 

@@ -2,8 +2,8 @@
 //!
 //! Nobody has the private key of such an id, so a release that does not know the id stores the
 //! grant without any effect on answers. Rulings are never rewritten, so every release must read
-//! this encoding. It is written only until version 3 is active. `docs/formats.md` lists the ids; no
-//! other module knows them.
+//! this encoding. It is written only until version 3 is active. `docs/internals/formats.md` lists
+//! the ids; no other module knows them.
 
 use super::{AuthorityRuling, PrefixAppointment, RuledSetting, TimedRuling};
 use crate::zones::{AckPolicy, Durability};

@@ -170,7 +170,7 @@ pub enum CommandRefusal {
     /// and agents blocked.
     #[error(
         "there are {RULINGS_MAX} rulings on curators, tiers and agents, so no further right can be \
-         granted: docs/limits.md"
+         granted: docs/reference/limits.md"
     )]
     Rulings,
 }

@@ -8,8 +8,8 @@
 //! marks gets every record that the owner has above them, and every record that it accepts later.
 //! The owner also periodically reports the marks **reached** so far, which never exceed the stable
 //! time ([`crate::frontier`]). So these marks mean the same on every owner, and a reader that
-//! resumes from them, on any node, misses nothing. `docs/decisions/0020-feed.md` describes what
-//! happens when something fails.
+//! resumes from them, on any node, misses nothing. `docs/internals/decisions/0020-feed.md`
+//! describes what happens when something fails.
 
 pub mod cursor;
 mod following;

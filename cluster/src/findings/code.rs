@@ -137,7 +137,8 @@ codes! {
     /// The newest backups of other members are not in this node's backup location.
     BackupsElsewhere: "backups_elsewhere", Disk, Note,
         "everything; a restore needs the folders of all nodes in one location",
-        "give all nodes the same `backup.address`, and check that it is mounted: docs/backups.md";
+        "give all nodes the same `backup.address`, and check that it is mounted: \
+         docs/guide/backups.md";
     /// The index is being rebuilt from the log.
     IndexRebuilding: "index_rebuilding", Index, RefusesTraffic,
         "the other nodes serve its partitions",
@@ -149,7 +150,7 @@ codes! {
     /// The node has more records than its index engine suits.
     IndexOutgrown: "index_outgrown", Index, Note,
         "everything, but writes slow down and the index takes more memory and disk",
-        "set `index.engine = \"fjall\"` and restart, one node at a time: docs/sizing.md";
+        "set `index.engine = \"fjall\"` and restart, one node at a time: docs/guide/sizing.md";
     /// The node's wall clock is wrong, so the node refuses traffic.
     ClockWrong: "clock_wrong", Clock, RefusesTraffic,
         "the other nodes take reads and writes",
@@ -187,11 +188,11 @@ codes! {
     MembershipWaits: "membership_waits", Cluster, NeedsAttention,
         "everything that worked before; the change is made once it is safe",
         "start the nodes that are down, correct the name or the roster, or make the change with \
-         `stemedb node`: docs/membership.md";
+         `stemedb node`: docs/reference/membership.md";
     /// A node with automatic membership is being drained, and is removed at the end without notice.
     Draining: "draining", Cluster, RefusesTraffic,
         "the other nodes take its clients",
-        "wait until the node is removed: docs/membership.md";
+        "wait until the node is removed: docs/reference/membership.md";
     /// The node is being drained. The finding's sentence names what the drain waits for.
     DrainWaits: "drain_waits", Cluster, Note,
         "everything",
@@ -200,7 +201,7 @@ codes! {
     RosterUnreadable: "roster_unreadable", Cluster, NeedsAttention,
         "reads and writes; no member is drained or removed automatically",
         "correct the roster file, or the permissions of the pod's service account: \
-         docs/membership.md";
+         docs/reference/membership.md";
     /// The node was removed from its cluster.
     Removed: "removed", Cluster, RefusesTraffic,
         "the other nodes serve its partitions",
@@ -240,7 +241,8 @@ codes! {
     /// A node with automatic membership is restoring the copies of a lost disk.
     FetchingCopies: "fetching_copies", Cluster, RefusesTraffic,
         "reads and writes; some records are missing a copy",
-        "wait, and stop no other node; `stemedb node repair` shows the progress: docs/stopping.md";
+        "wait, and stop no other node; `stemedb node repair` shows the progress: \
+         docs/reference/stopping.md";
     /// The node was down, knows no access key, and has not yet confirmed that none was created.
     KeysUnknown: "keys_unknown", Cluster, RefusesTraffic,
         "commands on the node's own machine; the other nodes serve its partitions",
@@ -265,12 +267,12 @@ codes! {
     /// The data folder still contains the files of a previous node.
     DataSetAside: "data_set_aside", Disk, Note,
         "everything",
-        "nothing: the node deletes the old files within a day: docs/membership.md";
+        "nothing: the node deletes the old files within a day: docs/reference/membership.md";
     /// The node was asked to stop, and the cluster cannot spare it yet.
     StopWaits: "stop_waits", Process, NeedsAttention,
         "everything, until `shutdown_wait_ms` has passed",
         "bring back the nodes that this node waits for, or send SIGINT to stop it at once: \
-         docs/stopping.md";
+         docs/reference/stopping.md";
     /// The node was asked to stop, and has announced that it will be the next to shut down.
     StopsNext: "stops_next", Process, Note,
         "everything",
@@ -370,7 +372,7 @@ codes! {
     /// A member makes no backups, while other owners back up all its partitions.
     NodeWithoutBackups: "node_without_backups", Cluster, Note,
         "everything; the other owners of its partitions back them up",
-        "set `backup.address` on that node too: docs/backups.md";
+        "set `backup.address` on that node too: docs/guide/backups.md";
     /// The last root key to expire does so within two weeks.
     LastRootKeyExpires: "last_root_key_expires", Cluster, NeedsAttention,
         "everything; after the last root key expires, keys can be created only on a node's machine",
@@ -387,11 +389,11 @@ codes! {
     /// The cluster has keys, and every root key has expired.
     NoRootKey: "no_root_key", Cluster, Note,
         "all other keys, and logins",
-        "`stemedb key add NAME --root` on the machine of a node: docs/access.md";
+        "`stemedb key add NAME --root` on the machine of a node: docs/guide/access.md";
     /// At least 80 % of a limit is used that fills up over time.
     CapacityLow: "capacity_low", Cluster, NeedsAttention,
         "everything, until the limit is reached",
-        "take the way out that the finding names: docs/limits.md";
+        "take the way out that the finding names: docs/reference/limits.md";
     /// There are fewer nodes than the replication factor.
     TooFewNodes: "too_few_nodes", Cluster, Note,
         "reads and writes; one lost disk loses records",

@@ -334,7 +334,7 @@ fn the_most_severe_finding_comes_first() {
     );
 }
 
-/// Checks the table in docs/findings.md, and that the runbooks it names exist.
+/// Checks the table in docs/reference/findings.md, and that the runbooks it names exist.
 #[test]
 fn the_document_has_a_row_for_every_code_and_every_runbook_exists() {
     let docs = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
@@ -348,7 +348,7 @@ fn the_document_has_a_row_for_every_code_and_every_runbook_exists() {
         )
     });
     let wanted: Vec<_> = rows.collect();
-    let page = std::fs::read_to_string(docs.join("docs/findings.md")).unwrap();
+    let page = std::fs::read_to_string(docs.join("docs/reference/findings.md")).unwrap();
     let documented: Vec<_> = page
         .lines()
         .filter(|line| line.starts_with("| `"))

@@ -3,7 +3,7 @@
 //!
 //! It never decides what a packet means. It does not prevent the replay of an old packet.
 //! Generations and incarnations make a replay harmless: its content is either outranked or still
-//! true. The byte diagram is in `docs/formats.md`.
+//! true. The byte diagram is in `docs/internals/formats.md`.
 
 use super::chance::SeededRng;
 use super::refused::DropReason;

@@ -1,4 +1,4 @@
-# docs/kubernetes.md explains these values by task.
+# docs/guide/kubernetes.md explains these values by task.
 
 # The number of nodes. The cluster admits and drains nodes to follow it; 0 stops all of them and
 # keeps their data.
@@ -19,7 +19,7 @@ image:
 # They override what the chart sets.
 settings: {}
 
-# No limits by default: a node's memory grows with its records (docs/sizing.md).
+# No limits by default: a node's memory grows with its records (docs/guide/sizing.md).
 resources:
   requests:
     cpu: 500m

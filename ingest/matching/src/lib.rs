@@ -16,7 +16,8 @@
 //! | `reasons` | explains each proposal |
 //! | `namesakes` | subjects under which sources describe different things |
 //!
-//! Results are deterministic for a given order of cells. `docs/aliases.md` has the method.
+//! Results are deterministic for a given order of cells. `docs/reference/aliases.md` has the
+//! method.
 
 #![expect(
     clippy::indexing_slicing,

@@ -1,4 +1,5 @@
-//! `stemedb merge`: turns several files into one table. `docs/merge.md` describes it for users.
+//! `stemedb merge`: turns several files into one table. `docs/reference/merge.md` describes it for
+//! users.
 //!
 //! | step | module | job |
 //! |---|---|---|

@@ -32,7 +32,8 @@ const VERSION: &str = "1";
 /// Maximum number of sources that a basis lists one by one, so that it fits into a meta entry.
 const LISTED_SOURCES_MAX: usize = 30;
 
-/// Digests of what each source stated on a question in one period. `docs/formats.md` has its text.
+/// Digests of what each source stated on a question in one period. `docs/internals/formats.md` has
+/// its text.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DecisionBasis {
     /// The digest of each source's statements, for the sources with the smallest keys.

@@ -1,4 +1,4 @@
-//! The binary encoding of a reliability model; `docs/formats.md` has the diagram.
+//! The binary encoding of a reliability model; `docs/internals/formats.md` has the diagram.
 
 use super::calibration::CalibrationCurve;
 use super::reliability::{LearnedAuthor, LearnedPredicate};

@@ -2,7 +2,7 @@
 //!
 //! A [`ReliabilityLearner`] reads questions and makes a [`ReliabilityModel`]; [`weigh`] applies the
 //! model to one question. Both work in whole numbers, so the same questions give the same bytes on
-//! every machine. `docs/learning.md` has the method.
+//! every machine. `docs/internals/learning.md` has the method.
 
 mod arithmetic;
 mod blocs;

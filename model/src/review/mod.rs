@@ -6,7 +6,7 @@
 //! sample. A review's decision lapses when its [basis](crate::basis) changes, and then leaves the
 //! sample.
 //!
-//! Nothing of a review is stored but its judgements. `docs/review.md` has the method.
+//! Nothing of a review is stored but its judgements. `docs/reference/review.md` has the method.
 
 mod draw;
 mod estimate;

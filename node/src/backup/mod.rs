@@ -5,7 +5,7 @@
 //! decisions of the control plane, and the next one copies only what is new. No client waits for
 //! it. The newest backup can restore every earlier point in time, since each record carries the
 //! time at which it was received. Records that leave the log stay in the backup, unless they were
-//! erased ([`rescue`]). See `docs/decisions/0017-backup.md`.
+//! erased ([`rescue`]). See `docs/internals/decisions/0017-backup.md`.
 //!
 //! This module never parses records, and never changes the log that it copies.
 

@@ -3,7 +3,7 @@
 //! It carries out what [`cluster::feed`] decides, over this node's own store and those of its
 //! peers. Each node streams the records that it stores to its followers ([`send_changes`]). A relay
 //! follows as many nodes as it needs, and keeps the latest records for many readers. Without
-//! readers no relay runs. See `docs/decisions/0020-feed.md`.
+//! readers no relay runs. See `docs/internals/decisions/0020-feed.md`.
 
 mod backlog;
 mod change_source;

@@ -1,5 +1,5 @@
 //! How much of each limit that can fill up over the years is used, and findings for those that are
-//! nearly reached. `docs/limits.md` lists the limits.
+//! nearly reached. `docs/reference/limits.md` lists the limits.
 
 use crate::status::StatusReporter;
 use ::cluster::control::{LIFELONG_SINCE, NEW_ENTRIES_BYTES_MAX};

@@ -29,9 +29,9 @@ impl StatusReporter {
         };
         let remedy = |_| match whole.zone_risk() {
             Some(ZoneRisk::AcknowledgesAlone) => {
-                "`stemedb cluster config set --ack zones`, or `--ack local`: docs/regions.md"
+                "`stemedb cluster config set --ack zones`, or `--ack local`: docs/guide/zones.md"
             }
-            Some(_) => "use three zones, and wait for rebalancing to finish: docs/regions.md",
+            Some(_) => "use three zones, and wait for rebalancing to finish: docs/guide/zones.md",
             None => "start the nodes that are down, or replace them: docs/runbooks/lost-zone.md",
         };
         Some(SurvivedFailures {

@@ -7,7 +7,7 @@
 //!
 //! The writer overwrites the file after each commit, and maintenance syncs it once a second. So it
 //! is never ahead of the log, and no acknowledgement waits for it. Its format is in
-//! `docs/formats.md`.
+//! `docs/internals/formats.md`.
 
 use crate::founding_file;
 use host::lock;

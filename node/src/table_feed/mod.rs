@@ -5,7 +5,7 @@
 //! Since the stable time lags by a few seconds, new rows are also sent **early**, and checked once
 //! their time is stable. While the stable time stalls, provisional times take its place, and a
 //! checksum of the copy shows whether the table as of such a time has changed since. See
-//! `docs/decisions/0035-table-changes.md`.
+//! `docs/internals/decisions/0035-table-changes.md`.
 //!
 //! | module | job |
 //! |---|---|

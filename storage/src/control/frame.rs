@@ -1,4 +1,4 @@
-//! The frames of the control log, as bytes. The byte diagram is in `docs/formats.md`.
+//! The frames of the control log, as bytes. The byte diagram is in `docs/internals/formats.md`.
 //!
 //! This module does no I/O: it writes to a buffer and reads from a slice. No input makes it panic.
 

@@ -1,6 +1,6 @@
 //! A snapshot of the control state, in its own file, which is replaced atomically.
 //!
-//! This module never interprets the state. The byte diagram is in `docs/formats.md`.
+//! This module never interprets the state. The byte diagram is in `docs/internals/formats.md`.
 
 use super::{ControlLogError, SNAPSHOT_BYTES_MAX};
 use crate::disk::Disk;

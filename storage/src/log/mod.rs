@@ -2,7 +2,7 @@
 //!
 //! An append-only sequence of typed frames in segment files. It never interprets a record, never
 //! reads a clock, and never serves a frame whose CRC is wrong. The formats are drawn in
-//! `docs/formats.md`.
+//! `docs/internals/formats.md`.
 //!
 //! Invariants:
 //! - Every later open finds the frames that [`LogWriter::append`] acknowledged, despite crashes,

@@ -46,7 +46,7 @@ pub(crate) fn check(payload: &[u8]) {
     }
 }
 
-/// Puts the header of a row before `payload`, as `docs/formats.md` describes it.
+/// Puts the header of a row before `payload`, as `docs/internals/formats.md` describes it.
 fn framed(payload: &[u8]) -> Vec<u8> {
     let stamp = Stamp::ZERO.to_bits().to_le_bytes();
     let covered = [&[ROWS_SINCE, 13, 0, 0, 0, 0, 0, 0], &stamp, payload].concat();

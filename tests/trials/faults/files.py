@@ -11,7 +11,7 @@ from pathlib import Path
 from nodes import run
 
 BLOCK = 16 * 1024  # what a disk or its controller loses or misplaces at once
-SEGMENT_HEADER, BATCH_HEADER, FRAME_HEADER = 64, 32, 24  # as docs/formats.md has them
+SEGMENT_HEADER, BATCH_HEADER, FRAME_HEADER = 64, 32, 24  # as docs/internals/formats.md has them
 RECORD, ROW = 1, 13  # types of frame
 
 

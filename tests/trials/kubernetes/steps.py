@@ -1,4 +1,4 @@
-"""The steps of the trial. Each does what docs/kubernetes.md tells operators to do, and no more."""
+"""The steps of the trial. Each does only what docs/guide/kubernetes.md tells operators to do."""
 
 import contextlib
 import json

@@ -10,9 +10,9 @@ already can be named with STEMEDB.
   rules pass.
 - Every alert has summary, impact and runbook, a severity, a test in which it fires and one in which
   it stays quiet. No alert is suppressed by one that is only pending.
-- Every metric that is asked for is exported: by a node, as docs/metrics.md has it, by Prometheus or
-  the blackbox exporter, or recorded by a rule.
-- docs/operations.md names every alert with its runbook, and no other.
+- Every metric that is asked for is exported: by a node, as docs/reference/metrics.md has it,
+  by Prometheus or the blackbox exporter, or recorded by a rule.
+- docs/reference/operations.md names every alert with its runbook, and no other.
 """
 
 import argparse
@@ -239,8 +239,8 @@ def check_alerts(alerts):
 
 
 def check_table(alerts):
-    """The table of alerts in docs/operations.md."""
-    text = (ROOT / "docs" / "operations.md").read_text()
+    """The table of alerts in docs/reference/operations.md."""
+    text = (ROOT / "docs/reference/operations.md").read_text()
     told = dict(
         re.findall(r"^\| `(StemeDB\w+)` .*\(runbooks/([a-z-]+)\.md\) \|$", text, re.MULTILINE)
     )
@@ -248,7 +248,7 @@ def check_table(alerts):
     for name in sorted(told.keys() | wanted.keys()):
         if told.get(name) != wanted.get(name):
             yield (
-                "docs/operations.md: "
+                "docs/reference/operations.md: "
                 f"{name} has the runbook {told.get(name)}, by the rules {wanted.get(name)}"
             )
 
@@ -286,7 +286,7 @@ def exported_metrics():
     """Every name that a query may use for what a node exports: a histogram has three."""
     names = set(STANDARD)
     for name, kind in re.findall(
-        r"^\| `(\w+)` \| (\w+) \|", (ROOT / "docs" / "metrics.md").read_text(), re.MULTILINE
+        r"^\| `(\w+)` \| (\w+) \|", (ROOT / "docs/reference/metrics.md").read_text(), re.MULTILINE
     ):
         names |= (
             {f"{name}_{part}" for part in ("bucket", "sum", "count")}

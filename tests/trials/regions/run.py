@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs six nodes in three distant zones, breaks them, and measures what docs/regions.md promises.
+"""Runs six nodes in three distant zones, breaks them, and checks docs/guide/zones.md.
 
 Each run founds a cluster across the distance, with three copies, access keys, and otherwise the
 default settings. Clients never retry. The load balancer has the files of deploy/ for zones.

@@ -36,7 +36,7 @@ SHELL = """set -a; . ./profile; cd; [ ! -e .variables ] || . ./.variables; set -
 {}
 (export -p; declare -f) > ~/.variables"""
 
-# As docs/access.md has it.
+# As docs/guide/access.md has it.
 FIRST_KEY = """env -u STEMEDB_ACCESS_KEY_FILE STEMEDB_DATA_DIR=/var/lib/stemedb \\
     stemedb key create operators --root --out /etc/stemedb/operators.key"""
 

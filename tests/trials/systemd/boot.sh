@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Boots Debian with systemd in containers and installs nodes there as docs/operations.md and
-# docs/access.md say, word for word. One has to hold what the unit promises: started means ready,
-# the sandbox, the watchdog, wrong settings, and the jobs, which send a key. Three more have to
-# become one cluster that takes nothing without a key. Before that, the deb has to pass lintian, and
-# is installed, upgraded, removed and purged as docs/install.md says.
+# Boots Debian with systemd in containers and installs nodes there as docs/reference/operations.md
+# and docs/guide/access.md say, word for word. One has to hold what the unit promises: started means
+# ready, the sandbox, the watchdog, wrong settings, and the jobs, which send a key. Three more have
+# to become one cluster that takes nothing without a key. Before that, the deb has to pass lintian,
+# and is installed, upgraded, removed and purged as docs/guide/install.md says.
 #
 #   tests/trials/systemd/boot.sh [deb]
 #
@@ -71,7 +71,7 @@ on() {
 
 # The block that has these words in a page's part, that about systemd if no other is named.
 block() {
-    local found page="${2:-docs/operations.md}" part="${3:-systemd}"
+    local found page="${2:-docs/reference/operations.md}" part="${3:-systemd}"
     found=$(awk -v words="$1" -v part="## $part" '/^## /{here = $0 == part} !here{next} /^```/{
         if (inside && index(block, words)) {printf "%s", block; exit};
         inside = !inside; block = ""; next} inside{block = block $0 "\n"}' \
@@ -84,10 +84,10 @@ follow() {
     commands=$(block "$@")
     on bash -euc "$commands" 2>&1 | sed 's/^/    /'
 }
-# The steps that docs/access.md has for the first key, and for every machine that has it.
-make_key() { follow "key add operators" docs/access.md "The first key"; }
+# The steps that docs/guide/access.md has for the first key, and for every machine that has it.
+make_key() { follow "key add operators" docs/guide/access.md "The first key"; }
 use_key() {
-    follow "/etc/environment" docs/access.md "The first key"
+    follow "/etc/environment" docs/guide/access.md "The first key"
     [[ "$(docker exec "$machine" stemedb node list 2>&1)" == *"requires an access key"* ]] ||
         fail "the node answers without a key"
     on stemedb status | grep "access *by key" || fail "the node is open: $(on stemedb status)"

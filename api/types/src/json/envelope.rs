@@ -80,7 +80,7 @@ pub fn parse_envelope(bytes: &[u8], kind: Option<RecordKind>) -> Result<Envelope
 /// Explains signing to the sender of an unsigned body. The refusal keeps its code and its field.
 fn with_signing_advice(bytes: &[u8], mut refusal: InputRefusal) -> InputRefusal {
     const ADVICE: &str = "records are signed, and this one has no `signatures`: use `stemedb \
-                          assert` or an SDK, or see \"Write a claim\" in docs/http.md";
+                          assert` or an SDK, or see \"Write a claim\" in docs/guide/http.md";
     let is_of_fields =
         [RefusalCode::UnknownField, RefusalCode::MissingField].contains(&refusal.code);
     if is_of_fields && str::from_utf8(bytes).is_ok_and(|text| !text.contains("\"signatures\"")) {

@@ -348,6 +348,6 @@ pub enum ClusterCommand {
     /// Estimates the CPU, memory, disk and network that each node needs
     ///
     /// Each figure comes with its formula. The costs were measured on one kind of machine
-    /// (docs/sizing.md): `stemedb cluster bench` shows how far yours differs.
+    /// (docs/guide/sizing.md): `stemedb cluster bench` shows how far yours differs.
     Sizing(SizingCommand),
 }

@@ -1,8 +1,8 @@
 //! `stemedb cluster sizing`: estimates the hardware that a cluster needs, from measured costs.
 //!
-//! [`WorkCosts`] holds the measurements and [`needs`] the formulas. docs/sizing.md says how each
-//! cost was measured, and a test keeps it in sync with the code. The command warns when an estimate
-//! goes beyond the measured range.
+//! [`WorkCosts`] holds the measurements and [`needs`] the formulas. docs/guide/sizing.md says how
+//! each cost was measured, and a test keeps it in sync with the code. The command warns when an
+//! estimate goes beyond the measured range.
 
 use comfy_table::{Cell, CellAlignment};
 use serde_json::json;
@@ -174,8 +174,8 @@ impl SizingCommand {
         }
         match self.zones {
             Some(zones) if !self.nodes.is_multiple_of(zones) => Err(format!(
-                "{zones} zones cannot share {} nodes equally; for a witness see docs/sizing.md, or \
-                 try --nodes {}",
+                "{zones} zones cannot share {} nodes equally; for a witness see \
+                 docs/guide/sizing.md, or try --nodes {}",
                 self.nodes,
                 self.nodes.next_multiple_of(zones)
             )),
@@ -475,7 +475,7 @@ mod tests {
 
     #[test]
     fn the_page_shows_the_costs_that_are_reckoned_with() {
-        let page = std::fs::read_to_string("../../docs/sizing.md").unwrap();
+        let page = std::fs::read_to_string("../../docs/guide/sizing.md").unwrap();
         let WorkCosts {
             write_us,
             copy_us,
@@ -503,7 +503,7 @@ mod tests {
         for cost in bases.iter().chain(&bytes).chain(&times) {
             assert!(
                 page.contains(&format!("| {cost} |")),
-                "docs/sizing.md lacks {cost}"
+                "docs/guide/sizing.md lacks {cost}"
             );
         }
     }

@@ -170,7 +170,7 @@ fn the_reference_is_that_of_the_program() {
     for (former, present) in RENAMES {
         writeln!(page, "| `{former}` | `{present}` |").unwrap();
     }
-    expect_test::expect_file!["../../../../docs/commands.md"].assert_eq(&page);
+    expect_test::expect_file!["../../../../docs/reference/commands.md"].assert_eq(&page);
 }
 
 /// The usage of an option, like `--key <FILE>`, and its description on one line.

@@ -1,9 +1,9 @@
 //! The byte layout of the keys and values of index entries.
 //!
-//! Nothing else in the workspace builds or takes apart a key. The tables are in `docs/formats.md`,
-//! "The index". Numbers in keys are big-endian, so that they sort; numbers in values are
-//! little-endian, as in the log. A zero byte ends a subject or a predicate: neither can hold one,
-//! since control characters are refused in both.
+//! Nothing else in the workspace builds or takes apart a key. The tables are in
+//! `docs/internals/formats.md`, "The index". Numbers in keys are big-endian, so that they sort;
+//! numbers in values are little-endian, as in the log. A zero byte ends a subject or a predicate:
+//! neither can hold one, since control characters are refused in both.
 
 pub mod hint;
 mod record;

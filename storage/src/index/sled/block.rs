@@ -3,8 +3,9 @@
 //!
 //! A change stores only those bytes of its key and value that follow the prefixes which they share
 //! with the change before it, and its lengths only if they differ from that change's. So the
-//! entries of a row store its partition, time and place in the log once. `docs/formats.md` has the
-//! layout. Source: the data blocks of LevelDB's tables, which do this for keys.
+//! entries of a row store its partition, time and place in the log once.
+//! `docs/internals/formats.md` has the layout. Source: the data blocks of LevelDB's tables, which
+//! do this for keys.
 
 use model::varint::{push_length, take_length};
 use smallvec::SmallVec;

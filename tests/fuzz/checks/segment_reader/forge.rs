@@ -1,6 +1,6 @@
 //! Forges valid CRCs for corrupt data, so that the fuzzer gets past the checksums.
 //!
-//! Written from the format in `docs/formats.md`, not from the code that it tests.
+//! Written from the format in `docs/internals/formats.md`, not from the code that it tests.
 
 use super::folder::STORE;
 

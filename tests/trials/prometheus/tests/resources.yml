@@ -81,7 +81,8 @@ tests:
           - exp_labels: { limit: index_records, severity: ticket }
             exp_annotations:
               summary: The limit index_records is 85% used
-              impact: None yet. docs/limits.md says what happens at the limit, and what helps.
+              impact: >-
+                None yet. docs/reference/limits.md says what happens at the limit, and what helps.
               runbook: docs/runbooks/disk-full.md
       - alertname: StemeDBCapacityLow
         eval_time: 25m

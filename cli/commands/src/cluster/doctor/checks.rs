@@ -414,7 +414,7 @@ pub(super) fn of_cluster(
                 Some(true) | None => "every client has full access",
             }
             .to_owned(),
-            remedy: "make keys with `stemedb key add`: docs/access.md".into(),
+            remedy: "make keys with `stemedb key add`: docs/guide/access.md".into(),
         },
     ]
 }
