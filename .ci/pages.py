@@ -1,43 +1,45 @@
 #!/usr/bin/env python3
 """Checks the manual: its examples print what the pages show, and its links resolve.
 
-    STEMEDB=target/debug/stemedb .ci/pages.py
+    STEMEDB=target/debug/stemedb .ci/pages.py [PAGE...]
 
-The `sh` blocks of a page run in one shell, in a temporary folder, with free ports in place of the
-default ones. A `text` or `json` block right after an `sh` block is what it must print; without
-one it must print nothing. Ids, times and the width of columns may differ.
+The README and every page of the guide are run as they are typed. The `sh` blocks of a page run in
+one shell, in a temporary folder that has the clone's `examples` and `deploy`, and in a network
+namespace where the default ports are free. A `text` or `json` block right after an `sh` block is
+what it must print; without one it must print nothing. Ids, times and the width of columns may
+differ.
+
+A block that needs more than the program, such as Docker, follows the line `<!-- run by STEP -->`,
+which names the step of `.ci/full` that runs its commands.
 
 `UPDATE_EXPECT=1` writes the outputs into the pages that differ. `--links` checks the links alone.
 """
 
-import contextlib
 import difflib
 import os
 import re
-import shlex
 import shutil
-import signal
-import socket
 import subprocess
 import sys
 import tempfile
+import tomllib
 from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
 from functools import cache, partial
 from pathlib import Path
 from urllib.parse import unquote
 
 ROOT = Path(__file__).resolve().parent.parent
-TOOLS = ("b3sum", "bash", "curl", "jq", "openssl")
+TOOLS = ("b3sum", "bash", "curl", "ip", "jq", "openssl", "timeout", "unshare")
 PAGE_SECONDS_MAX = 240
-CLIENT_ADDRESS, ADMIN_ADDRESS = "127.0.0.1:18180", "127.0.0.1:18181"
-ADDRESSES = (CLIENT_ADDRESS, ADMIN_ADDRESS, "127.0.0.1:18182", "127.0.0.1:18183")
+PAGES_AT_ONCE = 4
+# All processes of a page end with its shell, which is the first process of the namespace.
+NAMESPACES = ("--map-root-user", "--net", "--pid", "--mount-proc", "--fork", "--kill-child")
 END_OF_EXAMPLE = "-- end of example --"
 
 EXAMPLE = re.compile(
-    r"^```sh\n(?P<commands>(?:(?!```).*\n)*)```\n"
+    r"^(?:<!-- run by (?P<step>\S+) -->\n)?```sh\n(?P<commands>(?:(?!```).*\n)*)```\n"
     r"(?:\n```(?:text|json)\n(?P<output>(?:(?!```).*\n)*)```\n)?",
     re.MULTILINE,
 )
@@ -54,138 +56,83 @@ FENCED = re.compile(r"^ *```.*?^ *```", re.MULTILINE | re.DOTALL)
 LINK = re.compile(r"\]\(([^)\s]+)[^)]*\)|^\[[^\]]+\]: +(\S+)", re.MULTILINE)
 
 
-@dataclass(frozen=True)
-class Page:
-    """A page whose examples are run."""
-
-    path: str
-    # Commands that make the state which the page takes for granted.
-    setup: str = ""
-    # False if blocks without an output are left out, like those that build the program.
-    runs_every_block: bool = True
-
-
-COUNTRIES = shlex.quote(str(ROOT / "examples/countries"))
-PUBLISHERS = shlex.quote(str(ROOT / "examples/publishers/generate.py"))
-NODE = f"""
-    stemedb serve >node.log 2>&1 &
-    curl -fs --retry 30 --retry-all-errors --retry-delay 1 http://{CLIENT_ADDRESS}/v1/ready
-"""
-PAGES = (
-    Page("docs/tutorial.md"),
-    Page("docs/http.md"),
-    Page("docs/reconcile.md", setup=f"{NODE}\n{PUBLISHERS}"),
-    Page(
-        "README.md",
-        setup=f"""{NODE}
-            stemedb import {COUNTRIES}/countries.ndjson.gz --sources {COUNTRIES}/sources.toml
-            mkdir examples && cp -r {COUNTRIES} examples
-            unset STEMEDB_URL
-        """,
-        runs_every_block=False,
-    ),
-)
-
-
 def main() -> None:
-    if sys.argv[1:] not in ([], ["--links"]):
+    arguments = sys.argv[1:]
+    if arguments == ["--links"]:
+        problems = list(broken_links())
+    elif not all(Path(page).is_file() for page in arguments):
         sys.exit(__doc__)
-    problems = list(broken_links())
-    if not sys.argv[1:]:
+    else:
+        guide = (str(page.relative_to(ROOT)) for page in sorted(ROOT.glob("docs/guide/*.md")))
+        pages = arguments or ["README.md", *guide]
+        problems = []
         program = shutil.which(os.environ.get("STEMEDB", ROOT / "target/debug/stemedb"))
         if program is None:
             sys.exit("set STEMEDB to the path of a built stemedb")
         if missing := [tool for tool in TOOLS if not shutil.which(tool)]:
             sys.exit(f"the examples need these programs: {', '.join(missing)}")
-        with ThreadPoolExecutor() as pool:
+        with ThreadPoolExecutor(PAGES_AT_ONCE) as pool:
             check = partial(check_examples, Path(program).resolve())
-            for found in pool.map(check, PAGES, free_addresses(len(PAGES))):
+            for found in pool.map(check, pages):
                 problems += found
     if problems:
         sys.exit("\n".join(problems))
 
 
-def check_examples(program: Path, page: Page, addresses: dict[str, str]) -> list[str]:
+def check_examples(program: Path, page: str) -> list[str]:
     """Runs the examples of a page, and says which fail or print something else."""
-    text = (ROOT / page.path).read_text(encoding="utf-8")
-    examples = [
-        example
-        for example in EXAMPLE.finditer(text)
-        if page.runs_every_block or example["output"] is not None
-    ]
-    if not examples:
-        return [f"{page.path}: no example found"]
-    blocks = [page.setup, *(example["commands"] for example in examples)]
-    places = [page.path, *(place(page.path, text, example.start()) for example in examples)]
-    *outputs, rest = run(program, blocks, addresses)
-    if len(outputs) < len(blocks):
+    text = (ROOT / page).read_text(encoding="utf-8")
+    blocks = list(EXAMPLE.finditer(text))
+    if unknown := {block["step"] for block in blocks} - {None, *steps_of_the_full_tier()}:
+        return [f"{page}: `.ci/full` has no step {', '.join(sorted(unknown))}"]
+    examples = [block for block in blocks if not block["step"]]
+    places = [place(page, text, example.start()) for example in examples]
+    *outputs, rest = run(program, [example["commands"] for example in examples])
+    if len(outputs) < len(examples):
         return [f"{places[len(outputs)]}: a command failed or did not end\n{rest}"]
 
-    printed = list(zip(examples, outputs[1:], strict=True))
+    printed = list(zip(examples, outputs, strict=True))
     problems = [
         f"{where}: the output differs\n{difference}"
-        for where, (example, output) in zip(places[1:], printed, strict=True)
+        for where, (example, output) in zip(places, printed, strict=True)
         if (difference := compare(example["output"] or "", output))
     ]
     if problems and os.environ.get("UPDATE_EXPECT") == "1":
         # All outputs of the page, so that an id is the same wherever it appears.
-        (ROOT / page.path).write_text(with_outputs(text, printed), encoding="utf-8")
-        print(f"{page.path}: outputs updated")
+        (ROOT / page).write_text(with_outputs(text, printed), encoding="utf-8")
+        print(f"{page}: outputs updated")
         return []
-    print(f"{page.path}: {len(examples) - len(problems)} of {len(examples)} examples as shown")
+    print(f"{page}: {len(examples) - len(problems)} of {len(examples)} examples as shown")
     return problems
 
 
-def run(program: Path, blocks: list[str], addresses: dict[str, str]) -> list[str]:
+def steps_of_the_full_tier() -> list[str]:
+    return list(tomllib.loads((ROOT / ".ci/full.toml").read_text(encoding="utf-8")))
+
+
+def run(program: Path, blocks: list[str]) -> list[str]:
     """The output of each block that succeeded, then whatever was printed after the last of them."""
-    script = "".join(f"{block}\nprintf %s '{END_OF_EXAMPLE}'\n" for block in blocks)
-    for default, free in addresses.items():
-        script = script.replace(default, free)
-    with tempfile.TemporaryDirectory() as folder, tempfile.TemporaryFile() as log:
-        Path(folder, "bin").mkdir()
-        Path(folder, "bin/stemedb").symlink_to(program)
-        shell = subprocess.Popen(
-            ["bash", "-euo", "pipefail", "-c", script],
-            cwd=folder,
+    script = "ip link set lo up\n"
+    script += "".join(f"{block}\nprintf %s '{END_OF_EXAMPLE}'\n" for block in blocks)
+    limit = ["timeout", "--signal=KILL", str(PAGE_SECONDS_MAX)]
+    with tempfile.TemporaryDirectory() as temporary:
+        home, clone = Path(temporary), Path(temporary, "stemedb")
+        for folder in ("examples", "deploy"):
+            shutil.copytree(ROOT / folder, clone / folder)
+        built = clone / "target/debug"
+        built.mkdir(parents=True)
+        (built / "stemedb").symlink_to(program)
+        shell = subprocess.run(
+            [*limit, "unshare", *NAMESPACES, "bash", "-euo", "pipefail", "-c", script],
+            cwd=clone,
             # Nothing else is inherited: no key, node, proxy or setting of whoever runs this.
-            env={
-                "PATH": f"{folder}/bin:{os.environ['PATH']}",
-                "HOME": folder,
-                "LANG": "C.UTF-8",
-                "STEMEDB_BIND_ADDR": addresses[CLIENT_ADDRESS],
-                "STEMEDB_ADMIN_ADDR": addresses[ADMIN_ADDRESS],
-                "STEMEDB_URL": f"http://{addresses[CLIENT_ADDRESS]}",
-                "STEMEDB_ADMIN_URL": f"http://{addresses[ADMIN_ADDRESS]}",
-            },
+            env={"PATH": f"{built}:{os.environ['PATH']}", "HOME": str(home), "LANG": "C.UTF-8"},
             stdin=subprocess.DEVNULL,
-            stdout=log,
-            stderr=log,
-            process_group=0,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            check=False,
         )
-        try:
-            with contextlib.suppress(subprocess.TimeoutExpired):
-                shell.wait(PAGE_SECONDS_MAX)
-        finally:
-            # The node that the page started is in the shell's process group.
-            with contextlib.suppress(ProcessLookupError):
-                os.killpg(shell.pid, signal.SIGKILL)
-            shell.wait()
-        log.seek(0)
-        output = log.read().decode()
-    for default, free in addresses.items():
-        output = output.replace(free, default)
-    return output.split(END_OF_EXAMPLE)
-
-
-def free_addresses(nodes: int) -> list[dict[str, str]]:
-    """For each node, a free loopback address in place of each default one."""
-    with contextlib.ExitStack() as held:
-
-        def free() -> str:
-            listener = held.enter_context(socket.create_server(("127.0.0.1", 0)))
-            return f"127.0.0.1:{listener.getsockname()[1]}"
-
-        return [{default: free() for default in ADDRESSES} for _ in range(nodes)]
+    return shell.stdout.decode().replace(str(home), "/home/you").split(END_OF_EXAMPLE)
 
 
 def compare(shown: str, printed: str) -> str:
@@ -218,7 +165,7 @@ def with_outputs(text: str, printed: list[tuple[re.Match[str], str]]) -> str:
 def broken_links() -> Iterator[str]:
     """Every relative link in a Markdown file whose file or heading does not exist."""
     listing = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", "*.md"]
-    listing.append(":!cli/commands/src")  # its text is checked as part of docs/commands.md
+    listing.append(":!cli/commands/src")  # its text is checked as part of the page of commands
     for name in subprocess.check_output(listing, cwd=ROOT, text=True).split("\0"):
         file = ROOT / name
         if not file.is_file():
