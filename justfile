@@ -183,7 +183,7 @@ reproducible:
 ship:
     deploy/profile/build.sh
 
-# `just release --help` names the parts; docs/guide/install.md names the tools.
+# `just release --help` names the parts; docs/reference/packages.md names the tools.
 # tarball, deb, rpm, image, chart and wheel, with checksums and an SBOM; prints where they are
 [positional-arguments]
 release *args:

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Builds the files of a release, with their checksums. docs/guide/install.md describes them.
+"""Builds the files of a release, with their checksums. docs/reference/packages.md describes them.
 
 Without PART it builds all. The program is compiled twice: to record a profile, and guided by that.
 One that is built already can be named with STEMEDB. That of an earlier release can be put into a

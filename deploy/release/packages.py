@@ -18,7 +18,7 @@ and the systemd units. The node is not started until it is enabled."""
 
 
 def tarball(release: Release) -> Path:
-    """Has the layout that the installation by hand in docs/reference/operations.md expects."""
+    """Has the layout that the installation by hand in docs/reference/systemd.md expects."""
     name = f"stemedb-{release.version}-linux-{release.machine}"
     top = release.work / name
     put(top / "stemedb", release.program, 0o755)

@@ -12,7 +12,7 @@ already can be named with STEMEDB.
   it stays quiet. No alert is suppressed by one that is only pending.
 - Every metric that is asked for is exported: by a node, as docs/reference/metrics.md has it,
   by Prometheus or the blackbox exporter, or recorded by a rule.
-- docs/reference/operations.md names every alert with its runbook, and no other.
+- docs/reference/alerts.md names every alert with its runbook, and no other.
 """
 
 import argparse
@@ -239,16 +239,15 @@ def check_alerts(alerts):
 
 
 def check_table(alerts):
-    """The table of alerts in docs/reference/operations.md."""
-    text = (ROOT / "docs/reference/operations.md").read_text()
-    told = dict(
-        re.findall(r"^\| `(StemeDB\w+)` .*\(runbooks/([a-z-]+)\.md\) \|$", text, re.MULTILINE)
-    )
+    """The table of alerts in docs/reference/alerts.md."""
+    text = (ROOT / "docs/reference/alerts.md").read_text()
+    row = r"^\| `(StemeDB\w+)` .*\(\.\./runbooks/([a-z-]+)\.md\) \|$"
+    told = dict(re.findall(row, text, re.MULTILINE))
     wanted = {alert["alert"]: runbook_of(alert) for alert in alerts}
     for name in sorted(told.keys() | wanted.keys()):
         if told.get(name) != wanted.get(name):
             yield (
-                "docs/reference/operations.md: "
+                "docs/reference/alerts.md: "
                 f"{name} has the runbook {told.get(name)}, by the rules {wanted.get(name)}"
             )
 

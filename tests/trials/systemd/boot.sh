@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Boots Debian with systemd in containers and installs nodes there as docs/reference/operations.md
-# and docs/guide/access.md say, word for word. One has to hold what the unit promises: started means
-# ready, the sandbox, the watchdog, wrong settings, and the jobs, which send a key. Three more have
-# to become one cluster that takes nothing without a key. Before that, the deb has to pass lintian,
-# and is installed, upgraded, removed and purged as docs/guide/install.md says.
+# Boots Debian with systemd in containers and installs nodes there as docs/guide/install.md,
+# docs/guide/access.md and docs/reference/systemd.md say, word for word. One has to hold what the
+# unit promises: started means ready, the sandbox, the watchdog, wrong settings, and the jobs, which
+# send a key. Three more have to become one cluster that takes nothing without a key. Before that,
+# the deb has to pass lintian, and is installed, upgraded, removed and purged as the guide and
+# docs/reference/packages.md say.
 #
 #   tests/trials/systemd/boot.sh [deb]
 #
@@ -18,6 +19,8 @@ set -euo pipefail
 cd "$(dirname "$0")/../../.."
 
 readonly PATIENCE_S=60
+readonly GUIDE=docs/guide/install.md UNITS=docs/reference/systemd.md
+readonly PACKAGES=docs/reference/packages.md
 
 source tests/trials/trial.sh
 source tests/trials/systemd/deb.sh
@@ -69,9 +72,9 @@ on() {
     docker exec --workdir /srv "$machine" bash -c 'set -a; . /etc/environment; exec "$@"' bash "$@"
 }
 
-# The block that has these words in a page's part, that about systemd if no other is named.
+# block WORDS PAGE HEADING: the first block under that heading of the page that has these words.
 block() {
-    local found page="${2:-docs/reference/operations.md}" part="${3:-systemd}"
+    local found page="$2" part="$3"
     found=$(awk -v words="$1" -v part="## $part" '/^## /{here = $0 == part} !here{next} /^```/{
         if (inside && index(block, words)) {printf "%s", block; exit};
         inside = !inside; block = ""; next} inside{block = block $0 "\n"}' \
@@ -84,6 +87,8 @@ follow() {
     commands=$(block "$@")
     on bash -euc "$commands" 2>&1 | sed 's/^/    /'
 }
+install_by_hand() { follow "install -m 755 stemedb" "$UNITS" "Installing without a package"; }
+start_node() { follow "systemctl enable --now --no-block stemedb" "$GUIDE" "Form the cluster"; }
 # The steps that docs/guide/access.md has for the first key, and for every machine that has it.
 make_key() { follow "key add operators" docs/guide/access.md "The first key"; }
 use_key() {
@@ -101,8 +106,8 @@ try_deb
 
 say "a machine; installed as the page says, started means ready"
 boot 10.0.0.1
-follow "install -m 755 stemedb"
-follow "systemctl enable --now --no-block stemedb"
+install_by_hand
+start_node
 on systemctl start stemedb
 on stemedb status --ready
 on systemctl restart stemedb
@@ -140,13 +145,13 @@ until_holds "the watchdog notices" is_anew
 [[ "$(on stemedb query geo://country/BO capital)" == *Sucre* ]] || fail "a claim is gone"
 
 say "backups: the jobs, and their timers"
-follow "ReadWritePaths=/srv/backups"
-follow "stemedb-backup.timer"
+follow "ReadWritePaths=/srv/backups" "$UNITS" "Backups into a folder"
+follow "stemedb-backup.timer" "$UNITS" "Backups into a folder"
 for job in backup verify drill; do on systemctl start "stemedb-$job"; done
 on systemctl list-timers --no-pager 'stemedb-*'
 
 say "the curator that watches"
-follow "curator add"
+follow "curator add" "$UNITS" "A curator that watches"
 sleep 3
 watches=$(on systemctl show --property ActiveState --property NRestarts stemedb-quarantine)
 [[ "$watches" == *ActiveState=active* && "$watches" == *NRestarts=0* ]] ||
@@ -162,11 +167,11 @@ on bash -euc "echo STEMEDB_BIND_ADDR=nowhere >>/etc/stemedb/stemedb.env"
 docker rm --force --volumes "$machine" >/dev/null
 
 say "three machines, with the settings that the page gives them, are one cluster"
-settings=$(block STEMEDB_BOOTSTRAP_EXPECT=3)
+settings=$(block STEMEDB_BOOTSTRAP_EXPECT=3 "$GUIDE" "Form the cluster")
 machines=()
 for number in 1 2 3; do
     boot "10.0.0.$number"
-    follow "install -m 755 stemedb"
+    install_by_hand
     # Each has its own addresses.
     sed "s/^\(STEMEDB_[A-Z]*_ADDR=10.0.0\).1:/\1.$number:/" <<<"$settings" |
         docker exec --interactive "$machine" tee --append /etc/stemedb/stemedb.env >/dev/null
@@ -175,8 +180,8 @@ for number in 1 2 3; do
         docker cp "$machine:/srv/cluster.key" "$work/" >/dev/null
     }
     docker cp "$work/cluster.key" "$machine:/srv/" >/dev/null
-    on install -m 600 -o stemedb cluster.key /etc/stemedb/
-    follow "systemctl enable --now --no-block stemedb"
+    follow "install -m 600" "$GUIDE" "Form the cluster"
+    start_node
 done
 for machine in "${machines[@]}"; do
     on systemctl start stemedb

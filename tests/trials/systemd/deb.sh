@@ -22,14 +22,14 @@ try_deb() {
 install_deb() {
     say "installed, it starts only when it is told to"
     offer_deb old
-    follow "apt-get install" docs/guide/install.md "deb and rpm"
+    follow "apt-get install" "$GUIDE" "Install the package"
     [[ "$(shown ActiveState) $(shown UnitFileState)" == "inactive disabled" ]] ||
         fail "the node starts before it has settings"
     [[ "$(on stat --format %U:%G:%a /etc/stemedb/stemedb.env)" == root:stemedb:640 ]] ||
         fail "the settings have another owner or mode"
     on bash -euc "echo STEMEDB_BIND_ADDR=127.0.0.1:18190 >>/etc/stemedb/stemedb.env
         echo STEMEDB_URL=http://127.0.0.1:18190 >>/etc/environment"
-    follow "systemctl enable --now" docs/guide/install.md "deb and rpm"
+    follow "systemctl enable --now" "$GUIDE" "Install the package"
     on stemedb keygen --out alice.key >/dev/null
     on stemedb assert --key alice.key geo://country/BO capital Sucre >/dev/null
     serves_the_claim
@@ -40,7 +40,7 @@ upgrade_deb() {
     say "upgraded, it runs the new program with the same data and settings"
     before=$(shown MainPID)
     offer_deb new
-    follow "apt-get install" docs/guide/install.md Upgrading
+    follow "apt-get install" "$PACKAGES" Upgrading
     [[ "$(shown MainPID)" != "$before" ]] || fail "the node was not restarted"
     runs_the_package
     [[ "$(on stemedb --version)" == "$("$STEMEDB" --version)" ]] || fail "it is another version"
@@ -54,11 +54,11 @@ upgrade_deb() {
 remove_deb() {
     say "removed, it stops and leaves data and settings"
     on systemctl enable --now stemedb-backup.timer 2>/dev/null
-    follow "apt-get remove" docs/guide/install.md Removing
+    follow "apt-get remove" "$PACKAGES" Removing
     ! on pgrep --exact stemedb || fail "the node still runs"
     ! on systemctl is-active --quiet stemedb-backup.timer || fail "a timer still runs"
     on test ! -e /usr/bin/stemedb || fail "the program is still there"
-    follow "apt-get install" docs/guide/install.md "deb and rpm"
+    follow "apt-get install" "$GUIDE" "Install the package"
     on systemctl start stemedb
     serves_the_claim
 
@@ -67,17 +67,17 @@ remove_deb() {
     on apt-get purge -qq stemedb | sed 's/^/    /'
     [[ "$(on ls /etc/stemedb)" == backup.key ]] || fail "not just the key is left"
     [[ -z "$(on find /etc/systemd /usr -name '*stemedb*')" ]] || fail "its files are left"
-    follow "apt-get install" docs/guide/install.md "deb and rpm"
+    follow "apt-get install" "$GUIDE" "Install the package"
     on truncate --size 0 /etc/environment
-    follow "systemctl enable --now" docs/guide/install.md "deb and rpm"
+    follow "systemctl enable --now" "$GUIDE" "Install the package"
     serves_the_claim
 }
 
 replace_by_deb() {
     say "the deb takes over from an installation by hand"
     offer_deb new
-    follow "apt-get install" docs/guide/install.md "deb and rpm"
-    follow "systemctl reenable" docs/guide/install.md Upgrading
+    follow "apt-get install" "$GUIDE" "Install the package"
+    follow "systemctl reenable" "$PACKAGES" Upgrading
     runs_the_package
     serves_the_claim
     on systemctl start stemedb-backup
