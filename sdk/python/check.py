@@ -6,6 +6,7 @@ argument is a folder with the wheel; without one it is built from the last commi
 that is built already can be named with STEMEDB.
 """
 
+import difflib
 import os
 import re
 import shutil
@@ -21,7 +22,11 @@ from nodes import Processes, fail, find_stemedb, say, start_alone, url
 from wheels import with_program
 
 PAGE = ROOT / "docs/guide/python.md"
-EXAMPLE = re.compile(r"^```python\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+# A block of Python, and the block of text that it must print, if one follows.
+EXAMPLE = re.compile(
+    r"^```python\n((?:(?!```).*\n)*)```\n(?:\n```text\n((?:(?!```).*\n)*)```\n)?", re.MULTILINE
+)
+TIME = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d UTC")
 
 
 def main() -> None:
@@ -31,9 +36,8 @@ def main() -> None:
         Processes(Path(work)) as processes,
     ):
         python = install(Path(work), Path(program), [Path(given) for given in sys.argv[1:]])
-        if "2027-01-15" not in run_example(python, HERE / "README.md", Path(work) / "readme"):
-            sys.exit("the README gives another answer")
-        said = run_example(python, PAGE, Path(work) / "page")
+        check_examples(python, HERE / "README.md", Path(work) / "readme")
+        check_examples(python, PAGE, Path(work) / "page")
         user = os.environ | {
             "STEMEDB_URL": url(start_alone(program, processes, "node")["BIND"]),
             "STEMEDB_KEY_DIR": f"{work}/keys",
@@ -41,18 +45,20 @@ def main() -> None:
         }
         tests = [python, "-m", "pytest", "-q", "-p", "no:cacheprovider", HERE / "tests"]
         subprocess.run(tests, cwd=work, env=user, check=True)
-        say(said)
-        *today, on_tuesday = said.splitlines()
-        if "2027-03-01" not in "".join(today) or on_tuesday != "2027-01-15":
-            sys.exit("the first page gives another answer")
 
 
-def run_example(python: Path, page: Path, home: Path) -> str:
-    """Return what a page's example prints with the wheel alone: no node, and nothing on a PATH."""
-    (example,) = EXAMPLE.findall(page.read_text())
+def check_examples(python: Path, page: Path, home: Path) -> None:
+    """Run a page's examples as one program, with the wheel alone: no node, nothing on a PATH."""
+    examples = EXAMPLE.findall(page.read_text(encoding="utf-8")) or fail(f"{page} has no example")
+    program = "".join(code for code, _ in examples)
+    shown = "".join(output for _, output in examples)
     home.mkdir()
-    bare = {"HOME": str(home), "PATH": str(home)}
-    return subprocess.check_output([python, "-c", example], cwd=home, env=bare, text=True)
+    bare = {"HOME": str(home), "PATH": str(home), "PYTHONUTF8": "1"}
+    printed = subprocess.check_output([python, "-c", program], cwd=home, env=bare, encoding="utf-8")
+    expected, seen = (TIME.sub("TIME", text).splitlines() for text in (shown, printed))
+    if difference := list(difflib.unified_diff(expected, seen, "shown", "printed", lineterm="")):
+        sys.exit("\n".join([f"{page}: the output differs", *difference]))
+    say(f"{page.relative_to(ROOT)}: the examples print what the page shows")
 
 
 def install(work: Path, program: Path, wheels: list[Path]) -> Path:
