@@ -71,7 +71,7 @@ def unindent(lines):
 
 
 def names():
-    return sorted(page.stem for page in PAGES.glob("*.md"))
+    return sorted(page.stem for page in PAGES.glob("*.md") if page.stem != "README")
 
 
 def dead_links():
