@@ -12,6 +12,10 @@ differ.
 A block that needs more than the program, such as Docker, follows the line `<!-- run by STEP -->`,
 which names the step of `.ci/full` that runs its commands.
 
+The README's main command starts the demo, with the given program in place of `cargo run`. The demo
+keeps running behind the later blocks, and must have printed the lines that the README quotes, with
+any numbers. The README's test command is left to `.ci/run`.
+
 `UPDATE_EXPECT=1` writes the outputs into the pages that differ. `--links` checks the links alone.
 """
 
@@ -37,9 +41,20 @@ PAGES_AT_ONCE = 4
 # All processes of a page end with its shell, which is the first process of the namespace.
 NAMESPACES = ("--map-root-user", "--net", "--pid", "--mount-proc", "--fork", "--kill-child")
 END_OF_EXAMPLE = "-- end of example --"
+CARGO_RUN = "cargo run -p stemedb --"
+# Starts the demo as if in another terminal, and prints its output once it says that it stays.
+IN_THE_BACKGROUND = """
+TMPDIR=~ {command} >~/demo.log 2>&1 &
+until grep --quiet --no-messages 'The cluster keeps running' ~/demo.log; do
+    kill -0 $! 2>/dev/null || {{ cat ~/demo.log; exit 1; }}
+    sleep 0.2
+done
+cat ~/demo.log
+"""
 
 EXAMPLE = re.compile(
-    r"^(?:<!-- run by (?P<step>\S+) -->\n)?```sh\n(?P<commands>(?:(?!```).*\n)*)```\n"
+    r"^(?:<!-- (?:run by (?P<step>\S+)|(?P<role>main|test) command) -->\n)?"
+    r"```sh\n(?P<commands>(?:(?!```).*\n)*)```\n(?:<!-- end -->\n)?"
     r"(?:\n```(?:text|json)\n(?P<output>(?:(?!```).*\n)*)```\n)?",
     re.MULTILINE,
 )
@@ -85,9 +100,9 @@ def check_examples(program: Path, page: str) -> list[str]:
     blocks = list(EXAMPLE.finditer(text))
     if unknown := {block["step"] for block in blocks} - {None, *steps_of_the_full_tier()}:
         return [f"{page}: `.ci/full` has no step {', '.join(sorted(unknown))}"]
-    examples = [block for block in blocks if not block["step"]]
+    examples = [block for block in blocks if not block["step"] and block["role"] != "test"]
     places = [place(page, text, example.start()) for example in examples]
-    *outputs, rest = run(program, [example["commands"] for example in examples])
+    *outputs, rest = run(program, [script_of(example) for example in examples])
     if len(outputs) < len(examples):
         return [f"{places[len(outputs)]}: a command failed or did not end\n{rest}"]
 
@@ -95,19 +110,32 @@ def check_examples(program: Path, page: str) -> list[str]:
     problems = [
         f"{where}: the output differs\n{difference}"
         for where, (example, output) in zip(places, printed, strict=True)
-        if (difference := compare(example["output"] or "", output))
+        if (difference := compare(example, output))
     ]
     if problems and os.environ.get("UPDATE_EXPECT") == "1":
         # All outputs of the page, so that an id is the same wherever it appears.
-        (ROOT / page).write_text(with_outputs(text, printed), encoding="utf-8")
+        whole = [(example, output) for example, output in printed if example["role"] != "main"]
+        (ROOT / page).write_text(with_outputs(text, whole), encoding="utf-8")
         print(f"{page}: outputs updated")
-        return []
+        return [
+            f"{page}: quote the demo again by hand\n{difference}"
+            for example, output in printed
+            if example["role"] == "main" and (difference := compare(example, output))
+        ]
     print(f"{page}: {len(examples) - len(problems)} of {len(examples)} examples as shown")
     return problems
 
 
 def steps_of_the_full_tier() -> list[str]:
     return list(tomllib.loads((ROOT / ".ci/full.toml").read_text(encoding="utf-8")))
+
+
+def script_of(example: re.Match[str]) -> str:
+    """The shell commands that run an example."""
+    if example["role"] != "main":
+        return example["commands"]
+    command = example["commands"].strip().replace(CARGO_RUN, "stemedb")
+    return IN_THE_BACKGROUND.format(command=command)
 
 
 def run(program: Path, blocks: list[str]) -> list[str]:
@@ -117,7 +145,7 @@ def run(program: Path, blocks: list[str]) -> list[str]:
     limit = ["timeout", "--signal=KILL", str(PAGE_SECONDS_MAX)]
     with tempfile.TemporaryDirectory() as temporary:
         home, clone = Path(temporary), Path(temporary, "stemedb")
-        for folder in ("examples", "deploy"):
+        for folder in ("examples", "deploy", "sdk"):
             shutil.copytree(ROOT / folder, clone / folder)
         built = clone / "target/debug"
         built.mkdir(parents=True)
@@ -135,10 +163,16 @@ def run(program: Path, blocks: list[str]) -> list[str]:
     return shell.stdout.decode().replace(str(home), "/home/you").split(END_OF_EXAMPLE)
 
 
-def compare(shown: str, printed: str) -> str:
+def compare(example: re.Match[str], output: str) -> str:
     """The lines that differ once both outputs are masked; empty if none does."""
-    lines = difflib.unified_diff(masked(shown), masked(printed), "shown", "printed", lineterm="")
-    return "\n".join(lines)
+    shown, printed = masked(example["output"] or ""), masked(output)
+    if example["role"] == "main" and without_numbers(shown) <= without_numbers(printed):
+        return ""
+    return "\n".join(difflib.unified_diff(shown, printed, "shown", "printed", lineterm=""))
+
+
+def without_numbers(lines: list[str]) -> set[str]:
+    return {re.sub(r"\d[\d,]*", "N", line) for line in lines}
 
 
 def masked(output: str) -> list[str]:
