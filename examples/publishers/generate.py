@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes wb.csv and wpp.xlsx for docs/reference/reconcile.md into the current folder.
+"""Writes wb.csv and wpp.xlsx for docs/guide/joins.md into the current folder.
 
 The layouts and the spellings of names are those of the World Bank and of the UN's World Population
 Prospects. The figures are made up, near the true ones.
