@@ -8,9 +8,12 @@ use serde_json::Value;
 use std::fs;
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use tempfile::TempDir;
+
+const EVERY: &str = "STEMEDB_BACKUP_EVERY_MS";
+const COMPATIBLE: &str = "STEMEDB_BOOTSTRAP_COMPATIBLE";
 
 /// A folder for backups, nodes and restores.
 struct BackupSite(TempDir);
@@ -29,6 +32,21 @@ impl BackupSite {
         let address = self.path("backups");
         let backups = ["--backup-address", &address, "--backup-every-ms", "1h"];
         NodeServer::start(self.path("node").as_ref(), &[&backups, flags].concat())
+    }
+
+    /// Starts three nodes of `program` that make backups, with further `settings`.
+    fn cluster(&self, program: &Path, settings: &[(&'static str, &str)]) -> ProcessCluster {
+        let mut cluster = ProcessCluster::prepare(3);
+        for node in 0..3 {
+            cluster.install(node, program);
+            cluster.set(node, "STEMEDB_BACKUP_ADDRESS", self.path("backups"));
+            for (variable, value) in settings {
+                cluster.set(node, variable, *value);
+            }
+            cluster.run(node);
+        }
+        until("three are one cluster", || cluster.whole());
+        cluster
     }
 
     /// Runs a command whose last option takes the backup location.
@@ -56,6 +74,11 @@ fn stemedb(arguments: &[&str]) -> (i32, String) {
     let output = Command::new(program()).args(arguments).output().unwrap();
     let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     (output.status.code().unwrap(), said)
+}
+
+fn version_of(program: &Path) -> String {
+    let version = Command::new(program).arg("--version").output().unwrap();
+    String::from_utf8(version.stdout).unwrap()
 }
 
 /// Runs a command that must succeed on a node.
@@ -114,6 +137,7 @@ fn partitions_that_only_nodes_without_backups_own_are_reported_everywhere() {
     let site = BackupSite::new();
     let mut cluster = ProcessCluster::prepare(3);
     cluster.set(0, "STEMEDB_BACKUP_ADDRESS", site.path("backups"));
+    (0..3).for_each(|node| cluster.set(node, COMPATIBLE, "true"));
     (0..3).for_each(|node| cluster.run(node));
     until("three are one cluster", || cluster.whole());
     write(cluster.clients[0].url(), 0..30);
@@ -135,6 +159,10 @@ fn partitions_that_only_nodes_without_backups_own_are_reported_everywhere() {
     assert!(code == 3 && said.contains(gap), "{said}");
     let (_, said) = site.run(&["backup", "list", "--from"]);
     assert!(said.contains("incomplete"), "{said}");
+    let (_, said) = site.run(&["backup", "pin", "partial", "--from"]);
+    assert!(said.contains("the pinned backups are incomplete"), "{said}");
+    let said = cluster.done(0, &["node", "activate", "4"]);
+    assert!(said.contains("the backups are incomplete"), "{said}");
     let (code, said) = site.restore("some", &[]);
     assert_eq!(code, 4, "{said}");
     assert!(said.starts_with("✗ the restore is incomplete"), "{said}");
@@ -164,13 +192,7 @@ fn partitions_that_only_nodes_without_backups_own_are_reported_everywhere() {
 #[test]
 fn backups_that_went_on_in_another_location_leave_the_first_one_incomplete() {
     let site = BackupSite::new();
-    let mut cluster = ProcessCluster::prepare(3);
-    for node in 0..3 {
-        cluster.set(node, "STEMEDB_BACKUP_ADDRESS", site.path("backups"));
-        cluster.set(node, "STEMEDB_BACKUP_EVERY_MS", "1s");
-        cluster.run(node);
-    }
-    until("three are one cluster", || cluster.whole());
+    let mut cluster = site.cluster(&program(), &[(EVERY, "1s")]);
     write(cluster.clients[0].url(), 0..10);
     (0..3).for_each(|node| drop(cluster.done(node, &["backup"])));
     assert_eq!(site.verify().0, 0);
@@ -193,17 +215,63 @@ fn backups_that_went_on_in_another_location_leave_the_first_one_incomplete() {
     assert_eq!(site.restore("some", &[]).0, 4);
 }
 
+/// Turns the backups of all nodes but the first off, and writes more. The gap must be reported,
+/// also once the first node has made a backup without those nodes.
+fn stop_backups_of_two_nodes(site: &BackupSite, mut cluster: ProcessCluster) {
+    write(cluster.clients[0].url(), 0..10);
+    until("every owner has all", || cluster.rested());
+    (0..3).for_each(|node| drop(cluster.done(node, &["backup"])));
+    assert_eq!(site.verify().0, 0);
+    cluster.install(0, program());
+    (1..3).for_each(|node| cluster.unset(node, "STEMEDB_BACKUP_ADDRESS"));
+    for node in 0..3 {
+        cluster.terminate(node);
+        cluster.run(node);
+        until("the node is ready", || cluster.ready(node));
+    }
+    write(cluster.clients[0].url(), 10..40);
+    let status = |cluster: &ProcessCluster| {
+        String::from_utf8(cluster.command(0, &["status"]).stdout).unwrap()
+    };
+    until("status reports the gap", || {
+        let said = status(&cluster);
+        let is_reported = said.contains("✗ the backups are incomplete");
+        is_reported.then_some(()).ok_or(said)
+    });
+    cluster.done(0, &["backup"]);
+    assert_eq!(site.verify().0, 3);
+
+    (1..3).for_each(|node| cluster.kill(node));
+    until("the first node is alone", || {
+        let said = status(&cluster);
+        let is_alone = !said.contains("the backups are incomplete");
+        is_alone.then_some(()).ok_or(said)
+    });
+    cluster.done(0, &["backup"]);
+    assert_eq!(site.verify().0, 3);
+    assert_eq!(site.restore("some", &[]).0, 4);
+}
+
+#[test]
+fn backups_that_were_turned_off_stay_incomplete_once_their_nodes_are_lost() {
+    let site = BackupSite::new();
+    stop_backups_of_two_nodes(&site, site.cluster(&program(), &[(EVERY, "1s")]));
+}
+
+#[test]
+#[ignore = "needs earlier releases"]
+fn backups_that_were_turned_off_on_nodes_of_the_previous_release_are_reported() {
+    let speaks_format_4 = |earlier: &PathBuf| version_of(earlier).contains("formats 1 to 4");
+    for earlier in released().into_iter().filter(speaks_format_4) {
+        let site = BackupSite::new();
+        stop_backups_of_two_nodes(&site, site.cluster(&earlier, &[(EVERY, "1s")]));
+    }
+}
+
 #[test]
 fn every_node_backs_up_for_the_pin_of_an_activation() {
     let site = BackupSite::new();
-    let mut cluster = ProcessCluster::prepare(3);
-    for node in 0..3 {
-        cluster.set(node, "STEMEDB_BACKUP_ADDRESS", site.path("backups"));
-        cluster.set(node, "STEMEDB_BACKUP_EVERY_MS", "1h");
-        cluster.set(node, "STEMEDB_BOOTSTRAP_COMPATIBLE", "true");
-        cluster.run(node);
-    }
-    until("three are one cluster", || cluster.whole());
+    let cluster = site.cluster(&program(), &[(EVERY, "1h"), (COMPATIBLE, "true")]);
     cluster.done(0, &["node", "activate", "3"]);
     (0..3).for_each(|node| drop(cluster.done(node, &["backup"])));
     write(cluster.clients[0].url(), 0..30);
@@ -392,8 +460,7 @@ fn the_release_before_format_4_serves_the_pin_of_its_activation_and_reads_new_ba
     upgrade(&site);
     assert_eq!(site.restore("back", &["--pin", "last-of-format-3"]).0, 0);
     for earlier in released() {
-        let version = Command::new(&earlier).arg("--version").output().unwrap();
-        let version = String::from_utf8(version.stdout).unwrap();
+        let version = version_of(&earlier);
         if version.contains("formats 1 to 3") {
             let folder = site.path("back");
             let server = NodeServer::try_start_program(&earlier, folder.as_ref(), &[], &[]);

@@ -102,21 +102,15 @@ impl StoredBackups {
             Self::Pin { pin, at } => {
                 let location = pin.location.open()?;
                 let pinned = location.pin(&pin.name, pin.cluster.as_deref(), at.map(Stamp::ms));
-                let pinned = pinned.map_err(node_failure)?;
-                show_pin("pinned", &pinned, console)?;
-                let points = location.points().map_err(node_failure)?;
-                Ok(warn_of_gaps(&pinned, &points, console)?)
+                let (pinned, point) = pinned.map_err(node_failure)?;
+                let missing = point.partitions_not_backed_up;
+                Ok(show_pin("pinned", &pinned, missing, console)?)
             }
             Self::Unpin(pin) => {
-                let unpinned = pin
-                    .location
-                    .open()?
-                    .unpin(&pin.name, pin.cluster.as_deref());
-                Ok(show_pin(
-                    "unpinned",
-                    &unpinned.map_err(node_failure)?,
-                    console,
-                )?)
+                let location = pin.location.open()?;
+                let unpinned = location.unpin(&pin.name, pin.cluster.as_deref());
+                let unpinned = unpinned.map_err(node_failure)?;
+                Ok(show_pin("unpinned", &unpinned, None, console)?)
             }
         }
     }
@@ -131,34 +125,32 @@ impl LocationFlags {
     }
 }
 
-fn show_pin(verb: &str, pin: &BackupPin, console: &mut CommandConsole<'_>) -> std::io::Result<()> {
+/// Prints a pin, and warns if its backups are known to lack `missing` partitions.
+fn show_pin(
+    verb: &str,
+    pin: &BackupPin,
+    missing: Option<usize>,
+    console: &mut CommandConsole<'_>,
+) -> std::io::Result<()> {
     if console.is_json {
-        let pin = json!({"pin": pin.name, "cluster_id": pin.cluster, "at_ms": pin.at_ms});
-        return console.json(&pin);
+        return console.json(&json!({
+            "pin": pin.name,
+            "cluster_id": pin.cluster,
+            "at_ms": pin.at_ms,
+            "partitions_not_backed_up": missing,
+        }));
     }
     console.line(format_args!(
         "{verb} {}: cluster {} as of {}",
         harmless(&pin.name),
         harmless(&pin.cluster),
         time(pin.at_ms)
-    ))
-}
-
-fn warn_of_gaps(
-    pin: &BackupPin,
-    points: &[RestorePoint],
-    console: &mut CommandConsole<'_>,
-) -> std::io::Result<()> {
-    let is_pin =
-        |it: &&RestorePoint| it.cluster.as_ref() == Some(&pin.cluster) && it.at_ms == pin.at_ms;
-    let point = points.iter().find(is_pin);
-    match point.and_then(|point| point.partitions_not_backed_up) {
-        Some(count @ 1..) if !console.is_json => {
-            let gap = format!("the pinned backups are incomplete: {count} partitions are missing");
-            console.line(console.paint(TextTone::Warning, &gap))
-        }
-        _ => Ok(()),
+    ))?;
+    if let Some(count @ 1..) = missing {
+        let gap = format!("the pinned backups are incomplete: {count} partitions are missing");
+        console.line(console.paint(TextTone::Warning, &gap))?;
     }
+    Ok(())
 }
 
 fn list(points: &[RestorePoint], console: &mut CommandConsole<'_>) -> std::io::Result<()> {

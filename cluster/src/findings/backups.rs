@@ -18,6 +18,14 @@ pub fn homes_not_backed_up(facts: ClusterFacts<'_>) -> impl Iterator<Item = Home
     })
 }
 
+/// The partitions that have a running reader which is known to make backups.
+pub fn homes_backed_up(facts: ClusterFacts<'_>) -> impl Iterator<Item = Home> {
+    homes().filter(move |home| {
+        let backs_up = |reader: NodeId| facts.members.get(&reader)?.said.as_ref()?.backs_up;
+        facts.table.readers(*home).filter_map(backs_up).any(|it| it)
+    })
+}
+
 /// The findings on partitions and members without backups.
 pub(super) fn of_cluster(facts: ClusterFacts<'_>) -> Vec<Finding> {
     let nodes_with = |backs_up: bool| {

@@ -11,7 +11,7 @@ mod code;
 pub mod readiness;
 mod service;
 
-pub use backups::homes_not_backed_up;
+pub use backups::{homes_backed_up, homes_not_backed_up};
 pub use code::{Code, FindingSeverity, NodePart};
 pub use service::HomeAvailability;
 
@@ -204,7 +204,7 @@ pub struct MemberReport {
     /// A lower bound on the under-replicated records in the partitions that the member counts.
     pub missing: u64,
     /// Whether the member has a backup location, and its last backup did not fail. `None` if its
-    /// release does not say.
+    /// release does not say, and its snapshots have not shown it.
     pub backs_up: Option<bool>,
 }
 

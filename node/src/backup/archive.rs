@@ -7,6 +7,7 @@
 use super::erasure::ErasedFrames;
 use super::neighbours::BackupNeighbours;
 use super::note::{BackupTimes, SnapshotNote};
+use super::older_members::RecordCounts;
 use super::retention::{DAY_MS, expired_nodes};
 use super::writer::{BackupWriter, ClusterContents, NodeContents, WriterSetup};
 use super::{Ancestor, BackupKeys, BackupPin, BackupRepository, ControlCopy, RepositoryError};
@@ -18,8 +19,10 @@ use ::cluster::findings::Code;
 use ::cluster::placement::homes;
 use api_types::admin::BackupSummary;
 use host::{chain, lock};
+use model::Home;
 use node_world::World;
 use proto::HomeSet;
+use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -74,8 +77,14 @@ pub(crate) trait ClusterCoverage: Debug + Send + Sync {
     /// The partitions that no running owner backs up.
     fn homes_not_backed_up(&self) -> HomeSet;
 
+    /// The partitions that a running owner is known to back up.
+    fn homes_backed_up(&self) -> BTreeSet<Home>;
+
     /// The latest backups of the other members that are running.
     fn reported_backups(&self) -> BackupTimes;
+
+    /// The record counts of the running members whose release does not report on backups.
+    fn counts_of_older_members(&self) -> RecordCounts;
 }
 
 /// The state of the task that backs up this node.
@@ -276,9 +285,16 @@ impl BackupTask {
             if let Err(error) = checked.await {
                 tracing::debug!(why = chain(&error), "other nodes' backups were not checked");
             }
-            let what = self.neighbours.finding(&backups.terms.address);
-            backups.local.state.notice(Code::BackupsElsewhere, what);
         }
+        let counts = backups.coverage.counts_of_older_members();
+        let older = &mut self.neighbours.older;
+        let checked = older.check(&writer.repository, &counts, backups.terms.every, now);
+        if let Err(error) = checked.await {
+            tracing::debug!(why = chain(&error), "older nodes' backups were not checked");
+        }
+        *lock(&backups.local.state.older_members_back_up) = older.verdicts();
+        let what = self.neighbours.finding(&backups.terms.address);
+        backups.local.state.notice(Code::BackupsElsewhere, what);
         backups.report_loss(writer);
         if !is_ordered && now < self.backup_at && writer.lost() == 0 {
             return Ok(None);
@@ -368,6 +384,7 @@ impl NodeBackups {
                 tallies,
                 others: self.coverage.reported_backups(),
             }),
+            backed_up: self.coverage.homes_backed_up(),
         });
         Ok(NodeContents {
             taken_at_ms,

@@ -14,7 +14,7 @@ use proto::HomeSet;
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// What a restore of some backups would lack.
+/// A part of the cluster's data that a restore of some backups would lack.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum BackupGap {
     /// No owner backed up these partitions.

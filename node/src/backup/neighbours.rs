@@ -4,6 +4,7 @@
 //! network share is not mounted on one of them. A restore reads a single location.
 
 use super::note::BackupTimes;
+use super::older_members::OlderMembers;
 use super::repository::snapshots;
 use super::retention::taken_at;
 use super::{BackupRepository, RepositoryError};
@@ -15,6 +16,7 @@ pub(super) struct BackupNeighbours {
     elsewhere: BTreeSet<String>,
     /// The position of the member to check next.
     turn: usize,
+    pub(super) older: OlderMembers,
 }
 
 impl BackupNeighbours {
@@ -43,7 +45,8 @@ impl BackupNeighbours {
 
     /// The text of the finding, if some members' backups are not at `address`.
     pub(super) fn finding(&self, address: &str) -> Option<String> {
-        let nodes = Vec::from_iter(self.elsewhere.iter().map(String::as_str)).join(", ");
+        let nodes = self.elsewhere.iter().chain(self.older.absent());
+        let nodes = Vec::from_iter(nodes.map(String::as_str)).join(", ");
         (!nodes.is_empty()).then(|| {
             format!(
                 "a restore from this node's {address} alone may be incomplete: it lacks the \

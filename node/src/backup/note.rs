@@ -1,4 +1,4 @@
-//! What a snapshot says about its own contents, so that a restore can tell what it lacks.
+//! The note in which a snapshot describes its own contents, so that a restore can tell what it lacks.
 //!
 //! The note is stored as a named entry, which earlier releases ignore. This module does no I/O.
 
@@ -20,7 +20,7 @@ pub(crate) type BackupTimes = BTreeMap<String, u64>;
 pub(crate) struct SnapshotNote {
     /// The partitions of which the node had a complete copy.
     pub(crate) held: HomeSet,
-    /// The partitions that no running owner was backing up, as far as the node knew.
+    /// The partitions that no running owner was backing up when the node last heard of one.
     pub(crate) not_backed_up: HomeSet,
     /// How many records the held partitions have: the node's current counts, and earlier counts if
     /// it has lost records since.

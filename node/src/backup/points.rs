@@ -47,10 +47,7 @@ pub(crate) async fn list(
         if cluster.cluster.is_none() && cluster.backups.iter().all(|it| it.head.records == 0) {
             continue;
         }
-        let mut names = BTreeMap::new();
-        for FoundBackup { node, .. } in &cluster.backups {
-            names.insert(node.as_str(), repository.list(&snapshots(node)).await?);
-        }
+        let names = snapshot_names(repository, &cluster).await?;
         let mut days = BTreeMap::<u64, u64>::new();
         for at_ms in names.values().flatten().filter_map(|name| taken_at(name)) {
             let last = days.entry(at_ms / DAY_MS).or_default();
@@ -66,6 +63,17 @@ pub(crate) async fn list(
         }
     }
     Ok(points)
+}
+
+async fn snapshot_names<'c>(
+    repository: &BackupRepository,
+    cluster: &'c ChosenBackups,
+) -> Result<BTreeMap<&'c str, Vec<String>>, RepositoryError> {
+    let mut names = BTreeMap::new();
+    for FoundBackup { node, .. } in &cluster.backups {
+        names.insert(node.as_str(), repository.list(&snapshots(node)).await?);
+    }
+    Ok(names)
 }
 
 /// Describes the snapshots up to `at_ms`. `names` has the names of each node's snapshots.
@@ -105,14 +113,14 @@ async fn point_at(
 }
 
 /// Pins the time `at_ms` of the cluster whose id starts with `cluster`, or of the only one. Without
-/// a time it pins the present, `now_ms`.
+/// a time it pins the present, `now_ms`. Returns the pin and the point that it keeps.
 pub(crate) async fn pin(
     repository: &BackupRepository,
     name: &str,
     cluster: Option<&str>,
     at_ms: Option<u64>,
     now_ms: u64,
-) -> Result<BackupPin, PinError> {
+) -> Result<(BackupPin, RestorePoint), PinError> {
     BackupPin::check_name(name).map_err(PinError::Refused)?;
     let found = find_all(repository).await?;
     if found.is_empty() {
@@ -120,7 +128,7 @@ pub(crate) async fn pin(
     }
     let chosen = choice::choose(&found, cluster).map_err(PinError::Refused)?;
     let unnamed = "these backups name no cluster: upgrade their nodes first";
-    let cluster = (chosen.cluster).ok_or_else(|| PinError::Refused(unnamed.to_owned()))?;
+    let cluster = (chosen.cluster.clone()).ok_or_else(|| PinError::Refused(unnamed.to_owned()))?;
     let is_taken = |pin: &BackupPin| pin.cluster == cluster && pin.name == name;
     if repository.pins().await?.iter().any(is_taken) {
         return Err(PinError::Refused(format!(
@@ -139,8 +147,11 @@ pub(crate) async fn pin(
         at_ms: at_ms.unwrap_or(now_ms),
         name: name.to_owned(),
     };
+    let names = snapshot_names(repository, &chosen).await?;
+    let mut point = point_at(repository, &chosen, &names, pin.at_ms).await?;
     repository.put_pin(&pin).await?;
-    Ok(pin)
+    point.pin = Some(pin.name.clone());
+    Ok((pin, point))
 }
 
 /// Finds the pin with this name, among those of the clusters whose ids start with `cluster`.

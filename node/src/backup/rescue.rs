@@ -30,7 +30,7 @@ const LOST_SUFFIX: &str = "-lost.json";
 /// A segment of a branch is closed once it has this many bytes.
 const DRAFT_BYTES: usize = 16 << 20;
 
-/// What a node has of a record.
+/// The state of a record on a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum HeldRecord {
     Readable,

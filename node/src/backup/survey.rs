@@ -8,7 +8,7 @@ use model::{ErasedRecord, Home, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use storage::log::{CopyError, Frame, frames_in_copy};
 
-/// What a restore takes from a segment.
+/// The frames that a restore takes from a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SegmentUse {
     /// Everything: the segment is part of the log that is restored.

@@ -16,7 +16,7 @@ use super::snapshot::{LogBranch, SnapshotHead};
 use super::{BackupRepository, BackupSnapshot, ControlCopy, RepositoryError, SnapshotFile};
 use crate::store::blocking_pool::BlockingPool;
 use host::clock::NodeClock;
-use model::Stamp;
+use model::{Home, Stamp};
 use proto::HomeSet;
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
@@ -61,6 +61,8 @@ pub(super) struct ClusterContents {
     pub(super) commands: u64,
     pub(super) control: ControlCopy,
     pub(super) note: Option<SnapshotNote>,
+    /// The partitions that a running owner is known to back up.
+    pub(super) backed_up: BTreeSet<Home>,
 }
 
 /// The result of one backup.
@@ -358,6 +360,7 @@ impl BackupWriter {
             commands: newest.head.commands,
             control: newest.control.clone(),
             note: newest.note.clone(),
+            backed_up: BTreeSet::new(),
         };
         let cluster = contents.cluster.or_else(|| self.newest.as_ref().map(last));
         let mut cluster = cluster.unwrap_or_default();
@@ -368,6 +371,9 @@ impl BackupWriter {
                 note.others.entry(node.clone()).or_insert(*at_ms);
             }
             note.others.retain(|node, _| copy.members.contains(node));
+            let gaps = earlier.iter().flat_map(|it| it.not_backed_up.iter());
+            let open = gaps.filter(|home| !cluster.backed_up.contains(home));
+            note.not_backed_up = open.chain(note.not_backed_up.iter()).collect();
         }
         // The newest snapshot has the greatest name, also after the clock was set back.
         let after_ms = self.inventory.last_name().and_then(|name| taken_at(name));

@@ -80,7 +80,7 @@ impl BackupLocation {
         name: &str,
         cluster: Option<&str>,
         at_ms: Option<u64>,
-    ) -> Result<BackupPin, NodeFailure> {
+    ) -> Result<(BackupPin, RestorePoint), NodeFailure> {
         let now_ms = self.world.clock.wall_ms();
         let pinned = points::pin(&self.repository, name, cluster, at_ms, now_ms);
         Ok(self.runtime.block_on(pinned)?)

@@ -3,7 +3,7 @@
 //! It uses this node's own state and the last reports of the others, and makes no calls.
 
 use crate::access::key_findings;
-use crate::backup::{BackupTimes, ClusterCoverage};
+use crate::backup::{BackupTimes, ClusterCoverage, RecordCounts};
 use crate::status::{StatusReporter, lag_ms_of};
 use ::cluster::control::ClusterMember;
 use ::cluster::findings::{
@@ -12,8 +12,10 @@ use ::cluster::findings::{
 use ::cluster::membership::BlockedPath;
 use ::cluster::{Millis, NodeId};
 use api_types::admin::{NodeJudgement, ServedHomes};
+use host::lock;
+use model::Home;
 use proto::{HomeSet, NodeReport};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 impl StatusReporter {
     /// Returns the problems (findings) that this node detects in itself.
@@ -135,6 +137,7 @@ impl StatusReporter {
         let (table, members) = state.table().zip(state.members().filter(belongs))?;
         let reports = self.node.reports.lately(self.node.now());
         let blocked = self.node.blocked_paths();
+        let seen_backups = lock(&self.node.store.state.older_members_back_up).clone();
         let facts = |(node, member): (&NodeId, &ClusterMember)| {
             let blocked = blocked.get(node).copied();
             // A report from before the member stopped answering no longer counts.
@@ -152,7 +155,8 @@ impl StatusReporter {
             let is_there = *node == self.node.id || report.is_some();
             let makes_backups = match *node == self.node.id {
                 true => Some(self.node.settings.makes_backups),
-                false => report.and_then(|report| report.makes_backups),
+                false => (report.and_then(|report| report.makes_backups))
+                    .or_else(|| seen_backups.get(&node.to_string()).copied()),
             };
             let has_failed = said.iter().flatten().any(|it| it.is(Code::BackupFailed));
             let said = is_there.then(|| MemberReport {
@@ -219,6 +223,20 @@ impl ClusterCoverage for StatusReporter {
         let rule = |facts: ClusterFacts<'_>| findings::homes_not_backed_up(facts).collect();
         let homes = self.with_facts(&self.own_findings(), |_, all| all, rule);
         homes.unwrap_or(HomeSet::NONE)
+    }
+
+    fn homes_backed_up(&self) -> BTreeSet<Home> {
+        let rule = |facts: ClusterFacts<'_>| findings::homes_backed_up(facts).collect();
+        let homes = self.with_facts(&self.own_findings(), |_, all| all, rule);
+        homes.unwrap_or_default()
+    }
+
+    fn counts_of_older_members(&self) -> RecordCounts {
+        let reports = self.node.reports.lately(self.node.now()).into_iter();
+        let older = reports.filter(|(_, report)| report.makes_backups.is_none());
+        older
+            .map(|(node, report)| (node.to_string(), report.records))
+            .collect()
     }
 
     fn reported_backups(&self) -> BackupTimes {

@@ -55,6 +55,8 @@ pub(crate) struct NodeState {
     pub(crate) compaction_due: Notify,
     /// When this node last backed up a changed log, by the name of that snapshot.
     pub(crate) backup_changed_at_ms: Mutex<Option<u64>>,
+    /// Whether the members of earlier releases make backups, by name, as the backup task has seen.
+    pub(crate) older_members_back_up: Mutex<BTreeMap<String, bool>>,
     clock_trouble: Mutex<Option<String>>,
     clock_word: Mutex<ClockReport>,
     /// The node's current problems, each with its message for operators.
@@ -89,6 +91,7 @@ impl NodeState {
         Self {
             tasks,
             backup_changed_at_ms: Mutex::default(),
+            older_members_back_up: Mutex::default(),
             crashes: Mutex::default(),
             started: clock.monotonic(),
             files: Mutex::default(),

@@ -73,7 +73,7 @@ pub(super) fn contents(log: &LogWriter) -> NodeContents {
             id: Some("A".to_owned()),
             commands: 1,
             control,
-            note: None,
+            ..ClusterContents::default()
         }),
         ..NodeContents::default()
     }

@@ -12,7 +12,7 @@ use crate::serve::backup_location::unreadable;
 use model::Stamp;
 use std::collections::BTreeSet;
 
-/// What a restore reads, and up to when it takes records.
+/// The snapshots that a restore reads, and the time up to which it takes records.
 #[derive(Debug)]
 pub(super) struct RestoreSelection {
     pub(super) chosen: ChosenBackups,
