@@ -144,7 +144,7 @@ pub(crate) fn each_is_on_two(
 
 /// Starts a node that waits to join, and returns its name. The members may not have discovered it
 /// yet.
-fn run_to_join(cluster: &mut ProcessCluster, node: usize) -> String {
+pub(crate) fn run_to_join(cluster: &mut ProcessCluster, node: usize) -> String {
     cluster.unset(node, "STEMEDB_BOOTSTRAP_EXPECT");
     cluster.run(node);
     name_of(&cluster.clients[node])

@@ -2,10 +2,12 @@
 //! another disk is lost. Records lost from every node are reported until an operator accepts the
 //! loss.
 
+use crate::changes::{let_join, prepare, run_to_join};
 use crate::support::cluster::{ProcessCluster, until};
-use crate::support::{claim, client, key};
+use crate::support::{claim, client, get, key};
 use api_types::json::envelope_json;
 use model::Home;
+use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
@@ -44,6 +46,21 @@ fn remove_segments(cluster: &ProcessCluster, node: usize) {
     let segments =
         segments.filter(|path| path.extension().is_some_and(|extension| extension == "log"));
     segments.for_each(|path| std::fs::remove_file(path).unwrap());
+}
+
+/// Zeroes the last `count` claims in the log of a stopped node, and removes its index. Only the
+/// store's tally then shows that the log was once longer.
+fn zero_last_claims(cluster: &ProcessCluster, node: usize, count: usize) {
+    std::fs::remove_dir_all(cluster.data_dir(node).join("db")).unwrap();
+    let segment = cluster.data_dir(node).join("wal/0000000001-0000.log");
+    let file = File::options().read(true).write(true).open(segment);
+    let file = file.unwrap();
+    let mut log = vec![0; 1 << 20];
+    file.read_exact_at(&mut log, 0).unwrap();
+    let mut subjects = (0..log.len()).filter(|at| log[*at..].starts_with(b"thing/"));
+    let first = subjects.nth_back(count - 1).unwrap();
+    let zeros = vec![0; log.len() - first];
+    file.write_all_at(&zeros, first as u64).unwrap();
 }
 
 #[test]
@@ -129,18 +146,7 @@ fn zeros_at_the_end_of_the_log_mark_answers_and_a_deleted_folder_stops_the_node(
     until("the node is ready", || cluster.ready(0));
     store(&cluster);
     cluster.terminate(0);
-    // Without the index, only the store's tally shows that the log was once longer.
-    std::fs::remove_dir_all(cluster.data_dir(0).join("db")).unwrap();
-    let segment = cluster.data_dir(0).join("wal/0000000001-0000.log");
-    let file = File::options().read(true).write(true).open(segment);
-    let file = file.unwrap();
-    let mut log = vec![0; 1 << 20];
-    file.read_exact_at(&mut log, 0).unwrap();
-    let last = log
-        .windows(6)
-        .rposition(|bytes| bytes == b"thing/")
-        .unwrap();
-    file.write_all_at(&[0; 4_096], last as u64).unwrap();
+    zero_last_claims(&cluster, 0, 1);
     cluster.run(0);
     until("the node is ready", || cluster.ready(0));
 
@@ -188,4 +194,46 @@ fn zeros_at_the_end_of_the_log_mark_answers_and_a_deleted_folder_stops_the_node(
     let said = cluster.refusal(0);
     assert!(said.contains("put its data folder back"), "{said}");
     assert!(!data_dir.exists(), "it wrote where its folder was");
+}
+
+#[test]
+fn partitions_with_lost_records_leave_their_node_only_once_the_loss_is_accepted() {
+    let mut cluster = prepare(3);
+    cluster.init(0);
+    cluster.run(0);
+    until("the node is ready", || cluster.ready(0));
+    store(&cluster);
+    cluster.terminate(0);
+    zero_last_claims(&cluster, 0, 40);
+    cluster.run(0);
+    until("the node is ready", || cluster.ready(0));
+    assert_eq!(cluster.metric(0, "stemedb_damaged_records"), 40.0);
+
+    let_join(&mut cluster, 1);
+    let third = run_to_join(&mut cluster, 2);
+    let homes_left = || {
+        let url = format!("{}/v1/admin/cluster", cluster.admins[0].url());
+        let (_, report) = get(&client(), &url);
+        let report: Value = serde_json::from_str(&report).unwrap();
+        report["moves"]["homes_left"].as_u64().unwrap()
+    };
+    until("the third node is admitted", || {
+        let joined = cluster.command(0, &["node", "join", &third, "--no-wait"]);
+        joined.status.success().then_some(()).ok_or("not yet")
+    });
+    until("all other partitions have moved", || {
+        let left = homes_left();
+        let status = cluster.command(0, &["status"]).stdout;
+        let is_reported = String::from_utf8_lossy(&status).contains("lost at least 40");
+        ((1..=40).contains(&left) && is_reported)
+            .then_some(())
+            .ok_or(left)
+    });
+    assert_eq!(cluster.metric(0, "stemedb_damaged_records"), 40.0);
+    let accepted = cluster.done(0, &["node", "repair", "--accept-loss"]);
+    assert!(accepted.contains("lost at least 40 records"), "{accepted}");
+    until("the last partitions have moved", || match homes_left() {
+        0 => Ok(()),
+        left => Err(left),
+    });
 }

@@ -4,7 +4,7 @@ use crate::id::NodeId;
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// What keeps a draining node in its cluster. A drain passes these stages in order.
+/// The reason why a draining node is still a member. A drain passes these stages in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DrainWait {
     /// An operator has paused rebalancing, and the node still owns partitions.

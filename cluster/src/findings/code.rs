@@ -113,7 +113,8 @@ codes! {
          docs/runbooks/restore-from-backup.md";
     /// Records were lost with a part of the log, and no other node has restored them.
     RecordsLost: "records_lost", Log, NeedsAttention,
-        "reads and writes; answers that may lack these records say so",
+        "reads and writes; answers that may lack these records say so, and their partitions do not \
+         leave this node",
         "start the nodes that are down; otherwise import a backup and run `stemedb node repair \
          --accept-loss`: docs/runbooks/restore-from-backup.md";
     /// Records are damaged here, and no other owner has sent an intact copy yet.

@@ -289,7 +289,7 @@ impl ConsensusMember {
     /// Returns the next command that the membership and settings require, if one is due.
     fn next_step(&self, state: &ControlState) -> Option<ControlCommand> {
         let next = state.next(
-            &self.progress.taken(state),
+            &self.progress.taken(state, &self.node.losses()),
             &self.progress.there(state),
             &self.progress.empty(state),
         );

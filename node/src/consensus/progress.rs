@@ -8,7 +8,7 @@ use ::cluster::placement::PlacementTable;
 use ::cluster::{NodeId, TableEpoch};
 use host::lock;
 use model::Home;
-use proto::NodeReport;
+use proto::{NodeReport, RecordLoss};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
@@ -42,7 +42,14 @@ impl MemberProgress {
 
     /// The partitions in transit that all their owners have copied from every holder, under the
     /// placement table of `state`.
-    pub(crate) fn taken(&self, state: &ControlState) -> BTreeSet<Home> {
+    ///
+    /// Only a node that holds a partition reports its `losses` there. So the partition does not
+    /// leave that node until the records are back, or an operator has accepted their loss.
+    pub(crate) fn taken(
+        &self,
+        state: &ControlState,
+        losses: &[(NodeId, RecordLoss)],
+    ) -> BTreeSet<Home> {
         let reported = lock(&self.0);
         let Some(table) = state.table() else {
             return BTreeSet::new();
@@ -53,7 +60,12 @@ impl MemberProgress {
             })
         };
         let is_taken = |home: &&Home| table.owners(**home).iter().all(|owner| has(home, owner));
-        table.moves().keys().filter(is_taken).copied().collect()
+        let hides_a_loss = |home: &Home| {
+            let mut lacking = losses.iter().filter(|(_, loss)| loss.homes.contains(home));
+            lacking.any(|(node, _)| table.holds(*node, *home) && !table.owns(*node, *home))
+        };
+        let taken = table.moves().keys().filter(is_taken).copied();
+        taken.filter(|home| !hides_a_loss(home)).collect()
     }
 
     /// The members that use the placement table of `state`.

@@ -1,15 +1,17 @@
 //! Follows a membership change until it is complete, and says what it waits for.
 
 use api_types::admin::{
-    ClusterReport, NodeReport, NodeReports, NodeState, ReportedFinding, StatusReport,
+    ClusterReport, NodeReport, NodeReports, NodeState, ReportedFinding, ReportedSeverity,
+    StatusReport,
 };
 use api_types::request::{ChangeKind, ChangeRequest};
 use host::stop::StopRequest;
 use indicatif::{ProgressBar, ProgressStyle};
+use std::collections::BTreeSet;
 use std::time::Duration;
 use stemedb_client::NodeClient;
 use stemedb_client::typed::get;
-use terminal::console::CommandConsole;
+use terminal::console::{CommandConsole, tell};
 use terminal::failure::CommandFailure;
 use terminal::text::{harmless, span};
 use terminal::waiting::progress_target;
@@ -20,15 +22,6 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 const LOOKS_A_STATUS: u32 = 2;
 /// Number of polls between progress lines when there is no progress bar.
 const LOOKS_A_LINE: u32 = 20;
-
-/// The findings of nodes that may keep partitions from moving.
-const OBSTACLES: [&str; 5] = [
-    "disk_full",
-    "space_lacking",
-    "calls_blocked",
-    "node_unreached",
-    "repair_paused",
-];
 
 /// Waits until no partition is moving and no node is draining. Ctrl-C ends only the wait, not the
 /// change.
@@ -48,6 +41,7 @@ pub(super) fn watch(
     let mut looks = 0_u32;
     let mut silent = None;
     let mut findings = Vec::new();
+    let mut troubles = ShownTroubles::default();
     let watched = stop.on_interrupt(|| {
         loop {
             let cluster = ClusterProgress(get(admin, "/v1/admin/cluster")?);
@@ -64,6 +58,9 @@ pub(super) fn watch(
                 findings = status.findings.unwrap_or_default();
                 if let Some(end) = end_at_a_removed_node(&status.node.node_id, &findings, request) {
                     return end;
+                }
+                for line in troubles.news(&findings) {
+                    bar.suspend(|| tell(line));
                 }
             }
             if looks.is_multiple_of(LOOKS_A_LINE) {
@@ -132,6 +129,32 @@ fn waiting_for_silent(report: &NodeReport) -> String {
     }
 }
 
+/// The problems of nodes that were shown, each as its node and its code.
+#[derive(Default)]
+struct ShownTroubles(BTreeSet<(String, String)>);
+
+impl ShownTroubles {
+    /// A line for each problem of a node that was not shown yet. Any of them may hold a change up.
+    fn news(&mut self, findings: &[ReportedFinding]) -> Vec<String> {
+        let line = |finding: &ReportedFinding| {
+            let node = finding.node_id.as_ref()?;
+            let is_new = finding.severity == ReportedSeverity::NeedsAttention
+                && self.0.insert((node.clone(), finding.code.clone()));
+            let ReportedFinding {
+                what,
+                meanwhile,
+                remedy,
+                ..
+            } = finding;
+            let line = format!(
+                "! node {node}: {what}. Works meanwhile: {meanwhile}. What helps: {remedy}"
+            );
+            is_new.then(|| harmless(&line))
+        };
+        findings.iter().filter_map(line).collect()
+    }
+}
+
 /// The progress of a change, as the report of the cluster shows it.
 struct ClusterProgress(ClusterReport);
 
@@ -168,11 +191,6 @@ impl ClusterProgress {
         let draining = Some(self.draining()).filter(|draining| !draining.is_empty());
         let draining = draining.map(|draining| format!("draining {}", draining.join(", ")));
         let is_wait = |finding: &&ReportedFinding| finding.code == "drain_waits";
-        let is_obstacle = |finding: &&ReportedFinding| OBSTACLES.contains(&finding.code.as_str());
-        let obstacle = findings.iter().find(is_obstacle).map(|it| {
-            let node = it.node_id.as_deref().unwrap_or_default();
-            harmless(&format!("node {node}: {}", it.what))
-        });
         let left = match time_left {
             _ if self.0.moves.homes_left == 0 => match findings.iter().find(is_wait) {
                 Some(wait) => harmless(&wait.what),
@@ -184,7 +202,6 @@ impl ClusterProgress {
         draining
             .into_iter()
             .chain([left])
-            .chain(obstacle)
             .collect::<Vec<_>>()
             .join(", ")
     }
@@ -220,7 +237,7 @@ mod tests {
     fn finding(code: &str, what: &str) -> ReportedFinding {
         ReportedFinding {
             code: code.to_owned(),
-            severity: api_types::admin::ReportedSeverity::Note,
+            severity: ReportedSeverity::Note,
             node_id: Some(NAMES[0].to_owned()),
             what: what.to_owned(),
             meanwhile: String::new(),
@@ -252,10 +269,16 @@ mod tests {
     }
 
     #[test]
-    fn a_move_names_a_full_disk() {
-        let full = [finding("disk_full", "the disk is full")];
-        let message = cluster(9, false, false).waiting_for(None, &full);
-        assert!(message.ends_with(&format!("node {}: the disk is full", NAMES[0])));
+    fn a_problem_of_a_node_is_shown_once() {
+        let full = ReportedFinding {
+            severity: ReportedSeverity::NeedsAttention,
+            ..finding("disk_full", "the disk is full")
+        };
+        let findings = [finding("log_converting", "converting"), full];
+        let mut troubles = ShownTroubles::default();
+        let [line] = troubles.news(&findings).try_into().unwrap();
+        assert!(line.starts_with(&format!("! node {}: the disk is full.", NAMES[0])));
+        assert!(troubles.news(&findings).is_empty());
     }
 
     #[test]
