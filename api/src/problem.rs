@@ -580,7 +580,7 @@ impl From<SubmitError> for Problem {
                 StatusCode::INSUFFICIENT_STORAGE,
                 "disk_full",
                 "The disk is full",
-                "reads still work; writes resume once an operator frees space",
+                "writes resume once an operator frees space",
             ),
             SubmitError::NotReady { what } => {
                 Self::unavailable("not_ready", "Not ready", what, RETRY_AFTER_S)

@@ -30,10 +30,13 @@ fn a_rebuild_without_space_names_what_it_lacks_and_does_not_advise_waiting() {
         let said = String::from_utf8(cluster.command(0, &["status"]).stdout).unwrap();
         let is_named = said.contains("building the index needs about")
             && said.contains("beside a reserve of 900.0 TiB")
-            && !said.contains("wait for");
+            && !said.contains("wait for")
+            && !said.contains("nodes that are down");
         is_named.then_some(()).ok_or(said)
     });
     assert_eq!(cluster.said(0).matches("no disk space").count(), 1);
+    let refusal = cluster.refused(0, &["node", "compact"]);
+    assert!(refusal.contains("building the index needs"), "{refusal}");
     cluster.terminate(0);
     cluster.unset(0, RESERVE);
     cluster.run(0);

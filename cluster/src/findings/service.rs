@@ -25,6 +25,9 @@ const UNWRITABLE: [Code; 5] = [
     Code::DiskFull,
 ];
 
+/// The advice in an outage that starting a node cannot end.
+const ALL_ARE_RUNNING: &str = "every node is running: follow the advice of the nodes' own findings";
+
 /// Counts of the partitions that can be read and written.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct HomeAvailability {
@@ -60,6 +63,15 @@ impl HomeAvailability {
 
     /// The finding that clients notice, if reads or writes fail.
     pub(super) fn outage(self, facts: ClusterFacts<'_>) -> Option<Finding> {
+        let mut outage = self.shortfall(facts)?;
+        let all_answer = facts.members.values().all(|member| member.said.is_some());
+        if all_answer && outage.remedy != Code::ZoneCutOff.remedy() {
+            outage.remedy = ALL_ARE_RUNNING.into();
+        }
+        Some(outage)
+    }
+
+    fn shortfall(self, facts: ClusterFacts<'_>) -> Option<Finding> {
         let Self {
             homes,
             reads,

@@ -16,7 +16,7 @@
 //! | `reasons` | explains each proposal |
 //! | `namesakes` | subjects under which sources describe different things |
 //!
-//! Results are deterministic for a given order of cells. `docs/reference/aliases.md` has the
+//! Results are deterministic for a given order of cells. `docs/internals/matching.md` has the
 //! method.
 
 #![expect(

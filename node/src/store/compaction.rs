@@ -89,8 +89,15 @@ impl Compactor {
     ///
     /// # Errors
     ///
-    /// Returns [`ReadError::NotReady`] if the store fails, or erased data stays for lack of space.
+    /// Returns [`ReadError::NotReady`] if the store fails, or if a lack of space stops the index's
+    /// rebuild or keeps erased data.
     pub(crate) async fn compact_all(&self) -> Result<CompactionReport, ReadError> {
+        // Only the index knows which records are garbage.
+        if let Some(shortage) = self.state.shortages.of(DiskWork::IndexRebuild) {
+            return Err(ReadError::NotReady {
+                what: format!("a compaction, which needs the index: {shortage}"),
+            });
+        }
         let mut report = CompactionReport::default();
         // The open segment comes second, since sealing it may need the space that the others free.
         self.compact_sealed(&mut report).await?;

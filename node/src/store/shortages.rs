@@ -27,7 +27,11 @@ impl SpaceShortages {
     }
 
     pub(crate) fn has(&self, work: DiskWork) -> bool {
-        lock(&self.0).contains_key(&work)
+        self.of(work).is_some()
+    }
+
+    pub(crate) fn of(&self, work: DiskWork) -> Option<SpaceShortage> {
+        lock(&self.0).get(&work).copied()
     }
 
     pub(crate) fn has_any(&self) -> bool {
