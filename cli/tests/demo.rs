@@ -3,6 +3,7 @@
 
 use crate::aliased_reads::get;
 use crate::support::cluster::{until, until_within};
+use crate::support::fabric::NetworkNamespace;
 use crate::support::signal;
 use commands::demo::{AcknowledgedClaim, DemoGround, DemoNodes, read_back, write_while};
 use host::clock::{NodeClock as _, SystemClock};
@@ -117,9 +118,40 @@ fn records(admin: &NodeClient) -> u64 {
 #[test]
 fn a_demo_loses_nothing_and_leaves_three_nodes_which_it_starts_again_until_its_terminal_is_closed()
 {
+    // A test may take the default ports only in a network of its own, which needs root.
+    match NetworkNamespace::new() {
+        Ok(network) => network.run(|| check_demo(&[], 18_180)),
+        Err(_) => {
+            let folder = tempfile::tempdir().unwrap();
+            let ground = DemoGround::prepare(Some(folder.path()), None, 3).unwrap();
+            let free = ground.places()[0].client.port();
+            check_demo(&["--base-port", &free.to_string()], free);
+        }
+    }
+}
+
+#[test]
+fn a_demo_keeps_its_free_ports_while_a_default_port_is_in_use() {
+    let Ok(network) = NetworkNamespace::new() else {
+        return eprintln!("left out: a network namespace needs root");
+    };
+    network.run(|| {
+        for port in [18_180, 18_181] {
+            let _taken = TcpListener::bind(("0.0.0.0", port)).unwrap();
+            let folder = tempfile::tempdir().unwrap();
+            let mut ground = DemoGround::prepare(Some(folder.path()), None, 3).unwrap();
+            let free = ground.places()[0].url();
+            assert!(!ground.take_default_ports());
+            assert_eq!(ground.places()[0].url(), free);
+        }
+    });
+}
+
+/// Runs a demo with these flags, and expects its first node on `port` and the next one.
+fn check_demo(flags: &[&str], port: u16) {
     let folder = tempfile::tempdir().unwrap();
     // Run long enough for writers blocked on the dead node to fail over, even on a busy machine.
-    let mut demo = RunningDemo::start(folder.path(), &["--seconds", "3"]);
+    let mut demo = RunningDemo::start(folder.path(), &[&["--seconds", "3"], flags].concat());
     let report = demo.wait_for("the report", |line| line["running"].is_array());
     assert_eq!(
         (&report["imported"], &report["imported_found"]),
@@ -152,6 +184,9 @@ fn a_demo_loses_nothing_and_leaves_three_nodes_which_it_starts_again_until_its_t
     );
 
     let url = nodes[0]["url"].as_str().unwrap();
+    assert_eq!(url, format!("http://127.0.0.1:{port}"));
+    let admin_url = format!("http://127.0.0.1:{}", port + 1);
+    assert_eq!(nodes[0]["admin_url"], admin_url);
     assert_eq!(report["dashboard"], format!("{url}/"), "{report}");
 
     let client = NodeClient::new(url).unwrap();

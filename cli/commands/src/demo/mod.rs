@@ -28,10 +28,11 @@ pub use process::{NodeLaunch, NodeProcess};
 pub use report::{DemoReport, KilledNode};
 pub use writers::write_while;
 
+use ground::{DEFAULT_ADMIN_PORT, DEFAULT_CLIENT_PORT};
 use host::stop::StopRequest;
 use stage::DemoStage;
 use std::path::PathBuf;
-use terminal::console::CommandConsole;
+use terminal::console::{CommandConsole, warn};
 use terminal::failure::CommandFailure;
 use terminal::time_flags;
 
@@ -44,7 +45,8 @@ pub struct DemoCommand {
     /// The folder for the nodes' data, kept afterwards [default: a temporary folder]
     #[arg(long, value_name = "DIR")]
     pub data_dir: Option<PathBuf>,
-    /// The first node's first port; each further node adds ten [default: free ports]
+    /// The first node's first port; each further node adds ten [default: 18180 for the first node
+    /// if that is free, and free ports for the others]
     #[arg(long, value_name = "PORT")]
     pub base_port: Option<u16>,
     /// How long claims are written after the kill; a bare number is seconds
@@ -71,7 +73,13 @@ impl DemoCommand {
     pub fn run(&self, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
         let program = std::env::current_exe()
             .map_err(|error| CommandFailure::of("cannot find the path of this program", &error))?;
-        let ground = DemoGround::prepare(self.data_dir.as_deref(), self.base_port, NODES)?;
+        let mut ground = DemoGround::prepare(self.data_dir.as_deref(), self.base_port, NODES)?;
+        if self.base_port.is_none() && !ground.take_default_ports() {
+            warn(&format!(
+                "port {DEFAULT_CLIENT_PORT} or {DEFAULT_ADMIN_PORT} is in use, so the demo takes \
+                 other ports: give commands the addresses that it prints"
+            ));
+        }
         let folder = ground.folder().to_owned();
         let stop = StopRequest::default();
         let result = stop.on_interrupt(|| {

@@ -139,8 +139,9 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         ))?;
         let took = self.wait_for_all(FOUNDING_MAX, "waiting for the nodes to form a cluster")?;
         self.done(&format!(
-            "the cluster formed in {}",
-            span(took.as_secs_f64())
+            "the cluster formed in {}; its first node is at {}",
+            span(took.as_secs_f64()),
+            self.first_client()?.url()
         ))?;
         Ok(took)
     }

@@ -14,10 +14,10 @@ mod namespace;
 mod streams;
 mod way;
 
+pub use namespace::NetworkNamespace;
 pub use way::FabricLink;
 
 use datagrams::DatagramMouth;
-use namespace::NetworkNamespace;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
