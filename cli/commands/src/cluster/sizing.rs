@@ -1,7 +1,7 @@
 //! `stemedb cluster sizing`: estimates the hardware that a cluster needs, from measured costs.
 //!
-//! [`WorkCosts`] holds the measurements and [`needs`] the formulas. docs/guide/sizing.md says how
-//! each cost was measured, and a test keeps it in sync with the code. The command warns when an
+//! [`WorkCosts`] holds the measurements and [`needs`] the formulas. docs/reference/sizing.md says
+//! how each cost was measured, and a test keeps it in sync with the code. The command warns when an
 //! estimate goes beyond the measured range.
 
 use comfy_table::{Cell, CellAlignment};
@@ -72,14 +72,9 @@ pub struct SizingCommand {
     /// Peak writes per second
     #[arg(long, value_name = "NUMBER", default_value_t = 10)]
     ingest_rate: u32,
-    /// Copies of each record
-    #[arg(
-        long,
-        value_name = "COPIES",
-        default_value_t = 2,
-        value_parser = clap::value_parser!(u32).range(1..=5)
-    )]
-    replication: u32,
+    /// Copies of each record [default: 2, or 1 for a single node]
+    #[arg(long, value_name = "COPIES", value_parser = clap::value_parser!(u32).range(1..=5))]
+    replication: Option<u32>,
     /// How many nodes share the work
     #[arg(
         long,
@@ -134,7 +129,7 @@ impl SizingCommand {
                 )
             });
             let per_zone = self.zones.map(|zones| {
-                json!({"nodes": self.nodes / zones, "copies_max": self.replication.div_ceil(zones)})
+                json!({"nodes": self.nodes / zones, "copies_max": self.copies().div_ceil(zones)})
             });
             return Ok(console.json(&json!({
                 "records_per_node": records,
@@ -165,11 +160,16 @@ impl SizingCommand {
         Ok(())
     }
 
+    /// The number of copies of each record.
+    fn copies(&self) -> u32 {
+        self.replication.unwrap_or(self.nodes.min(2))
+    }
+
     fn check(&self) -> Result<(), String> {
-        if self.nodes < self.replication {
+        if self.nodes < self.copies() {
             return Err(format!(
                 "{} copies need at least as many --nodes",
-                self.replication
+                self.copies()
             ));
         }
         match self.zones {
@@ -185,7 +185,7 @@ impl SizingCommand {
 
     /// Returns the per-node requirements, and the number of records per node.
     fn needs(&self, costs: &WorkCosts) -> (Vec<SizingFigure>, f64) {
-        let copies = f64::from(self.replication);
+        let copies = f64::from(self.copies());
         let nodes = f64::from(self.nodes);
         let writes = f64::from(self.ingest_rate);
         let queries = f64::from(self.query_rate);
@@ -284,9 +284,9 @@ impl SizingCommand {
     /// copies.
     fn needs_without_a_zone(&self, zones: u32, costs: &WorkCosts) -> Vec<SizingFigure> {
         let nodes = self.nodes - self.nodes / zones;
-        let replication = self.replication.min(nodes);
+        let replication = self.copies().min(nodes);
         let rest = Self {
-            replication,
+            replication: Some(replication),
             nodes,
             ..*self
         };
@@ -310,7 +310,7 @@ impl SizingCommand {
     /// Estimates cross-zone traffic. A record crosses once for each other zone with an owner. A
     /// query crosses only if the zone that receives it has no owner.
     fn traffic_across(&self, zones: u32, costs: &WorkCosts) -> SizingFigure {
-        let owning_share = f64::from(self.replication.min(zones)) / f64::from(zones);
+        let owning_share = f64::from(self.copies().min(zones)) / f64::from(zones);
         let crossings = owning_share * f64::from(zones - 1);
         let remote_share = 1.0 - owning_share;
         let nodes = f64::from(self.nodes);
@@ -334,11 +334,11 @@ impl SizingCommand {
 
     /// Describes the nodes and copies per zone, and any weakness of that layout.
     fn layout(&self, zones: u32) -> String {
-        let weakness = if self.replication == 1 {
+        let weakness = if self.copies() == 1 {
             "\nWith one copy, losing a zone loses its records."
         } else if zones == 2 {
             "\nWith two zones, writes stop when one is lost: add a witness in a third."
-        } else if self.replication < zones {
+        } else if self.copies() < zones {
             "\nWith fewer copies than zones, some queries wait for another zone."
         } else {
             ""
@@ -346,7 +346,7 @@ impl SizingCommand {
         format!(
             "Each zone has {} of the nodes, and at most {} of a record's copies.{weakness}",
             self.nodes / zones,
-            self.replication.div_ceil(zones)
+            self.copies().div_ceil(zones)
         )
     }
 }
@@ -375,7 +375,7 @@ mod tests {
             assertions,
             query_rate: 1_000,
             ingest_rate: 100,
-            replication: 2,
+            replication: None,
             nodes,
             zones: None,
             record_bytes: 600,
@@ -448,7 +448,7 @@ mod tests {
         // 75 kB/s are written, and 900 kB/s are read.
         for (replication, zones, kb_per_s) in [(3, 3, 150.0), (4, 2, 75.0), (2, 3, 400.0)] {
             let cluster = SizingCommand {
-                replication,
+                replication: Some(replication),
                 ..sizing(1, 6)
             };
             let gb = cluster.traffic_across(zones, &MEASURED).value * 6.0;
@@ -457,6 +457,17 @@ mod tests {
                 "{replication} in {zones}: {gb}"
             );
         }
+    }
+
+    #[test]
+    fn a_single_node_keeps_one_copy_unless_more_are_asked_for() {
+        let alone = sizing(1_000, 1);
+        assert_eq!((alone.check(), alone.copies()), (Ok(()), 1));
+        let twice = SizingCommand {
+            replication: Some(2),
+            ..alone
+        };
+        assert!(twice.check().is_err());
     }
 
     #[test]
@@ -475,7 +486,7 @@ mod tests {
 
     #[test]
     fn the_page_shows_the_costs_that_are_reckoned_with() {
-        let page = std::fs::read_to_string("../../docs/guide/sizing.md").unwrap();
+        let page = std::fs::read_to_string("../../docs/reference/sizing.md").unwrap();
         let WorkCosts {
             write_us,
             copy_us,
@@ -503,7 +514,7 @@ mod tests {
         for cost in bases.iter().chain(&bytes).chain(&times) {
             assert!(
                 page.contains(&format!("| {cost} |")),
-                "docs/guide/sizing.md lacks {cost}"
+                "docs/reference/sizing.md lacks {cost}"
             );
         }
     }
