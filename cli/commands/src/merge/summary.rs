@@ -310,7 +310,8 @@ fn changes(import: &ImportSummary) -> String {
     let counts = [
         (import.created, "new"),
         (import.existing, "unchanged"),
-        (import.replaced + import.dropped, "retracted"),
+        (import.replaced, "replaced"),
+        (import.dropped, "dropped"),
         (import.overruled, "overruled by a curator"),
     ];
     let counts = counts.into_iter().filter(|(count, _)| *count > 0);
@@ -322,4 +323,17 @@ fn changes(import: &ImportSummary) -> String {
         (import.refused > 0).then(|| format!("{} refused", counted(import.refused, "line"))),
     );
     parts.join(", ")
+}
+
+#[test]
+fn a_changed_cell_is_called_replaced_and_a_missing_one_dropped() {
+    let import = ImportSummary {
+        created: 1,
+        existing: 11,
+        replaced: 1,
+        dropped: 2,
+        ..ImportSummary::default()
+    };
+    let expected = "1 value new, 11 unchanged, 1 replaced, 2 dropped";
+    assert_eq!(changes(&import), expected);
 }
