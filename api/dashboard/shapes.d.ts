@@ -250,6 +250,7 @@ export interface Finding {
 
 export interface NodeReport {
   node_id: string;
+  name?: string;
   state: string;
   is_self: boolean;
   is_leader: boolean;
@@ -303,6 +304,10 @@ export interface Cluster {
     disk_free_bytes: number | null;
     disk_size_bytes: number | null;
     backup_age_s: number | null;
+    /** Behind a load balancer, a node of an earlier release may answer without the last three. */
+    makes_backups?: boolean;
+    queries?: { count: number; took_us: number };
+    writes?: { count: number; took_us: number };
   };
   nodes: NodeReport[];
   repair: { is_paused: boolean; peers: RepairPeer[] } | null;

@@ -215,6 +215,10 @@ fn disputes_are_sorted_counted_and_kept_current_at_every_node_and_for_each_key()
         "{overview}"
     );
     assert_eq!(gauge("backup_age_s"), None);
+    assert_eq!(overview["gauges"]["makes_backups"], false);
+    let queries = |name: &str| overview["gauges"]["queries"][name].as_u64();
+    assert!(queries("count") > Some(0), "{overview}");
+    assert!(queries("took_us") > queries("count"), "{overview}");
 }
 
 #[test]

@@ -6,7 +6,9 @@ use crate::limit_metrics::LimitMetrics;
 use crate::zone_metrics::ZoneMetrics;
 use ::cluster::anti_entropy::write_delay::ClientWrites;
 use api::database::HttpObservation;
-use api_types::admin::{AckLevel, NodeGauges, RepairPeer, RepairStatus, ReportedFinding};
+use api_types::admin::{
+    AckLevel, NodeGauges, RepairPeer, RepairStatus, ReportedFinding, TimedRequests,
+};
 use axum::http::StatusCode;
 use model::lens::Lens;
 use prometheus::core::Collector;
@@ -649,7 +651,7 @@ impl NodeMetrics {
     /// The figures for an overview. It reads only series that exist: asking for one by its labels
     /// would create it, and a disk with 0 bytes free raises an alert.
     #[expect(clippy::cast_possible_truncation, reason = "they are whole numbers")]
-    pub fn gauges(&self, now_ms: u64) -> NodeGauges {
+    pub fn gauges(&self, now_ms: u64, makes_backups: bool) -> NodeGauges {
         let series = |metric: &dyn Collector| {
             let families = metric.collect().into_iter();
             families.flat_map(|mut family| family.take_metric())
@@ -659,7 +661,18 @@ impl NodeMetrics {
         let labels = fullest.as_ref().map(Metric::get_label);
         let size = series(&self.disk_size).find(|part| Some(part.get_label()) == labels);
         let requests = series(&self.http_requests).map(|it| it.get_counter().get_value() as u64);
+        let timed = |latency: &HistogramVec| {
+            let mut all = TimedRequests::default();
+            for one in series(latency) {
+                all.count += one.get_histogram().get_sample_count();
+                all.took_us += (one.get_histogram().get_sample_sum() * 1e6) as u64;
+            }
+            all
+        };
         NodeGauges {
+            queries: timed(&self.query_latency),
+            writes: timed(&self.write_latency),
+            makes_backups,
             claims_stored: self.assertions.get(),
             requests_answered: requests.sum(),
             disk_free_bytes: fullest.as_ref().map(bytes),

@@ -74,7 +74,7 @@ function keyFacts(id, known) {
   const curates = known?.curates ?? [];
   return h(
     "div.stack",
-    facts([["Agent", h("code", id)], ["Curates", subjects(curates)]]),
+    facts([["Source id", h("code", id)], ["Curates", subjects(curates)]]),
     !curates.length && [
       h("p.muted", "An operator makes you a curator with this command:"),
       copyable(command("agent curator add", [id])),

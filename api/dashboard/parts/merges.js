@@ -8,6 +8,8 @@ import { levelsOf } from "./subjects.js";
 
 /** The most beginnings of a subject that are tried as the prefix of a merge. */
 const LEVELS_MAX = 3;
+/** Predicates that say what a row is, like `name`, `Title` or `official_name`. */
+const NAME_LIKE = /(^|[ _.:/-])(name|title|label)$/i;
 
 /**
  * The merge whose prefix a subject or a prefix begins with, if there is one.
@@ -26,9 +28,11 @@ export async function mergeOf(visit, path) {
   }
 }
 
-/** Sorts predicates: those of `first` in that order, then the others by name.
+/** Sorts predicates: those of `first` in that order, then names, then the others alphabetically.
  * @param {Iterable<string>} predicates @param {string[]} first */
 export function inOrder(predicates, first) {
   const all = new Set(predicates);
-  return [...new Set([...first.filter((name) => all.has(name)), ...[...all].sort()])];
+  const sorted = [...all].sort();
+  const names = sorted.filter((it) => NAME_LIKE.test(it)).sort((a, b) => a.length - b.length);
+  return [...new Set([...first.filter((name) => all.has(name)), ...names, ...sorted])];
 }

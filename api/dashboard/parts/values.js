@@ -178,5 +178,5 @@ function sourceName(id, { title, has_namesakes }) {
  * @param {string} [name]
  */
 export function agentName(id, name) {
-  return name ? `${name} (${shortId(id)})` : `agent ${shortId(id)}`;
+  return name ? `${name} (${shortId(id)})` : `source ${shortId(id)}`;
 }

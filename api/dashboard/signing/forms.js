@@ -155,7 +155,7 @@ export async function addAlias(visit, subject) {
 export async function takeBack(id, subject) {
   if (!await maySign(subject)) return false;
   const content = [
-    h("p", "The claim stays in the history, and its author’s previous claim counts again."),
+    h("p", "The claim stays in the history, and its source’s previous claim counts again."),
     field("Reason", h("input", { name: "reason", autofocus: true, maxlength: 500 })),
   ];
   const form = { title: "Retract the claim", submit: "Sign the retraction", content };

@@ -145,7 +145,7 @@ async function proof(id, { envelope }) {
         "holds",
         "seal",
         h("strong", "Signature verified in this browser. "),
-        "The content hashes to the claim’s id, and each author signed that id.",
+        "The content hashes to the claim’s id, and each of its sources signed that id.",
       ),
     (error) => forged(error.message),
   );

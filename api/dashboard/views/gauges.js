@@ -1,23 +1,32 @@
-// Rates, disk and backup of each node that has answered: behind a load balancer they take turns.
+// Rates, latencies, disk and backup of each node that has answered: behind a load balancer they
+// take turns.
 
 import { h } from "../dom.js";
 import { bytes, counted, duration, grouped } from "../format.js";
 import { bar, card, tile } from "../parts/blocks.js";
 import { drawing } from "../parts/icons.js";
 
-/** @import { Cluster } from "../shapes.d.ts" */
+/** @import { Cluster, NodeReport } from "../shapes.d.ts" */
 /** @typedef {Pick<Cluster, "status" | "gauges"> & { at: number }} Reading */
 
 /** How long a reading is kept. */
 const WINDOW_MS = 60_000;
 
+/** Only a node on a roster has a name; any other goes by its address. @param {NodeReport} node */
+export function nodeName({ name, addresses }) {
+  return name ?? addresses.client;
+}
+
 export class Gauges {
   /** The oldest first. @type {Reading[]} */
   #readings = [];
+  /** The names of the nodes, by id. @type {Map<string, string>} */
+  #names = new Map();
 
   /** @param {Cluster} cluster */
   add({ status, gauges, nodes }) {
     const at = performance.now();
+    for (const node of nodes) this.#names.set(node.node_id, nodeName(node));
     /** Counters begin anew with each process. @param {Reading["status"]} earlier */
     const hasEnded = ({ node_id, uptime_s }) =>
       node_id === status.node_id
@@ -32,7 +41,7 @@ export class Gauges {
     const ids = [...new Set(this.#readings.map((one) => one.status.node_id))].sort();
     const cards = ids.map((id) => {
       const readings = this.#readings.filter((one) => one.status.node_id === id);
-      return nodeCard(ids.length > 1 ? `Node ${id}` : "This node", readings);
+      return nodeCard(ids.length > 1 ? `Node ${this.#names.get(id) ?? id}` : "This node", readings);
     });
     return h("div.stack.wide", cards);
   }
@@ -47,17 +56,26 @@ function nodeCard(title, readings) {
     title,
     `${counted(status.records, "record")}, up for ${duration(status.uptime_s)}`,
     h(
-      "div.tiles.inset",
+      "div.tiles.inset.gauges",
       rateTile("Claims a second", readings, "claims_stored"),
       rateTile("Requests a second", readings, "requests_answered"),
+      latencyTile("Write latency", readings, "writes"),
+      latencyTile("Query latency", readings, "queries"),
       free !== null && size
         ? tile("Free on disk", bytes(free), bar("plain", 1 - free / size), used)
         : tile("On disk", bytes(status.log_bytes + status.index_bytes), used),
       backupAge === null
-        ? tile("Last backup", "None", h("code", "stemedb backup"), " makes one")
+        ? tile("Last backup", "None", backupAdvice(gauges))
         : tile("Last backup", `${duration(backupAge)} ago`, "later writes are in no backup"),
     ),
   );
+}
+
+/** @param {Cluster["gauges"]} gauges */
+function backupAdvice({ makes_backups }) {
+  return makes_backups
+    ? [h("code", "stemedb backup"), " makes one"]
+    : ["set ", h("code", "backup.address"), " and restart the node"];
 }
 
 /**
@@ -72,11 +90,40 @@ function rateTile(label, readings, counter) {
     const growth = Math.max(0, reading.gauges[counter] - readings[at].gauges[counter]);
     return growth * 1000 / (reading.at - readings[at].at);
   });
-  const highest = Math.max(1, ...rates) * 1.25;
-  const points = (rates.length > 1 ? rates : [0, 0]).map((rate, at, all) =>
-    `${(at * 200 / (all.length - 1)).toFixed(1)} ${(22 - rate * 20 / highest).toFixed(1)}`
-  );
   const rate = rates.at(-1);
-  const figure = rate === undefined ? "–" : grouped(Number(rate.toFixed(rate < 10 ? 1 : 0)));
-  return tile(label, figure, drawing("curve", "0 0 200 24", `M${points.join("L")}`));
+  return tile(label, rate === undefined ? "–" : rounded(rate), curve(rates));
+}
+
+/**
+ * The mean latency between readings, with its curve. It leaves out intervals without a request.
+ *
+ * @param {string} label
+ * @param {Reading[]} readings
+ * @param {"writes" | "queries"} requests
+ */
+function latencyTile(label, readings, requests) {
+  const means = readings.slice(1).flatMap((reading, at) => {
+    const [before, now] = [readings[at].gauges[requests], reading.gauges[requests]];
+    if (!before || !now || now.count <= before.count) return [];
+    return (now.took_us - before.took_us) / 1000 / (now.count - before.count);
+  });
+  const mean = means.at(-1);
+  if (mean === undefined) return tile(label, "–", curve([]), `no recent ${requests}`);
+  const note = `the mean; its peak in the last minute was ${rounded(Math.max(...means))} ms`;
+  return tile(label, `${rounded(mean)} ms`, curve(means), note);
+}
+
+/** @param {number} figure */
+function rounded(figure) {
+  return grouped(Number(figure.toFixed(figure < 10 ? 1 : 0)));
+}
+
+/** @param {number[]} values The oldest first. */
+function curve(values) {
+  const highest = Math.max(1, ...values) * 1.25;
+  const shown = values.length > 1 ? values : Array(2).fill(values[0] ?? 0);
+  const points = shown.map((value, at) =>
+    `${(at * 200 / (shown.length - 1)).toFixed(1)} ${(22 - value * 20 / highest).toFixed(1)}`
+  );
+  return drawing("curve", "0 0 200 24", `M${points.join("L")}`);
 }

@@ -6,7 +6,7 @@ import { Refusal } from "../login.js";
 import { badge, card, facts, notice, prose, tile } from "../parts/blocks.js";
 import { icon } from "../parts/icons.js";
 import { failure } from "../parts/loading.js";
-import { Gauges } from "./gauges.js";
+import { Gauges, nodeName } from "./gauges.js";
 
 /** @import { Child, Cluster, Finding, NodeReport, RepairPeer } from "../shapes.d.ts" */
 /** @import { Tone } from "../parts/blocks.js" */
@@ -120,11 +120,11 @@ function tiles({ status: { cluster, works }, nodes, repair }) {
       cluster.copies,
       records ? lacking : whole,
     ),
-    tile("Longest lag", seconds(lag), "behind another owner"),
+    tile("Longest lag", seconds(lag), "behind another copy"),
     repair && tile(
       "Repair",
       repair.is_paused ? "Paused" : moving ? "At work" : "Idle",
-      repair.is_paused ? h("code", "stemedb node repair --resume") : "compares replicas by itself",
+      repair.is_paused ? h("code", "stemedb node repair --resume") : "compares copies by itself",
     ),
   );
 }
@@ -164,9 +164,10 @@ function nodeOf(node, peer) {
   return h(
     "article.node",
     { class: tone },
-    h("header", h("code", node.node_id), badge(tone, node.state)),
-    h("p.muted", [node.addresses.client, ...roles].filter(Boolean).join(" · ")),
+    h("header", h("code", nodeName(node)), badge(tone, node.state)),
+    h("p.muted", [node.name && node.addresses.client, ...roles].filter(Boolean).join(" · ")),
     facts([
+      ["Id", h("code", node.node_id)],
       ["Partitions", node.homes],
       ["Lag", lag === null ? "unknown" : seconds(lag)],
       [

@@ -12,11 +12,11 @@ import { heldIn, isSame, isTied, value, valueList } from "../parts/values.js";
 const RULES = {
   evidence: "best supported",
   recency: "newest claim",
-  consensus: "most authors",
+  consensus: "most sources",
   vote_aware_consensus: "with votes",
   authority: "strongest tier",
   trust_aware_authority: "confidence × trust",
-  confidence: "surest author",
+  confidence: "surest source",
 };
 
 /** @param {Visit} visit @param {Question} question @param {Answer} shown */

@@ -42,7 +42,7 @@ export async function overview(visit) {
     "div.stack.wide",
     h(
       "div.tiles",
-      tile("Claims", claims, "each signed by its author"),
+      tile("Claims", claims, "each signed by its source"),
       tile("Predicates", atLeast(predicates.terms.length, predicates), "kinds of question"),
       tile("Sources", figure(sources, () => 1), "documents that claims cite"),
       tile("Contested", contested, "questions in dispute"),

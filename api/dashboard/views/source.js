@@ -52,7 +52,7 @@ export async function show(visit) {
   });
   if (!head) {
     const why = "Its claims were replaced or retracted, or your key may not read them.";
-    return empty("h1", `No claim of agent ${shortId(id)} counts`, h("p", why));
+    return empty("h1", `No claim of source ${shortId(id)} counts`, h("p", why));
   }
   /** @param {Dispute} dispute */
   const loss = ({ answer, holds }) => {
@@ -175,7 +175,7 @@ function withdrawalHint(source) {
   return h(
     "details.hint",
     h("summary", "How to withdraw it"),
-    h("p.muted", "Its author or a curator retracts the source. Earlier editions then count again."),
+    h("p.muted", "Its signer or a curator retracts the source. Earlier editions then count again."),
     copyable(command("retract", [source])),
   );
 }

@@ -102,10 +102,11 @@ function grid(visit, rows, first) {
   const all = inOrder(rows.flatMap((row) => Object.keys(row.cells)), first);
   const names = all.slice(0, COLUMNS_MAX);
   const hasPeriods = rows.some((row) => row.period);
+  const numeric = new Set(names.filter((name) => hasNumbers(rows, name)));
   const headers = [
     header(visit, "Subject", "subject"),
     hasPeriods && header(visit, "Period", "period"),
-    names.map((name) => header(visit, name, `"${name.replaceAll('"', '""')}"`)),
+    names.map((name) => header(visit, name, `"${name.replaceAll('"', '""')}"`, numeric.has(name))),
   ];
   const lines = rows.map((row) =>
     h(
@@ -116,7 +117,7 @@ function grid(visit, rows, first) {
         h("a", { href: addressOf("subject", { subject: row.subject }) }, h("bdi", row.subject)),
       ),
       hasPeriods && h("td", row.period?.label),
-      names.map((name) => cell(visit, row, name)),
+      names.map((name) => cell(visit, row, name, numeric.has(name))),
     )
   );
   const hidden = all.length - names.length;
@@ -126,16 +127,32 @@ function grid(visit, rows, first) {
   ];
 }
 
+/** Whether most cells of a column are numbers. @param {TableRow[]} rows @param {string} name */
+function hasNumbers(rows, name) {
+  const filled = rows.filter((row) => Object.hasOwn(row.cells, name));
+  const numbers = filled.filter((row) => typeof row.cells[name].value === "number");
+  return numbers.length > filled.length / 2;
+}
+
 /** It sorts by its column. @param {Visit} visit @param {string} label @param {string} column */
-function header(visit, label, column) {
+function header(visit, label, column, isNumeric = false) {
   const { order } = visit.terms;
   const sort = order === column ? "ascending" : order === `${column} desc` && "descending";
   const href = visit.link({ order: order === column ? `${column} desc` : column });
-  return h("th", { scope: "col", "aria-sort": sort }, h("a", { href }, h("bdi", label)));
+  return h(
+    isNumeric ? "th.numeric" : "th",
+    { scope: "col", "aria-sort": sort },
+    h("a", { href }, h("bdi", label)),
+  );
 }
 
 /** @param {Visit} visit @param {TableRow} row @param {string} predicate */
-function cell({ terms: { as_of, valid_at } }, { subject, period, cells }, predicate) {
+function cell(
+  { terms: { as_of, valid_at } },
+  { subject, period, cells },
+  predicate,
+  isNumeric = false,
+) {
   if (!Object.hasOwn(cells, predicate)) return h("td");
   const { tie, contested, decided_at, sources_changed } = cells[predicate];
   const href = questionAddress({ subject, predicate, period, valid_at }, { as_of });
@@ -144,7 +161,7 @@ function cell({ terms: { as_of, valid_at } }, { subject, period, cells }, predic
   const mark = sources_changed ? "sources changed" : standing;
   const tone = mark === "decided" ? mark : "opposes";
   return h(
-    "td",
+    isNumeric ? "td.numeric" : "td",
     { class: mark && tone },
     h("a", { href }, valueList(cellValues(cells[predicate])), mark && badge(tone, mark)),
   );

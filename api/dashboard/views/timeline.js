@@ -65,7 +65,7 @@ export async function timeline(visit, question, shownAnswer, since, limit = STEP
     h(
       "p.footnote",
       summary(steps),
-      lanes.length > LANES_MAX && ` ${counted(lanes.length - LANES_MAX, "author")} not shown.`,
+      lanes.length > LANES_MAX && ` ${counted(lanes.length - LANES_MAX, "source")} not shown.`,
       meta.cursor && ` These are the latest ${steps.length} steps. `,
       meta.cursor && limit < STEPS_MAX && h("button.link", { onclick: earlier }, "Show earlier"),
     ),

@@ -52,6 +52,22 @@ def the_cluster_is_shown_with_its_quarantine(stage: Stage, tab: Tab) -> None:
     expect(tab.card("Claims in quarantine")).to_contain_text("a rumour")
 
 
+def nodes_go_by_address_with_latencies_and_true_advice_on_backups(stage: Stage, tab: Tab) -> None:
+    tab.open("cluster")
+    names = tab.card("Nodes").locator(".node header code").all_inner_texts()
+    addresses = [f"127.0.0.1:{ports['BIND']}" for ports in stage.cluster.ports]
+    require(sorted(names) == sorted(addresses), f"nodes go by their addresses: {names}")
+    own = tab.card("This node")
+    expect(own).to_contain_text("set backup.address and restart the node")
+    stage.command("assert", "geo://country/PE", "currency", "PEN")
+    stage.command("query", "geo://country/PE", "currency")
+    for label in ("Write latency", "Query latency"):
+        tile = own.locator(".tile", has_text=label)
+        expect(tile.locator("strong")).to_have_text(re.compile(r"^[\d.,]+ ms$"))
+        expect(tile.locator("svg.curve")).to_be_visible()
+    look_at(tab, "cluster-latencies", stage.pictures)
+
+
 def a_key_with_one_prefix_sees_only_that(stage: Stage, tab: Tab) -> None:
     tab.page.goto("about:blank")
     stage.cluster.close()
@@ -107,7 +123,7 @@ def disks_backups_and_rates_show_behind_a_load_balancer(stage: Stage, _: Tab) ->
         tab = stage.tab(f"http://127.0.0.1:{port}{PATH}/")
         tab.open("cluster")
         use_key(tab, new_key(stage, "watch", "--operate"))
-        shown = r"Requests a second[\d.,]+Free on disk\d.*Last backup"
+        shown = r"Requests a second[\d.,]+Write latency.*Free on disk\d.*Last backup"
         expect(tab.card("This node")).to_contain_text(re.compile(shown))
         Balancer.turn = 1
         expect(tab.main.get_by_text("Free on disk")).to_have_count(2)

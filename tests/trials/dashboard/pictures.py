@@ -6,6 +6,7 @@ than a telephone. By itself it takes pictures of a cluster that has the countrie
 """
 
 import argparse
+from itertools import pairwise
 from pathlib import Path
 from typing import Literal
 
@@ -24,6 +25,19 @@ NAMING_MS = 600
 
 def every_view_is_accessible_and_fits_a_telephone(stage: Stage, tab: Tab) -> None:
     tour(tab, stage.pictures)
+
+
+def the_navigation_has_room_on_a_telephone(_: Stage, tab: Tab) -> None:
+    tab.open("")
+    for width in (320, NARROW, 490):
+        tab.page.set_viewport_size({"width": width, "height": 800})
+        links = tab.page.get_by_role("navigation", name="Views").get_by_role("link").all()
+        boxes = [box for link in links if (box := link.bounding_box())]
+        for left, right in pairwise(boxes):
+            gap = right["x"] - left["x"] - left["width"]
+            require(right["y"] > left["y"] or gap >= 12, f"labels are {gap} apart in {width}")
+        require(all(box["x"] + box["width"] <= width for box in boxes), "all labels show")
+    tab.page.set_viewport_size({"width": WIDE, "height": 800})
 
 
 def tour(tab: Tab, folder: Path | None) -> None:

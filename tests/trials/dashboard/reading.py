@@ -91,9 +91,9 @@ def a_tie_is_marked_and_shares_are_the_same_in_the_queue(stage: Stage, tab: Tab)
     tab.open("question", subject="geo://country/BO", predicate="capital")
     shares = tab.card("Who says what").locator(".bar").evaluate_all(SHARES)
     lenses = tab.card("What each lens says")
-    for untied in ("best supported", "surest author"):
+    for untied in ("best supported", "surest source"):
         expect(lenses.get_by_role("link", name=untied).locator(".badge")).to_have_count(0)
-    lenses.get_by_role("link", name="most authors tie").click()
+    lenses.get_by_role("link", name="most sources tie").click()
     expect(tab.main).to_contain_text("have the same support, 2 each")
     expect(tab.main.locator(".marks .badge")).to_have_text("tied")
     tab.open("contested", prefix="geo://country/BO")
@@ -171,6 +171,24 @@ def the_table_is_filtered_sorted_saved_and_opens_its_cells(stage: Stage, tab: Ta
     require(lines[:2] == ["subject,capital", f"{KZ},Astana"], f"the file has these rows: {lines}")
     tab.main.get_by_role("link", name=re.compile(r"Sucre\s*contested")).click()
     expect(tab.card("Who says what")).to_contain_text("La Paz")
+
+
+def the_table_puts_names_first_and_lines_up_numbers(stage: Stage, tab: Tab) -> None:
+    table = "Town,area,county,name\na,5,Kent,Deal\nb,1200,Fife,Crail\n"
+    file = stage.cluster.processes.work / "ports.csv"
+    file.write_text(table)
+    stage.command("import", file, "--subject", "port://{Town}", "--source", "Ports")
+    tab.open("table", prefix="port://")
+    rows = tab.card("Rows")
+    expect(rows.get_by_role("columnheader")).to_have_text(["Subject", "name", "area", "county"])
+
+    def edges(*texts: str) -> list[tuple[int, int]]:
+        boxes = [rows.get_by_text(text, exact=True).bounding_box() for text in texts]
+        return [(round(box["x"]), round(box["x"] + box["width"])) for box in boxes if box]
+
+    numbers, texts = edges("area", "5", "1200"), edges("Deal", "Crail")
+    require(len({right for _, right in numbers}) == 1, f"numbers end together: {numbers}")
+    require(len({left for left, _ in texts}) == 1, f"texts begin together: {texts}")
 
 
 def sources_are_ranked_and_each_has_a_profile(stage: Stage, tab: Tab) -> None:

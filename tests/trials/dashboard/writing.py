@@ -37,7 +37,7 @@ def a_reader_corrects_votes_and_retracts_with_a_key_that_stays(stage: Stage, tab
     expect(tab.page).not_to_have_url(re.compile("claim="))
 
     tab.page.reload()
-    values.get_by_role("button", name="agent").click()
+    values.get_by_role("button", name="source ").click()
     tab.press("Retract")
     tab.page.get_by_label("Reason").fill("a guess")
     tab.press("Sign the retraction")

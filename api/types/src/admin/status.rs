@@ -67,6 +67,10 @@ pub struct NodeGauges {
     pub claims_stored: u64,
     /// Requests answered since the node started.
     pub requests_answered: u64,
+    /// The queries answered since the node started.
+    pub queries: TimedRequests,
+    /// The writes acknowledged since the node started.
+    pub writes: TimedRequests,
     /// Bytes available on the file system of the log or the index, whichever has fewer; null until
     /// that is measured.
     pub disk_free_bytes: Option<u64>,
@@ -74,6 +78,17 @@ pub struct NodeGauges {
     pub disk_size_bytes: Option<u64>,
     /// Seconds since the newest complete backup was begun; null if there is none.
     pub backup_age_s: Option<u64>,
+    /// Whether the node has the setting `backup.address`, without which it makes no backups.
+    pub makes_backups: bool,
+}
+
+/// A number of requests, and the time that they took together.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
+pub struct TimedRequests {
+    /// The number of requests.
+    pub count: u64,
+    /// The sum of their latencies, in microseconds.
+    pub took_us: u64,
 }
 
 /// The result of a log compaction.

@@ -117,7 +117,9 @@ impl DatabaseHealth for SharedDatabase {
     }
 
     fn gauges(&self) -> NodeGauges {
-        self.0.state.metrics.gauges(self.0.state.clock.wall_ms())
+        let state = &self.0.state;
+        let makes_backups = self.0.services.node.settings.makes_backups;
+        state.metrics.gauges(state.clock.wall_ms(), makes_backups)
     }
 
     fn monotonic(&self) -> Duration {
