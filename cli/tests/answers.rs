@@ -340,7 +340,7 @@ fn a_retraction_that_changes_nothing_says_so() {
         .to_owned();
     let said = person.run(&["retract", &id]);
     assert!(
-        said.contains("you are neither its author nor a curator"),
+        said.contains("only a curator can retract another source's record"),
         "{said}"
     );
     assert_eq!(person.answer("t://a", "is"), ["5"]);
@@ -364,7 +364,10 @@ fn a_vote_says_whether_it_counts() {
     let admin = &person.node.admin_url;
     person.run(&["agent", "block", agent.trim(), "--admin-url", admin]);
     let said = vote();
-    assert!(said.contains("an operator has blocked you"), "{said}");
+    assert!(
+        said.contains("an operator has blocked this source"),
+        "{said}"
+    );
 }
 
 fn a_name_is_one_whether_its_letters_are_composed_or_not(person: &Person) {

@@ -488,9 +488,9 @@ fn a_rule_that_changes_no_answer_says_why() {
     let set = |words: &str| node.run(&format!("predicate rule set {words} --prefer erp"));
     let said = set("citty");
     assert!(said.contains("no claim has the predicate citty"), "{said}");
-    assert!(set("city --prefix co://a").contains("It counts"));
-    assert!(set("city").contains("It counts, except where a narrower rule"));
-    assert!(set("city --prefix co://").contains("It counts"));
+    assert!(set("city --prefix co://a").contains("only breaks ties"));
+    assert!(set("city").contains("Under co://a, a narrower rule applies"));
+    assert!(set("city --prefix co://").contains("only breaks ties"));
     let said = set("city --strict");
     assert!(said.contains("again with `--prefix co://`"), "{said}");
 }

@@ -5,10 +5,13 @@
 //! curator rights.
 
 use super::guard::GuardedDatabase;
-use crate::database::{DefinedPredicate, GoldPage, ListedRule, RecordError, RulePlan, SubmitError};
+use crate::database::{
+    DefinedPredicate, GoldPage, IdentityPlan, ListedRule, RecordError, RulePlan, SubmitError,
+};
 use crate::problem::RequestFault;
 use api_types::access::SubjectScope;
 use api_types::admin::{LearningMode, LearningOrder};
+use api_types::answer::AgentLimit;
 use model::lens::{AuthorStanding, ExclusionReason};
 use model::record::{Import, Subject};
 use model::{AgentId, Envelope, Question, RecordBody, RecordId, Stamp};
@@ -61,12 +64,49 @@ impl GuardedDatabase<'_> {
 
     /// Returns why records that these agents sign together now would not count, or `None` if they
     /// would.
-    pub(crate) fn why_barred(self, agents: &[AgentId]) -> Option<&'static str> {
+    pub(crate) fn why_barred(self, agents: &[AgentId]) -> Option<String> {
         let standing = self.database.standing();
-        let bar = standing.admission.bar(agents, Stamp::MAX)?;
-        Some(match bar == ExclusionReason::Blocked {
-            true => "an operator has blocked you, or your key is revoked",
-            false => "no operator has admitted you",
+        agents.iter().find_map(|agent| {
+            let bar = standing.admission.bar::<AgentId>(&[*agent], Stamp::MAX)?;
+            Some(match bar == ExclusionReason::Blocked {
+                true => format!(
+                    "an operator has blocked this source, and can lift the block with `stemedb \
+                     agent unblock {agent}`"
+                ),
+                false => format!(
+                    "only admitted sources count. An operator can admit this one with `stemedb \
+                     agent add {agent}`"
+                ),
+            })
+        })
+    }
+
+    /// Returns the limit on the claims that `key` signs now; `None` if there is none, or if it
+    /// cannot be read.
+    pub(crate) async fn limit_of(self, key: AgentId) -> Option<AgentLimit> {
+        if let Some(why) = self.why_barred(&[key]) {
+            return Some(AgentLimit {
+                tier: None,
+                explanation: format!("Its claims have no effect: {why}."),
+            });
+        }
+        let standing = self.database.standing();
+        if standing.tiers_open && standing.tiers.is_empty() {
+            return None;
+        }
+        let linked = self.database.identities(IdentityPlan::of_key(key)).await;
+        let identity = linked.ok()?.identities.first().map_or(key, |it| it.id);
+        // An identity's grant covers all its keys, but a key cannot shed a limit of its own.
+        let own = standing.tiers.get(&key).map(|tier| (*tier, key));
+        let shared = standing.granted(&identity).map(|tier| (tier, identity));
+        let (tier, limited) = own.max(shared)?;
+        let tier = tier.as_str();
+        Some(AgentLimit {
+            tier: Some(tier.to_owned()),
+            explanation: format!(
+                "The source's claims count only as {tier}, until an operator grants a stronger \
+                 tier with `stemedb agent tier set {limited} TIER`."
+            ),
         })
     }
 

@@ -4,6 +4,7 @@ use super::guard::{GuardedDatabase, NOBODY};
 use crate::database::{AnswerPage, QueryPlan};
 use crate::problem::RequestFault;
 use api_types::access::{KeyScope, SubjectScope};
+use api_types::answer::AgentLimit;
 use model::lens::Rule;
 use model::record::{Predicate, Subject};
 use model::{AgentId, Question};
@@ -26,11 +27,19 @@ pub(crate) struct OwnRights {
     rights: Vec<String>,
     /// The prefixes of which `agent` is a curator, among those that the key may read or write.
     curates: Vec<String>,
+    /// The limit on the claims of `agent`. Absent if there is none, or if the key may not write.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    limit: Option<AgentLimit>,
 }
 
 impl GuardedDatabase<'_> {
-    /// Returns the rights of the request, and the prefixes that `agent` curates.
-    pub(crate) fn rights(self, agent: Option<AgentId>) -> OwnRights {
+    /// Returns the rights of the request, the prefixes that `agent` curates, and its limit.
+    pub(crate) async fn rights(self, agent: Option<AgentId>) -> OwnRights {
+        let limit = match agent.filter(|_| !self.writes().is_empty()) {
+            Some(agent) => self.limit_of(agent).await,
+            None => None,
+        };
         let nothing = SubjectScope::of([]);
         let reads = self.reads().unwrap_or(&nothing);
         let curators = self.curators();
@@ -66,6 +75,7 @@ impl GuardedDatabase<'_> {
             write: printed(self.writes()),
             rights: rights.map(ToString::to_string).collect(),
             curates,
+            limit,
         }
     }
 

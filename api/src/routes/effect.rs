@@ -20,6 +20,8 @@ use model::{AgentId, Assertion, Envelope, Home, Question, RecordBody, RecordId, 
 
 /// The most claims that are listed as replaced.
 const REPLACED_MAX: usize = 20;
+/// Why a claim has no effect if its source has made a later one.
+const OUTDATED: &str = "you have said something else since. State it again with the present time";
 
 /// Returns the effect of `envelope`, which was accepted as `id`; `None` if it cannot be determined
 /// now.
@@ -44,10 +46,21 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
             let database = app.database().ok()?;
             let found = database.claim_effect(id, question).await.ok()?;
             let is_decision = claim.meta.get(DECISION_META_KEY).is_some();
-            Some(WriteEffect {
+            let mut effect = WriteEffect {
                 by_curator: is_decision.then(|| is_curated(database, envelope.body())),
-                ..of_claim(claim, found)
-            })
+                ..of_claim(database, claim, found)
+            };
+            if effect.counts {
+                if effect.by_curator == Some(false) {
+                    let advice = curator_advice(database, envelope.body())?;
+                    effect.explanation += &format!(" It is no decision, because {advice}.");
+                }
+                let limit = Box::pin(database.limit_of(*authors.first()?)).await;
+                if let Some(limit) = limit.filter(|it| it.lowers(claim.source_class)) {
+                    effect.explanation += &format!(" {}", limit.explanation);
+                }
+            }
+            Some(effect)
         }
         RecordBody::Vote(vote) => {
             let target = app
@@ -101,6 +114,7 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
             let Some(rule) = PredicateRule::of(envelope.body()).filter(|_| effect.counts) else {
                 return Some(effect);
             };
+            let effect = WriteEffect::of(true, what_it_does(&rule));
             let all = database.rules(None).await.ok()?;
             let limited = among_rules(id, &rule, &all);
             // A clash with another rule on `together` matters even if this predicate has no claim.
@@ -131,19 +145,19 @@ async fn of_link(database: GuardedDatabase<'_>, link: &KeyLink) -> Option<WriteE
     let is_member = identity.id == link.identity;
     let explanation = match (link.change, state) {
         (KeyChange::Undo(_), _) => return None,
-        (KeyChange::Join, _) if is_member => "The key belongs to the identity.",
+        (KeyChange::Join, _) if is_member => "The key belongs to the source.",
         (KeyChange::Retire, KeyState::Retired) => "The key is retired.",
         (KeyChange::Revoke, KeyState::Revoked) => "The key's later records do not count.",
         (KeyChange::Join, _) => {
             return Some(WriteEffect::none(
-                "the key joins once it has signed this link, and so has a key of the identity or a \
+                "the key joins once it has signed this link, and so has a key of the source or a \
                  curator of all subjects",
             ));
         }
         (KeyChange::Retire | KeyChange::Revoke, _) => {
             return Some(WriteEffect::none(
-                "only a key of the identity or a curator of all subjects can end one of its keys, \
-                 and the identity must have another",
+                "only a key of the source or a curator of all subjects can end one of its keys, \
+                 and the source must have another",
             ));
         }
     };
@@ -157,13 +171,17 @@ fn among_rules(id: RecordId, rule: &PredicateRule, all: &[ListedRule]) -> Option
     })?;
     let own = &in_its_place.known;
     if own.id != id {
-        let why = format!("the newer rule {:.8} replaces it", own.id.to_string());
+        let why = format!(
+            "the newer rule {:.8} replaces it. Sign yours again with the present time",
+            own.id.to_string()
+        );
         return Some(WriteEffect::none(why));
     }
     let others = || all.iter().map(|it| &it.known);
     if let Some(better) = others().find(|it| Some(it.id) == in_its_place.shadowed_by) {
         return Some(WriteEffect::none(format_args!(
-            "wherever aliases are followed, the rule for {} applies in its place",
+            "wherever aliases are followed, the rule for {} applies in its place. Change that \
+             rule instead",
             better.rule.predicate
         )));
     }
@@ -175,8 +193,8 @@ fn among_rules(id: RecordId, rule: &PredicateRule, all: &[ListedRule]) -> Option
             let is_shared = |name: &&Predicate| it.rule.predicates().any(|it| it == *name);
             let (other, shared) = (&it.rule.predicate, rule.predicates().find(is_shared)?);
             Some(format!(
-                "It counts, but the rule for {other} also takes {shared} together with other \
-                 predicates, and {shared} can follow only one: name them all in one rule."
+                "But the rule for {other} also takes {shared} together with other predicates, and \
+                 {shared} can follow only one: name them all in one rule."
             ))
         });
     let narrower = || {
@@ -185,10 +203,41 @@ fn among_rules(id: RecordId, rule: &PredicateRule, all: &[ListedRule]) -> Option
             .find(|it| it.id != id && own.covers(it.prefix()))?
             .prefix();
         Some(format!(
-            "It counts, except where a narrower rule replaces it, as under {prefix}."
+            "Under {prefix}, a narrower rule applies in its place."
         ))
     };
-    Some(WriteEffect::of(true, overlap.or_else(narrower)?))
+    let limit = overlap.or_else(narrower)?;
+    let explanation = format!("{} {limit}", what_it_does(rule));
+    Some(WriteEffect::of(true, explanation))
+}
+
+/// Says what a rule does where it applies.
+fn what_it_does(rule: &PredicateRule) -> String {
+    let terms = &rule.terms;
+    let choice = match (terms.sources.is_empty(), terms.is_strict) {
+        (true, _) if terms.fallback.is_none() => None,
+        _ if rule.is_for_ties() => Some("The rule breaks the ties that no other rule breaks."),
+        (false, false) => Some(
+            "The rule only breaks ties: a value with more evidence still wins. With `--strict`, \
+             the first preferred source that has a value wins outright.",
+        ),
+        (true, false) => Some(
+            "The rule only breaks ties: a value with more evidence still wins. With `--strict`, \
+             the fallback overrides the evidence.",
+        ),
+        (false, true) => Some(
+            "The first preferred source that has a value now wins outright, unless a curator \
+             decides the question.",
+        ),
+        (true, true) => Some("The fallback now chooses among the values of the strongest tier."),
+    };
+    let synonyms = (!terms.synonyms.is_empty()).then_some("Its synonyms count as one value.");
+    let together = (!terms.together.is_empty())
+        .then_some("Its predicates take their values from the same source.");
+    match Vec::from_iter([choice, synonyms, together].into_iter().flatten()).as_slice() {
+        [] => "This rule cancels the previous rule.".to_owned(),
+        sentences => sentences.join(" "),
+    }
 }
 
 /// Whether one of a record's signers curates all the subjects that it names.
@@ -218,38 +267,51 @@ fn confined_to(database: GuardedDatabase<'_>, signers: &[AgentId]) -> Option<Str
 /// Returns the effect of a record whose kind counts only if a curator signed it.
 fn of_curated(database: GuardedDatabase<'_>, body: &RecordBody) -> Option<WriteEffect> {
     let signers = body.authors().as_slice();
+    if let Some(why) = database.why_barred(signers) {
+        return Some(WriteEffect::none(why));
+    }
     if is_predicate_alias(body) && confined_to(database, signers).is_some() {
         return Some(WriteEffect::none(
-            "an alias of a predicate counts only if a curator of all subjects signs it",
+            "an alias of a predicate counts only if a curator of all subjects signs it. Sign \
+             it with such a curator's key",
         ));
     }
-    let rule = PredicateRule::of(body);
-    if rule.as_ref().is_some_and(|rule| rule.prefix.is_none())
+    if PredicateRule::of(body).is_some_and(|rule| rule.prefix.is_none())
         && let Some(prefixes) = confined_to(database, signers)
     {
         return Some(WriteEffect::none(format_args!(
-            "its signer curates only {prefixes}, so the rule needs a prefix"
+            "its signer curates only {prefixes}, so the rule needs a prefix (`--prefix`)"
         )));
     }
     if !is_curated(database, body) {
-        let prefixes = database.writes().prefixes().unwrap_or_default().iter();
-        let prefixes = prefixes.filter(|_| !is_predicate_alias(body));
-        let flags: Vec<_> = prefixes.map(|one| format!(" --prefix {one}")).collect();
-        return Some(WriteEffect::none(format_args!(
-            "only a curator's record of this kind counts. Sign it with a curator's key, or have an \
-             operator run `stemedb agent curator add {}{}`",
-            signers.first()?,
-            flags.concat()
-        )));
+        return Some(WriteEffect::none(curator_advice(database, body)?));
     }
-    let explanation = match confined_to(database, signers).filter(|_| rule.is_none()) {
+    let explanation = match confined_to(database, signers) {
         Some(prefixes) => format!("It counts under {prefixes}, as their curator signed it."),
-        None if rule.is_some_and(|rule| rule.terms == RuleTerms::default()) => {
-            "This rule cancels the previous rule.".to_owned()
-        }
         None => "It counts, as a curator signed it.".to_owned(),
     };
     Some(WriteEffect::of(true, explanation))
+}
+
+/// Says that a record needs a curator's signature, and how to get it.
+fn curator_advice(database: GuardedDatabase<'_>, body: &RecordBody) -> Option<String> {
+    let signers = body.authors().as_slice();
+    let signer = signers.first()?;
+    if let Some(prefixes) = confined_to(database, signers) {
+        // A new appointment replaces the curator's prefixes.
+        return Some(format!(
+            "its signer curates only {prefixes}. Sign it with another curator's key, or have an \
+             operator run `stemedb agent curator add {signer}` with a `--prefix` for each old and \
+             new prefix"
+        ));
+    }
+    let prefixes = database.writes().prefixes().unwrap_or_default().iter();
+    let prefixes = prefixes.filter(|_| !is_predicate_alias(body));
+    let flags = Vec::from_iter(prefixes.map(|one| format!(" --prefix {one}"))).concat();
+    Some(format!(
+        "its signer is not a curator. Sign it with a curator's key, or have an operator run \
+         `stemedb agent curator add {signer}{flags}`"
+    ))
 }
 
 /// The `signers` and all other keys of their identities.
@@ -315,7 +377,7 @@ fn of_retraction(
     let is_entitled = is_by_author || database.curators().of(signers).any(|it| it.takes(target));
     if is_entitled && target.assertion().is_some() {
         return (!ours.is_empty())
-            .then(|| WriteEffect::none("this retraction was itself retracted"));
+            .then(|| WriteEffect::none("this retraction was itself retracted. Sign a new one"));
     }
     let is_divisible = target.subjects() == [None, None] && !is_predicate_alias(target);
     Some(
@@ -324,7 +386,10 @@ fn of_retraction(
                 WriteEffect::of(true, format!("It retracts its target under {prefixes}."))
             }
             None if is_by_author => WriteEffect::none("the target record still counts"),
-            None => WriteEffect::none("you are neither its author nor a curator"),
+            None => WriteEffect::none(format_args!(
+                "only a curator can retract another source's record, but {}",
+                curator_advice(database, &retraction.clone().into())?
+            )),
         },
     )
 }
@@ -356,9 +421,15 @@ fn of_vote(vote: &Vote, target: Result<Envelope, RequestFault>) -> Option<WriteE
         return Some(WriteEffect::none("the vote's target is not a claim"));
     };
     Some(if claim.subject != vote.subject {
-        WriteEffect::none("the vote's subject differs from the claim's")
+        WriteEffect::none(format_args!(
+            "the vote's subject differs from the claim's, which is {}",
+            claim.subject
+        ))
     } else if voters.iter().all(|voter| authors.contains(voter)) {
-        WriteEffect::none("an author cannot vote on its own claim")
+        WriteEffect::none(
+            "a source cannot vote on its own claim. State the claim again with another \
+             confidence, or retract it",
+        )
     } else {
         WriteEffect::of(
             true,
@@ -368,9 +439,13 @@ fn of_vote(vote: &Vote, target: Result<Envelope, RequestFault>) -> Option<WriteE
 }
 
 /// The effect of a claim, in words.
-fn of_claim(claim: &Assertion, effect: Option<ClaimEffect>) -> WriteEffect {
+fn of_claim(
+    database: GuardedDatabase<'_>,
+    claim: &Assertion,
+    effect: Option<ClaimEffect>,
+) -> WriteEffect {
     let Some(effect) = effect else {
-        return WriteEffect::none("your later claims on this question count instead");
+        return WriteEffect::none(OUTDATED);
     };
     let value = printed(&claim.object);
     let when = match claim.validity.is_bounded() {
@@ -387,7 +462,10 @@ fn of_claim(claim: &Assertion, effect: Option<ClaimEffect>) -> WriteEffect {
         (Some(ExclusionReason::Inactive(_)), _) => {
             format!("{value} no longer holds, according to your claim.")
         }
-        (Some(reason), _) => return WriteEffect::none(why_excluded(reason)),
+        (Some(reason), _) => {
+            let barred = database.why_barred(claim.authors.as_slice());
+            return WriteEffect::none(barred.as_deref().unwrap_or(why_excluded(reason)));
+        }
         (None, []) if effect.is_beside_others => {
             format!("You say {value} alongside the other values of your list.")
         }
@@ -425,20 +503,29 @@ fn of_claim(claim: &Assertion, effect: Option<ClaimEffect>) -> WriteEffect {
 
 fn why_excluded(reason: ExclusionReason) -> &'static str {
     match reason {
-        ExclusionReason::Retracted(_) => "it was retracted",
-        ExclusionReason::Quarantined(_) => "a curator has quarantined the claim",
-        ExclusionReason::SourceWithdrawn { .. } => "the claim's source was withdrawn",
+        ExclusionReason::Retracted(_) => "it was retracted. State it again with the present time",
+        ExclusionReason::Quarantined(_) => "the claim is quarantined until a curator releases it",
+        ExclusionReason::SourceWithdrawn { .. } => {
+            "the source that the claim cites was withdrawn. State it again without that source"
+        }
         ExclusionReason::Superseded(_) => "another claim supersedes it",
-        ExclusionReason::SupersededEpoch { .. } => "the claim's epoch was superseded",
+        ExclusionReason::SupersededEpoch { .. } => {
+            "the claim's epoch was superseded. State it again in the newer epoch"
+        }
         ExclusionReason::Dropped => "a later edition of your table does not have the claim",
         ExclusionReason::Lapsed => "the sources have changed since the question was drawn",
-        ExclusionReason::NotCurator => "it is a decision, and you are not a curator",
+        ExclusionReason::NotCurator => {
+            "it is a decision, and you are not a curator. Sign it with a curator's key"
+        }
         ExclusionReason::Inactive(_) => "the claim is deprecated or rejected",
-        ExclusionReason::Blocked => "an operator has blocked you, or your key is revoked",
-        ExclusionReason::NotAdmitted => "no operator has admitted you",
+        ExclusionReason::Blocked => {
+            "your signing key is revoked or was blocked. `stemedb identity whois` shows the \
+             source's other keys"
+        }
+        ExclusionReason::NotAdmitted => "no operator has admitted this source",
         ExclusionReason::NotValid => "the claim does not hold now; query it with `valid_at`",
         ExclusionReason::Repeated => "your list already has that item",
-        ExclusionReason::Outdated(_) => "you have said something else since",
+        ExclusionReason::Outdated(_) => OUTDATED,
     }
 }
 

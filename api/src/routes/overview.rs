@@ -48,7 +48,7 @@ pub(crate) async fn own_rights(
     RawQuery(query): RawQuery,
 ) -> Result<Json<OwnRights>, RequestFault> {
     let agent = query::named_agent(query.as_deref())?;
-    Ok(Json(app.database()?.rights(agent)))
+    Ok(Json(app.database()?.rights(agent).await))
 }
 
 /// Get a read-only overview of the cluster.

@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use stemedb_client::typed::{get, post, understood};
 use stemedb_client::{ClientError, NodeClient};
-use terminal::console::{CommandConsole, TextTone, warn};
+use terminal::console::{CommandConsole, TextTone, tell, warn};
 use terminal::failure::CommandFailure;
 use terminal::text::harmless;
 use terminal::time_flags;
@@ -28,12 +28,12 @@ pub(crate) const AUTHORITIES: &str = "/v1/admin/authorities";
 /// Commands for curators.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum CuratorCommand {
-    /// Makes an agent a curator, of all subjects or of some, from now on
+    /// Makes a source a curator, of all subjects or of some, from now on
     Add(CuratorAppointment),
-    /// Ends an agent's role as curator; its work so far goes on counting
+    /// Ends a source's role as curator; its work so far goes on counting
     ///
     /// Its aliases, rules, decisions and retractions stay until another curator undoes them. What
-    /// it signs from now on counts like any other agent's records.
+    /// it signs from now on counts like any other source's records.
     Remove(CuratorRemoval),
     /// Lists the curators, and the retired ones whose work counts
     List(HistoryArguments),
@@ -42,45 +42,45 @@ pub enum CuratorCommand {
 /// Commands for tiers.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum TierCommand {
-    /// Grants an agent a tier, the strongest that its claims may have from now on
+    /// Grants a source a tier, the strongest that its claims may have from now on
     #[command(name = "set", alias = "grant")]
     Grant(TierGrant),
-    /// Revokes an agent's tier
+    /// Revokes a source's tier
     ///
-    /// Its claims are then treated like those of any agent without a tier: see
+    /// Its claims are then treated like those of any source without a tier: see
     /// `cluster config set --tiers-open`.
     #[command(name = "remove", alias = "revoke")]
     Revoke(AgentArgument),
-    /// Lists the agents with their granted tiers
+    /// Lists the sources with their granted tiers
     List(HistoryArguments),
 }
 
 /// Commands for agents.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum AgentCommand {
-    /// Admits an agent
+    /// Admits a source
     ///
     /// Its records then count even after `cluster config set --agents-open false`.
     #[command(name = "add", alias = "admit")]
     Admit(AgentArgument),
-    /// Revokes an agent's admission
+    /// Revokes a source's admission
     #[command(name = "remove", alias = "expel")]
     Expel(AgentArgument),
-    /// Blocks an agent whose key leaked
+    /// Blocks a source whose key leaked
     ///
     /// Its records from now on, or since --since, do not count. Answers as of an earlier time do
     /// not change.
     Block(BlockedAgent),
-    /// Lifts the block on an agent
+    /// Lifts the block on a source
     Unblock(AgentArgument),
-    /// Lists the admitted and the blocked agents
+    /// Lists the admitted and the blocked sources
     List(HistoryArguments),
 }
 
 /// Arguments of `agent block`: the agent and the start of the block.
 #[derive(Clone, Debug, clap::Args)]
 pub struct BlockedAgent {
-    /// The agent to block.
+    /// The source to block.
     #[command(flatten)]
     pub agent: AgentArgument,
     /// Records that nodes accepted after this time do not count, like 2027-01-15T12:00:00Z
@@ -92,7 +92,7 @@ pub struct BlockedAgent {
 /// A command-line argument that names an agent.
 #[derive(Clone, Debug, clap::Args)]
 pub struct AgentArgument {
-    /// The agent's id, the file with its key, or the name of its key in the key folder
+    /// The source's id, the file with its key, or the name of its key in the key folder
     #[arg(value_name = "KEY-OR-AGENT")]
     pub agent: String,
 }
@@ -100,7 +100,7 @@ pub struct AgentArgument {
 /// Arguments of `agent curator add`: the agent and the subjects that it may curate.
 #[derive(Clone, Debug, clap::Args)]
 pub struct CuratorAppointment {
-    /// The agent to appoint.
+    /// The source to appoint.
     #[command(flatten)]
     pub agent: AgentArgument,
     /// Only for this subject and all below it, like hr://team-a; repeatable, and replaces the
@@ -133,7 +133,7 @@ pub struct CuratorRemoval {
 /// Arguments of `agent tier set`: the agent and the tier to grant.
 #[derive(Clone, Debug, clap::Args)]
 pub struct TierGrant {
-    /// The agent that is granted the tier.
+    /// The source that is granted the tier.
     #[command(flatten)]
     pub agent: AgentArgument,
     /// regulatory, clinical, observational, expert, community or anecdotal, from the strongest to
@@ -145,7 +145,7 @@ pub struct TierGrant {
 /// Selects whether a list shows only the current rulings or past ones too.
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct HistoryArguments {
-    /// Includes past rulings, also revoked ones
+    /// Includes past entries, also revoked ones
     #[arg(long)]
     pub history: bool,
 }
@@ -230,7 +230,17 @@ impl AgentCommand {
                 return shown.list(admin, &rulings, &keys, console);
             }
         };
-        rule(admin, &agent.ruling(ruling, &keys)?, is, console)
+        rule(admin, &agent.ruling(ruling, &keys)?, is, console)?;
+        // The ruling is stored, so a failed request only costs this note.
+        let are_open =
+            || get(admin, AUTHORITIES).is_ok_and(|it: CurrentAuthorities| it.agents_open);
+        if !matches!(self, Self::Unblock(_)) && are_open() {
+            tell(
+                "This changes no answer yet: every source counts until `stemedb cluster config set \
+                 --agents-open false`. `stemedb agent block` stops a single source.",
+            );
+        }
+        Ok(())
     }
 }
 
@@ -252,7 +262,12 @@ impl TierCommand {
                 let mut request = agent.ruling(RulingKind::Grant, &keys)?;
                 request.tier = Some(tier.as_str().to_owned());
                 let is = format!("is granted {}", tier.as_str());
-                rule(admin, &request, &is, console)
+                rule(admin, &request, &is, console)?;
+                tell(
+                    "A grant is an upper limit, and raises no claim: each claim states its own \
+                     tier (`--source-class`).",
+                );
+                Ok(())
             }
             Self::Revoke(agent) => {
                 let request = agent.ruling(RulingKind::Revoke, &keys)?;
@@ -287,15 +302,16 @@ impl AgentArgument {
             .filter(|(_, name)| *name == self.agent)
             .collect();
         match named.as_slice() {
-            [(agent, _)] => AgentId::from_hex(agent)
-                .ok_or_else(|| CommandFailure::Failed(format!("{agent} is not an agent"))),
+            [(agent, _)] => AgentId::from_hex(agent).ok_or_else(|| {
+                CommandFailure::Failed(format!("{agent} is not the id of a source"))
+            }),
             [] => Err(CommandFailure::Usage(format!(
-                "{:?} is not an agent: give its id, 64 lower-case hex digits, a file with its key, \
+                "{:?} is not a source: give its id, 64 lower-case hex digits, a file with its key, \
                  or the name of a key in the key folder",
                 self.agent
             ))),
             _ => Err(CommandFailure::Usage(format!(
-                "several keys in the key folder are called {:?}: give the agent's id",
+                "several keys in the key folder are called {:?}: give the source's id",
                 self.agent
             ))),
         }
@@ -446,7 +462,7 @@ fn print(
     if rulings.is_empty() {
         return console.line(console.paint(TextTone::Dim, "nobody"));
     }
-    let mut table = console.table(&["Agent", "Name", "Is", "Since"]);
+    let mut table = console.table(&["Source", "Name", "Is", "Since"]);
     for ruled in rulings {
         let agent = ruled.agent_id.as_deref().unwrap_or("all others");
         let name = names.get(agent).map_or("", String::as_str);

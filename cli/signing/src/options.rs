@@ -12,14 +12,14 @@ use serde_json::Value;
 use std::path::{Path, PathBuf};
 use stemedb_client::NodeClient;
 use stemedb_client::typed::understood;
-use terminal::console::{CommandConsole, TextTone};
+use terminal::console::{CommandConsole, TextTone, warn};
 use terminal::failure::CommandFailure;
 use terminal::text::{harmless, parse_moment, words};
 
 /// The signing key and the time.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct SigningOptions {
-    /// The key file or identity to sign with [default: default.key in the key folder]
+    /// The signing key: a file, or its name [default: default.key in the key folder]
     #[arg(long, value_name = "FILE", env = "STEMEDB_KEY", hide_env_values = true)]
     pub key: Option<PathBuf>,
     /// The time to sign [default: now]
@@ -115,6 +115,8 @@ pub fn tell(
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
     if console.is_json {
+        // A script may keep only the id, and the exit code is 0.
+        warn_if_idle(answer);
         return Ok(console.json(answer)?);
     }
     let Receipt {
@@ -146,6 +148,16 @@ pub fn tell(
         console.line(note)?;
     }
     Ok(())
+}
+
+/// Warns with the node's explanation if a receipt says that its record has no effect.
+pub fn warn_if_idle(receipt: &Value) {
+    let effect = understood::<Receipt>(receipt.clone()).map(|it| it.effect);
+    if let Ok(Some(effect)) = effect
+        && !effect.counts
+    {
+        warn(&harmless(&effect.explanation));
+    }
 }
 
 /// Posts a record and returns its receipt, with the effect. `is_signed` also requests the nodes'

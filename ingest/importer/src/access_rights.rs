@@ -1,9 +1,11 @@
 //! Asks a node what the command's access key may do.
 
 use api_types::access::SubjectScope;
+use api_types::answer::AgentLimit;
 use model::{AgentId, SubjectPrefix};
 use serde_json::Value;
 use stemedb_client::NodeClient;
+use stemedb_client::typed::understood;
 use terminal::failure::CommandFailure;
 
 /// The subjects on which the access key has rights.
@@ -12,6 +14,8 @@ pub(crate) struct AccessRights {
     pub write: SubjectScope,
     /// The subjects among those that the agent in question curates.
     pub curates: SubjectScope,
+    /// The limit on the claims of the agent in question.
+    pub limit: Option<AgentLimit>,
 }
 
 impl AccessRights {
@@ -36,6 +40,7 @@ impl AccessRights {
             read: scope("read"),
             write: scope("write"),
             curates: scope("curates"),
+            limit: (rights.get("limit")).and_then(|it| understood(it.clone()).ok()),
         })
     }
 }

@@ -1,13 +1,16 @@
 //! The summary of an import: the sources of its claims, and the refusals that were not printed one
 //! by one.
 
+use super::access_rights::AccessRights;
 use super::report::RefusedLine;
 use super::sources::KnownSources;
 use model::AgentId;
 use model::record::SourceClass;
 use signing::key_folder::as_read;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use stemedb_client::NodeClient;
 use terminal::console::CommandConsole;
 use terminal::text::{counted, grouped, harmless};
 
@@ -109,12 +112,33 @@ impl SourceCounts {
         hints.take(SOURCES_SHOWN).collect()
     }
 
+    /// Asks the node about the largest sources, and describes each whose claims do not count, or
+    /// count with a weaker tier than they state. A failed request only costs its note.
+    pub(super) fn limited(&self, client: &NodeClient) -> Vec<String> {
+        let largest = self.largest_first().into_iter().take(SOURCES_SHOWN);
+        let notes = largest.filter_map(|(agent, source)| {
+            let limit = AccessRights::fetch(client, Some(agent)).ok()?.limit?;
+            let mut classes = source
+                .classes
+                .iter()
+                .filter_map(|it| SourceClass::from_word(it));
+            (classes.any(|claimed| limit.lowers(claimed)))
+                .then(|| harmless(&format!("{}: {}", source.name, limit.explanation)))
+        });
+        notes.collect()
+    }
+
+    fn largest_first(&self) -> Vec<(AgentId, &SourceClaims)> {
+        let mut sources = Vec::from_iter(self.0.iter().map(|((agent, _), it)| (*agent, it)));
+        sources.sort_by_key(|(_, it)| (Reverse(it.claims), &it.name));
+        sources
+    }
+
     /// Renders a table of the sources, most claims first; `None` if there are no sources.
     pub(super) fn table(&self, console: &CommandConsole<'_>) -> Option<String> {
-        let mut sources: Vec<_> = self.0.values().collect();
-        sources.sort_by(|a, b| b.claims.cmp(&a.claims).then_with(|| a.name.cmp(&b.name)));
+        let sources = self.largest_first();
         let mut table = console.table(&["source", "tier", "claims"]);
-        for source in sources.iter().take(SOURCES_SHOWN) {
+        for (_, source) in sources.iter().take(SOURCES_SHOWN) {
             let classes: Vec<_> = source.classes.iter().copied().collect();
             let cells = [
                 harmless(&source.name),

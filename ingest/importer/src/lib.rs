@@ -403,6 +403,11 @@ impl ImportCommand {
                 .into_iter()
                 .for_each(tell);
         }
+        if result.is_ok() && !self.dry_run && !stop.is_asked() {
+            for note in run.signer.source_counts.limited(client) {
+                terminal::console::warn(&note);
+            }
+        }
         let hint = run.signer.shared_questions.hint();
         let is_empty = run.lines == run.signer.without_value;
         if self.dry_run {

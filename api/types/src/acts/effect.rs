@@ -103,14 +103,16 @@ impl ShownActEffect {
             return "Your earlier claims could not be read.".to_owned();
         }
         let ended = match self.ended.count {
-            0 => "The act ends none of your claims.".to_owned(),
-            count => format!("The act ends {count} of your claims."),
+            0 => "This ends none of your claims.".to_owned(),
+            count => format!("This ends {count} of your claims."),
         };
         let restored = self.restored.count;
         let sentences = [
-            self.decides.then(|| "The act is a decision.".to_owned()),
+            self.decides.then(|| "This is a decision.".to_owned()),
             self.void.then(|| {
-                "It does not count: you are barred, or have said something else since.".to_owned()
+                "It does not count: you have said something else since, or an operator has blocked \
+                 or not admitted you. `stemedb query` shows the reason."
+                    .to_owned()
             }),
             Some(ended),
             (restored > 0).then(|| format!("It restores {restored} of your earlier claims.")),

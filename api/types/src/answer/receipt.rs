@@ -4,6 +4,7 @@ use super::Word;
 use crate::admin::AckScope;
 use crate::schema::Hex64;
 use model::StorageProof;
+use model::record::SourceClass;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -64,6 +65,15 @@ pub struct WriteEffect {
     pub by_curator: Option<bool>,
 }
 
+/// A limit that operators have set on the claims of an agent.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct AgentLimit {
+    /// The strongest tier that the agent's claims can have; null if they do not count at all.
+    pub tier: Option<String>,
+    /// A human-readable explanation, with the command that lifts the limit.
+    pub explanation: String,
+}
+
 /// A claim that no longer counts.
 #[derive(Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ReplacedClaim {
@@ -112,6 +122,13 @@ impl Receipt {
             signed_by: proofs.into_iter().map(NodeSignature::from).collect(),
             ..self
         }
+    }
+}
+
+impl AgentLimit {
+    /// Whether a claim that states the tier `claimed` counts less than that, or not at all.
+    pub fn lowers(&self, claimed: SourceClass) -> bool {
+        (self.tier.as_deref()).is_none_or(|tier| SourceClass::from_word(tier) > Some(claimed))
     }
 }
 

@@ -135,11 +135,17 @@ impl AliasArguments {
                     accepted: vec![pair(predicate, &from, &to)],
                     ..AliasVerdicts::default()
                 };
-                add(
-                    &writer(client, &signing, keys, console)?,
-                    &verdicts,
-                    console,
-                )
+                let writer = writer(client, &signing, keys, console)?;
+                add(&writer, &verdicts, console)?;
+                // The preferred name may well be new, but one of the two must have claims.
+                let pair = pair(predicate, &from, &to);
+                if let Ok([from, to]) = unknown_names(client, &pair).as_deref() {
+                    warn(&harmless(&format!(
+                        "the alias changes no answer yet: neither {from} nor {to} has claims. \
+                         Check the spelling"
+                    )));
+                }
+                Ok(())
             }
             Some(AliasTask::Refuse {
                 one,
@@ -149,7 +155,11 @@ impl AliasArguments {
             }) => {
                 let writer = writer(client, &signing, keys, console)?;
                 let pair = pair(predicate, &one, &other);
-                warn_of_unknown(client, &pair)?;
+                for name in unknown_names(client, &pair)? {
+                    warn(&harmless(&format!(
+                        "{name} has no claims: check the spelling"
+                    )));
+                }
                 let created = refuse(&writer, &[pair])?;
                 let existing = 1 - created;
                 Ok(match console.is_json {
@@ -261,8 +271,9 @@ fn add(
     Ok(())
 }
 
-/// Warns if either name has no claims, since refusing a mistyped name would silently do nothing.
-fn warn_of_unknown(client: &NodeClient, pair: &NamePair) -> Result<(), CommandFailure> {
+/// The names of a pair that have no claims, which suggests a typing error.
+fn unknown_names(client: &NodeClient, pair: &NamePair) -> Result<Vec<String>, CommandFailure> {
+    let mut unknown = Vec::new();
     for name in [&pair.from, &pair.to] {
         let terms = [
             (pair.kind.as_str(), name.as_str()),
@@ -275,12 +286,10 @@ fn warn_of_unknown(client: &NodeClient, pair: &NamePair) -> Result<(), CommandFa
             .parsed::<QueryAnswer>()
             .is_ok_and(|it| it.result.answers.is_empty())
         {
-            warn(&harmless(&format!(
-                "{name} has no claims: check the spelling"
-            )));
+            unknown.push(name.clone());
         }
     }
-    Ok(())
+    Ok(unknown)
 }
 
 /// Records that the names of each pair are distinct. Returns the number of new refusals.

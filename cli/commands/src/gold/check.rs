@@ -8,10 +8,10 @@ use api_types::answer::Answer;
 use importer::bulk::send_all;
 use model::comparison::{Quantity, unit_in_force, unit_key, unit_of_truth};
 use model::record::Outcome;
-use model::{AgentId, InputRefusal, RecordId, Timestamp};
+use model::{AgentId, InputRefusal, RecordId, RecordKind, Timestamp};
 use serde_json::json;
 use signing::key_folder::NamedKey;
-use signing::options::SigningOptions;
+use signing::options::{SigningOptions, post_for_effect, warn_if_idle};
 use signing::{refused, signed_line, sole_author};
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -24,7 +24,7 @@ use terminal::text::{harmless, short};
 /// Arguments of `gold check`: whether to sign the outcomes, and with which key.
 #[derive(Clone, Debug, clap::Args)]
 pub struct CheckGold {
-    /// Signs and sends the outcomes; a gold standard counts once for an author, however often this
+    /// Signs and sends the outcomes; a gold standard counts once for a source, however often this
     /// runs
     #[arg(long)]
     pub sign: bool,
@@ -67,7 +67,11 @@ impl CheckGold {
         if let Some(key) = key {
             let counting = measured.iter().filter(|one| one.counts);
             let signed = |one| self.outcome(one, &key).map_err(|refusal| refused(&refusal));
-            send_all(client, counting.map(signed))?;
+            send_all(client, counting.clone().map(signed))?;
+            // All outcomes have one signer, so the effect of the first stands for all.
+            if let Some(line) = counting.map(signed).next().transpose()? {
+                warn_if_idle(&post_for_effect(client, RecordKind::Outcome, &line, false)?);
+            }
         }
         show(&measured, self.sign, console)
     }
@@ -195,7 +199,7 @@ fn show(
         let outcomes: Vec<_> = outcomes.collect();
         return Ok(console.json(&json!({ "signed": signed, "outcomes": outcomes }))?);
     }
-    let mut table = console.table(&["question", "agent", "says", ""]);
+    let mut table = console.table(&["question", "source", "says", ""]);
     for one in measured {
         let (tone, verdict) = match (one.correct, one.counts) {
             (true, true) => (TextTone::Good, "right"),
