@@ -32,6 +32,7 @@ mod disk_space;
 mod disputes;
 mod downloads;
 mod editions;
+mod effects;
 mod environment;
 mod erased_bytes;
 mod erased_rows;

@@ -257,9 +257,20 @@ fn as_problem(mut response: Response) -> Response {
     problem
 }
 
-/// The response for a path that matches no route.
-pub(crate) async fn no_such_path() -> RequestFault {
-    RequestFault::NotFound("there is no such path")
+/// The response for a path that matches no route of `listener`.
+pub(super) fn no_such_path(listener: RouteGroup, path: &str) -> RequestFault {
+    let is_admin_path = path.starts_with("/v1/admin/");
+    RequestFault::NotFound(match (listener == RouteGroup::Admin, is_admin_path) {
+        (true, false) => {
+            "this is the node's admin port, which does not serve this path: use its client port \
+             (`--url`), 18180 by default"
+        }
+        (false, true) => {
+            "this is the node's client port, which does not serve this path: use its admin port \
+             (`--admin-url`), 18181 by default"
+        }
+        (true, true) | (false, false) => "there is no such path",
+    })
 }
 
 /// Logs a handler's panic, and returns an internal error response.

@@ -59,12 +59,14 @@ use crate::places::SharedPlaces;
 use crate::settings::ApiSettings;
 use axum::Router;
 use axum::extract::Request;
+use axum::http::Uri;
 use axum::middleware::from_fn_with_state;
 use axum::response::Response;
 use context::{HandlerState, SharedState};
 use futures_util::future::BoxFuture;
 use policy::RouteGroup;
 use std::fmt;
+use std::future::ready;
 use std::sync::Arc;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -144,8 +146,11 @@ fn client_router(app: SharedState) -> Router {
     let docs: Router<SharedState> = SwaggerUi::new("/docs")
         .config(Config::from("/v1/openapi.json"))
         .into();
-    let router = behind(&app, RouteGroup::Client, client_routes())
-        .merge(elsewhere(&app, docs.merge(dashboard)));
+    let router = behind(&app, RouteGroup::Client, client_routes()).merge(elsewhere(
+        &app,
+        RouteGroup::Client,
+        docs.merge(dashboard),
+    ));
     router.with_state(app)
 }
 
@@ -162,7 +167,11 @@ fn admin_router(database: Arc<dyn Database>, settings: ApiSettings, places: Plac
     let app = share(database, settings, places, || {
         admin_openapi().to_json().unwrap_or_default()
     });
-    let router = behind(&app, RouteGroup::Admin, admin_routes()).merge(elsewhere(&app, console));
+    let router = behind(&app, RouteGroup::Admin, admin_routes()).merge(elsewhere(
+        &app,
+        RouteGroup::Admin,
+        console,
+    ));
     router.with_state(app)
 }
 
@@ -237,8 +246,12 @@ fn behind(app: &SharedState, group: RouteGroup, routes: DescribedRoutes) -> Rout
 
 /// Wraps routes that are not in the OpenAPI document in the middleware, with a fallback for
 /// unmatched paths.
-fn elsewhere(app: &SharedState, routes: Router<SharedState>) -> Router<SharedState> {
-    let router = routes.fallback(layers::no_such_path);
+fn elsewhere(
+    app: &SharedState,
+    listener: RouteGroup,
+    routes: Router<SharedState>,
+) -> Router<SharedState> {
+    let router = routes.fallback(move |uri: Uri| ready(layers::no_such_path(listener, uri.path())));
     router.layer(from_fn_with_state(
         (app.clone(), RouteGroup::Files),
         layers::front,

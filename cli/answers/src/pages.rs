@@ -5,7 +5,7 @@ use super::rows::{ClaimRows, columns};
 use super::source_titles::SourceTitles;
 use super::tables::{ReadableAnswer as _, ShowOptions};
 use crate::record_name::complete_ids;
-use api_types::answer::QueryAnswer;
+use api_types::answer::{QueryAnswer, Terms};
 use serde_json::Value;
 use signing::key_folder::KeyFolder;
 use std::path::{Path, PathBuf};
@@ -15,6 +15,12 @@ use stemedb_client::whole_answer::whole;
 use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 use terminal::row_writer::{RowFormat, RowWriter};
+use terminal::text::harmless;
+
+/// The most predicates of a subject that are compared with one that it lacks.
+const PREDICATES_READ_MAX: usize = 1000;
+/// The most predicates that are suggested, the most similar first.
+const PREDICATES_SHOWN_MAX: usize = 12;
 
 /// How much of an answer is printed, and how.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -103,6 +109,12 @@ impl PageOptions {
             if !matches!(printer, PagePrinter::Json(_)) {
                 titles.complete(client, &mut answer)?;
             }
+            if let PagePrinter::Tables { show, .. } = &mut printer
+                && answer.pointer("/result/answers/0").is_none()
+                && let Some(advice) = other_predicates(client, &parameters)
+            {
+                show.advice = advice;
+            }
             let next = answer.pointer("/meta/cursor").and_then(Value::as_str);
             let next = next.filter(|_| self.all).map(str::to_owned);
             printer.print(answer, next.is_none(), self.all)?;
@@ -113,6 +125,31 @@ impl PageOptions {
             parameters.push(("cursor", next));
         }
     }
+}
+
+/// Lists the predicates of the subject that was asked about, if the asked predicate is not among
+/// them. A failed request only costs this advice.
+fn other_predicates(client: &NodeClient, parameters: &[(&str, String)]) -> Option<String> {
+    let given = |wanted| parameters.iter().find(|(name, _)| *name == wanted);
+    let ((_, subject), (_, predicate)) = (given("subject")?, given("predicate")?);
+    let terms = [
+        ("subject", subject.clone()),
+        ("by", "predicate".to_owned()),
+        ("limit", PREDICATES_READ_MAX.to_string()),
+    ];
+    let page: Terms = client.get("/v1/terms", &terms).ok()?.parsed().ok()?;
+    let mut names = Vec::from_iter(page.terms.into_iter().map(|term| term.name));
+    if names.is_empty() || names.contains(predicate) {
+        return None;
+    }
+    names.sort_by_cached_key(|name| strsim::osa_distance(name, predicate));
+    if names.len() > PREDICATES_SHOWN_MAX {
+        names.splice(PREDICATES_SHOWN_MAX.., ["…".to_owned()]);
+    }
+    let names = names.join(", ");
+    Some(harmless(&format!(
+        "{subject} has other predicates: {names}"
+    )))
 }
 
 impl PagePrinter<'_, '_> {

@@ -43,6 +43,8 @@ pub struct ShowOptions<'a, 'c> {
     pub agents: BTreeMap<String, String>,
     /// Whether to print one row per value, with short ids, rather than one row per claim.
     pub is_by_value: bool,
+    /// What to suggest if there are no claims.
+    pub(crate) advice: String,
 }
 
 /// A node's response that can be printed in human-readable form.
@@ -59,7 +61,7 @@ impl ReadableAnswer for QueryAnswer {
         show.age(meta)?;
         if result.answers.is_empty() && meta.damaged.is_empty() && meta.cursor.is_none() {
             show.console.line("There are no claims on that.")?;
-            tell("Names must match exactly; `stemedb search WORDS` finds similar ones.");
+            tell(&show.advice);
             return Ok(());
         }
         for (position, answer) in result.answers.iter().enumerate() {
@@ -125,6 +127,7 @@ impl<'a, 'c> ShowOptions<'a, 'c> {
             sources: BTreeMap::new(),
             agents: BTreeMap::new(),
             is_by_value: false,
+            advice: "Names must match exactly; `stemedb search WORDS` finds similar ones.".into(),
         }
     }
 }
@@ -138,7 +141,7 @@ impl ShowOptions<'_, '_> {
             return Ok(());
         }
         let warning = "This may be stale: the nodes that answered have been away, and no other \
-            owner could be reached.";
+            copy could be reached.";
         let warning = self.console.paint(TextTone::Warning, warning);
         self.console.line(warning)
     }

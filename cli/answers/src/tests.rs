@@ -334,7 +334,7 @@ fn layers_show_a_row_a_tier() {
 #[test]
 fn an_answer_of_unknown_age_comes_with_a_warning() {
     let old = decided().replace(r#""freshness_ms":0"#, r#""freshness_ms":null"#);
-    let warning = "This may be stale: the nodes that answered have been away, and no other owner \
+    let warning = "This may be stale: the nodes that answered have been away, and no other copy \
         could be reached.\n";
     assert_eq!(
         shown(&old, true),

@@ -59,7 +59,8 @@ pub(super) fn object(
 ) -> Result<Object, InputRefusal> {
     let mut kind = None;
     let mut value = None;
-    reader.object(path, |reader, key| {
+    let shape = r#"a type and a value, like {"type": "Text", "value": "Sucre"}"#;
+    reader.object_like(path, shape, |reader, key| {
         let path = JsonPath::Member(&path, key);
         match key {
             "type" => once(&mut kind, path, || reader.string(path)),

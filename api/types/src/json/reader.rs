@@ -57,9 +57,20 @@ impl<'a> JsonReader<'a> {
     pub(crate) fn object(
         &mut self,
         path: JsonPath<'_>,
+        member: impl FnMut(&mut Self, &str) -> Result<(), InputRefusal>,
+    ) -> Result<(), InputRefusal> {
+        self.object_like(path, "an object", member)
+    }
+
+    /// Reads an object as [`Self::object`] does. `expected` describes it in the error for a value
+    /// of another type.
+    pub(crate) fn object_like(
+        &mut self,
+        path: JsonPath<'_>,
+        expected: &'static str,
         mut member: impl FnMut(&mut Self, &str) -> Result<(), InputRefusal>,
     ) -> Result<(), InputRefusal> {
-        self.open(b'{', path, "an object")?;
+        self.open(b'{', path, expected)?;
         let mut is_first = true;
         while !self.ends(b'}', is_first)? {
             let key = self.key()?;

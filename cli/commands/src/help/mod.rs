@@ -3,6 +3,7 @@
 //! It changes how the command line is shown, never what it accepts.
 
 use crate::arguments::{CliArguments, CliCommand};
+use clap::error::{ContextKind, ContextValue};
 use clap::parser::ValueSource;
 use clap::{Arg, Command, CommandFactory as _, FromArgMatches as _};
 use std::ffi::OsString;
@@ -30,6 +31,11 @@ const GROUPS: [(&str, &[&str]); 5] = [
 const EXAMPLES: &str = include_str!("examples.txt");
 const EXAMPLES_SHOWN_MAX: usize = 3;
 
+/// The most edits that turn an unknown command into one that is suggested for it.
+const TYPOS_MAX: usize = 2;
+/// The most commands that are suggested for an unknown one.
+const SUGGESTIONS_MAX: usize = 5;
+
 /// The settings whose flags the help shows.
 const SETTINGS_SHOWN: [&str; 2] = ["data_dir", "cluster_key_file"];
 /// Additional settings whose flags only the help of `serve` shows.
@@ -53,7 +59,8 @@ pub(super) fn parse(
     arguments: impl IntoIterator<Item = impl Into<OsString> + Clone>,
 ) -> Result<CliArguments, clap::Error> {
     let mut command = command();
-    let mut matches = command.try_get_matches_from_mut(arguments)?;
+    let matches = command.try_get_matches_from_mut(arguments);
+    let mut matches = matches.map_err(|error| with_present_commands(error, &mut command))?;
     let origin = |flag| match matches.value_source(flag) {
         Some(ValueSource::CommandLine) => AddressOrigin::Flag,
         Some(ValueSource::EnvVariable) => AddressOrigin::Environment,
@@ -72,6 +79,42 @@ pub(super) fn parse(
         parsed.at.url = merge.own_folder();
     }
     Ok(parsed)
+}
+
+/// If `error` is about an unknown top-level command, suggests similar commands of any level. clap
+/// would suggest only top-level ones, including former names.
+fn with_present_commands(mut error: clap::Error, root: &mut Command) -> clap::Error {
+    let usage = ContextValue::StyledStr(root.render_usage());
+    let is_top_level = error.get(ContextKind::Usage) == Some(&usage);
+    let typed = error.get(ContextKind::InvalidSubcommand);
+    let Some(typed) = typed.filter(|_| is_top_level).map(ToString::to_string) else {
+        return error;
+    };
+    let mut similar = Vec::new();
+    let mut parents = vec![(String::new(), &*root)];
+    while let Some((parent, command)) = parents.pop() {
+        let shown = command.get_subcommands().filter(|it| !it.is_hide_set());
+        for command in shown.filter(|it| it.get_name() != "help") {
+            let path = format!("{parent}{}", command.get_name());
+            parents.push((format!("{path} "), command));
+            similar.push((strsim::osa_distance(&typed, command.get_name()), path));
+        }
+    }
+    similar.sort();
+    let nearest = similar.first().map(|(typos, _)| *typos.min(&TYPOS_MAX));
+    similar.retain(|(typos, path)| {
+        Some(*typos) == nearest || (nearest > Some(0) && path.starts_with(&typed))
+    });
+    let paths = similar.into_iter().map(|(_, path)| path);
+    let paths = Vec::from_iter(paths.take(SUGGESTIONS_MAX));
+    match paths.is_empty() {
+        true => error.remove(ContextKind::SuggestedSubcommand),
+        false => error.insert(
+            ContextKind::SuggestedSubcommand,
+            ContextValue::Strings(paths),
+        ),
+    };
+    error
 }
 
 /// Builds the clap command tree, with grouped commands and examples in its help.

@@ -109,6 +109,28 @@ fn every_former_name_parses() {
 }
 
 #[test]
+fn an_unknown_command_is_answered_with_present_commands_of_any_level() {
+    for (line, expected) in [
+        ("table", Some("exists: 'show table'")),
+        ("tabel", Some("exists: 'show table'")),
+        ("doktor", Some("exists: 'cluster doctor'")),
+        ("qeury", Some("exists: 'query'")),
+        ("cont", Some("exists: 'contested'")),
+        ("show tabel", Some("'table'")),
+        ("frobnicate", None),
+    ] {
+        let words = ["stemedb"].into_iter().chain(line.split(' '));
+        let message = parse(words).unwrap_err().to_string();
+        let tip = message.lines().find(|line| line.contains("tip:"));
+        assert_eq!(tip.is_some(), expected.is_some(), "{message}");
+        assert!(
+            tip.unwrap_or("").contains(expected.unwrap_or("")),
+            "{message}"
+        );
+    }
+}
+
+#[test]
 fn serve_takes_the_flag_of_every_setting() {
     let root = command();
     let serve = root.find_subcommand("serve").unwrap();

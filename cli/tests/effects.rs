@@ -1,0 +1,142 @@
+//! Whatever a command stores without effect says so, and names the way on. Also the messages for
+//! the mistakes of a first hour.
+
+use crate::support::folder::NodeFolder;
+use crate::support::{client, post};
+
+/// A node with the curator `cat`, the curator `tom` of `hr://`, and `ann` and `bob`, who are none.
+fn node_with_keys() -> NodeFolder {
+    let node = NodeFolder::start();
+    node.add_curator();
+    for name in ["ann", "bob", "tom"] {
+        node.run(&format!("identity add --name {name} --out keys/{name}.key"));
+    }
+    node.run("agent curator add tom --prefix hr://");
+    node
+}
+
+/// Runs a command that must succeed, and expects all `texts` in its output.
+#[track_caller]
+fn says(node: &NodeFolder, line: &str, texts: &[&str]) {
+    let said = node.run(line);
+    assert!(texts.iter().all(|it| said.contains(it)), "{line}: {said}");
+}
+
+fn id(node: &NodeFolder, line: &str) -> String {
+    node.json(line)["id"].as_str().unwrap().to_owned()
+}
+
+#[test]
+fn what_needs_a_curator_says_how_to_get_one() {
+    let node = node_with_keys();
+    let claim = id(&node, "assert geo://a capital X --key bob");
+    node.run("gold add geo://a capital X");
+    for (key, why) in [
+        ("ann", "its signer is not a curator"),
+        ("tom", "its signer curates only hr://"),
+    ] {
+        let advice = [why, "`stemedb agent curator add "];
+        for line in [
+            "predicate rule set capital --prefix geo:// --prefer bob",
+            "predicate rule set capital --prefix geo:// --synonyms X=Y --json",
+            "record add alias geo://a geo://b",
+            "gold add geo://a capital Y",
+            &format!("retract {claim}"),
+        ] {
+            let texts = ["without effect", advice[0], advice[1]];
+            says(&node, &format!("{line} --key {key}"), &texts);
+        }
+        let decision = format!("assert geo://a area 1 --meta decision=so --key {key}");
+        says(&node, &decision, &["It is no decision", why]);
+    }
+    for line in ["predicate set capital --many", "gold check --sign"] {
+        says(&node, &format!("{line} --key ann"), &["not a curator"]);
+    }
+    assert!(!node.run("gold check --sign").contains("without effect"));
+    let line = "predicate rule set capital --fallback newest --key ann --json";
+    assert!(node.warns(line).contains("without effect"));
+    let vote = format!("record add vote {claim} 1 --key bob");
+    says(&node, &vote, &["without effect", "another confidence"]);
+}
+
+#[test]
+fn a_rule_says_whether_it_only_breaks_ties() {
+    let node = node_with_keys();
+    for (key, value) in [("ann", "X"), ("tom", "X"), ("bob", "Y")] {
+        node.run(&format!("assert geo://a capital {value} --key {key}"));
+    }
+    for (flags, texts, winner) in [
+        ("--prefer bob", ["only breaks ties", "`--strict`"], "X"),
+        ("--strict", ["preferred source", "now wins outright"], "Y"),
+        ("--ties --synonyms A=B", ["ties", "synonyms count"], "X"),
+    ] {
+        let line = format!("predicate rule set capital {flags}");
+        says(&node, &line, &texts);
+        let answer = &node.json("query geo://a capital")["result"]["answers"][0];
+        assert_eq!(answer["winner"]["object"]["value"], winner, "{flags}");
+    }
+    says(&node, "predicate rule remove capital", &["cancels"]);
+    says(&node, "alias add no://a no://b", &["no answer yet"]);
+    assert_eq!(node.warns("alias add geo://a geo://new"), "");
+}
+
+#[test]
+fn a_tier_that_is_not_granted_is_named_with_the_command_that_grants_it() {
+    let node = node_with_keys();
+    let claim = |tier: &str| format!("assert geo://a {tier} 1 --source-class {tier} --key ann");
+    assert!(!node.run(&claim("regulatory")).contains("count only"));
+    says(&node, "agent tier set ann expert", &["raises no claim"]);
+    let advice = "`stemedb agent tier set ";
+    says(&node, &claim("clinical"), &["only as expert", advice]);
+    assert!(!node.run(&claim("expert")).contains("count only"));
+
+    node.run("cluster config set --tiers-open false");
+    node.write("t.csv", "id,size\na,1\n");
+    let import = "import t.csv --subject t://{id} --source Shop";
+    says(&node, import, &["Shop: ", "only as anecdotal", advice]);
+}
+
+#[test]
+fn a_source_that_is_blocked_or_not_admitted_learns_of_it() {
+    let node = node_with_keys();
+    says(&node, "agent add ann", &["changes no answer yet"]);
+    says(&node, "agent remove bob", &["`stemedb agent block`"]);
+    node.run("agent block cat");
+    let unblock = ["without effect", "`stemedb agent unblock "];
+    says(&node, "assert geo://a capital X", &unblock);
+    says(&node, "predicate rule set capital --prefer ann", &unblock);
+    says(&node, "predicate set capital --many", &unblock);
+
+    node.run("cluster config set --agents-open false");
+    let admit = ["only admitted sources count", "`stemedb agent add "];
+    says(&node, "assert geo://a capital X --key bob", &admit);
+    node.write("t.csv", "id,size\na,1\n");
+    let import = "import t.csv --subject t://{id} --source Shop";
+    says(&node, import, &admit);
+    assert_eq!(node.warns("agent add Shop"), "");
+    assert!(!node.run(import).contains("no effect"));
+}
+
+#[test]
+fn a_mistake_of_the_first_hour_is_answered_with_what_was_meant() {
+    let node = node_with_keys();
+    node.run("assert geo://a area 1");
+    node.run("assert geo://a capital X");
+    assert_eq!(
+        node.warns("query geo://a capitol"),
+        "geo://a has other predicates: capital, area\n"
+    );
+    assert!(node.warns("query geo://b capital").contains("search"));
+
+    let (url, admin_url) = (&node.node.url, &node.node.admin_url);
+    let said = node.warns(&format!("query geo://a --url {admin_url}"));
+    assert!(said.contains("use its client port (`--url`)"), "{said}");
+    assert!(!said.contains("earlier release"), "{said}");
+    let said = node.warns(&format!("node list --url {url} --admin-url {url}"));
+    assert!(said.contains("use its admin port"), "{said}");
+
+    let claim = br#"{"subject": "geo://a", "predicate": "capital", "object": "X"}"#;
+    let (status, problem) = post(&client(), &format!("{url}/v1/assert"), claim).unwrap();
+    assert_eq!(status, 422);
+    assert!(problem.contains(r#"like {\"type\": \"Text\""#), "{problem}");
+}
