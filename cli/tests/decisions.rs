@@ -329,7 +329,7 @@ fn a_report_names_its_shares_and_calls_nothing_agreed_that_is_opposed() {
         report.contains("a share of 95.0 % of the evidence"),
         "{report}"
     );
-    assert!(report.contains("| share of authors |"), "{report}");
+    assert!(report.contains("| share of sources |"), "{report}");
     node.says("decide geo://BO capital LaPaz --reason seat");
     let report = node.prints("report geo://BO");
     assert!(report.contains("## capital: decided"), "{report}");

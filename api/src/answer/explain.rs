@@ -132,6 +132,8 @@ fn why_it_won(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
         Some(rival) => format!("{what} {} against {}", weight(winner), weight(rival)),
         None => format!("{what} {}", weight(winner)),
     };
+    // Answers under lens version 4, which have no support data, must stay byte-identical.
+    let sources = claims.support().map_or("authors", |_| "sources");
     let why = match decision.reason {
         DecidingReason::OnlyCandidate if !decision.beside.is_empty() => {
             return format!(
@@ -148,14 +150,16 @@ fn why_it_won(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
             }
             None => "it is the newest".into(),
         },
-        DecidingReason::HighestConfidence => against("its authors are surest: confidence", second),
+        DecidingReason::HighestConfidence => {
+            against(&format!("its {sources} are surest: confidence"), second)
+        }
         DecidingReason::HighestWeight => against("its confidence times trust is highest:", second),
         DecidingReason::MostAuthors => against(
-            "most authors hold its value:",
+            &format!("most {sources} hold its value:"),
             other_value(decision, claims),
         ),
         DecidingReason::MostSupport => against(
-            "most authors and votes stand behind its value:",
+            &format!("most {sources} and votes stand behind its value:"),
             other_value(decision, claims),
         ),
         DecidingReason::HigherTier => match second {
@@ -189,7 +193,7 @@ fn why_it_won(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
         DecidingReason::PreferredSource
         | DecidingReason::RuleFallback
         | DecidingReason::SameSource => "a rule says so".into(),
-        DecidingReason::TieMoreAuthors => "all else is equal and more authors hold it".into(),
+        DecidingReason::TieMoreAuthors => format!("all else is equal and more {sources} hold it"),
         DecidingReason::TieNewer => "all else is equal and it is newer".into(),
         DecidingReason::TieNoOutlier
         | DecidingReason::TieFirstSource
@@ -232,7 +236,7 @@ fn tied_count(decision: &WinningClaim, claims: NumberedClaims<'_>) -> Option<Str
     claims.support().filter(|_| counts)?;
     let tiebreaks = [
         (DecidingReason::TieNewer, "it is newer"),
-        (DecidingReason::TieMoreAuthors, "more authors hold it"),
+        (DecidingReason::TieMoreAuthors, "more sources hold it"),
     ];
     let plain = tiebreaks.iter().find(|(it, _)| *it == decision.reason);
     let why = last_resort(decision, claims).or(plain.map(|(_, why)| (*why).to_owned()))?;
@@ -413,6 +417,7 @@ fn source_name(winner: &RankedClaim, claims: NumberedClaims<'_>) -> String {
             .authors
             .as_slice()
             .first()?;
+        // The Python client looks for "agent" and an id, to put a name in their place.
         Some(format!("agent {:.8}", first.to_string()))
     };
     (claims.winning_source.map(shortened).or_else(author)).unwrap_or_default()
@@ -481,8 +486,8 @@ fn tier(ranked: &RankedClaim, claims: NumberedClaims<'_>) -> String {
 /// Explains how many authors state a constraint, and its strongest tier.
 pub(super) fn constraint(constraint: &RuleValue, tier: SourceClass) -> String {
     let authors = match constraint.authors.len() {
-        1 => "1 author states it".to_owned(),
-        several => format!("{several} authors state it"),
+        1 => "1 source states it".to_owned(),
+        several => format!("{several} sources state it"),
     };
     format!(
         "{authors}; the strongest claim counts as {}.",
@@ -509,7 +514,7 @@ fn verdict(conflict: &LensConflict, version: LensVersion) -> String {
         false => (values, "values"),
     };
     match conflict.verdict {
-        ConflictVerdict::Silent => "No author states a value.".into(),
+        ConflictVerdict::Silent => "No source states a value.".into(),
         ConflictVerdict::Unanimous if values > 1 => {
             format!("Everybody states the same {values} values.")
         }
@@ -599,7 +604,7 @@ pub(super) fn exclusion(
         ),
         ExclusionReason::NotCurator => excuse(
             "not_curator",
-            "It is a decision, and its author was no curator, or that work was withdrawn.".into(),
+            "It is a decision, and its source was no curator, or that work was withdrawn.".into(),
         ),
         ExclusionReason::Inactive(lifecycle) => {
             let state = match lifecycle {
@@ -614,11 +619,11 @@ pub(super) fn exclusion(
         }
         ExclusionReason::Blocked => excuse(
             "blocked",
-            "It came after an operator blocked its author, or after its key was revoked.".into(),
+            "It came after an operator blocked its source, or after its key was revoked.".into(),
         ),
         ExclusionReason::NotAdmitted => excuse(
             "not_admitted",
-            "Only the claims of admitted agents count, and its author is none.".into(),
+            "Only the claims of admitted sources count, and its source is not admitted.".into(),
         ),
         ExclusionReason::NotValid => excuse(
             "not_valid",
@@ -626,13 +631,13 @@ pub(super) fn exclusion(
         ),
         ExclusionReason::Repeated => excuse(
             "repeated",
-            "It adds an item that its author already states.".into(),
+            "It adds an item that its source already states.".into(),
         ),
         ExclusionReason::Outdated(by) => ExclusionExcuse {
             outdated_by: Some(by),
             ..excuse(
                 "outdated",
-                format!("Its authors have said something else since: {by}."),
+                format!("Its source has said something else since: {by}."),
             )
         },
     }

@@ -26,7 +26,7 @@ pub struct ConstraintsCommand {
     /// Only rules valid at this time, or `any` [default: --as-of]
     #[arg(long, value_name = "TIME", value_parser = time_flags::for_time_parameter)]
     pub valid_at: Option<String>,
-    /// How many replicas must answer: one or all
+    /// How many copies must be read: one or all
     #[arg(long)]
     pub consistency: Option<String>,
 }
@@ -110,7 +110,7 @@ impl ReadableAnswer for ConstraintsAnswer {
         }
         if result.must_use.iter().any(|binding| binding.is_conflicting) {
             let warning = "! is both required and forbidden. The conflict is unresolved: ask the \
-                 authors of both claims.";
+                 sources of both claims.";
             let warning = show.console.paint(TextTone::Bad, warning);
             show.console.line(warning)?;
         }

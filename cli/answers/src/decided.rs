@@ -223,7 +223,7 @@ fn confidence(decided: &Decided) -> Option<String> {
             format!("Confidence: a probability of {part}, calibrated by gold standards.")
         }
         "stated" => format!(
-            "Confidence: {}, from what its authors state.",
+            "Confidence: {}, from what its sources state.",
             fraction(confidence)
         ),
         _ if has_outranked_value(decided) => format!(

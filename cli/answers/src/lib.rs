@@ -82,7 +82,7 @@ pub struct ReadTerms {
     /// Whether aliases are followed.
     #[command(flatten)]
     pub aliases: AliasTerms,
-    /// Only claims of this agent
+    /// Only claims signed by this source
     #[arg(long, value_name = "AGENT_ID")]
     pub agent: Option<String>,
     /// Only claims of this tier
@@ -129,7 +129,7 @@ pub struct ReadTerms {
     /// Options that control when two values count as equal.
     #[command(flatten)]
     pub comparison: ComparisonTerms,
-    /// How many replicas must answer: one or all
+    /// How many copies must be read: one or all
     #[arg(long)]
     pub consistency: Option<String>,
     /// Refuses an answer that may be older than this, like 10s

@@ -38,10 +38,10 @@ pub enum PredicateCommand {
 pub struct SetPredicate {
     /// The predicate, like capital
     pub predicate: String,
-    /// Keeps each of an author's values until it is retracted
+    /// Keeps each of a source's values until it is retracted
     #[arg(long)]
     pub many: bool,
-    /// Lets an author's newer claim replace its older ones: the default
+    /// Lets a source's newer claim replace its older ones: the default
     #[arg(long, conflicts_with = "many")]
     pub one: bool,
     /// The meaning of the predicate
@@ -148,7 +148,7 @@ impl SetPredicate {
         if self.many && before.cardinality != "many" && !console.is_json {
             tell(
                 "With many values, a value counts again if `stemedb assert`, a write-only key or \
-                 an earlier release had replaced it. Its author can remove it with `stemedb record \
+                 an earlier release had replaced it. Its source can remove it with `stemedb record \
                  value remove`, and --one undoes the change.",
             );
         }

@@ -33,7 +33,7 @@ pub struct ClaimTerms {
     /// Only with this predicate
     #[arg(long)]
     pub predicate: Option<String>,
-    /// Only claims of this agent
+    /// Only claims signed by this source
     #[arg(long, value_name = "AGENT_ID")]
     pub agent: Option<String>,
     /// Only claims that cite this source

@@ -191,7 +191,7 @@ impl std::fmt::Display for WithdrawnWork {
         if let Some(keys) = self.keys.as_ref().filter(|it| !it.restored_by.is_empty()) {
             write!(
                 f,
-                "\nthe keys of sources or agents have changed; to restore them, a curator (who \
+                "\nthe keys of sources have changed; to restore them, a curator (who \
                  adds --key NAME) runs:\n    {}",
                 keys.restored_by.join("\n    ")
             )?;

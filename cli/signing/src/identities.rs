@@ -102,7 +102,7 @@ pub fn how_to_get_a_key(
         joins.join("\n    ")
     );
     if identities.len() > 1 {
-        text.push_str("\n  several identities have this name; to see them:\n    ");
+        text.push_str("\n  several sources have this name; to see them:\n    ");
         text.push_str(&command(&["whois", name], client, None));
     }
     text
@@ -114,7 +114,7 @@ pub fn how_to_admit(key: AgentId, identity: &str, client: &NodeClient) -> String
     let [link, succeed] = ["link", "succeed"]
         .map(|verb| command(&[verb, &key, "--identity", identity], client, None));
     format!(
-        "Where a key of that identity is, or as a curator (who adds --key NAME), run one of:\n  \
+        "Where a key of that source is, or as a curator (who adds --key NAME), run one of:\n  \
          to use both keys:\n    {link}\n  to replace a key that is lost or no longer used:\n    \
          {succeed}"
     )

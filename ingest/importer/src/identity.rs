@@ -249,7 +249,7 @@ impl NameRefusal<'_> {
         let id = key.to_string();
         let unlink = ["unlink", &id, "--identity", asked, "--key", self.name];
         CommandFailure::Refused(format!(
-            "this machine's key for {} has asked to join another identity, and is not admitted, or \
+            "this machine's key for {} has asked to join another source, and is not admitted, or \
              no longer. So nothing of that source is imported: it would become its own rival.\n\
              {}\n\
              If it is a different source:\n  take the request back:\n    {}\n  \

@@ -261,11 +261,11 @@ impl RulingChanges {
         } = &self.settings;
         let tiers = tiers_open.map(|are_open| match are_open {
             true => "claims have the tier that they state, even without a grant",
-            false => "claims of agents without a granted tier are anecdotal",
+            false => "claims of sources without a granted tier are anecdotal",
         });
         let agents = agents_open.map(|are_open| match are_open {
-            true => "the records of all agents count",
-            false => "only the records of admitted agents count",
+            true => "the records of all sources count",
+            false => "only the records of admitted sources count",
         });
         let lens = default_lens.iter();
         let lens = lens.map(|lens| format!("the default lens is {lens}"));

@@ -99,7 +99,7 @@ pub enum ClientError {
     #[error("the records that the node drafted do not match the request, and were not signed")]
     WrongDrafts(#[source] InputRefusal),
     /// The act makes no progress: the node keeps drafting the same retractions.
-    #[error("the retractions are stored, but have no effect: is the agent blocked?")]
+    #[error("the retractions are stored, but have no effect: is the source blocked?")]
     ActStalled,
     /// A response or a feed line is not JSON. The field says which of the two.
     #[error("the {0} is not JSON: is this a StemeDB node?")]

@@ -54,7 +54,7 @@ pub struct ContestedCommand {
     /// Options that control when two values count as equal.
     #[command(flatten)]
     pub comparison: ComparisonTerms,
-    /// Only questions on which an identity of this machine has a claim
+    /// Only questions on which a signing key of this machine has a claim
     #[arg(long)]
     pub mine: bool,
     /// Only claims valid at this time, like 2019 [default: each period by itself]

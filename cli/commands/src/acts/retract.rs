@@ -28,7 +28,7 @@ pub struct RetractCommand {
     /// The reason for the retraction
     #[arg(long, default_value = "")]
     pub reason: String,
-    /// The period, and the signing key, which must belong to the record's author or a curator.
+    /// The period, and the signing key, which must belong to the record's source or a curator.
     #[command(flatten)]
     pub options: ActOptions,
 }

@@ -137,18 +137,18 @@ pub enum CliCommand {
     Alias(AliasArguments),
     /// Manages gold standards (values known to be true) and checks claims against them
     ///
-    /// `gold check --sign` records the outcomes, which then raise or lower each agent's trust.
+    /// `gold check --sign` records the outcomes, which then raise or lower each source's trust.
     #[command(subcommand)]
     Gold(GoldCommand),
     /// Manages access keys, which say what a client may do; logs in and out
     #[command(subcommand)]
     Key(KeyOrLoginCommand),
-    /// Manages the identities on this machine: the secret keys that sign claims
+    /// Manages signing keys: the secret keys with which sources sign their claims
     #[command(subcommand)]
     Identity(IdentityCommand),
-    /// Sets whose claims count: admitted and blocked agents, curators and tiers
+    /// Sets whose claims count: admitted and blocked sources, curators and tiers
     ///
-    /// After `stemedb cluster config set --agents-open false`, only admitted agents count.
+    /// After `stemedb cluster config set --agents-open false`, only admitted sources count.
     #[command(subcommand)]
     Agent(AgentRoleCommand),
     /// Starts three local nodes, kills one under load, and checks that nothing is lost
@@ -185,7 +185,7 @@ pub enum ShowCommand {
     Changes(ChangesCommand),
     /// Writes the claims on a subject, with their sources, as HTML or Markdown
     Report(ReportCommand),
-    /// Shows what an agent must and must not use when it acts on a subject
+    /// Shows what an AI agent must and must not use when it acts on a subject
     Constraints(ConstraintsCommand),
     /// Shows the origin and history of a claim, with proofs that can be verified offline
     Trace(TraceCommand),
@@ -254,10 +254,10 @@ pub enum KeyOrLoginCommand {
 /// Subcommands of `identity`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum IdentityCommand {
-    /// Generates a signing key and prints the id of its agent
+    /// Generates a signing key and prints the id of its source
     #[command(mut_args(KeygenCommand::for_identity))]
     Add(KeygenCommand),
-    /// Subcommands that manage existing identities.
+    /// Subcommands that manage existing signing keys.
     #[command(flatten)]
     Manage(KeysCommand),
     /// Subcommands that link keys in the database.
@@ -268,13 +268,13 @@ pub enum IdentityCommand {
 /// Subcommands of `agent`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum AgentRoleCommand {
-    /// Subcommands that admit and block agents.
+    /// Subcommands that admit and block sources.
     #[command(flatten)]
     Admission(AgentCommand),
-    /// Manages curators, the agents that may retract and judge the claims of others
+    /// Manages curators, the sources that may retract and judge the claims of others
     #[command(subcommand)]
     Curator(CuratorCommand),
-    /// Sets the strongest tier that an agent's claims may have
+    /// Sets the strongest tier that a source's claims may have
     ///
     /// Grants count after `stemedb cluster config set --tiers-open false`.
     #[command(subcommand)]
@@ -348,6 +348,6 @@ pub enum ClusterCommand {
     /// Estimates the CPU, memory, disk and network that each node needs
     ///
     /// Each figure comes with its formula. The costs were measured on one kind of machine
-    /// (docs/guide/sizing.md): `stemedb cluster bench` shows how far yours differs.
+    /// (docs/reference/sizing.md): `stemedb cluster bench` shows how far yours differs.
     Sizing(SizingCommand),
 }

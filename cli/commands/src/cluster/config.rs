@@ -28,11 +28,11 @@ pub struct SetSettings {
     /// reports nothing under-replicated
     #[arg(long, value_name = "COPIES", value_parser = clap::value_parser!(u8).range(2..=7))]
     pub replication_factor: Option<u8>,
-    /// Whether claims of agents without a granted tier keep their stated tier; if not, they are
+    /// Whether claims of sources without a granted tier keep their stated tier; if not, they are
     /// anecdotal
     #[arg(long, value_name = "TRUE-OR-FALSE")]
     pub tiers_open: Option<bool>,
-    /// Whether all agents' records count, or only those of agents admitted by `agent add`
+    /// Whether all sources' records count, or only those of sources admitted by `agent add`
     #[arg(long, value_name = "TRUE-OR-FALSE")]
     pub agents_open: Option<bool>,
     /// The default lens from now on: one that picks a winner, such as `evidence` or `authority`.

@@ -35,7 +35,7 @@ pub enum GoldCommand {
     List,
     /// Compares claims with the gold standards
     ///
-    /// With --sign, a curator signs the outcomes, which change the trust in the claims' authors.
+    /// With --sign, a curator signs the outcomes, which change the trust in the claims' sources.
     Check(CheckGold),
 }
 

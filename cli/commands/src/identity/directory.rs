@@ -75,7 +75,7 @@ impl<'a> IdentityDirectory<'a> {
         match Vec::from_iter(ids.filter(|id| Some(*id) != own)).as_slice() {
             [only] => Ok(*only),
             [] => Err(CommandFailure::Refused(format!(
-                "no other source is named {}: name the identity to join with --identity",
+                "no other source is named {}: name the source to join with --identity",
                 harmless(name)
             ))),
             several => Err(CommandFailure::Refused(format!(

@@ -22,7 +22,7 @@ pub struct KeygenCommand {
     /// --key is given]
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
-    /// The agent's display name
+    /// The source's display name
     #[arg(long, default_value = "me")]
     pub name: String,
     /// Generates a cluster key [default file: cluster.key]

@@ -22,27 +22,27 @@ use terminal::upgrade::activation_command;
 /// Commands for the keys that a database knows for a source or an agent.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum LinkCommand {
-    /// Shows the identities that have a name or a key, with all their keys
+    /// Shows the sources that have a name or a key, with all their keys
     Whois {
         /// A source's name, a public key, or the name of a key on this machine
         name: String,
     },
-    /// Asks that a key of this machine may sign for an existing source or agent
+    /// Asks that a key of this machine may sign for an existing source
     Join {
         /// The source's name, or a key on this machine; a missing key is made
         name: String,
-        /// Any public key of the identity to join [default: the only one with that name]
+        /// Any public key of the source to join [default: the only one with that name]
         #[arg(long, value_name = "ID", value_parser = agent_id)]
         identity: Option<AgentId>,
     },
-    /// Admits a key that has asked to join, beside the identity's other keys
+    /// Admits a key that has asked to join, beside the source's other keys
     Link(KeyArguments),
     /// Admits a key that has asked to join, and retires the key that it replaces
     Succeed {
         /// The new key, and who admits it.
         #[command(flatten)]
         new: KeyArguments,
-        /// The public key to retire [default: the identity's only other active key]
+        /// The public key to retire [default: the source's only other active key]
         #[arg(long, value_name = "ID", value_parser = agent_id)]
         replaces: Option<AgentId>,
         /// Revokes the old key, because somebody else may have it
@@ -61,10 +61,10 @@ pub struct KeyArguments {
     /// The public key, or the name of a key on this machine
     #[arg(value_name = "KEY")]
     pub agent: String,
-    /// The id of the identity [default: the one that the key has, or has asked for]
+    /// The id of the source [default: the one that the key has, or has asked for]
     #[arg(long, value_name = "ID", value_parser = agent_id)]
     pub identity: Option<AgentId>,
-    /// The key that signs, unless this machine has a key of the identity and none is named.
+    /// The key that signs, unless this machine has a key of the source and none is named.
     #[command(flatten)]
     pub signing: SigningOptions,
 }
@@ -133,7 +133,7 @@ fn join(
     }
     if let Some(own) = own.filter(|own| own.keys.len() > 1) {
         return Err(CommandFailure::Refused(format!(
-            "the key {} is linked with others, as the identity {}: use another key, or first \
+            "the key {} is linked with others, as the source {}: use another key, or first \
              undo those links with `stemedb identity unlink`",
             harmless(name),
             own.id
@@ -189,7 +189,7 @@ impl<'a> KeyLinker<'a> {
         };
         let named = named.ok_or_else(|| {
             CommandFailure::Refused(format!(
-                "the key has asked to join several identities, so name one with --identity: {}",
+                "the key has asked to join several sources, so name one with --identity: {}",
                 about_key.requests.join(", ")
             ))
         })?;
@@ -202,7 +202,7 @@ impl<'a> KeyLinker<'a> {
         {
             Some(own) => own.clone(),
             None => signing.key(directory.keys).map_err(|failure| {
-                let what = "sign with a key of the identity or of a curator, named with --key";
+                let what = "sign with a key of the source or of a curator, named with --key";
                 CommandFailure::of(what, &failure)
             })?,
         };
@@ -275,7 +275,7 @@ impl<'a> KeyLinker<'a> {
         }
         self.must_have(self.key)?;
         if self.key == self.identity {
-            let why = "the first key names the identity and stays in it: unlink the other keys";
+            let why = "the first key names the source and stays in it: unlink the other keys";
             return Err(CommandFailure::Refused(why.to_owned()));
         }
         self.undo(&[KeyChange::Join])?;
@@ -289,7 +289,7 @@ impl<'a> KeyLinker<'a> {
         match requests.contains(&self.members.id) {
             true => Err(CommandFailure::Refused(format!(
                 "the signature of {} had no effect on the request of the key {}. Sign with --key, \
-                 as that key, the identity's first key or a curator of all subjects",
+                 as that key, the source's first key or a curator of all subjects",
                 self.signer.agent_id(),
                 self.key
             ))),
@@ -325,7 +325,7 @@ impl<'a> KeyLinker<'a> {
         match self.members.state_of(&key.to_string()) {
             Some(_) => Ok(()),
             None => Err(CommandFailure::Refused(format!(
-                "the key {key} does not belong to the identity {}",
+                "the key {key} does not belong to the source {}",
                 self.identity
             ))),
         }
@@ -339,7 +339,7 @@ impl<'a> KeyLinker<'a> {
         }
         Err(CommandFailure::Refused(format!(
             "the signature of {} had no effect on the key {key}. Sign with --key, as a curator of \
-             all subjects or with a key of the identity that is not blocked. Only a curator undoes \
+             all subjects or with a key of the source that is not blocked. Only a curator undoes \
              a revocation, and only an operator ends the key of a curator",
             self.signer.agent_id()
         )))
@@ -361,7 +361,7 @@ fn format_with_links(client: &NodeClient) -> Result<u16, CommandFailure> {
 
 fn has_not_asked(key: AgentId) -> CommandFailure {
     CommandFailure::Refused(format!(
-        "the key {key} has not asked to join this identity: on the machine that has the key, first \
+        "the key {key} has not asked to join this source: on the machine that has the key, first \
          run `stemedb identity join NAME`"
     ))
 }

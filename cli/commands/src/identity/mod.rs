@@ -26,23 +26,23 @@ const FILE_LINE: &str = "# file: ";
 /// Commands for the keys that sign on this machine.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum KeysCommand {
-    /// Lists the signing keys and their agents
+    /// Lists the signing keys and their sources
     List,
     /// Shows a signing key, without its secret
     Show {
-        /// The key's name, or a prefix of its agent's id
+        /// The key's name, or a prefix of its source's id
         key: String,
     },
-    /// Publishes an agent's name, so that others see it beside its id
+    /// Publishes a source's name, so that others see it beside its id
     Publish {
-        /// The key's name, or a prefix of its agent's id
+        /// The key's name, or a prefix of its source's id
         key: String,
     },
     /// Writes signing keys to a file, for another machine or a backup
     ///
-    /// Whoever holds the file can sign as these agents.
+    /// Whoever holds the file can sign as these sources.
     Export {
-        /// The keys' names, or prefixes of their agents' ids [default: all]
+        /// The keys' names, or prefixes of their sources' ids [default: all]
         keys: Vec<String>,
         /// The file to write, which only you can read
         #[arg(long, value_name = "FILE")]

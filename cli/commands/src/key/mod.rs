@@ -489,8 +489,8 @@ fn at_most(key: &ListedKey) -> String {
         (limits.bytes, "bytes/s"),
         (limits.time_ms, "ms/s"),
         (limits.parallel, "at once"),
-        (limits.agent_records, "records/s per agent"),
-        (limits.agent_bytes, "bytes/s per agent"),
+        (limits.agent_records, "records/s per source"),
+        (limits.agent_bytes, "bytes/s per source"),
     ];
     let limits = limits.into_iter();
     let limits = limits.filter_map(|(limit, unit)| Some(format!("{} {unit}", limit?)));

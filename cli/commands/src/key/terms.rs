@@ -21,10 +21,10 @@ pub struct KeyTerms {
     /// May write this subject and all below it; `*` for all
     #[arg(long, value_name = "PREFIX", value_parser = prefix)]
     pub write: Vec<SubjectPrefix>,
-    /// May send only records signed by this agent id; repeatable
+    /// May send only records signed by the source with this id; repeatable
     #[arg(long, value_name = "AGENT", value_parser = agent)]
     pub sign: Vec<AgentId>,
-    /// May enrol this many agents; each belongs to the key from its first record on
+    /// May enrol this many sources; each belongs to the access key from its first record on
     #[arg(long, value_name = "NUMBER")]
     pub enrol: Option<u32>,
     /// May follow the feed, within its read prefixes
@@ -60,10 +60,10 @@ pub struct KeyTerms {
     /// Maximum total size of the records it stores, like 10GiB
     #[arg(long, value_name = "SIZE", value_parser = size)]
     pub storage: Option<u64>,
-    /// Maximum records per second for each of its agents
+    /// Maximum records per second for each of its sources
     #[arg(long, value_name = "NUMBER")]
     pub agent_rate: Option<u64>,
-    /// Maximum bytes per second for each of its agents, like 1MiB
+    /// Maximum bytes per second for each of its sources, like 1MiB
     #[arg(long, value_name = "SIZE", value_parser = size)]
     pub agent_bytes: Option<u64>,
 }
@@ -190,7 +190,7 @@ fn prefix(text: &str) -> Result<SubjectPrefix, String> {
 }
 
 fn agent(text: &str) -> Result<AgentId, String> {
-    AgentId::from_hex(text).ok_or_else(|| "the id of an agent: 64 lower-case hex digits".to_owned())
+    AgentId::from_hex(text).ok_or_else(|| "the id of a source: 64 lower-case hex digits".to_owned())
 }
 
 fn size(text: &str) -> Result<u64, String> {

@@ -32,7 +32,7 @@ pub struct FeedCommand {
     /// All subjects with this prefix, instead of one subject
     #[arg(long, conflicts_with = "subject")]
     pub prefix: Option<String>,
-    /// Only records of this agent
+    /// Only records signed by this source
     #[arg(long, value_name = "AGENT_ID")]
     pub agent: Option<String>,
     /// Only claims and sources of this tier
@@ -217,7 +217,7 @@ fn said(record: &Value, console: &CommandConsole<'_>) -> String {
         }
         "predicate_rule" => format!("rule  for {}  {}", text("predicate"), text("prefix")),
         "key_link" => format!(
-            "key link  {} {}, of the identity {}",
+            "key link  {} {}, of the source {}",
             text("change"),
             id("key"),
             id("identity")

@@ -31,7 +31,7 @@ const STYLE: &str = "\
     .contested{color:#b00}.share{white-space:nowrap}footer{color:#666;font-size:.85rem}";
 
 /// The footnote that explains the two kinds of percentage in a report.
-const LEGEND: &str = "The share of authors in a table is how the authors divide among the values. \
+const LEGEND: &str = "The share of sources in a table is how the sources divide among the values. \
     A share after “Confidence” is the winner's part of the evidence, as the lens weighs it.";
 
 /// Writes a report of the claims on a subject, with their sources.
@@ -273,7 +273,7 @@ fn markdown(subject: &str, sections: &[ReportSection], as_of: &str) -> String {
         let finding = markdown_text(&section.finding);
         text += &format!(
             "\n## {predicate}: {verdict}\n\n{finding}\n\n\
-             | value | share of authors | who | when | stance |\n|---|---|---|---|---|\n"
+             | value | share of sources | who | when | stance |\n|---|---|---|---|---|\n"
         );
         for row in &section.rows {
             let who = match &row.address {
@@ -305,7 +305,7 @@ fn html(subject: &str, sections: &[ReportSection], as_of: &str) -> String {
         text += &format!(
             "<h2>{predicate}: <span class=\"{verdict}\">{verdict}</span></h2>\n\
              <p>{finding}</p>\n\
-             <table><tr><th>value<th>share of authors<th>who<th>when<th>stance</tr>\n"
+             <table><tr><th>value<th>share of sources<th>who<th>when<th>stance</tr>\n"
         );
         for row in &section.rows {
             let who = match &row.address {

@@ -118,7 +118,7 @@ fn judgements(
             true => (TextTone::Warning, ""),
             false => (
                 TextTone::Dim,
-                ", which does not count: neither an author nor a curator signed it",
+                ", which does not count: neither its source nor a curator signed it",
             ),
         };
         console.line(console.paint(tone, &format!("  {says} {}{note}", line(record))))?;
