@@ -1,4 +1,5 @@
-//! The note in which a snapshot describes its own contents, so that a restore can tell what it lacks.
+//! The note in which a snapshot describes its own contents, so that a restore can tell what it
+//! lacks.
 //!
 //! The note is stored as a named entry, which earlier releases ignore. This module does no I/O.
 
