@@ -1,6 +1,9 @@
 //! Explains the outcome of a lens in one sentence for people.
 //!
 //! Programs should read the code word beside the sentence, which may change with any release.
+//!
+//! The sentences are part of an answer, which never changes once it is stable. So rewording one
+//! needs a new lens version.
 
 use super::claims::NumberedClaims;
 use super::values;
@@ -132,8 +135,6 @@ fn why_it_won(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
         Some(rival) => format!("{what} {} against {}", weight(winner), weight(rival)),
         None => format!("{what} {}", weight(winner)),
     };
-    // Answers under lens version 4, which have no support data, must stay byte-identical.
-    let sources = claims.support().map_or("authors", |_| "sources");
     let why = match decision.reason {
         DecidingReason::OnlyCandidate if !decision.beside.is_empty() => {
             return format!(
@@ -150,16 +151,14 @@ fn why_it_won(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
             }
             None => "it is the newest".into(),
         },
-        DecidingReason::HighestConfidence => {
-            against(&format!("its {sources} are surest: confidence"), second)
-        }
+        DecidingReason::HighestConfidence => against("its authors are surest: confidence", second),
         DecidingReason::HighestWeight => against("its confidence times trust is highest:", second),
         DecidingReason::MostAuthors => against(
-            &format!("most {sources} hold its value:"),
+            "most authors hold its value:",
             other_value(decision, claims),
         ),
         DecidingReason::MostSupport => against(
-            &format!("most {sources} and votes stand behind its value:"),
+            "most authors and votes stand behind its value:",
             other_value(decision, claims),
         ),
         DecidingReason::HigherTier => match second {
@@ -193,7 +192,7 @@ fn why_it_won(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
         DecidingReason::PreferredSource
         | DecidingReason::RuleFallback
         | DecidingReason::SameSource => "a rule says so".into(),
-        DecidingReason::TieMoreAuthors => format!("all else is equal and more {sources} hold it"),
+        DecidingReason::TieMoreAuthors => "all else is equal and more authors hold it".into(),
         DecidingReason::TieNewer => "all else is equal and it is newer".into(),
         DecidingReason::TieNoOutlier
         | DecidingReason::TieFirstSource
@@ -236,7 +235,7 @@ fn tied_count(decision: &WinningClaim, claims: NumberedClaims<'_>) -> Option<Str
     claims.support().filter(|_| counts)?;
     let tiebreaks = [
         (DecidingReason::TieNewer, "it is newer"),
-        (DecidingReason::TieMoreAuthors, "more sources hold it"),
+        (DecidingReason::TieMoreAuthors, "more authors hold it"),
     ];
     let plain = tiebreaks.iter().find(|(it, _)| *it == decision.reason);
     let why = last_resort(decision, claims).or(plain.map(|(_, why)| (*why).to_owned()))?;
@@ -417,7 +416,6 @@ fn source_name(winner: &RankedClaim, claims: NumberedClaims<'_>) -> String {
             .authors
             .as_slice()
             .first()?;
-        // The Python client looks for "agent" and an id, to put a name in their place.
         Some(format!("agent {:.8}", first.to_string()))
     };
     (claims.winning_source.map(shortened).or_else(author)).unwrap_or_default()
@@ -486,8 +484,8 @@ fn tier(ranked: &RankedClaim, claims: NumberedClaims<'_>) -> String {
 /// Explains how many authors state a constraint, and its strongest tier.
 pub(super) fn constraint(constraint: &RuleValue, tier: SourceClass) -> String {
     let authors = match constraint.authors.len() {
-        1 => "1 source states it".to_owned(),
-        several => format!("{several} sources state it"),
+        1 => "1 author states it".to_owned(),
+        several => format!("{several} authors state it"),
     };
     format!(
         "{authors}; the strongest claim counts as {}.",
@@ -514,7 +512,7 @@ fn verdict(conflict: &LensConflict, version: LensVersion) -> String {
         false => (values, "values"),
     };
     match conflict.verdict {
-        ConflictVerdict::Silent => "No source states a value.".into(),
+        ConflictVerdict::Silent => "No author states a value.".into(),
         ConflictVerdict::Unanimous if values > 1 => {
             format!("Everybody states the same {values} values.")
         }
@@ -604,7 +602,7 @@ pub(super) fn exclusion(
         ),
         ExclusionReason::NotCurator => excuse(
             "not_curator",
-            "It is a decision, and its source was no curator, or that work was withdrawn.".into(),
+            "It is a decision, and its author was no curator, or that work was withdrawn.".into(),
         ),
         ExclusionReason::Inactive(lifecycle) => {
             let state = match lifecycle {
@@ -619,11 +617,11 @@ pub(super) fn exclusion(
         }
         ExclusionReason::Blocked => excuse(
             "blocked",
-            "It came after an operator blocked its source, or after its key was revoked.".into(),
+            "It came after an operator blocked its author, or after its key was revoked.".into(),
         ),
         ExclusionReason::NotAdmitted => excuse(
             "not_admitted",
-            "Only the claims of admitted sources count, and its source is not admitted.".into(),
+            "Only the claims of admitted agents count, and its author is none.".into(),
         ),
         ExclusionReason::NotValid => excuse(
             "not_valid",
@@ -631,13 +629,13 @@ pub(super) fn exclusion(
         ),
         ExclusionReason::Repeated => excuse(
             "repeated",
-            "It adds an item that its source already states.".into(),
+            "It adds an item that its author already states.".into(),
         ),
         ExclusionReason::Outdated(by) => ExclusionExcuse {
             outdated_by: Some(by),
             ..excuse(
                 "outdated",
-                format!("Its source has said something else since: {by}."),
+                format!("Its authors have said something else since: {by}."),
             )
         },
     }

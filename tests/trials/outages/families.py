@@ -232,7 +232,7 @@ def check_agent(it: Outage) -> None:
     it.shell.run(f"assert {it.subject('boat/1')} flag Malta --key {it.name}-clerk")
     it.expect_cell("boat/1", "flag", "Malta")
     it.shell.run(f"agent block {it.name}-clerk --since 2020-01-01")
-    it.shell.soon(f"query {it.subject('boat/1')} flag", "blocked its source")
+    it.shell.soon(f"query {it.subject('boat/1')} flag", "blocked its author")
     it.expect_cell("boat/1", "flag", "")
 
 
