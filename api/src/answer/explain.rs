@@ -1,9 +1,7 @@
 //! Explains the outcome of a lens in one sentence for people.
 //!
-//! Programs should read the code word beside the sentence, which may change with any release.
-//!
-//! The sentences are part of an answer, which never changes once it is stable. So rewording one
-//! needs a new lens version.
+//! Programs should read the code word beside the sentence. The sentence is part of an answer, which
+//! never changes once it is stable, so rewording it needs a new lens version.
 
 use super::claims::NumberedClaims;
 use super::values;
