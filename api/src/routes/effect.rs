@@ -4,7 +4,7 @@
 //! Finding the effect costs a read of the record's target, so it is reported only on request.
 
 use super::App;
-use super::rule_reach::why_idle;
+use super::rule_reach::{is_unclaimed, why_idle};
 use crate::access::GuardedDatabase;
 use crate::database::{IdentityPlan, ListedRule, RecordTrace, SubmitError};
 use crate::problem::RequestFault;
@@ -14,7 +14,8 @@ use model::acts::ClaimEffect;
 use model::identities::KeyState;
 use model::lens::{DECISION_META_KEY, ExclusionReason};
 use model::record::{
-    Embedding, KeyChange, KeyLink, Object, Predicate, PredicateRule, Retraction, RuleTerms,
+    Embedding, KeyChange, KeyLink, Object, Predicate, PredicateDefinition, PredicateRule,
+    Retraction, RuleTerms,
 };
 use model::{AgentId, Assertion, Envelope, Home, Question, RecordBody, RecordId, RecordKind, Vote};
 
@@ -80,6 +81,10 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
                 Ok(traced) => {
                     let database = app.database().ok()?;
                     let own_keys = Box::pin(keys_of(database, authors)).await?;
+                    let target = traced.record.envelope.body();
+                    if let Some(why) = Box::pin(why_final(database, target, &own_keys)).await {
+                        return Some(WriteEffect::none(why));
+                    }
                     of_retraction(database, retraction, &traced, &own_keys)
                 }
             }
@@ -110,7 +115,15 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
         | RecordBody::Outcome(_)
         | RecordBody::Opaque(_) => {
             let database = app.database().ok()?;
-            let effect = of_curated(database, envelope.body())?;
+            let mut effect = of_curated(database, envelope.body())?;
+            if effect.counts
+                && let Some(predicate) = described_predicate(envelope.body())
+                && is_unclaimed(database, &predicate).await
+            {
+                effect.explanation += &format!(
+                    " But no claim has the predicate {predicate} yet. Check the spelling."
+                );
+            }
             let Some(rule) = PredicateRule::of(envelope.body()).filter(|_| effect.counts) else {
                 return Some(effect);
             };
@@ -131,6 +144,14 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
             Some(effect)
         }
     }
+}
+
+/// The predicate of a definition or a gold standard.
+fn described_predicate(body: &RecordBody) -> Option<Predicate> {
+    if let RecordBody::GoldStandard(gold) = body {
+        return Some(gold.predicate.clone());
+    }
+    Some(body.view::<PredicateDefinition>()?.predicate)
 }
 
 /// Derives the effect of a key link from the state of its key. `None` for an undoing, whose effect
@@ -321,6 +342,33 @@ async fn keys_of(database: GuardedDatabase<'_>, signers: &[AgentId]) -> Option<V
         keys.extend(database.linked_keys(*signer).await.ok()?);
     }
     Some(keys)
+}
+
+/// Says why the holder of `own_keys` cannot take `target` back, if that is a retraction which even
+/// a curator cannot retract.
+async fn why_final(
+    database: GuardedDatabase<'_>,
+    target: &RecordBody,
+    own_keys: &[AgentId],
+) -> Option<String> {
+    let RecordBody::Retraction(earlier) = target else {
+        return None;
+    };
+    let retracted = database.record(earlier.target, earlier.subject().cloned());
+    let retracted = retracted.await.ok()?.envelope;
+    if let RecordBody::Retraction(first) = retracted.body() {
+        return Some(format!(
+            "its target restored the record {}, and cannot be retracted. Retract that record again",
+            first.target
+        ));
+    }
+    let keys = keys_of(database, earlier.authors.as_slice()).await?;
+    let is_among = |others: &[AgentId]| others.iter().any(|it| keys.contains(it));
+    (is_among(retracted.body().authors().as_slice()) && !is_among(own_keys)).then(|| {
+        "a source has retracted its own record, and only that source can take this back. Sign \
+         with its key (`--key`)"
+            .to_owned()
+    })
 }
 
 /// Derives the effect of a retraction from its target's trace. `None` if the owner that was asked

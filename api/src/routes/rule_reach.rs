@@ -1,10 +1,11 @@
-//! Tells whether a rule that counts applies to any question yet.
+//! Tells whether a curator's rule, definition or gold standard applies to any question yet.
 
 use crate::access::GuardedDatabase;
 use crate::database::{ListedRule, QueryPlan, ValidAt};
+use api_types::access::SubjectScope;
 use model::Question;
 use model::lens::Rule;
-use model::record::{PredicateRule, Subject};
+use model::record::{Predicate, PredicateRule, Subject};
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 
@@ -22,14 +23,8 @@ pub(super) async fn why_idle(
 ) -> Option<String> {
     let predicate = &rule.predicate;
     let own_prefix = rule.prefix.as_ref().map_or("", Subject::as_str);
-    let mut plan = QueryPlan {
-        limit: NonZeroUsize::MIN,
-        valid_at: ValidAt::Any,
-        ..QueryPlan::every(Rule::Recency.into())
-    };
+    let mut plan = first_question_with(predicate);
     plan.selection.prefix.clone_from(&rule.prefix);
-    plan.selection.predicate = Some(predicate.clone());
-    plan.selection.follow_aliases = true;
     let mut replaced_under = BTreeSet::new();
     for _ in 0..QUERIES_MAX {
         let page = Box::pin(database.query(plan.clone())).await.ok()?;
@@ -56,6 +51,26 @@ pub(super) async fn why_idle(
         });
     }
     None
+}
+
+/// Whether it is certain that no claim has `predicate`. An access key with prefixes cannot tell.
+pub(super) async fn is_unclaimed(database: GuardedDatabase<'_>, predicate: &Predicate) -> bool {
+    if !matches!(database.reads(), Ok(SubjectScope::Every)) {
+        return false;
+    }
+    let page = Box::pin(database.query(first_question_with(predicate))).await;
+    page.is_ok_and(|it| it.answers.is_empty() && it.next.is_none() && !it.may_be_incomplete)
+}
+
+fn first_question_with(predicate: &Predicate) -> QueryPlan {
+    let mut plan = QueryPlan {
+        limit: NonZeroUsize::MIN,
+        valid_at: ValidAt::Any,
+        ..QueryPlan::every(Rule::Recency.into())
+    };
+    plan.selection.predicate = Some(predicate.clone());
+    plan.selection.follow_aliases = true;
+    plan
 }
 
 fn explanation(rule: &PredicateRule, replaced_under: &BTreeSet<&str>) -> String {

@@ -42,10 +42,14 @@ pub(crate) async fn trace(
             RecordBody::Retraction(retraction) if retraction.subject().is_some() => {
                 undoing(gatherer, id, retraction, &standing).await?
             }
+            RecordBody::Retraction(retraction) => {
+                let relation = ReferenceKind::Retraction;
+                let said = global(gatherer, id, &record, relation, Arc::clone(&standing)).await?;
+                undoing_global(gatherer, retraction, said, &standing).await?
+            }
             RecordBody::Assertion(_)
             | RecordBody::Vote(_)
             | RecordBody::Alias(_)
-            | RecordBody::Retraction(_)
             | RecordBody::Source(_)
             | RecordBody::Epoch(_)
             | RecordBody::GoldStandard(_)
@@ -146,6 +150,32 @@ async fn undoing(
         judged(record, may && is_admitted(record, standing))
     });
     Ok(said.collect::<Result<_, _>>()?)
+}
+
+/// Marks those of `said` as void that may not undo `retraction`, whose target is a global record.
+/// A curator may retract any record, but not undo a source's retraction of its own.
+async fn undoing_global(
+    gatherer: &Arc<ClaimGatherer>,
+    retraction: &Retraction,
+    mut said: Vec<JudgingRecord>,
+    standing: &AuthorStanding,
+) -> Result<Vec<JudgingRecord>, RecordError> {
+    let target = match find_record(gatherer, retraction.target, None).await {
+        Ok(target) => target.envelope,
+        Err(RecordError::NotFound | RecordError::Erased) => return Ok(said),
+        Err(error @ RecordError::Read(_)) => return Err(error),
+    };
+    let is_final = matches!(target.body(), RecordBody::Retraction(_));
+    for JudgingRecord { record, counts } in &mut said {
+        *counts &= !is_final
+            && standing.may_undo(
+                record.envelope.body().authors().as_slice(),
+                record.received_at,
+                retraction.authors.as_slice(),
+                target.body().authors().as_slice(),
+            );
+    }
+    Ok(said)
 }
 
 /// Fetches a claim's newest votes and the retractions on its question from an owner. Also returns
