@@ -259,6 +259,7 @@ impl WriteCoordinator {
         let settings = self.write_settings(goal, routing.copies(), batch);
         let down = self.replica.asked_last();
         let mut zone_calls = self.zone_calls((epoch, route), &down, batch);
+        let reply_by = self.node.now() + settings.write_deadline;
         let mut machine = Write::start(
             settings,
             WriteTargets {
@@ -299,6 +300,9 @@ impl WriteCoordinator {
                         ));
                     }
                     Output::Reply(outcome) => {
+                        if self.node.now() < reply_by {
+                            replies.excuse_pending();
+                        }
                         if !goal.is_resent {
                             self.node.store.count_created(replies.created_assertions());
                         }

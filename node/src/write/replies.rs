@@ -22,6 +22,8 @@ pub(crate) struct WriteReplies {
     rows: Vec<RecordReplies>,
     /// The nodes that were asked and have not synced the write.
     owing: BTreeSet<NodeId>,
+    /// The nodes that were asked, and whose calls have not ended.
+    pending: BTreeSet<NodeId>,
     latest: Stamp,
 }
 
@@ -74,6 +76,7 @@ impl WriteReplies {
         Self {
             rows: records.iter().map(row).collect(),
             owing: BTreeSet::new(),
+            pending: BTreeSet::new(),
             latest: Stamp::ZERO,
         }
     }
@@ -81,6 +84,13 @@ impl WriteReplies {
     /// Notes that the write was sent to `node`.
     pub(crate) fn ask(&mut self, node: NodeId) {
         self.owing.insert(node);
+        self.pending.insert(node);
+    }
+
+    /// Stops blaming the nodes that are still at work. A write fails before its deadline once too
+    /// many others have failed.
+    pub(crate) fn excuse_pending(&mut self) {
+        self.owing.retain(|node| !self.pending.contains(node));
     }
 
     /// Converts a node's reply to an input for the write's state machine. The node counts as synced
@@ -90,6 +100,7 @@ impl WriteReplies {
         node: NodeId,
         answer: Result<Vec<StoreVerdict>, CallError>,
     ) -> Input {
+        self.pending.remove(&node);
         let verdicts = match answer {
             Ok(verdicts) if verdicts.len() == self.rows.len() => verdicts,
             Ok(_) => return Input::Failed(node),
@@ -261,6 +272,7 @@ fn record_that_a_node_has_from_this_write_counts_as_created() {
         let mut replies = WriteReplies {
             rows: vec![row],
             owing: BTreeSet::new(),
+            pending: BTreeSet::new(),
             latest: Stamp::ZERO,
         };
         for verdict in verdicts {
@@ -291,4 +303,27 @@ fn record_that_a_node_has_from_this_write_counts_as_created() {
         StoreVerdict::Created(own),
         StoreVerdict::Exists(earlier)
     ]));
+}
+
+#[test]
+fn a_write_that_fails_early_names_only_the_nodes_that_failed() {
+    let mut replies = WriteReplies::new(&[]);
+    replies.rows.push(RecordReplies {
+        id: RecordId([0; 32]),
+        assertion: true,
+        own: Stamp::ZERO,
+        stamp: Stamp::ZERO,
+        origin: RecordOrigin::Unknown,
+        end: None,
+    });
+    let [working, down] = [1, 2].map(NodeId);
+    replies.ask(working);
+    replies.ask(down);
+    assert_eq!(replies.take(down, Ok(Vec::new())), Input::Failed(down));
+    replies.excuse_pending();
+    let mut results = replies.answer(Reached::Unavailable { durable: 0 }, 2, None);
+    assert_eq!(
+        results.remove(0).unwrap_err().to_string(),
+        format!("0 of 2 copies in time, no answer from node {down}")
+    );
 }
