@@ -14,7 +14,10 @@ fn the_documented_settings_are_those_of_the_code() {
 
 #[test]
 fn config_shows_what_was_set_and_where() {
-    let flags = vec![("index.cache_bytes", "1024MiB".to_owned())];
+    let flags = vec![
+        ("index.cache_bytes", "1024MiB".to_owned()),
+        ("zone", "z".to_owned()),
+    ];
     let changed = ::node::settings::SettingSources {
         flags,
         ..Default::default()
@@ -25,6 +28,8 @@ fn config_shows_what_was_set_and_where() {
     let expected =
         "# Default: \"64MiB\"; set from the flag --index-cache-bytes.\ncache_bytes = \"1GiB\"\n";
     assert!(printed.contains(expected), "{printed}");
+    let without_default = "\n# Set from the flag --zone.\nzone = \"z\"\n";
+    assert!(printed.contains(without_default), "{printed}");
 }
 
 #[test]

@@ -184,3 +184,25 @@ fn limits(settings: &Settings) -> api::ApiSettings {
         meter: settings.meter_enabled.then(|| meter(settings)),
     }
 }
+
+/// Says what to do about an address that cannot be listened on.
+pub(super) fn advice(error: &io::Error) -> &'static str {
+    if error.kind() == io::ErrorKind::AddrInUse {
+        "stop the process that uses it, or set another address"
+    } else if error.kind() == io::ErrorKind::AddrNotAvailable {
+        "set an address that this machine has, or 0.0.0.0 for all of them"
+    } else if error.kind() == io::ErrorKind::PermissionDenied {
+        "set a port from 1024 on, since lower ones need privileges"
+    } else {
+        "set another address"
+    }
+}
+
+#[test]
+fn only_an_address_in_use_is_blamed_on_another_process() {
+    let said = |kind: io::ErrorKind| advice(&kind.into());
+    assert!(said(io::ErrorKind::AddrInUse).starts_with("stop the process"));
+    assert!(
+        said(io::ErrorKind::AddrNotAvailable).starts_with("set an address that this machine has")
+    );
+}

@@ -104,11 +104,8 @@ const LAST_PUBLISH_DEADLINE: Duration = Duration::from_secs(1);
 /// Why a node did not start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// An address cannot be listened on. Stop what listens there, or set another one.
-    #[error(
-        "cannot listen on {address} ({setting}): stop the process that uses it, or set another \
-         address"
-    )]
+    /// An address cannot be listened on.
+    #[error("cannot listen on {address} ({setting}): {}", listen::advice(.source))]
     Listen {
         /// The setting that names the address on which the node could not listen.
         setting: &'static str,

@@ -43,7 +43,10 @@ fn assignment(out: &mut String, setting: &SettingRow, name: &str, loaded: &Loade
         SettingOrigin::Default => line(out, format_args!("#{name} = {default}")),
         origin @ (SettingOrigin::File(_) | SettingOrigin::Variable(_) | SettingOrigin::Flag(_)) => {
             let value = toml_value(setting, &setting.value(&loaded.settings));
-            line(out, format_args!("# Default: {default}; set {origin}."));
+            match setting.default.is_empty() {
+                true => line(out, format_args!("# Set {origin}.")),
+                false => line(out, format_args!("# Default: {default}; set {origin}.")),
+            }
             line(out, format_args!("{name} = {value}"));
         }
     }
