@@ -111,7 +111,8 @@ impl PageOptions {
             }
             if let PagePrinter::Tables { show, .. } = &mut printer
                 && answer.pointer("/result/answers/0").is_none()
-                && let Some(advice) = other_predicates(client, &parameters)
+                && let Some(advice) =
+                    other_predicates(client, &parameters).or_else(|| past_advice(&parameters))
             {
                 show.advice = advice;
             }
@@ -125,6 +126,14 @@ impl PageOptions {
             parameters.push(("cursor", next));
         }
     }
+}
+
+/// Says that `--as-of` hides newer claims, if it was given.
+fn past_advice(parameters: &[(&str, String)]) -> Option<String> {
+    let advice = "--as-of leaves out the claims that were stored later. To ask what was true at \
+                  that time, use --valid-at.";
+    let is_past = parameters.iter().any(|(name, _)| *name == "as_of");
+    is_past.then(|| advice.to_owned())
 }
 
 /// Lists the predicates of the subject that was asked about, if the asked predicate is not among

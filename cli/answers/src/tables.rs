@@ -9,13 +9,14 @@ use super::survey::counting;
 use super::value_table::more;
 use crate::constraints::RuleRow;
 use api_types::answer::{
-    Abridged, Answer, Claim, ClaimObject, Conflict, Decimal, Excluded, Layered, Meta, MoreClaims,
-    NamedSource, Position, QueryAnswer, ShownStatement, Unanswered, Votes,
+    Abridged, Answer, Claim, ClaimObject, Conflict, Decided, Decimal, Excluded, Layered, Meta,
+    MoreClaims, NamedSource, Position, QueryAnswer, ShownStatement, Unanswered, Votes,
 };
 use comfy_table::{Attribute, Cell, CellAlignment, Color, ColumnConstraint, Table};
 use intake::PERIOD_META_KEY;
 use model::Timestamp;
 use serde::de::DeserializeOwned;
+use signing::key_folder::as_read;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
@@ -43,6 +44,9 @@ pub struct ShowOptions<'a, 'c> {
     pub agents: BTreeMap<String, String>,
     /// Whether to print one row per value, with short ids, rather than one row per claim.
     pub is_by_value: bool,
+    /// Whether every name that is not a local key's gets a short id. A file is written page by
+    /// page, so a namesake may be on another page.
+    pub(crate) is_for_file: bool,
     /// What to suggest if there are no claims.
     pub(crate) advice: String,
 }
@@ -127,6 +131,7 @@ impl<'a, 'c> ShowOptions<'a, 'c> {
             sources: BTreeMap::new(),
             agents: BTreeMap::new(),
             is_by_value: false,
+            is_for_file: false,
             advice: "Names must match exactly; `stemedb search WORDS` finds similar ones.".into(),
         }
     }
@@ -415,6 +420,38 @@ impl ShowOptions<'_, '_> {
         self.console.line(self.explanation(text))
     }
 
+    /// The explanation of an answer, which names the winner's source as the tables do. The node
+    /// writes `agent 3b6a27bc` for a source without a title.
+    pub fn why(&self, decided: &Decided) -> String {
+        let mut text = self.explanation(&decided.explanation);
+        let Some(winner) = &decided.winner else {
+            return text;
+        };
+        let Some(author) = winner.authors.first() else {
+            return text;
+        };
+        let is_named = self.names.contains_key(author) || self.agents.contains_key(author);
+        let is_quoted = |before: &str| before.matches('“').count() > before.matches('”').count();
+        let keys = winner
+            .signed_by
+            .iter()
+            .filter(|_| winner.authors.len() == 1);
+        let found = keys.chain([author]).find_map(|key| {
+            let words = format!("agent {key:.8}");
+            let mut starts = text.match_indices(&words).map(|(start, _)| start);
+            let start = starts.find(|start| text.get(..*start).is_some_and(|it| !is_quoted(it)))?;
+            Some(start..start + words.len())
+        });
+        if let Some(words) = found {
+            let name = match is_named {
+                true => self.agent(author),
+                false => short(author),
+            };
+            text.replace_range(words, &name);
+        }
+        text
+    }
+
     /// Sanitises an explanation from the node, and shortens its ids as the tables do.
     pub fn explanation(&self, text: &str) -> String {
         let word = |word: &str| {
@@ -464,7 +501,7 @@ impl ShowOptions<'_, '_> {
     }
 
     /// Formats a claim's authors. Local identities appear by name. Others appear by their source's
-    /// title or self-declared name, plus a short key, since anyone can choose any name.
+    /// title or self-declared name, with a short id if another source has that name too.
     pub fn who(&self, claim: &Claim) -> String {
         with_stated_names(self.authors(claim), claim)
     }
@@ -479,7 +516,12 @@ impl ShowOptions<'_, '_> {
             && let [author] = claim.authors.as_slice()
         {
             let Some(name) = self.names.get(author) else {
-                return format!("{} ({})", harmless(&source.title), short(author));
+                let title = harmless(&source.title);
+                let cited = claim.source_hash.as_deref();
+                return match source.has_namesakes || self.is_shared(&source.title, author, cited) {
+                    true => format!("{title} ({})", short(author)),
+                    false => title,
+                };
             };
             // The title of an edition, such as "Atlas 2" by "Atlas", says more than the name.
             if source.title.starts_with(&format!("{name} ")) {
@@ -498,14 +540,32 @@ impl ShowOptions<'_, '_> {
         }
     }
 
-    /// Formats an agent by its local name, else by its self-declared name and short key, else by
-    /// id.
+    /// Formats an agent by its local name, else by its self-declared name, else by id.
     pub(crate) fn agent(&self, agent: &str) -> String {
         match (self.names.get(agent), self.agents.get(agent)) {
             (Some(name), _) => harmless(name),
-            (None, Some(name)) => format!("{} ({})", harmless(name), short(agent)),
+            (None, Some(name)) if self.is_shared(name, agent, None) => {
+                format!("{} ({})", harmless(name), short(agent))
+            }
+            (None, Some(name)) => harmless(name),
             (None, None) => self.id(agent),
         }
+    }
+
+    /// Whether `name` alone could be mistaken: anyone can choose any name, so a local key or
+    /// another source of the page may have it too. `own_source` is the record that gave the name.
+    fn is_shared(&self, name: &str, agent: &str, own_source: Option<&str>) -> bool {
+        if self.is_for_file {
+            return true;
+        }
+        let named = self.names.iter().chain(&self.agents);
+        let named = named.filter(|(id, _)| *id != agent).map(|(_, name)| name);
+        let titled = self.sources.iter();
+        let titled = titled.filter(|(id, _)| Some(id.as_str()) != own_source);
+        let name = as_read(name);
+        named
+            .chain(titled.map(|(_, source)| &source.title))
+            .any(|other| as_read(other) == name)
     }
 
     /// When a claim was made, as a person reads it.

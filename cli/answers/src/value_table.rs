@@ -27,7 +27,7 @@ impl ShowOptions<'_, '_> {
             self.console
                 .line(format_args!("In order: {}", values.join(", ")))?;
         }
-        self.sentence(&decided.explanation)?;
+        self.console.line(self.why(decided))?;
         let remarks = self.remarks(decided);
         remarks.iter().try_for_each(|line| self.console.line(line))
     }

@@ -6,7 +6,7 @@ use super::lists::{ClaimList, by_author, is_addition};
 use super::notes::{INCOMPLETE, more, with_notes};
 use super::size::{MENTION_BYTES_MAX, page};
 use super::values::{period, values};
-use answers::contested::{ContestedCommand, ContestedCursor, ContestedListing};
+use answers::contested::{ContestedCommand, ContestedCursor, ContestedListing, LEFT_OUT};
 use answers::{AliasTerms, ComparisonTerms};
 use api_types::answer::{Conflict, Contested};
 use std::collections::BTreeMap;
@@ -27,7 +27,7 @@ pub(super) fn contested(
     let lines = found.answers.iter().map(|answer| line(call, answer));
     let text = match found.answers.is_empty() {
         true if found.cursor.is_some() => "Nothing so far.".to_owned(),
-        true => "Nothing is contested.".to_owned(),
+        true => format!("Nothing is contested. {LEFT_OUT}"),
         false => page(lines.collect::<Result<_, _>>()?),
     };
     let notes = [

@@ -38,6 +38,10 @@ const LIMIT_DEFAULT: usize = 20;
 /// Maximum number of values shown per question.
 const VALUES_MAX: usize = 4;
 
+/// Says which disputes are not listed.
+pub const LEFT_OUT: &str = "Not listed: disputes in which one value clearly prevails (conflict \
+                            below 0.5), or that a curator has decided.";
+
 /// Lists the questions on which sources disagree.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ContestedCommand {
@@ -258,7 +262,9 @@ impl ContestedCommand {
         }
         crate::tables::warn_of_loss(console, may_be_incomplete)?;
         if count == 0 {
-            return Ok(console.line(self.total(0))?);
+            console.line(self.total(0))?;
+            self.tell_left_out();
+            return Ok(());
         }
         let mut missing = sources_in(top.iter().map(|question| &question.json));
         missing.retain(|id| !sources.contains_key(&id.to_string()));
@@ -317,7 +323,16 @@ impl ContestedCommand {
         });
         let hint = self.total(count) + &more;
         let hint = show.console.paint(TextTone::Dim, &hint);
-        Ok(show.console.line(hint)?)
+        show.console.line(hint)?;
+        self.tell_left_out();
+        Ok(())
+    }
+
+    fn tell_left_out(&self) {
+        // The other kinds are listed even where the values agree.
+        if self.kind.is_none_or(|kind| kind == ConflictKind::Substance) {
+            tell(LEFT_OUT);
+        }
     }
 
     /// Finds the page of questions that [`ContestedCommand::run`] prints.
@@ -470,6 +485,7 @@ impl ContestedCommand {
             .map(|path| RowWriter::file(path, RowFormat::of(path, self.raw)?, rows::columns()));
         let file = file.transpose()?;
         let mut rows = ContestedRows::default();
+        show.is_for_file = true;
         survey.has_bare_conflicts = true;
         survey.reads_ahead = true;
         while let Some(answers) = survey.page()? {
@@ -493,6 +509,7 @@ impl ContestedCommand {
                 counted(count, "conflict"),
                 path.display()
             ));
+            self.tell_left_out();
         }
         survey.warnings().iter().for_each(tell);
         Ok(())

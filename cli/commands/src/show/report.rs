@@ -213,7 +213,7 @@ fn section(
         .collect();
     let stances = &stances;
     let finding = decided.map(|decided| {
-        let why = show.explanation(&decided.explanation);
+        let why = show.why(decided);
         [vec![why], show.remarks(decided)].concat().join(" ")
     });
     let rows = answer.conflict.values.iter().flat_map(|position| {

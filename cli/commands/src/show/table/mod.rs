@@ -167,7 +167,20 @@ impl TableCommand {
             (counts.groups_left_out > 0).then(|| format!("and {} more", counts.groups_left_out)),
         );
         Ok(match labels.is_empty() {
-            true => "no values found; `stemedb show names subjects` lists subjects".to_owned(),
+            true if self.as_of.is_some() => {
+                "no values found; --as-of leaves out the claims that were stored later".to_owned()
+            }
+            true => {
+                let names = match (self.rows.predicate.is_empty(), &self.rows.prefix) {
+                    (true, _) => "`stemedb show names subjects` lists subjects",
+                    (false, None) => "`stemedb show names predicates` lists predicates",
+                    (false, Some(_)) => {
+                        "`stemedb show names subjects` and `stemedb show names predicates` list \
+                         the names in use"
+                    }
+                };
+                format!("no values found; {names}")
+            }
             false => format!(
                 "no value is valid at that time; there are claims for {}",
                 labels.join(", ")
