@@ -78,7 +78,7 @@ impl ImportSummary {
     ///
     /// [`CommandFailure`] if any line was refused.
     pub fn verdict(&self) -> Result<(), CommandFailure> {
-        match self.refused {
+        match self.refused - self.refused_again {
             0 => Ok(()),
             1 => Err(CommandFailure::Refused("1 line was refused".to_owned())),
             refused => Err(CommandFailure::Refused(format!(

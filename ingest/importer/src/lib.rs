@@ -445,13 +445,7 @@ impl ImportCommand {
             ));
         }
         if let Some(name) = undo.filter(|_| has_notes) {
-            // Scripts parse the name after `imports undo`, so only a terminal gets the newer
-            // spelling.
-            let command = match console.progress {
-                true => "import --undo",
-                false => "imports undo",
-            };
-            tell(format_args!("to undo it: stemedb {command} {name}"));
+            tell(format_args!("to undo it: stemedb import --undo {name}"));
         }
         result?;
         if stop.is_asked() {

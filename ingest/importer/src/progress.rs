@@ -44,9 +44,10 @@ impl ImportProgress {
     /// Formats the number of claims so far and the rate per second.
     pub(super) fn rate(&self, summary: ImportSummary) -> String {
         let ms = self.0.elapsed().as_millis().max(1);
-        let rate = u128::from(summary.lines()) * 1000 / ms;
+        let claims = summary.created + summary.existing;
+        let rate = u128::from(claims) * 1000 / ms;
         let rate = grouped(u64::try_from(rate).unwrap_or(u64::MAX));
-        format!("{}, {rate}/s", counted(summary.lines(), "claim"))
+        format!("{}, {rate}/s", counted(claims, "claim"))
     }
 
     /// Hides the bar while `print` runs.

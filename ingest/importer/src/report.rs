@@ -14,6 +14,8 @@ pub const SHOWN_MAX: usize = 1000;
 const ERASED_SHOWN_MAX: usize = 10;
 /// Maximum number of erased subjects that an import remembers, which is all rows of a merge.
 const ERASED_KEPT_MAX: usize = 1_000_000;
+/// Maximum number of refused lines that are remembered, so that each is counted once.
+const REFUSED_KEPT_MAX: usize = 100_000;
 /// Maximum characters shown of a refused value.
 const FOUND_CHARS_MAX: usize = 60;
 
@@ -147,8 +149,10 @@ pub struct ImportSummary {
     pub existing: u64,
     /// Existing claims to which an edition gave a new date.
     pub confirmed: u64,
-    /// Lines refused by the importer or by the node.
+    /// Refusals by the importer or by the node. A table's row may have one for each of its claims.
     pub refused: u64,
+    /// The refusals of lines that had one already.
+    pub refused_again: u64,
     /// Earlier claims of the same sources that no longer count.
     pub replaced: u64,
     /// Earlier claims that the file no longer has, whether or not they were pruned.
@@ -162,11 +166,6 @@ pub struct ImportSummary {
 }
 
 impl ImportSummary {
-    /// Total number of created, existing and refused lines.
-    pub fn lines(self) -> u64 {
-        self.created + self.existing + self.refused
-    }
-
     /// Formats the counts for JSON output.
     pub fn json(self) -> Value {
         let mut counts = json!({
@@ -217,6 +216,8 @@ pub struct ImportReport {
     pub(super) converted: u64,
     /// The erased subjects whose records were left out.
     pub(super) erased_subjects: BTreeSet<String>,
+    /// The numbers of the last refused lines.
+    refused_lines: BTreeSet<u64>,
     unprinted: Vec<RefusedLine>,
     replaced: Vec<ReplacedClaim>,
 }
@@ -248,6 +249,10 @@ impl ImportReport {
     /// Counts a refused line.
     pub fn refuse(&mut self, refused: RefusedLine) {
         self.summary.refused += 1;
+        self.summary.refused_again += u64::from(!self.refused_lines.insert(refused.line));
+        if self.refused_lines.len() > REFUSED_KEPT_MAX {
+            self.refused_lines.pop_first();
+        }
         self.is_out_of_storage |= refused.code == "storage_exceeded";
         self.unprinted.push(refused);
     }

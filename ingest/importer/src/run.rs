@@ -445,6 +445,10 @@ impl ImportRun<'_, '_> {
         if refused.is_empty() {
             return Ok(());
         }
+        if !self.console.is_json {
+            // Each claim of a row repeats a fault of the row, such as its date.
+            refused.dedup();
+        }
         let Self {
             console,
             progress,

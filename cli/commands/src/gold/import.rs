@@ -350,7 +350,8 @@ fn report_refusals(
             console.line(refusal.text())?;
         }
     }
-    let lines = match refusals.len() {
+    let lines = BTreeSet::from_iter(refusals.iter().map(|it| it.line));
+    let lines = match lines.len() {
         0 => return Ok(()),
         1 => "1 line was".to_owned(),
         count => format!("{} lines were", grouped(count as u64)),
