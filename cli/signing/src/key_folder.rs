@@ -130,7 +130,7 @@ impl NamedKey {
             version => format!("{IMPORT_FORMAT}{version}\n"),
         };
         format!(
-            "{HEADING}: its holder can sign as this agent.\n# agent_id: {}\n# name: \
+            "{HEADING}: its holder can sign as this source.\n# agent_id: {}\n# name: \
              {}\n{source}{format}{}\n",
             self.agent_id(),
             serde_json::Value::from(self.name.as_str()),

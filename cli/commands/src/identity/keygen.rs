@@ -8,12 +8,13 @@ use clap::builder::Resettable;
 use node::cluster_key::{ClusterKeyFile, KeyChangeStep};
 use node::kubernetes::KubernetesApi;
 use serde_json::json;
-use signing::key_folder::{NamedKey, OWN_KEY, write_new};
+use signing::key_folder::{KeyFolder, NamedKey, OWN_KEY, write_new};
 use std::error::Error;
 use std::path::{Path, PathBuf};
 use storage::disk::StdDisk;
 use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
+use terminal::text::shell_word;
 
 /// Generates a signing key, a cluster key or a backup key.
 #[derive(Clone, Debug, clap::Args)]
@@ -124,6 +125,22 @@ impl KeygenCommand {
         }
         let path = self.out.clone().unwrap_or_else(|| keys.join(OWN_KEY));
         let key = NamedKey::generate(&self.name)?;
+        if self.out.is_none() && path.exists() {
+            let file = format!("{}.key", self.name);
+            let beside = KeyFolder::new(keys, true).place_of(&key, Some(&file));
+            let way_on = match beside.exists() {
+                true => "`stemedb identity list` lists the signing keys".to_owned(),
+                false => format!(
+                    "for another signing key, add `--out {}`, and then sign with `--key {}`",
+                    shell_word(&beside.to_string_lossy()),
+                    shell_word(&self.name)
+                ),
+            };
+            return Err(CommandFailure::Refused(format!(
+                "{} exists; a key is never overwritten: {way_on}",
+                path.display()
+            )));
+        }
         key.write(&path)?;
         if console.is_json {
             return Ok(

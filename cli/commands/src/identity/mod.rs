@@ -11,11 +11,11 @@ pub(crate) mod secrets;
 use crate::assert::AssertCommand;
 use host::text_input;
 use serde_json::{Value, json};
-use signing::key_folder::{KeyFolder, NamedKey, StoredKey, find};
+use signing::key_folder::{KeyFolder, NamedKey, OWN_KEY, StoredKey, find};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use stemedb_client::NodeClient;
-use terminal::console::CommandConsole;
+use terminal::console::{CommandConsole, tell};
 use terminal::failure::CommandFailure;
 use terminal::file::OutputFile;
 use terminal::text::{date, grouped, harmless};
@@ -33,7 +33,7 @@ pub enum KeysCommand {
         /// The key's name, or a prefix of its source's id
         key: String,
     },
-    /// Publishes a source's name, so that others see it beside its id
+    /// Publishes a source's name, so that others see it in place of its id
     Publish {
         /// The key's name, or a prefix of its source's id
         key: String,
@@ -81,7 +81,7 @@ impl KeysCommand {
                 let since = found.key.source_since.map(date);
                 for (what, text) in [
                     ("name", harmless(&found.key.name)),
-                    ("agent", found.key.agent_id().to_string()),
+                    ("source", found.key.agent_id().to_string()),
                     ("file", found.path.display().to_string()),
                     ("source since", since.unwrap_or_else(|| "-".to_owned())),
                 ] {
@@ -135,7 +135,7 @@ fn list(stored: &[StoredKey], console: &mut CommandConsole<'_>) -> Result<(), Co
     if stored.is_empty() {
         return Ok(console.line("there are no keys yet: `stemedb identity add` makes one")?);
     }
-    let mut table = console.table(&["name", "agent"]);
+    let mut table = console.table(&["name", "source"]);
     for StoredKey { key, .. } in stored {
         let agent = key.agent_id().to_string();
         table.add_row([harmless(&key.name), console.id(&agent)]);
@@ -172,6 +172,7 @@ fn take(folder: &KeyFolder, stored: &[StoredKey], file: &Path) -> Result<usize, 
         CommandFailure::Refused(format!("{shown} holds something other than secret keys"))
     })?;
     let mut taken = Vec::new();
+    let mut displaced = Vec::new();
     for (part, key) in parts {
         if stored
             .iter()
@@ -180,7 +181,13 @@ fn take(folder: &KeyFolder, stored: &[StoredKey], file: &Path) -> Result<usize, 
             continue;
         }
         let name = part.lines().find_map(|line| line.strip_prefix(FILE_LINE));
-        let path = folder.place_of(&key, name);
+        let mut path = folder.place_of(&key, name);
+        // Every folder has a default key of its own. The new name sorts after that key's, so that
+        // an import from a source of the same name signs as before.
+        if name == Some(OWN_KEY) && path.exists() {
+            path.set_file_name(format!("imported-{:.16}.key", key.agent_id().to_string()));
+            displaced.push(path.clone());
+        }
         if path.exists() {
             return Err(CommandFailure::Refused(format!(
                 "{} already has a different key in {}, so no key is imported: move that file \
@@ -193,6 +200,12 @@ fn take(folder: &KeyFolder, stored: &[StoredKey], file: &Path) -> Result<usize, 
     }
     for (path, key) in &taken {
         key.write(path)?;
+    }
+    for path in displaced {
+        tell(format_args!(
+            "this key folder keeps its {OWN_KEY}; to sign with the imported one, add --key {}",
+            path.display()
+        ));
     }
     Ok(taken.len())
 }
@@ -226,7 +239,7 @@ mod tests {
         let mut folder = KeyFolder::new(&here, false);
         let ann = folder.key_of("Ann & Söhne").unwrap().agent_id();
         let own = NamedKey::generate("me").unwrap();
-        own.write(&here.join(signing::key_folder::OWN_KEY)).unwrap();
+        own.write(&here.join(OWN_KEY)).unwrap();
         let listed = said(&here, &KeysCommand::List).unwrap();
         assert!(listed.contains("Ann & Söhne") && listed.contains(&own.agent_id().to_string()));
 
@@ -240,17 +253,24 @@ mod tests {
         assert_eq!(said(&there, &take).unwrap(), "0 keys taken\n");
         let carried = KeyFolder::new(&there, false).key_of("ann & söhne").unwrap();
         assert_eq!(carried.agent_id(), ann);
-        let carried = NamedKey::read(&there.join(signing::key_folder::OWN_KEY)).unwrap();
+        let carried = NamedKey::read(&there.join(OWN_KEY)).unwrap();
         assert_eq!(carried.agent_id(), own.agent_id());
 
-        fs::remove_file(there.join(signing::key_folder::OWN_KEY)).unwrap();
+        fs::remove_file(there.join(OWN_KEY)).unwrap();
         let other = NamedKey::generate("me").unwrap();
-        other
-            .write(&there.join(signing::key_folder::OWN_KEY))
+        other.write(&there.join(OWN_KEY)).unwrap();
+        assert_eq!(said(&there, &take).unwrap(), "1 key taken\n");
+        let kept = NamedKey::read(&there.join(OWN_KEY)).unwrap();
+        assert_eq!(kept.agent_id(), other.agent_id());
+        assert_eq!(KeyFolder::new(&there, false).stored().len(), 3);
+
+        let elsewhere = place.path().join("elsewhere");
+        KeyFolder::new(&elsewhere, false)
+            .key_of("Ann & Söhne")
             .unwrap();
-        let refused = said(&there, &take).unwrap_err().to_string();
+        let refused = said(&elsewhere, &take).unwrap_err().to_string();
         assert!(
-            refused.contains("me already has a different key"),
+            refused.contains("Ann & Söhne already has a different key"),
             "{refused}"
         );
     }
