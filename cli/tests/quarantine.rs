@@ -172,7 +172,7 @@ fn a_watching_curator_sets_aside_copies_and_leaves_released_claims_alone() {
     expected.sort();
     assert_eq!(aside, expected);
     cluster.until_all_say(
-        "closed; open; quarantined: contradicts all others without a source, and its author has \
+        "closed; open; quarantined: contradicts all others, cites nothing, and its source has \
          no record yet",
     );
 

@@ -5,13 +5,14 @@ mod mark;
 mod rules;
 mod watch;
 
+use answers::record_name::RecordName;
 use api_types::answer::{Judgement, TraceShape};
 use api_types::json::parse_envelope;
 use mark::{Curator, Mark};
 use model::{RecordBody, RecordId, Timestamp};
 use serde_json::{Value, json};
 use signing::key_folder::KeyFolder;
-use signing::options::{SigningOptions, record_id, subject_of};
+use signing::options::{SigningOptions, subject_of};
 use std::path::Path;
 use stemedb_client::NodeClient;
 use stemedb_client::typed::understood;
@@ -53,8 +54,8 @@ pub struct ListArguments {
 #[derive(Clone, Debug, clap::Args)]
 pub struct ReviewedClaims {
     /// The ids of the claims
-    #[arg(value_name = "CLAIM", required = true, value_parser = record_id)]
-    pub claims: Vec<RecordId>,
+    #[arg(value_name = "CLAIM", required = true, value_parser = RecordName::parse)]
+    pub claims: Vec<RecordName>,
     /// The reason to record
     #[arg(long, default_value = "")]
     pub reason: String,
@@ -113,6 +114,33 @@ impl ReviewedClaim<'_> {
 }
 
 impl ReviewedClaims {
+    /// Completes short ids. A search does not find the claims that are set aside, so these are
+    /// looked through first.
+    fn ids(&self, client: &NodeClient) -> Result<Vec<RecordId>, CommandFailure> {
+        let is_short = |name: &RecordName| matches!(name, RecordName::Begin(_));
+        let aside = match self.claims.iter().any(is_short) {
+            true => ListArguments { prefix: None }.all(client)?,
+            false => Vec::new(),
+        };
+        let complete = |name: &RecordName| {
+            let RecordName::Begin(begin) = name else {
+                return name.id(client);
+            };
+            let ids = aside
+                .iter()
+                .filter_map(|it| it.pointer("/claim/id")?.as_str());
+            let ids = ids.filter(|id| id.starts_with(begin));
+            match Vec::from_iter(ids.filter_map(RecordId::from_hex)).as_slice() {
+                [] => name.id(client),
+                [only] => Ok(*only),
+                _ => Err(CommandFailure::Refused(format!(
+                    "several claims match the id prefix {begin}; type more digits"
+                ))),
+            }
+        };
+        self.claims.iter().map(complete).collect()
+    }
+
     fn each(
         &self,
         client: &NodeClient,
@@ -123,7 +151,8 @@ impl ReviewedClaims {
     ) -> Result<(), CommandFailure> {
         let (key, timestamp) = self.signing.key_and_time(keys, console.now)?;
         let format = client.format_version()?;
-        for id in &self.claims {
+        let ids = self.ids(client)?;
+        for id in &ids {
             let no_claim = || CommandFailure::Refused(format!("{id} is not a claim"));
             let claim = ReviewedClaim {
                 curator: Curator {
@@ -142,7 +171,7 @@ impl ReviewedClaims {
             }
         }
         if console.is_json {
-            let ids: Vec<_> = self.claims.iter().map(ToString::to_string).collect();
+            let ids: Vec<_> = ids.iter().map(ToString::to_string).collect();
             console.json(&json!({ done: ids }))?;
         }
         Ok(())

@@ -75,9 +75,7 @@ impl OddClaim {
             Self::Flood => "says the same text of many subjects without a source",
             Self::Empty => "says nothing",
             Self::Noise => "repeats itself",
-            Self::Bold => {
-                "contradicts all others without a source, and its author has no record yet"
-            }
+            Self::Bold => "contradicts all others, cites nothing, and its source has no record yet",
         }
     }
 }
@@ -433,7 +431,7 @@ mod tests {
             "says the same text of many subjects without a source",
             "says nothing",
             "repeats itself",
-            "contradicts all others without a source, and its author has no record yet",
+            "contradicts all others, cites nothing, and its source has no record yet",
         ];
         assert_eq!(
             [Copy, Flood, Empty, Noise, Bold].map(OddClaim::as_str),
