@@ -1,6 +1,7 @@
 //! Whatever a command stores without effect says so, and names the way on. Also the messages for
 //! the mistakes of a first hour.
 
+use crate::support::cluster::until;
 use crate::support::folder::NodeFolder;
 use crate::support::{client, post};
 
@@ -139,4 +140,127 @@ fn a_mistake_of_the_first_hour_is_answered_with_what_was_meant() {
     let (status, problem) = post(&client(), &format!("{url}/v1/assert"), claim).unwrap();
     assert_eq!(status, 422);
     assert!(problem.contains(r#"like {\"type\": \"Text\""#), "{problem}");
+}
+
+/// Imports a table of the source `a`.
+fn import(node: &NodeFolder) -> String {
+    node.write("a.csv", "id,height\nx,1\n");
+    node.run("import a.csv --subject p://{id} --yes")
+}
+
+#[test]
+fn only_its_source_takes_back_the_undo_of_an_import() {
+    let node = node_with_keys();
+    assert!(import(&node).contains("stemedb import --undo a-1"));
+    node.run("import --undo a-1");
+    let answer = || node.json("query p://x height")["result"]["answers"][0].clone();
+    let undo = answer()["excluded"][0]["retracted_by"].clone();
+    let retract = format!("retract {}", undo.as_str().unwrap());
+    says(&node, &retract, &["without effect", "only that source"]);
+    assert!(answer()["winner"].is_null());
+    let by_source = node.json(&format!("{retract} --key a"));
+    assert_eq!(
+        by_source["effect"]["explanation"],
+        "It retracts its target."
+    );
+    assert!(answer()["winner"].is_object());
+    let again = format!("retract {} --key a", by_source["id"].as_str().unwrap());
+    says(
+        &node,
+        &again,
+        &["without effect", "Retract that record again"],
+    );
+    assert!(answer()["winner"].is_object());
+
+    let claim = id(&node, "assert geo://a capital X --key bob");
+    let retraction = id(&node, &format!("retract {claim} --key bob"));
+    says(
+        &node,
+        &format!("retract {retraction}"),
+        &["only that source"],
+    );
+}
+
+#[test]
+fn curating_a_predicate_without_claims_says_so() {
+    let node = node_with_keys();
+    import(&node);
+    for line in [
+        "predicate set P --many",
+        "gold add p://x P 1",
+        "predicate rule set P --prefer a",
+    ] {
+        says(
+            &node,
+            &line.replace('P', "hight"),
+            &["no claim has the predicate hight"],
+        );
+        assert!(!node.run(&line.replace('P', "height")).contains("no claim"));
+    }
+}
+
+#[test]
+fn an_empty_or_partial_reply_says_what_it_leaves_out() {
+    let node = node_with_keys();
+    import(&node);
+    for (line, text) in [
+        (
+            "query p://x height --as-of 2020-01-01",
+            "--as-of leaves out",
+        ),
+        ("show table --as-of 2020-01-01", "--as-of leaves out"),
+        ("show table --predicate hight", "show names predicates"),
+        ("contested", "one value clearly prevails"),
+        (
+            "identity add --name dan",
+            "dan.key`, and then sign with `--key dan`",
+        ),
+    ] {
+        let said = node.warns(line);
+        assert!(said.contains(text), "{line}: {said}");
+    }
+    let said = node.run("record erase --subject p://x --yes --backups");
+    assert!(said.contains("if a node makes backups"), "{said}");
+    assert!(!said.contains("format version"), "{said}");
+}
+
+#[test]
+fn a_name_has_an_id_beside_it_only_if_it_is_shared() {
+    let node = node_with_keys();
+    import(&node);
+    let ask = "query p://x height --key-dir other";
+    assert!(!node.run(ask).contains("a ("));
+    node.run("identity add --name A --key-dir other");
+    says(&node, ask, &[" a ("]);
+
+    node.run("assert geo://a capital X --key bob");
+    says(&node, "query geo://a capital", &["the only source, bob."]);
+}
+
+#[test]
+fn a_refused_row_counts_as_one_line_and_as_no_claim() {
+    let node = NodeFolder::start();
+    node.write(
+        "a.csv",
+        "id,a,b,day\nx,1,2,2999-01-01\ny,3,4,2999-01-01\nz,5,6,2020-01-01\n",
+    );
+    let output = node.output("import a.csv --subject p://{id} --date {day} --yes");
+    let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert!(said.contains("2 lines were refused"), "{said}");
+    assert!(said.contains("(2 claims, "), "{said}");
+    assert_eq!(said.matches("line 2:").count(), 1, "{said}");
+}
+
+#[test]
+fn a_quarantine_takes_the_short_id_that_a_query_prints() {
+    let node = node_with_keys();
+    let claim = id(&node, "assert geo://a capital X --key bob");
+    for (verb, done) in [("add", "set aside"), ("release", "released")] {
+        let line = format!("record quarantine {verb} {claim:.8}…");
+        until("the text index has the claim", || {
+            let output = node.output(&line);
+            let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+            said.contains(done).then_some(()).ok_or(said)
+        });
+    }
 }

@@ -247,7 +247,7 @@ fn backups_are_rewritten_without_an_erased_record_also_those_of_a_node_that_was_
     let said = cluster.done(asked, &["erase", &id, "--yes", "--backups"]);
     assert!(
         said.ends_with(
-            "the backups of all nodes were rewritten without the erased records\nnot rewritten: \
+            "if a node makes backups, they no longer hold the erased records\nnot rewritten: \
              backups of a cluster that this one was restored from, backups in a location that \
              their node no longer uses, and lost records that only backups still have\n"
         ),

@@ -164,7 +164,7 @@ impl<'a> GuardedDatabase<'a> {
         }
         let strangers = self.strangers(grant, &batch, terms).await;
         let why =
-            "the key may not write on this subject, or not for this agent (`--sign`, `--enrol`)";
+            "the key may not write on this subject, or not for this source (`--sign`, `--enrol`)";
         let forbidden = || SubmitError::Forbidden(why.to_owned());
         let refusal = |envelope: &Envelope| {
             if !grant.write.takes(envelope.body()) {

@@ -158,8 +158,8 @@ pub(super) fn routes() -> DescribedRoutes {
 /// List the queries that this node answered, with their clients and the claims shown.
 ///
 /// Newest first. Each node keeps its own audit log, within the limits of `audit.keep_days` and
-/// `audit.bytes_max`; to cover the cluster, ask every node, as `stemedb audit` does. A page may be
-/// empty even though `cursor` indicates that there may be more.
+/// `audit.bytes_max`; to cover the cluster, ask every node, as `stemedb cluster audit` does. A page
+/// may be empty even though `cursor` indicates that there may be more.
 #[utoipa::path(
     get, path = "/v1/audit", tag = "read", params(AuditQuery),
     responses(

@@ -73,7 +73,7 @@ pub enum ExportFault {
     #[error("{ABORTED_LINE}{0}")]
     Aborted(String),
     /// The last line is missing.
-    #[error("the export is cut off after {0} records: its last line is missing")]
+    #[error("the export is cut off after record {0}: its last line is missing")]
     CutOff(u64),
     /// Lines were removed or added.
     #[error(
@@ -183,8 +183,8 @@ fn only_a_whole_export_passes_the_check() {
         (&[begin, "{}", end], "whole"),
         (&[begin, "{}", end, begin, "{}", end], "whole"),
         (&["{}"], "whole"),
-        (&[begin, "{}"], "cut off after 1 records"),
-        (&[begin, "{}", begin, "{}", end], "cut off after 1 records"),
+        (&[begin, "{}"], "cut off after record 1"),
+        (&[begin, "{}", begin, "{}", end], "cut off after record 1"),
         (&[begin, end], "has 0 records and 0 rulings"),
         (&["{}", end], "first line is missing"),
         (&[begin, &aborted], "incomplete: no answer from a"),

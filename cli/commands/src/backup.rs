@@ -11,7 +11,7 @@ use stemedb_client::NodeClient;
 use stemedb_client::typed::understood;
 use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
-use terminal::text::{grouped, harmless};
+use terminal::text::{counted, harmless};
 
 /// Backs up the new part of a node's log now, or works on the backups that exist.
 #[derive(Clone, Debug, clap::Args)]
@@ -75,10 +75,10 @@ pub(crate) fn make(
     }
     let backup: BackupSummary = understood(done)?;
     let line = format!(
-        "{} records in {}, {} bytes copied",
-        grouped(backup.records),
+        "{} in {}, {} copied",
+        counted(backup.records, "record"),
         backup.address,
-        grouped(backup.bytes_copied)
+        counted(backup.bytes_copied, "byte")
     );
     console.line(console.paint(TextTone::Good, &line))?;
     if let Some(why) = backup.incomplete {
@@ -147,7 +147,10 @@ fn show_pin(
         time(pin.at_ms)
     ))?;
     if let Some(count @ 1..) = missing {
-        let gap = format!("the pinned backups are incomplete: {count} partitions are missing");
+        let gap = format!(
+            "the pinned backups are incomplete: they lack {}",
+            counted(count as u64, "partition")
+        );
         console.line(console.paint(TextTone::Warning, &gap))?;
     }
     Ok(())

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
-use terminal::text::{grouped, harmless};
+use terminal::text::{counted, grouped, harmless};
 use terminal::time_flags;
 
 /// The options of a restore.
@@ -140,8 +140,14 @@ fn show(report: &RestoreReport, console: &mut CommandConsole<'_>) -> std::io::Re
     }
     let nodes = report.backups.len();
     console.line(format_args!(
-        "{:>14} records, from the backups of {nodes} nodes",
-        grouped(report.records)
+        "{:>14} {}, from the backups of {}",
+        grouped(report.records),
+        if report.records == 1 {
+            "record"
+        } else {
+            "records"
+        },
+        counted(nodes as u64, "node")
     ))?;
     console.line(format_args!("{:>14} erased", grouped(report.erased)))?;
     if let Some(cluster) = &report.cluster {
@@ -165,9 +171,8 @@ fn show(report: &RestoreReport, console: &mut CommandConsole<'_>) -> std::io::Re
     }
     if report.damaged > 0 {
         let line = format!(
-            "{} parts of the backed-up logs were damaged; intact copies were used where there are \
-             any",
-            grouped(report.damaged)
+            "the backed-up logs had {}; intact copies were used where there are any",
+            counted(report.damaged, "damaged part")
         );
         console.line(console.paint(TextTone::Warning, &line))?;
     }

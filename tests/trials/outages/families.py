@@ -263,7 +263,7 @@ def check_cluster(it: Outage) -> None:
 @family
 def check_backup(it: Outage) -> None:
     for node in it.healthy:
-        it.shell.run("backup", "records", nodes=[node])
+        it.shell.run("backup", "record", nodes=[node])
 
 
 @family

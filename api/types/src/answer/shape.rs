@@ -601,8 +601,8 @@ pub struct Position {
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Excluded {
     /// `blocked`, `not_admitted`, `retracted`, `quarantined`, `source_withdrawn`, `superseded`,
-    /// `superseded_epoch`, `dropped`, `lapsed`, `not_curator`, `inactive`, `not_valid` or
-    /// `outdated`: the first that applies.
+    /// `superseded_epoch`, `dropped`, `lapsed`, `not_curator`, `inactive`, `not_valid`, `repeated`
+    /// or `outdated`: the first that applies.
     #[schema(value_type = String, examples("superseded"))]
     pub reason: Word,
     /// A human-readable explanation of why the claim was excluded.

@@ -13,7 +13,7 @@ use stemedb_client::NodeClient;
 use stemedb_client::typed::{get, post, understood};
 use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
-use terminal::text::harmless;
+use terminal::text::{counted, harmless};
 
 const PATH: &str = "/v1/admin/changes";
 
@@ -200,5 +200,6 @@ fn show(changed: &ChangeReceipt, console: &mut CommandConsole<'_>) -> std::io::R
     } else {
         "would move"
     };
-    console.line(format_args!("{} partitions {verb}", changed.homes_to_move))
+    let partitions = counted(changed.homes_to_move.into(), "partition");
+    console.line(format_args!("{partitions} {verb}"))
 }

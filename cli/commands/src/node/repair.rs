@@ -194,6 +194,7 @@ fn homes_to_move(admin: &NodeClient) -> Result<RepairWait, CommandFailure> {
         left if moves.is_paused => RepairWait::Over(Err(format!(
             "{left} partitions are still to move, and moves are paused: `stemedb node resume`"
         ))),
+        1 => RepairWait::For("1 partition is still to move".to_owned()),
         left => RepairWait::For(format!("{left} partitions are still to move")),
     })
 }

@@ -71,7 +71,11 @@ impl VerifyCommand {
                 console.line(format_args!("signed by node {node}"))?;
             }
             for (name, count) in &found.counts {
-                console.line(format_args!("{:>14} {name}", grouped(*count)))?;
+                console.line(format_args!(
+                    "{:>14} {}",
+                    grouped(*count),
+                    label(name, *count)
+                ))?;
             }
             for problem in &found.problems {
                 let problem = console.paint(TextTone::Bad, problem);
@@ -95,4 +99,32 @@ impl VerifyCommand {
             ))),
         }
     }
+}
+
+/// The name of a count, with its first plural noun in the singular if the count is one.
+fn label(name: &str, count: u64) -> String {
+    let plural = name.split(' ').find(|word| word.ends_with('s'));
+    match plural.filter(|_| count == 1) {
+        Some("aliases") => name.replacen("aliases", "alias", 1),
+        Some(plural) => name.replacen(plural, plural.trim_end_matches('s'), 1),
+        None => name.to_owned(),
+    }
+}
+
+#[test]
+fn a_count_of_one_has_a_singular_noun() {
+    let names = [
+        "records read",
+        "aliases",
+        "former nodes under another key",
+        "erased",
+    ];
+    let singular = [
+        "record read",
+        "alias",
+        "former node under another key",
+        "erased",
+    ];
+    assert_eq!(names.map(|name| label(name, 1)), singular);
+    assert_eq!(names.map(|name| label(name, 2)), names);
 }

@@ -11,7 +11,7 @@ use api_types::admin::{
 };
 use std::borrow::Cow;
 use std::collections::BTreeSet;
-use terminal::text::{grouped, span};
+use terminal::text::{counted, grouped, span};
 
 /// The verdict of a check, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -375,6 +375,7 @@ pub(super) fn of_cluster(
             },
             finding: match missing {
                 0 => format!("no record lacks a copy, longest lag {}", span(lag)),
+                1 => "1 record lacks a copy".to_owned(),
                 missing => format!("{} records lack a copy", grouped(missing)),
             },
             remedy:
@@ -388,7 +389,7 @@ pub(super) fn of_cluster(
             finding: if paused == 0 {
                 "runs".to_owned()
             } else {
-                format!("paused on {paused} nodes")
+                format!("paused on {}", counted(paused as u64, "node"))
             },
             remedy: "run `stemedb node repair --resume` on those nodes".into(),
         },

@@ -107,14 +107,15 @@ pub(super) fn notes(history: &[String]) -> Vec<String> {
         format!(
             "These journals from before format version 4 keep the subjects' names, but no values. \
              Once that version is active, the next import or merge moves its journals into the \
-             database, without names. Deleting one earlier ends the undo of its import:{files}"
+             database, without names. Other key folders may have such journals too. Deleting one \
+             earlier ends the undo of its import:{files}"
         )
     });
     let general = [
         "Subjects below an erased subject stay, and so do sources and other claims that mention \
          it: `stemedb search` finds them.",
-        "Files are not touched: imported and merged tables, exports, and journals from before \
-         format version 4 in other key folders.",
+        "Files outside the database are not touched, such as imported and merged tables, and \
+         exports.",
     ];
     let general = general.into_iter().map(str::to_owned);
     history.into_iter().chain(general).collect()

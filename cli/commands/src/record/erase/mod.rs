@@ -212,8 +212,7 @@ impl EraseCommand {
                 time(until_ms.next_multiple_of(60_000))
             )),
             None if self.backups && left_at(answer).is_empty() => {
-                console
-                    .line("the backups of all nodes were rewritten without the erased records")?;
+                console.line("if a node makes backups, they no longer hold the erased records")?;
                 console.line(NOT_REWRITTEN)
             }
             None => Ok(()),

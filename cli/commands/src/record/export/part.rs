@@ -30,7 +30,7 @@ pub(crate) struct ExportPart {
     /// Only claims that cite this source; `stemedb show names sources` shows the ids
     #[arg(long, value_name = "ID", value_parser = id)]
     pub(super) source: Option<String>,
-    /// Only claims of this agent
+    /// Only claims that this source signed
     #[arg(long, value_name = "AGENT_ID", value_parser = id)]
     pub(super) agent: Option<String>,
 }
