@@ -405,7 +405,7 @@ fn a_closed_node_comes_back_closed_from_encrypted_backups_beside_those_of_anothe
     let server = NodeServer::start(new.as_ref(), &[flags[0], &place, flags[2], &new_key]);
     done(&server, &as_root, &["backup"]);
     let said = String::from_utf8(stemedb(&verify, true).0.stdout).unwrap();
-    assert!(said.contains("1 former nodes"), "{said}");
+    assert!(said.contains("1 former node "), "{said}");
 }
 
 #[test]

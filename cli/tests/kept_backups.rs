@@ -183,7 +183,7 @@ fn partitions_that_only_nodes_without_backups_own_are_reported_everywhere() {
         cluster.done(node, &["backup"]);
     }
     let (code, said) = site.verify();
-    assert!(code == 0 && said.contains("1 members without"), "{said}");
+    assert!(code == 0 && said.contains("1 member without"), "{said}");
     let (code, said) = site.restore("all", &[]);
     assert!(code == 0 && said.contains("restored all writes"), "{said}");
     assert_eq!(site.claims_in("all"), Vec::from_iter(0..30));
