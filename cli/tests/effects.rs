@@ -151,7 +151,7 @@ fn import(node: &NodeFolder) -> String {
 #[test]
 fn only_its_source_takes_back_the_undo_of_an_import() {
     let node = node_with_keys();
-    assert!(import(&node).contains("stemedb import --undo a-1"));
+    assert!(import(&node).contains("stemedb imports undo a-1"));
     node.run("import --undo a-1");
     let answer = || node.json("query p://x height")["result"]["answers"][0].clone();
     let undo = answer()["excluded"][0]["retracted_by"].clone();
@@ -225,14 +225,8 @@ fn an_empty_or_partial_reply_says_what_it_leaves_out() {
 }
 
 #[test]
-fn a_name_has_an_id_beside_it_only_if_it_is_shared() {
+fn an_explanation_names_a_source_as_the_table_does() {
     let node = node_with_keys();
-    import(&node);
-    let ask = "query p://x height --key-dir other";
-    assert!(!node.run(ask).contains("a ("));
-    node.run("identity add --name A --key-dir other");
-    says(&node, ask, &[" a ("]);
-
     node.run("assert geo://a capital X --key bob");
     says(&node, "query geo://a capital", &["the only source, bob."]);
 }

@@ -110,7 +110,7 @@ fn a_key_is_changed_and_warned_of_and_a_server_for_agents_lends_only_a_named_one
     for reason in ["retracted", r#""dropped""#, r#""outdated""#] {
         assert!(!claims.contains(reason), "{claims}");
     }
-    let (_, name) = imported.split_once("import --undo ").unwrap();
+    let (_, name) = imported.split_once("imports undo ").unwrap();
     let name = name.split([' ', '\n', '`']).next().unwrap();
     shell.run(&format!("--access-key app.key imports undo {name}"), true);
 

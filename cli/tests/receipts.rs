@@ -98,8 +98,6 @@ fn others_see_what_an_agent_calls_itself(cluster: &ProcessCluster) {
     assert!(!cluster.done(1, &ask).contains("Ann"));
 
     cluster.done(0, &["keys", "publish", "ann", "--key-dir", &ann]);
-    // A namesake among the reader's own keys makes the name ambiguous.
-    cluster.done(0, &["keygen", "--name", "ann", "--key-dir", &bob]);
     let named = format!("Ann ({}…)", &agent[..8]);
     until("others see the name", || {
         let answer = cluster.done(2, &ask);

@@ -16,7 +16,6 @@ use comfy_table::{Attribute, Cell, CellAlignment, Color, ColumnConstraint, Table
 use intake::PERIOD_META_KEY;
 use model::Timestamp;
 use serde::de::DeserializeOwned;
-use signing::key_folder::as_read;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
@@ -44,9 +43,6 @@ pub struct ShowOptions<'a, 'c> {
     pub agents: BTreeMap<String, String>,
     /// Whether to print one row per value, with short ids, rather than one row per claim.
     pub is_by_value: bool,
-    /// Whether every name that is not a local key's gets a short id. A file is written page by
-    /// page, so a namesake may be on another page.
-    pub(crate) is_for_file: bool,
     /// What to suggest if there are no claims.
     pub(crate) advice: String,
 }
@@ -131,7 +127,6 @@ impl<'a, 'c> ShowOptions<'a, 'c> {
             sources: BTreeMap::new(),
             agents: BTreeMap::new(),
             is_by_value: false,
-            is_for_file: false,
             advice: "Names must match exactly; `stemedb search WORDS` finds similar ones.".into(),
         }
     }
@@ -501,7 +496,7 @@ impl ShowOptions<'_, '_> {
     }
 
     /// Formats a claim's authors. Local identities appear by name. Others appear by their source's
-    /// title or self-declared name, with a short id if another source has that name too.
+    /// title or self-declared name, plus a short key, since anyone can choose any name.
     pub fn who(&self, claim: &Claim) -> String {
         with_stated_names(self.authors(claim), claim)
     }
@@ -516,12 +511,7 @@ impl ShowOptions<'_, '_> {
             && let [author] = claim.authors.as_slice()
         {
             let Some(name) = self.names.get(author) else {
-                let title = harmless(&source.title);
-                let cited = claim.source_hash.as_deref();
-                return match source.has_namesakes || self.is_shared(&source.title, author, cited) {
-                    true => format!("{title} ({})", short(author)),
-                    false => title,
-                };
+                return format!("{} ({})", harmless(&source.title), short(author));
             };
             // The title of an edition, such as "Atlas 2" by "Atlas", says more than the name.
             if source.title.starts_with(&format!("{name} ")) {
@@ -540,32 +530,14 @@ impl ShowOptions<'_, '_> {
         }
     }
 
-    /// Formats an agent by its local name, else by its self-declared name, else by id.
+    /// Formats an agent by its local name, else by its self-declared name and short key, else by
+    /// id.
     pub(crate) fn agent(&self, agent: &str) -> String {
         match (self.names.get(agent), self.agents.get(agent)) {
             (Some(name), _) => harmless(name),
-            (None, Some(name)) if self.is_shared(name, agent, None) => {
-                format!("{} ({})", harmless(name), short(agent))
-            }
-            (None, Some(name)) => harmless(name),
+            (None, Some(name)) => format!("{} ({})", harmless(name), short(agent)),
             (None, None) => self.id(agent),
         }
-    }
-
-    /// Whether `name` alone could be mistaken: anyone can choose any name, so a local key or
-    /// another source of the page may have it too. `own_source` is the record that gave the name.
-    fn is_shared(&self, name: &str, agent: &str, own_source: Option<&str>) -> bool {
-        if self.is_for_file {
-            return true;
-        }
-        let named = self.names.iter().chain(&self.agents);
-        let named = named.filter(|(id, _)| *id != agent).map(|(_, name)| name);
-        let titled = self.sources.iter();
-        let titled = titled.filter(|(id, _)| Some(id.as_str()) != own_source);
-        let name = as_read(name);
-        named
-            .chain(titled.map(|(_, source)| &source.title))
-            .any(|other| as_read(other) == name)
     }
 
     /// When a claim was made, as a person reads it.

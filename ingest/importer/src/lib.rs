@@ -445,7 +445,13 @@ impl ImportCommand {
             ));
         }
         if let Some(name) = undo.filter(|_| has_notes) {
-            tell(format_args!("to undo it: stemedb import --undo {name}"));
+            // Scripts parse the name after `imports undo`, so only a terminal gets the newer
+            // spelling.
+            let command = match console.progress {
+                true => "import --undo",
+                false => "imports undo",
+            };
+            tell(format_args!("to undo it: stemedb {command} {name}"));
         }
         result?;
         if stop.is_asked() {

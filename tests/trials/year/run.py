@@ -155,7 +155,7 @@ class Year:
         keys = self.keys_of(source) if self.day == 1 else self.new_machine(source)
         node = self.day + SOURCES.index(source)
         ended = self.office.done(node, keys, *self.import_words(source, file), is_importer=True)
-        named = re.search(r"(?:import --undo|imports undo) (\S+)", ended.stderr)
+        named = re.search(r"imports undo (\S+)", ended.stderr)
         if not named:
             raise Unheld(f"day {self.day}: the import of {source} has no name: {ended.stderr}")
         self.expected.editions[source].append(Edition(self.day, file, named[1]))

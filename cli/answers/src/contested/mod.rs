@@ -485,7 +485,6 @@ impl ContestedCommand {
             .map(|path| RowWriter::file(path, RowFormat::of(path, self.raw)?, rows::columns()));
         let file = file.transpose()?;
         let mut rows = ContestedRows::default();
-        show.is_for_file = true;
         survey.has_bare_conflicts = true;
         survey.reads_ahead = true;
         while let Some(answers) = survey.page()? {

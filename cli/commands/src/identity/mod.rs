@@ -33,7 +33,7 @@ pub enum KeysCommand {
         /// The key's name, or a prefix of its source's id
         key: String,
     },
-    /// Publishes a source's name, so that others see it in place of its id
+    /// Publishes a source's name, so that others see it beside its id
     Publish {
         /// The key's name, or a prefix of its source's id
         key: String,

@@ -88,7 +88,8 @@ impl VerifyCommand {
                 "{count} of its proofs do not verify"
             ))),
             _ if self.backup.is_some() => Err(CommandFailure::Refused(
-                "the backups are damaged or incomplete: docs/runbooks/disaster-recovery.md"
+                "a restore of these backups would fail or be incomplete: \
+                 docs/runbooks/disaster-recovery.md"
                     .to_owned(),
             )),
             1 => Err(CommandFailure::Refused(
