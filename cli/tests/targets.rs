@@ -124,6 +124,17 @@ fn a_copy_of_a_cluster_is_another_database_at_any_of_its_nodes() {
         let is_refused = output.status.code() == Some(2) && said.contains("two copies");
         is_refused.then_some(()).ok_or(said)
     });
+
+    production.terminate(1);
+    until("the copy is refused while its original is down", || {
+        let output = production.command(0, &["node", "list", "--url", url]);
+        let said = String::from_utf8(output.stderr).unwrap();
+        let is_refused = output.status.code() == Some(1) && said.contains("may run on a copy");
+        is_refused.then_some(()).ok_or(said)
+    });
+    let erase = Vec::from_iter(ERASE.split(' ').chain(["--url", url]));
+    let output = production.command(0, &erase);
+    assert_refused(&output, 1, [url, production.admins[0].url()]);
 }
 
 #[test]

@@ -5,7 +5,7 @@
 //! their cluster there, and for a node that is down.
 
 use crate::key::lookup::is_here;
-use api_types::admin::{ClusterReport, NodeReports};
+use api_types::admin::{Addresses, ClusterReport, NodeReports, NodeState};
 use serde::Deserialize;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -44,8 +44,10 @@ impl AddressAgreement {
         if let Ok(node) = &at_url
             && let Some(agreement) = node.compare(&at_admin)
         {
-            let is_copy = agreement == Self::SameCluster && node.has_a_twin_at(admin);
-            return Ok(if is_copy { node.as_a_copy() } else { agreement });
+            return Ok(match agreement {
+                Self::SameCluster => node.confirm_membership(client, admin),
+                decided => decided,
+            });
         }
         Ok(match (at_url, cluster_at(admin)) {
             (Ok(node), Ok(cluster)) => node.find_in(&cluster),
@@ -83,14 +85,32 @@ impl ReportedIdentity {
         })
     }
 
-    /// Whether another process is the member with this node's id, in the cluster at `admin`. A copy
-    /// of all the folders of a cluster has the same ids as the original.
-    fn has_a_twin_at(&self, admin: &NodeClient) -> bool {
-        get(admin, "/v1/admin/nodes").is_ok_and(|NodeReports { nodes }| {
-            let member = nodes.iter().find(|member| member.node_id == self.node_id);
-            let started_at = member.and_then(|member| member.started_at);
-            started_at.is_some() && started_at != self.started_at
-        })
+    /// Checks that this node, which answers at `client`, is the member with its id in the cluster
+    /// at `admin`. A node on a copy of a member's folder has the same ids.
+    fn confirm_membership(&self, client: &NodeClient, admin: &NodeClient) -> AddressAgreement {
+        let Ok(NodeReports { nodes }) = get(admin, "/v1/admin/nodes") else {
+            return AddressAgreement::SameCluster;
+        };
+        let is_own = |id: &String| *id == self.node_id;
+        let is_same = match nodes.iter().find(|member| is_own(&member.node_id)) {
+            Some(member) if member.state == NodeState::Alive => {
+                if member.started_at.is_some() && member.started_at != self.started_at {
+                    return self.as_a_copy();
+                }
+                true
+            }
+            Some(member) => serves_at(&member.addresses, &sockets(client, admin)),
+            None => cluster_at(admin)
+                .is_ok_and(|cluster| cluster.candidates.iter().any(|it| is_own(&it.node_id))),
+        };
+        match is_same {
+            true => AddressAgreement::SameCluster,
+            false => AddressAgreement::Unknown(format!(
+                "node {} answers at that URL, but the admin listener does not see it running, so \
+                 it may run on a copy of its data folder",
+                self.node_id
+            )),
+        }
     }
 
     fn as_a_copy(&self) -> AddressAgreement {
@@ -122,9 +142,13 @@ pub(super) fn cluster_at(admin: &NodeClient) -> Result<ClusterReport, ClientErro
 
 /// Whether a member of `cluster` serves clients at one of these addresses.
 pub(super) fn lists_address(cluster: &ClusterReport, sockets: &[SocketAddr]) -> bool {
-    let listed = cluster.members.iter();
-    let mut listed = listed.filter_map(|member| member.addresses.client.as_ref()?.parse().ok());
-    listed.any(|address| sockets.contains(&address))
+    let mut members = cluster.members.iter();
+    members.any(|member| serves_at(&member.addresses, sockets))
+}
+
+fn serves_at(listed: &Addresses, sockets: &[SocketAddr]) -> bool {
+    let client = listed.client.as_ref().and_then(|it| it.parse().ok());
+    client.is_some_and(|address| sockets.contains(&address))
 }
 
 /// The addresses that the client's URL stands for. Every machine has its own loopback addresses, so
