@@ -22,6 +22,9 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 const LOOKS_A_STATUS: u32 = 2;
 /// Number of polls between progress lines when there is no progress bar.
 const LOOKS_A_LINE: u32 = 20;
+/// Number of polls without progress after which a change counts as held up. Until then findings are
+/// not shown, since a node that has just joined looks unreachable for some seconds.
+const LOOKS_A_STALL: u32 = 20;
 
 /// Waits until no partition is moving and no node is draining. Ctrl-C ends only the wait, not the
 /// change.
@@ -53,6 +56,7 @@ pub(super) fn watch(
             if cluster.is_done() {
                 return cluster.must_have_made(request);
             }
+            troubles.note_progress(left);
             if looks.is_multiple_of(LOOKS_A_STATUS) {
                 let status: StatusReport = get(admin, "/v1/admin/status")?;
                 findings = status.findings.unwrap_or_default();
@@ -65,8 +69,10 @@ pub(super) fn watch(
             }
             if looks.is_multiple_of(LOOKS_A_LINE) {
                 let NodeReports { nodes } = get(admin, "/v1/admin/nodes")?;
-                let is_silent =
-                    |node: &NodeReport| matches!(node.state, NodeState::Down | NodeState::Suspect);
+                let is_silent = |node: &NodeReport| {
+                    node.state == NodeState::Down
+                        || (node.state == NodeState::Suspect && troubles.is_held_up())
+                };
                 silent = nodes.into_iter().find(is_silent);
             }
             let time_left = (bar.position() > 0).then(|| bar.eta());
@@ -129,25 +135,48 @@ fn waiting_for_silent(report: &NodeReport) -> String {
     }
 }
 
-/// The problems of nodes that were shown, each as its node and its code.
+/// Shows the findings of the nodes while a change is held up, each once.
 #[derive(Default)]
-struct ShownTroubles(BTreeSet<(String, String)>);
+struct ShownTroubles {
+    /// The findings that were shown, each as its node and its code.
+    shown: BTreeSet<(String, String)>,
+    homes_left: u64,
+    looks_without_progress: u32,
+}
 
 impl ShownTroubles {
-    /// A line for each problem of a node that was not shown yet. Any of them may hold a change up.
+    /// Notes how many partitions a poll has found still to move.
+    fn note_progress(&mut self, homes_left: u64) {
+        self.looks_without_progress = match homes_left == self.homes_left {
+            true => self.looks_without_progress.saturating_add(1),
+            false => 0,
+        };
+        self.homes_left = homes_left;
+    }
+
+    fn is_held_up(&self) -> bool {
+        self.looks_without_progress >= LOOKS_A_STALL
+    }
+
+    /// A line for each finding of a node that was not shown yet. Even a note, such as paused
+    /// repair, may explain the wait.
     fn news(&mut self, findings: &[ReportedFinding]) -> Vec<String> {
         let line = |finding: &ReportedFinding| {
             let node = finding.node_id.as_ref()?;
-            let is_new = finding.severity == ReportedSeverity::NeedsAttention
-                && self.0.insert((node.clone(), finding.code.clone()));
+            let is_new =
+                self.is_held_up() && self.shown.insert((node.clone(), finding.code.clone()));
             let ReportedFinding {
                 what,
                 meanwhile,
                 remedy,
                 ..
             } = finding;
+            let mark = match finding.severity {
+                ReportedSeverity::Note => '·',
+                ReportedSeverity::NeedsAttention | ReportedSeverity::RefusesTraffic => '!',
+            };
             let line = format!(
-                "! node {node}: {what}. Works meanwhile: {meanwhile}. What helps: {remedy}"
+                "{mark} node {node}: {what}. Works meanwhile: {meanwhile}. What helps: {remedy}"
             );
             is_new.then(|| harmless(&line))
         };
@@ -269,15 +298,23 @@ mod tests {
     }
 
     #[test]
-    fn a_problem_of_a_node_is_shown_once() {
+    fn findings_are_shown_once_and_only_while_nothing_moves() {
         let full = ReportedFinding {
             severity: ReportedSeverity::NeedsAttention,
             ..finding("disk_full", "the disk is full")
         };
-        let findings = [finding("log_converting", "converting"), full];
+        let findings = [finding("repair_paused", "repair is paused"), full];
         let mut troubles = ShownTroubles::default();
-        let [line] = troubles.news(&findings).try_into().unwrap();
-        assert!(line.starts_with(&format!("! node {}: the disk is full.", NAMES[0])));
+        for homes_left in [85, 13] {
+            for _ in 0..LOOKS_A_STALL {
+                troubles.note_progress(homes_left);
+                assert!(troubles.news(&findings).is_empty());
+            }
+        }
+        troubles.note_progress(13);
+        let [paused, full] = troubles.news(&findings).try_into().unwrap();
+        assert!(paused.starts_with(&format!("· node {}: repair is paused.", NAMES[0])));
+        assert!(full.starts_with(&format!("! node {}: the disk is full.", NAMES[0])));
         assert!(troubles.news(&findings).is_empty());
     }
 
