@@ -595,8 +595,9 @@ impl From<SubmitError> for Problem {
                 "unavailable",
                 "Not enough copies in time",
                 format!(
-                    "{durable} of {wanted} copies are durable, no answer from {who}; the record \
-                     may still become durable; sending it again is safe"
+                    "{durable} of {wanted} copies are durable, not confirmed by {who} (`stemedb \
+                     status` says why); the record may still become durable; sending it again is \
+                     safe"
                 ),
                 retry_after_s,
             ),

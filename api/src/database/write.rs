@@ -99,13 +99,13 @@ pub enum SubmitError {
         what: String,
     },
     /// Fewer copies are durable than asked for, and the record may still become durable. Retry.
-    #[error("{durable} of {wanted} copies in time, no answer from {who}")]
+    #[error("{durable} of {wanted} copies in time, not confirmed by {who}")]
     Unavailable {
         /// The record is durable on at least this many nodes.
         durable: u16,
         /// The number of copies required to acknowledge the write.
         wanted: u16,
-        /// A human-readable description of the nodes that did not respond.
+        /// A human-readable description of the nodes that refused the record or did not respond.
         who: String,
         /// Seconds to wait before retrying.
         retry_after_s: u32,

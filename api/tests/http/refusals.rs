@@ -382,10 +382,9 @@ async fn a_node_that_did_not_answer_is_named() {
         .clone();
     let read = http.get("/v1/query?consistency=all").await.json()["detail"].clone();
     assert!(
-        write
-            .as_str()
-            .unwrap()
-            .starts_with(&format!("1 of 3 copies are durable, no answer from {who}")),
+        write.as_str().unwrap().starts_with(&format!(
+            "1 of 3 copies are durable, not confirmed by {who}"
+        )),
         "{write}"
     );
     assert_eq!(read, format!("no answer from {who}"));

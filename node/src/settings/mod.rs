@@ -173,8 +173,8 @@ settings! {
     log_segment_bytes_max: u64 = "64MiB", "log.segment_bytes_max",
         SettingKind::Bytes { min: MIB, max: GIB };
     /// The minimum free space on the disks of the log and the index. Below it, other nodes store
-    /// new records; if none can, writes get 507. A rebuild or conversion waits until it fits above
-    /// this reserve.
+    /// new records; if too few can, writes get 503, or 507 from a single node. A rebuild or
+    /// conversion waits until it fits above this reserve.
     disk_free_bytes_min: u64 = "256MiB", "disk.free_bytes_min",
         SettingKind::Bytes { min: 0, max: 1 << 50 };
     /// How fast the scrubber re-reads the claim log, per second; 0 switches it off.

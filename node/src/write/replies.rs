@@ -324,6 +324,6 @@ fn a_write_that_fails_early_names_only_the_nodes_that_failed() {
     let mut results = replies.answer(Reached::Unavailable { durable: 0 }, 2, None);
     assert_eq!(
         results.remove(0).unwrap_err().to_string(),
-        format!("0 of 2 copies in time, no answer from node {down}")
+        format!("0 of 2 copies in time, not confirmed by node {down}")
     );
 }
