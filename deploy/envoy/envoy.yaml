@@ -117,7 +117,7 @@ static_resources:
                       suppress_envoy_headers: true
                 # Errors that Envoy generates use the same problem+json format as the nodes' errors.
                 # Clients expect 503 with Retry-After for "try again later", so every 5xx is mapped
-                # to that.
+                # to that. The first mapper that matches applies.
                 local_reply_config:
                   mappers:
                     - filter:
@@ -137,6 +137,37 @@ static_resources:
                       status_code: 503
                       headers_to_add:
                         - header: {key: retry-after, value: "1"}
+                    - filter:
+                        status_code_filter:
+                          comparison: {op: EQ, value: {default_value: 413, runtime_key: unused}}
+                      body_format_override:
+                        content_type: application/problem+json
+                        json_format:
+                          type: urn:stemedb:problem:load_balancer
+                          title: Answered by the load balancer
+                          status: "%RESPONSE_CODE%"
+                          code: load_balancer
+                          detail: >-
+                            the body is too long: send many records as lines to /v1/records; the
+                            limit is 2.5 MiB for a source or an act, and 256 KiB elsewhere
+                    # Any other 4xx but a timeout would be refused again.
+                    - filter:
+                        or_filter:
+                          filters:
+                            - status_code_filter:
+                                comparison:
+                                  {op: LE, value: {default_value: 407, runtime_key: unused}}
+                            - status_code_filter:
+                                comparison:
+                                  {op: GE, value: {default_value: 409, runtime_key: unused}}
+                      body_format_override:
+                        content_type: application/problem+json
+                        json_format:
+                          type: urn:stemedb:problem:load_balancer
+                          title: Answered by the load balancer
+                          status: "%RESPONSE_CODE%"
+                          code: load_balancer
+                          detail: nothing here takes such a request
                   body_format:
                     content_type: application/problem+json
                     json_format:

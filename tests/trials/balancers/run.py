@@ -485,10 +485,10 @@ class Door:
             connection.request("GET", "/v1/query?subject=probe://item")
             check("a query without a key is answered", connection.getresponse().status == 401)
         for path in ("/v1/admin/status", "/v1/x/../admin/status", "/metrics"):
-            status, headers, _ = self.ask("GET", path)
-            check(f"GET {path}: {status}", status == 404)
-        status, headers, _ = self.ask("POST", "/v1/assert", b" " * 300_000)
-        check(f"a body that is too long: {status}", status == 413)
+            status, _, body = self.ask("GET", path)
+            check(f"GET {path}: {status} {body!r}", status == 404 and b"again" not in body)
+        status, headers, body = self.ask("POST", "/v1/assert", b" " * 300_000)
+        check(f"a body that is too long: {status} {body!r}", status == 413 and b"too long" in body)
         check(
             "its own answers are no problem details",
             headers["content-type"] == "application/problem+json",
