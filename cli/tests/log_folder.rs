@@ -50,6 +50,9 @@ fn a_node_whose_key_is_beside_its_log_does_not_start_anew_while_that_disk_is_mis
     first.kill().unwrap();
     first.wait().unwrap();
     assert!(banner == 1 && here.path().join("data/node.key").exists());
+    // With an absolute link, a copy of the working directory would use the original's folder.
+    let link = std::fs::read_link(here.path().join("data")).unwrap();
+    assert_eq!(link, Path::new("disk/wal.node"));
 
     std::fs::rename(here.path().join("disk"), here.path().join("unmounted")).unwrap();
     let mut second = serve();
