@@ -44,9 +44,9 @@ impl AddressAgreement {
         if let Ok(node) = &at_url
             && let Some(agreement) = node.compare(&at_admin)
         {
-            return Ok(match agreement {
-                Self::SameCluster => node.confirm_membership(client, admin),
-                decided => decided,
+            return Ok(match agreement == Self::SameCluster {
+                true => node.confirm_membership(client, admin),
+                false => agreement,
             });
         }
         Ok(match (at_url, cluster_at(admin)) {
