@@ -288,3 +288,33 @@ fn a_cluster_with_key_files_is_never_open_and_new_nodes_restore_it_with_its_revo
     assert_eq!(status(&cluster.admins[2], "/metrics"), 200);
     cluster.stop();
 }
+
+#[test]
+fn an_incomplete_restore_by_a_setting_is_reported_until_its_file_is_deleted() {
+    let mut cluster = automatic(3);
+    let backups = cluster.folder().join("backups");
+    let backups = backups.to_str().unwrap();
+    cluster.set(0, "STEMEDB_BACKUP_ADDRESS", backups);
+    list(&cluster, 3);
+    (0..3).for_each(|node| cluster.run(node));
+    until_members(&cluster, 3);
+    cluster.done(0, &["backup"]);
+    (0..3).for_each(|node| cluster.kill(node));
+
+    list(&cluster, 1);
+    fs::remove_dir_all(cluster.data_dir(0)).unwrap();
+    cluster.set(0, "STEMEDB_RESTORE_FROM", backups);
+    cluster.run(0);
+    assert_eq!(cluster.exit_code(0), RESTART);
+    cluster.run(0);
+    let until_reported = |is_expected: bool| {
+        until("status has changed", || {
+            let status = ask(&cluster.admins[0], "/v1/admin/status")?.to_string();
+            let is_reported = status.contains("restored from incomplete backups");
+            (is_reported == is_expected).then_some(()).ok_or(status)
+        });
+    };
+    until_reported(true);
+    fs::remove_file(cluster.data_dir(0).join("restore-gaps")).unwrap();
+    until_reported(false);
+}

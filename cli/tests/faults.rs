@@ -1,5 +1,6 @@
 //! Faults of disk and clock, seen through the HTTP interface of a node in this process.
 
+use crate::support::cluster::until;
 use crate::support::{claim, client, get, key, post};
 use api_types::json::envelope_json;
 use host::clock::NodeClock;
@@ -150,6 +151,27 @@ fn a_full_disk_refuses_writes_with_507_while_reads_go_on_and_recovers_by_itself(
     acknowledged.push(id);
     assert!(acknowledged.iter().all(|id| played.read(id) == 200));
     assert_eq!(played.node.stop(), None);
+}
+
+#[test]
+fn the_report_of_a_full_disk_follows_its_free_space_without_a_write() {
+    let folder = tempfile::tempdir().unwrap();
+    let disk = MemoryDisk::new();
+    let settings = Settings {
+        disk_free_bytes_min: SEGMENT_BYTES,
+        ..settings(folder.path())
+    };
+    let node = Daemon::start_in(&settings, world(&disk, PlayedClock::new())).unwrap();
+    let url = format!("http://{}/v1/admin/status", node.admin_addr());
+    for capacity in [Some(disk.used()), None] {
+        disk.set_capacity(capacity);
+        until("the status follows the disk", || {
+            let (_, status) = get(&client(), &url);
+            let is_right = status.contains(r#""disk_full""#) == capacity.is_some();
+            is_right.then_some(()).ok_or(status)
+        });
+    }
+    assert_eq!(node.stop(), None);
 }
 
 #[test]

@@ -207,7 +207,8 @@ fn backups_that_went_on_in_another_location_leave_the_first_one_incomplete() {
         let (code, said) = site.verify();
         let status = String::from_utf8(cluster.command(0, &["status"]).stdout).unwrap();
         let is_reported = said.contains("are in no current backup")
-            && status.contains("it lacks the newest backups of");
+            && status.contains("it lacks the newest backups of")
+            && status.contains("✗ the backups are incomplete");
         (code == 3 && is_reported)
             .then_some(())
             .ok_or(said + &status)
@@ -328,6 +329,108 @@ fn a_pin_lacks_what_was_erased_in_the_cluster_that_was_restored_from_it() {
     done(&successor, &["backup"]);
     assert_eq!(site.restore("again", &["--pin", "kept"]).0, 0);
     assert_eq!(site.claims_in("again"), [0, 2]);
+}
+
+/// Pins six claims, then replaces the node by one that is restored to the time of the first three.
+fn restore_too_early(site: &BackupSite, server: NodeServer) -> NodeServer {
+    write(&server.url, 0..3);
+    done(&server, &["backup"]);
+    assert_eq!(site.run(&["backup", "pin", "early", "--from"]).0, 0);
+    write(&server.url, 3..6);
+    done(&server, &["backup"]);
+    assert_eq!(site.run(&["backup", "pin", "all", "--from"]).0, 0);
+    server.terminate();
+    fs::remove_dir_all(site.path("node")).unwrap();
+    assert_eq!(site.restore("node", &["--pin", "early"]).0, 0);
+    site.serve(&[])
+}
+
+#[test]
+fn a_pin_lacks_a_subject_that_was_erased_in_a_later_cluster_without_its_claims() {
+    let site = BackupSite::new();
+    let successor = restore_too_early(&site, site.serve(&[]));
+    done(
+        &successor,
+        &["record", "erase", "--subject", "test://4", "--yes"],
+    );
+    done(&successor, &["backup"]);
+    assert_eq!(site.restore("all", &["--pin", "all"]).0, 0);
+    assert_eq!(site.claims_in("all"), [0, 1, 2, 3, 5]);
+
+    write(&successor.url, 4..5);
+    done(&successor, &["backup"]);
+    assert_eq!(site.restore("newest", &[]).0, 0);
+    assert_eq!(
+        site.claims_in("newest"),
+        [0, 1, 2, 4],
+        "it was written again"
+    );
+}
+
+#[test]
+fn a_listed_time_restores_its_own_cluster_and_a_time_alone_names_the_earlier_one() {
+    let site = BackupSite::new();
+    let successor = restore_too_early(&site, site.serve(&[]));
+    done(&successor, &["backup"]);
+    let (_, listed) = site.run(&["backup", "list", "--from"]);
+    let words = Vec::from_iter(listed.split_whitespace());
+    let options = words.windows(4).filter(|words| words[0] == "--cluster");
+    let options = Vec::from_iter(options);
+
+    let mut counts = Vec::new();
+    for (number, options) in options.iter().enumerate() {
+        assert_eq!(site.restore(&number.to_string(), options).0, 0);
+        counts.push(site.claims_in(&number.to_string()).len());
+    }
+    assert!(counts.contains(&6) && counts.contains(&3), "{listed}");
+    let (_, said) = site.restore("alone", &options[0][2..]);
+    assert!(said.contains("instead, add --cluster"), "{said}");
+}
+
+#[test]
+fn a_pin_has_the_access_keys_of_the_cluster_that_was_restored_from_it() {
+    let site = BackupSite::new();
+    let successor = restore_too_early(&site, site.serve(&[]));
+    let root = site.path("root.key");
+    let mut first_key = Command::new(program());
+    first_key.args(["--admin-url", &successor.admin_url, "key", "add", "root"]);
+    first_key.args(["--root", "--out", &root]);
+    first_key.env("STEMEDB_DATA_DIR", site.path("node"));
+    assert!(first_key.output().unwrap().status.success());
+
+    done(&successor, &["backup", "--access-key", &root]);
+    assert_eq!(site.restore("all", &["--pin", "all"]).0, 0);
+    let restored = NodeServer::start(site.path("all").as_ref(), &[]);
+    let (status, _) = get(&client(), &format!("{}/v1/records", restored.url));
+    assert_eq!(status, 401);
+    done(&restored, &["key", "list", "--access-key", &root]);
+}
+
+#[test]
+fn a_data_folder_that_went_back_in_time_reports_what_its_backup_counted() {
+    let site = BackupSite::new();
+    let server = site.serve(&[]);
+    write(&server.url, 0..3);
+    server.terminate();
+    let (node, copy) = (site.path("node"), site.path("copy"));
+    let copied = Command::new("cp").args(["-a", &node, &copy]).status();
+    assert!(copied.unwrap().success());
+    let server = site.serve(&[]);
+    write(&server.url, 3..8);
+    done(&server, &["backup"]);
+    server.terminate();
+    fs::remove_dir_all(&node).unwrap();
+    fs::rename(&copy, &node).unwrap();
+
+    let server = site.serve(&[]);
+    done(&server, &["backup"]);
+    until("the node counts the lost records", || {
+        let (_, metrics) = get(&client(), &format!("{}/metrics", server.admin_url));
+        let is_counted = metrics.lines().any(|it| it == "stemedb_damaged_records 5");
+        is_counted.then_some(()).ok_or("not yet")
+    });
+    let accepted = done(&server, &["node", "repair", "--accept-loss"]);
+    assert!(accepted.contains("lost at least 5 records"), "{accepted}");
 }
 
 #[test]

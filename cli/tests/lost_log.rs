@@ -2,7 +2,7 @@
 //! another disk is lost. Records lost from every node are reported until an operator accepts the
 //! loss.
 
-use crate::changes::{let_join, prepare, run_to_join};
+use crate::changes::{let_join, name_of, prepare, run_to_join};
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{claim, client, get, key};
 use api_types::json::envelope_json;
@@ -236,4 +236,38 @@ fn partitions_with_lost_records_leave_their_node_only_once_the_loss_is_accepted(
         0 => Ok(()),
         left => Err(left),
     });
+}
+
+#[test]
+fn a_node_with_lost_records_is_replaced_only_once_the_loss_is_accepted() {
+    let mut cluster = prepare(4);
+    cluster.init(0);
+    cluster.run(0);
+    until("the node is ready", || cluster.ready(0));
+    (1..3).for_each(|node| let_join(&mut cluster, node));
+    store(&cluster);
+    until("every owner has all", || cluster.replicated());
+    let old = name_of(&cluster.clients[1]);
+    (1..3).for_each(|node| cluster.terminate(node));
+    for node in 1..3 {
+        zero_last_claims(&cluster, node, 150);
+        cluster.run(node);
+    }
+    until("the loss is reported", || {
+        let status = String::from_utf8(cluster.command(0, &["status"]).stdout).unwrap();
+        let is_reported = status.contains(&format!("node {old} lost at least"));
+        is_reported.then_some(()).ok_or(status)
+    });
+    let new = run_to_join(&mut cluster, 3);
+    cluster.kill(1);
+    let replace = ["node", "replace", &old, &new, "--no-wait"];
+    let refusal = cluster.refused(0, &replace);
+    assert!(refusal.contains("it would hide that"), "{refusal}");
+    for command in [&["node", "repair", "--accept-loss"][..], &replace] {
+        until("the two others decide", || {
+            let output = cluster.command(0, command);
+            let said = String::from_utf8(output.stderr).unwrap();
+            output.status.success().then_some(()).ok_or(said)
+        });
+    }
 }

@@ -9,6 +9,8 @@ use std::{fs, io};
 
 /// The folder for the backups that a restore has fetched.
 pub(crate) const FETCHED_BACKUPS: &str = "restoring";
+/// The text file that says what an unattended restore lacked, until an operator deletes it.
+pub(crate) const RESTORE_GAPS: &str = "restore-gaps";
 /// The file that names work to do at the next start.
 pub(crate) const NEXT_START: &str = "next-start";
 /// The folder that holds the files of the previous node in this data folder.
@@ -26,8 +28,9 @@ const LASTING: [&str; 6] = [
 
 /// A node's files besides its log and index. The identity comes last, so that an interrupted
 /// deletion can be repeated.
-pub(crate) const NODE_FILES: [&str; 11] = [
+pub(crate) const NODE_FILES: [&str; 12] = [
     FETCHED_BACKUPS,
+    RESTORE_GAPS,
     "ancestors",
     "audit",
     "crashes",

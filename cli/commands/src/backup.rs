@@ -169,13 +169,14 @@ fn list(points: &[RestorePoint], console: &mut CommandConsole<'_>) -> std::io::R
         };
         return console.json(&json!({"points": Vec::from_iter(points.iter().map(describe))}));
     }
-    for points in points.chunk_by(|one, next| one.cluster == next.cluster) {
+    let clusters = Vec::from_iter(points.chunk_by(|one, next| one.cluster == next.cluster));
+    for points in &clusters {
         let cluster = points.first().and_then(|point| point.cluster.as_deref());
         let heading = format!("cluster {}", harmless(cluster.unwrap_or("without an id")));
         console.line(console.paint(TextTone::Strong, &heading))?;
         let mut table = console.table(&["Restore with", "Time", "Nodes", "Partitions"]);
-        for point in points {
-            table.add_row(row(point));
+        for point in *points {
+            table.add_row(row(point, cluster.filter(|_| clusters.len() > 1)));
         }
         console.line(table.trim_fmt())?;
     }
@@ -184,10 +185,12 @@ fn list(points: &[RestorePoint], console: &mut CommandConsole<'_>) -> std::io::R
     console.line(console.paint(TextTone::Dim, hint))
 }
 
-fn row(point: &RestorePoint) -> [String; 4] {
-    let option = match &point.pin {
-        Some(name) => format!("--pin {}", harmless(name)),
-        None => format!("--until {}", point.at_ms),
+/// The table's row for a point. `cluster` is given if a time alone does not select the point.
+fn row(point: &RestorePoint, cluster: Option<&str>) -> [String; 4] {
+    let option = match (&point.pin, cluster) {
+        (Some(name), _) => format!("--pin {}", harmless(name)),
+        (None, Some(id)) => format!("--cluster {} --until {}", harmless(id), point.at_ms),
+        (None, None) => format!("--until {}", point.at_ms),
     };
     let partitions = match point.partitions_not_backed_up {
         None => "unknown".to_owned(),

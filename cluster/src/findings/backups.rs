@@ -26,6 +26,14 @@ pub fn homes_backed_up(facts: ClusterFacts<'_>) -> impl Iterator<Item = Home> {
     })
 }
 
+/// Whether every member reports that it lacks no records, and every partition is backed up.
+pub fn backups_have_all_records(facts: ClusterFacts<'_>) -> bool {
+    let is_lack = |it: &Finding| it.is(Code::RecordsLost) || it.is(Code::RecordsDamaged);
+    let lacks_none = |said: &MemberReport| !said.findings.iter().flatten().any(is_lack);
+    (facts.members.values()).all(|member| member.said.as_ref().is_some_and(lacks_none))
+        && homes_backed_up(facts).eq(homes())
+}
+
 /// The findings on partitions and members without backups.
 pub(super) fn of_cluster(facts: ClusterFacts<'_>) -> Vec<Finding> {
     let nodes_with = |backs_up: bool| {

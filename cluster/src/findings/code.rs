@@ -117,6 +117,11 @@ codes! {
          leave this node",
         "start the nodes that are down; otherwise import a backup and run `stemedb node repair \
          --accept-loss`: docs/runbooks/restore-from-backup.md";
+        /// The node was restored by a setting, from backups that were incomplete.
+    RestoreIncomplete: "restore_incomplete", Log, NeedsAttention,
+        "reads and writes; answers may lack records without saying so",
+        "import the missing records if you can, then delete the file `restore-gaps` in the node's \
+         data folder: docs/runbooks/restore-from-backup.md";
     /// Records are damaged here, and no other owner has sent an intact copy yet.
     RecordsDamaged: "records_damaged", Log, NeedsAttention,
         "the other owners serve these records, and send intact copies",

@@ -11,7 +11,7 @@ mod code;
 pub mod readiness;
 mod service;
 
-pub use backups::{homes_backed_up, homes_not_backed_up};
+pub use backups::{backups_have_all_records, homes_backed_up, homes_not_backed_up};
 pub use code::{Code, FindingSeverity, NodePart};
 pub use service::HomeAvailability;
 

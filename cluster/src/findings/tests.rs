@@ -26,6 +26,14 @@ fn judged_in(
     zones: &str,
     change: impl FnOnce(&mut BTreeMap<NodeId, MemberFacts>),
 ) -> (Vec<Finding>, HomeAvailability) {
+    judged_by(of_cluster, zones, change)
+}
+
+fn judged_by<T>(
+    rule: fn(ClusterFacts<'_>) -> T,
+    zones: &str,
+    change: impl FnOnce(&mut BTreeMap<NodeId, MemberFacts>),
+) -> T {
     let pairs = [[A, B], [B, C], [C, A]];
     let table = PlacementTable::new(
         TableEpoch(1),
@@ -50,7 +58,7 @@ fn judged_in(
     };
     let mut members = [A, B, C].map(|node| (node, well.clone())).into();
     change(&mut members);
-    of_cluster(ClusterFacts {
+    rule(ClusterFacts {
         ack_copies: 2,
         table: &table,
         members: &members,
@@ -425,4 +433,23 @@ fn backups_are_judged_by_partitions() {
         [format!("{gap} {B}, {C}")]
     );
     assert_eq!(judged_with([on, on, off], Some(B)), [format!("{gap} {C}")]);
+}
+
+#[test]
+fn the_backups_have_all_records_only_if_every_member_says_that_it_lacks_none() {
+    let judged_with = |backs_up: [bool; 3], change_last: fn(&mut MemberFacts)| {
+        judged_by(backups_have_all_records, "aaa", |members| {
+            for (member, backs_up) in members.values_mut().zip(backs_up) {
+                member.said.as_mut().unwrap().backs_up = Some(backs_up);
+            }
+            change_last(members.get_mut(&C).unwrap());
+        })
+    };
+    assert!(judged_with([true, true, false], |_| ()));
+    assert!(!judged_with([true, false, false], |_| ()));
+    assert!(!judged_with([true; 3], |member| member.said = None));
+    assert!(!judged_with([true; 3], |member| {
+        let loss = Finding::new(Code::RecordsLost, Some(C), String::new());
+        member.said.as_mut().unwrap().findings = Some(vec![loss]);
+    }));
 }

@@ -85,6 +85,10 @@ pub(crate) trait ClusterCoverage: Debug + Send + Sync {
 
     /// The record counts of the running members whose release does not report on backups.
     fn counts_of_older_members(&self) -> RecordCounts;
+
+    /// Whether the members' backups are known to have all records: every member reports that it
+    /// lacks none, and every partition is backed up.
+    fn has_all_records(&self) -> bool;
 }
 
 /// The state of the task that backs up this node.
@@ -292,7 +296,7 @@ impl BackupTask {
         if let Err(error) = checked.await {
             tracing::debug!(why = chain(&error), "older nodes' backups were not checked");
         }
-        *lock(&backups.local.state.older_members_back_up) = older.verdicts();
+        *lock(&backups.local.state.seen_backups) = self.neighbours.verdicts();
         let what = self.neighbours.finding(&backups.terms.address);
         backups.local.state.notice(Code::BackupsElsewhere, what);
         backups.report_loss(writer);
@@ -353,7 +357,9 @@ impl NodeBackups {
             restricted.await.ok(); // it reports its failures itself
         }
         let extents = self.local.read(|reader| reader.extents()).await?;
-        BackupWriter::open(repository, setup, &extents).await
+        let writer = BackupWriter::open(repository, setup, &extents).await?;
+        self.local.damaged().expect(writer.tallies());
+        Ok(writer)
     }
 
     /// Captures the node's current contents, including every record that it has acknowledged.
@@ -416,7 +422,12 @@ impl NodeBackups {
     /// Removes what has expired, and returns whether the cluster has pins.
     async fn tidy(&self, writer: &mut BackupWriter, now_ms: u64) -> Result<bool, RepositoryError> {
         let has_pins = writer.tidy(now_ms).await?;
+        // The backup of a removed node may have the last copy of what the members lack.
+        if !self.coverage.has_all_records() {
+            return Ok(has_pins);
+        }
         let removed = self.newest.borrow().removed().collect();
+
         let keep_days = self.terms.keep_days;
         for node in expired_nodes(&writer.repository, &removed, now_ms, keep_days).await? {
             writer.forget(&node, now_ms).await?;

@@ -81,7 +81,7 @@ impl ChosenBackups {
 }
 
 /// Divides the newest backups of all nodes by cluster.
-pub(super) fn all_clusters(found: &[FoundBackup]) -> Vec<ChosenBackups> {
+pub(crate) fn all_clusters(found: &[FoundBackup]) -> Vec<ChosenBackups> {
     let groups = by_cluster(found).into_iter();
     groups
         .map(|(cluster, backups)| chosen(cluster, backups.into_iter().cloned().collect(), found))

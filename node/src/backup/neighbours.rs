@@ -8,12 +8,13 @@ use super::older_members::OlderMembers;
 use super::repository::snapshots;
 use super::retention::taken_at;
 use super::{BackupRepository, RepositoryError};
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 /// Remembers which members back up to another location than this node.
 #[derive(Debug, Default)]
 pub(super) struct BackupNeighbours {
-    elsewhere: BTreeSet<String>,
+    /// For each of them, whether it has backed up to this location earlier.
+    elsewhere: BTreeMap<String, bool>,
     /// The position of the member to check next.
     turn: usize,
     pub(super) older: OlderMembers,
@@ -28,7 +29,7 @@ impl BackupNeighbours {
         reported: &BackupTimes,
         checks_all: bool,
     ) -> Result<(), RepositoryError> {
-        self.elsewhere.retain(|node| reported.contains_key(node));
+        self.elsewhere.retain(|node, _| reported.contains_key(node));
         self.turn = (self.turn + 1) % reported.len().max(1);
         for (position, (node, at_ms)) in reported.iter().enumerate() {
             if checks_all || position == self.turn {
@@ -36,16 +37,25 @@ impl BackupNeighbours {
                 if names.iter().any(|name| taken_at(name) >= Some(*at_ms)) {
                     self.elsewhere.remove(node);
                 } else {
-                    self.elsewhere.insert(node.clone());
+                    self.elsewhere.insert(node.clone(), !names.is_empty());
                 }
             }
         }
         Ok(())
     }
 
+    /// Whether members make backups to this location, if they have made some here and their own
+    /// reports do not tell. A member that never used it may have a location of its own on purpose.
+    pub(super) fn verdicts(&self) -> BTreeMap<String, bool> {
+        let moved = self.elsewhere.iter().filter(|(_, was_here)| **was_here);
+        let mut verdicts = self.older.verdicts();
+        verdicts.extend(moved.map(|(node, _)| (node.clone(), false)));
+        verdicts
+    }
+
     /// The text of the finding, if some members' backups are not at `address`.
     pub(super) fn finding(&self, address: &str) -> Option<String> {
-        let nodes = self.elsewhere.iter().chain(self.older.absent());
+        let nodes = self.elsewhere.keys().chain(self.older.absent());
         let nodes = Vec::from_iter(nodes.map(String::as_str)).join(", ");
         (!nodes.is_empty()).then(|| {
             format!(

@@ -53,8 +53,7 @@ pub(super) async fn discard(
     repository.remove(&snapshots(node), names).await
 }
 
-/// The nodes that were removed from the cluster, and whose last backup has expired. The other nodes
-/// have all records that were acknowledged with two copies.
+/// The nodes that were removed from the cluster, and whose last backup has expired.
 pub(super) async fn expired_nodes(
     repository: &BackupRepository,
     removed: &BTreeSet<NodeId>,

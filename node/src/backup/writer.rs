@@ -15,6 +15,7 @@ use super::retention::{kept, kept_for_ms, sweep, taken_at};
 use super::snapshot::{LogBranch, SnapshotHead};
 use super::{BackupRepository, BackupSnapshot, ControlCopy, RepositoryError, SnapshotFile};
 use crate::store::blocking_pool::BlockingPool;
+use crate::store::tally::RecordTally;
 use host::clock::NodeClock;
 use model::{Home, Stamp};
 use proto::HomeSet;
@@ -223,6 +224,13 @@ impl BackupWriter {
         }
         self.is_due |= found.is_shared || found.has_newcomer;
         Ok(())
+    }
+
+    /// The record counts in the newest backup, unless a copy of this node may have made it.
+    pub(super) fn tallies(&self) -> Vec<RecordTally> {
+        let own = self.newest.iter().filter(|newest| !newest.head.is_shared);
+        let notes = own.filter_map(|newest| newest.note.as_ref());
+        notes.flat_map(|note| note.tallies.clone()).collect()
     }
 
     /// Returns the interval between checks that the backup's objects are still intact.

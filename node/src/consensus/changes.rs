@@ -47,7 +47,11 @@ impl ConsensusMember {
                         cluster_key_file) and start it again before others join";
             return Err(ChangeError::Refused(what.to_owned()));
         }
+        if let MembershipChange::Replace { old, .. } = change {
+            self.must_hide_no_loss(NodeId(old.0))?;
+        }
         let command = self.command(change).await?;
+
         let mut state = self.node.control_state();
         if let ControlCommand::Activate(version) = command
             && state.active_version() < Some(version)

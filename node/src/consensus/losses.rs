@@ -3,10 +3,30 @@
 use crate::consensus::ConsensusMember;
 use crate::consensus::entries::EntryChange;
 use crate::membership::losses::entry_name;
+use crate::membership::reports::has_finding;
+use ::cluster::NodeId;
+use ::cluster::findings::Code;
 use api::database::ChangeError;
 use api_types::admin::AcceptedLoss;
 
 impl ConsensusMember {
+    /// Refuses to replace a member that has reported records as lost: only that member knows of
+    /// them, so its report would end with it.
+    pub(super) fn must_hide_no_loss(&self, old: NodeId) -> Result<(), ChangeError> {
+        let reports = &self.node.reports;
+        let is_overdue = reports.last_says(old, |report| has_finding(report, Code::RecordsLost));
+        let mut losses = self.node.losses().into_iter();
+        match losses.find(|(node, _)| *node == old && is_overdue) {
+            None => Ok(()),
+            Some((_, loss)) => Err(ChangeError::Refused(format!(
+                "node {old} lost at least {} records that no other node has supplied, and \
+                 replacing it would hide that. Import a backup if you have one, and run `stemedb \
+                 node repair --accept-loss` first: docs/runbooks/restore-from-backup.md",
+                loss.records
+            ))),
+        }
+    }
+
     /// Records the operator's acceptance that the records now known to be lost are gone; later
     /// losses are not covered. Returns the accepted losses.
     ///

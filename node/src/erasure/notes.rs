@@ -6,10 +6,11 @@
 //! backs it up. There is no limit to the number of notes.
 
 use crate::erasure::Erasures;
+use crate::erasure::subject::subjects_of;
 use crate::read::gather::lookup::find_record;
 use api::database::{EraseError, SubmitError};
 use model::editions::erased_claim_note;
-use model::record::{Embedding, Subject};
+use model::record::Subject;
 use model::{Envelope, ErasedRecord, Home, RecordBody, RecordId, Stamp};
 use std::collections::BTreeSet;
 use storage::store::IdLookup;
@@ -101,10 +102,5 @@ fn claim_note(envelope: &Envelope) -> Option<RecordId> {
 fn stated_subjects(envelope: &Envelope) -> impl Iterator<Item = Subject> {
     let body = envelope.body();
     let is_stated = !matches!(body, RecordBody::Retraction(_));
-    body.subjects()
-        .into_iter()
-        .flatten()
-        .filter(move |_| is_stated)
-        .cloned()
-        .chain(body.view::<Embedding>().map(|it| it.subject))
+    subjects_of(body).filter(move |_| is_stated)
 }

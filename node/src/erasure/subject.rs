@@ -49,6 +49,13 @@ pub(crate) fn homes_of(subjects: &[Subject]) -> BTreeSet<Home> {
     names.iter().map(Home::of).chain([Home::GLOBAL]).collect()
 }
 
+/// Returns the subjects whose erasure also erases this record.
+pub(crate) fn subjects_of(body: &RecordBody) -> impl Iterator<Item = Subject> {
+    let embedded = body.view::<Embedding>().map(|it| it.subject);
+    let named = body.subjects().into_iter().flatten();
+    named.cloned().chain(embedded)
+}
+
 /// The error of an erasure whose records cannot be read.
 pub(crate) fn not_listed(error: ReadError) -> EraseError {
     not_ready(format!("erasure: not all records can be listed: {error}"))
@@ -184,10 +191,8 @@ impl SubjectListing {
     ) -> Result<(), ReadError> {
         while let Some(page) = records.next().await? {
             for record in &page.records {
-                let body = record.envelope.body();
-                let embedded = body.view::<Embedding>().map(|it| it.subject);
-                let mut subjects = body.subjects().into_iter().flatten().chain(&embedded);
-                if subjects.any(|subject| names.binary_search(subject).is_ok()) {
+                let mut subjects = subjects_of(record.envelope.body());
+                if subjects.any(|subject| names.binary_search(&subject).is_ok()) {
                     self.take(record);
                 }
             }

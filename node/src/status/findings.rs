@@ -137,7 +137,7 @@ impl StatusReporter {
         let (table, members) = state.table().zip(state.members().filter(belongs))?;
         let reports = self.node.reports.lately(self.node.now());
         let blocked = self.node.blocked_paths();
-        let seen_backups = lock(&self.node.store.state.older_members_back_up).clone();
+        let seen_backups = lock(&self.node.store.state.seen_backups).clone();
         let facts = |(node, member): (&NodeId, &ClusterMember)| {
             let blocked = blocked.get(node).copied();
             // A report from before the member stopped answering no longer counts.
@@ -155,8 +155,9 @@ impl StatusReporter {
             let is_there = *node == self.node.id || report.is_some();
             let makes_backups = match *node == self.node.id {
                 true => Some(self.node.settings.makes_backups),
-                false => (report.and_then(|report| report.makes_backups))
-                    .or_else(|| seen_backups.get(&node.to_string()).copied()),
+                false => {
+                    (seen_backups.get(&node.to_string()).copied()).or_else(|| report?.makes_backups)
+                }
             };
             let has_failed = said.iter().flatten().any(|it| it.is(Code::BackupFailed));
             let said = is_there.then(|| MemberReport {
@@ -229,6 +230,13 @@ impl ClusterCoverage for StatusReporter {
         let rule = |facts: ClusterFacts<'_>| findings::homes_backed_up(facts).collect();
         let homes = self.with_facts(&self.own_findings(), |_, all| all, rule);
         homes.unwrap_or_default()
+    }
+
+    fn has_all_records(&self) -> bool {
+        let rule = findings::backups_have_all_records;
+        let judged = self.with_facts(&self.own_findings(), |_, all| all, rule);
+        // A new loss has no finding yet.
+        judged == Some(true) && self.node.losses().is_empty()
     }
 
     fn counts_of_older_members(&self) -> RecordCounts {

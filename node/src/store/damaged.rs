@@ -6,6 +6,7 @@
 //! later pass.
 
 use crate::store::loss_watch::{LossDecisions, OwnLoss};
+use crate::store::tally::RecordTally;
 use ::cluster::Millis;
 use host::lock;
 use model::{Home, RecordId, Stamp};
@@ -30,6 +31,8 @@ pub(crate) struct DamagedParts {
     loss: Mutex<Option<Arc<OwnLoss>>>,
     decisions: Mutex<Option<LossDecisions>>,
     suspected: Mutex<Vec<LogDamage>>,
+    /// The record counts in the node's newest backup, until they are compared with the store.
+    backed_up: Mutex<Vec<RecordTally>>,
 }
 
 /// Segments of the log that are missing.
@@ -80,6 +83,17 @@ impl DamagedParts {
     /// Takes the damaged ranges that wait to be examined.
     pub(super) fn take_suspected(&self) -> Vec<LogDamage> {
         std::mem::take(&mut lock(&self.suspected))
+    }
+
+    /// Has maintenance compare the store with the record counts in the node's newest backup. They
+    /// reveal a data folder that went back in time, together with its own counts.
+    pub(crate) fn expect(&self, backed_up: Vec<RecordTally>) {
+        *lock(&self.backed_up) = backed_up;
+    }
+
+    /// Takes the record counts that wait to be compared with the store.
+    pub(super) fn take_expected(&self) -> Vec<RecordTally> {
+        std::mem::take(&mut lock(&self.backed_up))
     }
 
     /// Notes the missing segments, as found when the log was opened.

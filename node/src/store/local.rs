@@ -297,7 +297,7 @@ impl LocalStore {
 
     /// Whether the last write failed because the disk was full.
     pub(crate) fn lacks_room(&self) -> bool {
-        self.state.disk_full()
+        self.state.lacked_room()
     }
 
     /// Raises a finding for operators with the message `what`, or clears it if `what` is `None`.

@@ -70,6 +70,7 @@ pub(crate) fn start_loops(
         healed: std::collections::BTreeSet::new(),
         found_at_start: report.recovery.damages,
         losses,
+        was_short_of_space: false,
     };
     let writer = StoreWriterTask {
         clock: ClockWatch::default(),

@@ -1,14 +1,16 @@
 //! Detects records lost with a part of the log, and tracks their recovery.
 //!
 //! At each start, and after each rebuild of the index, the store's record counts are compared with
-//! its last [tally](super::tally). If records are missing, that tally is saved in the file `losses`
-//! until other nodes have sent them back, or an operator has accepted the loss. Anti-entropy does
-//! the fetching.
+//! its last [tally](super::tally), and once with the tallies in its newest backup. If records are
+//! missing, that tally is saved in the file `losses` until other nodes have sent them back, or an
+//! operator has accepted the loss. Anti-entropy does the fetching.
 
+use crate::data_folder::RESTORE_GAPS;
 use crate::founding_file::{self, KeptError};
 use crate::store::state::NodeState;
 use crate::store::tally::{RecordTally, TALLY_BYTES, TallyFile};
 use ::cluster::Millis;
+use ::cluster::findings::Code;
 use model::{Home, Stamp};
 use proto::{HomeSet, RecordLoss};
 use std::collections::BTreeMap;
@@ -24,6 +26,8 @@ pub(crate) const FILE: &str = "losses";
 /// Maximum number of record-count snapshots kept to track losses. Further ones are merged into the
 /// newest.
 const TALLIES_MAX: usize = 16;
+/// The size limit of the file that describes an incomplete restore.
+const RESTORE_GAPS_BYTES_MAX: u64 = 64 << 10;
 /// Missing records are overdue once none has come back for this long. After a start, the first
 /// comparison with other owners takes some seconds.
 const OVERDUE_AFTER: Millis = Millis(10_000);
@@ -62,6 +66,8 @@ pub(crate) struct LossWatch {
     /// The tallies as last written to the `losses` file.
     saved: Vec<RecordTally>,
     count_at: Millis,
+    /// False once the data folder is known to have no file of an incomplete restore.
+    may_have_restore_gaps: bool,
 }
 
 /// Tracks lost records: the earlier record counts that exceed the store's current ones, and how
@@ -111,6 +117,7 @@ impl LossWatch {
             ledger,
             saved,
             count_at: Millis(0),
+            may_have_restore_gaps: true,
         };
         watch.look();
         watch
@@ -119,7 +126,11 @@ impl LossWatch {
     /// Compares a new index with the tally, and recounts the missing records. Cheap if there are
     /// none.
     pub(crate) fn look(&mut self) {
+        for tally in self.state.damaged.take_expected() {
+            self.ledger.add(tally);
+        }
         let index = self.reader.index_number();
+
         let last = self.tally.to_compare_with(index);
         let began = Millis::from(self.state.clock.monotonic());
         let is_settled = self.ledger.tallies.is_empty() && self.saved.is_empty();
@@ -140,10 +151,9 @@ impl LossWatch {
         let after_loss = loss.as_ref().and_then(|own| own.loss.until.next());
         self.state.damaged.set_loss(loss);
         self.state.metrics.set_damaged(self.state.damaged.count());
-        match (self.save(), until) {
-            (Ok(()), Some(until)) => self
-                .tally
-                .resume(index, after_loss.unwrap_or(until).max(until)),
+        match (self.save(), until.max(after_loss)) {
+            (Ok(()), Some(until)) => self.tally.resume(index, until),
+
             (Ok(()), None) => {}
             // The tally is unchanged, so the next start detects the same loss.
             (Err(error), _) => {
@@ -160,7 +170,11 @@ impl LossWatch {
     }
 
     /// Stops the node if its data folder is gone. With `syncs`, also makes the tally durable.
-    pub(crate) fn check_folder(&self, syncs: bool) {
+    pub(crate) fn check_folder(&mut self, syncs: bool) {
+        if self.may_have_restore_gaps {
+            self.report_restore_gaps();
+        }
+
         let checked = self.tally.must_be_in_place();
         match checked.and_then(|()| if syncs { self.tally.sync() } else { Ok(()) }) {
             Err(error) if !is_full(&error) && self.state.fatal().is_none() => {
@@ -168,6 +182,18 @@ impl LossWatch {
             }
             Ok(()) | Err(_) => {}
         }
+    }
+
+    /// Reports an incomplete restore for as long as its file exists.
+    fn report_restore_gaps(&mut self) {
+        let file = self.data_dir.join(RESTORE_GAPS);
+        let gaps = self.disk.read_small(&file, RESTORE_GAPS_BYTES_MAX).ok();
+        self.may_have_restore_gaps = gaps.is_some();
+        let what = gaps.map(|gaps| {
+            let gaps = String::from_utf8_lossy(&gaps);
+            format!("it was restored from incomplete backups: {}", gaps.trim())
+        });
+        self.state.notice(Code::RestoreIncomplete, what);
     }
 
     /// Writes the `losses` file if a loss has begun or ended. Partial recovery is not saved, since

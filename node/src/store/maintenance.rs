@@ -68,6 +68,8 @@ pub(crate) struct MaintenanceWorker {
     /// other nodes without waiting for the scrubber.
     pub(crate) found_at_start: Vec<LogDamage>,
     pub(crate) losses: LossWatch,
+    /// Whether a disk was below its reserve in the last round.
+    pub(crate) was_short_of_space: bool,
 }
 
 impl MaintenanceWorker {
@@ -171,6 +173,12 @@ impl MaintenanceWorker {
             // If the queue is full, the writer is busy and checks the clock anyway.
             writer.try_send(WriterJob::CheckClock).ok();
         }
+        // A write can also fail above the reserve, as under a quota. Only a write clears that.
+        let is_short = self.reader.is_short_of_space();
+        if is_short || self.was_short_of_space {
+            self.state.set_disk_full(is_short);
+        }
+        self.was_short_of_space = is_short;
         self.losses
             .check_folder(period.is_multiple_of(PERIODS_A_ROUND));
         if period.is_multiple_of(PERIODS_A_ROUND) {
@@ -180,7 +188,7 @@ impl MaintenanceWorker {
             let due = u128::from(self.scrub_bytes_per_second) * millis / 1_000;
             self.to_scrub = (left.max(u64::try_from(due).unwrap_or(u64::MAX)), now);
             self.measure();
-            if self.state.shortages.has_any() || self.reader.is_short_of_space() {
+            if self.state.shortages.has_any() || is_short {
                 self.maintenance.remove_unused_index();
             }
             self.compare();

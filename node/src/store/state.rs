@@ -55,8 +55,8 @@ pub(crate) struct NodeState {
     pub(crate) compaction_due: Notify,
     /// When this node last backed up a changed log, by the name of that snapshot.
     pub(crate) backup_changed_at_ms: Mutex<Option<u64>>,
-    /// Whether the members of earlier releases make backups, by name, as the backup task has seen.
-    pub(crate) older_members_back_up: Mutex<BTreeMap<String, bool>>,
+    /// Whether members make backups, by name, where the backup task knows it better than they say.
+    pub(crate) seen_backups: Mutex<BTreeMap<String, bool>>,
     clock_trouble: Mutex<Option<String>>,
     clock_word: Mutex<ClockReport>,
     /// The node's current problems, each with its message for operators.
@@ -71,6 +71,8 @@ pub(crate) struct NodeState {
     disk_condition: Mutex<DiskCondition>,
     /// The number of the commit that the writer is working on; `None` while it has no job.
     pending_commit: Mutex<Option<u64>>,
+    /// Whether the last write found the disk full.
+    lacked_room: AtomicBool,
     leaving: AtomicBool,
     /// Whether the node is leaving the cluster, and so stops only once it is drained.
     leaves_cluster: AtomicBool,
@@ -91,7 +93,7 @@ impl NodeState {
         Self {
             tasks,
             backup_changed_at_ms: Mutex::default(),
-            older_members_back_up: Mutex::default(),
+            seen_backups: Mutex::default(),
             crashes: Mutex::default(),
             started: clock.monotonic(),
             files: Mutex::default(),
@@ -105,6 +107,7 @@ impl NodeState {
             clock_trouble,
             clock_word,
             noticed: Mutex::default(),
+            lacked_room: AtomicBool::new(false),
             leaving: AtomicBool::new(false),
             leaves_cluster: AtomicBool::new(false),
             idle_from_ms: AtomicU64::new(0),
@@ -209,7 +212,18 @@ impl NodeState {
         *lock(&self.files) = files;
     }
 
-    /// Whether the last write found the disk full.
+    /// Whether the last write found the disk full, so that this node may lack records.
+    pub(crate) fn lacked_room(&self) -> bool {
+        self.lacked_room.load(Ordering::SeqCst)
+    }
+
+    /// Notes whether a write found the disk full.
+    pub(crate) fn note_write(&self, lacked_room: bool) {
+        self.lacked_room.store(lacked_room, Ordering::SeqCst);
+        self.set_disk_full(lacked_room);
+    }
+
+    /// Whether the disk is full, by the last write or by its free space.
     pub(crate) fn disk_full(&self) -> bool {
         lock(&self.noticed).contains_key(&Code::DiskFull)
     }

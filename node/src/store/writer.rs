@@ -488,7 +488,7 @@ impl StoreWriterTask {
     fn time_to_write(&mut self) -> Result<u64, SubmitError> {
         let time = self.time();
         if self.reader.is_short_of_space() {
-            self.state.set_disk_full(true);
+            self.state.note_write(true);
             return Err(SubmitError::DiskFull);
         }
         time
@@ -511,11 +511,11 @@ impl StoreWriterTask {
             Some(error @ AppendError::Log(LogError::Stopped(_))) => {
                 self.state.stop_for_good(chain(error))
             }
-            Some(AppendError::Log(LogError::DiskFull(_))) => self.state.set_disk_full(true),
+            Some(AppendError::Log(LogError::DiskFull(_))) => self.state.note_write(true),
             // Not a fault: the sender retries, and a finding reports the rebuild.
             Some(AppendError::Rebuilding(_)) => {}
             Some(error) => tracing::error!(error = error as &dyn Error, "records were not stored"),
-            None => self.state.set_disk_full(false),
+            None => self.state.note_write(false),
         }
     }
 

@@ -16,11 +16,11 @@ pub(super) mod unattended;
 mod union;
 
 use crate::access::client_keys;
-use crate::backup::ControlCopy;
 use crate::backup::choice::{ChosenBackups, FoundBackup};
 use crate::backup::fetch::find_all;
 use crate::backup::reading::{BackupReading, read_backups};
 use crate::backup::survey::SegmentUse;
+use crate::backup::{ControlCopy, RepositoryError};
 use crate::cluster_key::ClusterKeyFile;
 use crate::data_folder::FETCHED_BACKUPS;
 use crate::failure::NodeFailure;
@@ -196,6 +196,18 @@ fn must_be_empty(settings: &Settings) -> Result<(), NodeFailure> {
     }
 }
 
+/// The failure for an object of a chosen backup that cannot be read.
+fn refusal_of(error: RepositoryError) -> NodeFailure {
+    let (RepositoryError::Damaged { .. } | RepositoryError::Missing(_)) = error else {
+        return unreadable(error);
+    };
+    NodeFailure::Refused(format!(
+        "{}. To restore without it, list the backups to use in --nodes: other nodes, or an earlier \
+         backup as NODE/SNAPSHOT, from the folder NODE/snapshots",
+        chain(&error)
+    ))
+}
+
 fn cannot(error: &dyn Error) -> NodeFailure {
     NodeFailure::Failed(format!("cannot restore: {}", chain(error)))
 }
@@ -261,7 +273,7 @@ impl<'a> NodeRestoration<'a> {
         let reading = self.location.runtime.block_on(reading);
         let mut reading = reading.map_err(unreadable)?;
         if !reading.unreadable.is_empty() {
-            return Err(unreadable(reading.unreadable.swap_remove(0)));
+            return Err(refusal_of(reading.unreadable.swap_remove(0)));
         }
         if chosen.cluster.is_none() && self.order.nodes.is_empty() {
             kinship::must_be_kin(&chosen.backups, &reading.survey).map_err(NodeFailure::Refused)?;
@@ -344,6 +356,7 @@ impl FetchedBackups {
             chosen,
             further,
             until,
+            predecessor,
         } = &self.selection;
         let later = (further.later.iter()).filter(|_| further.later_use == SegmentUse::Records);
         let readable = later.filter(|backup| backup.problem.is_none());
@@ -358,7 +371,7 @@ impl FetchedBackups {
         let cluster = chosen.control.cluster.as_ref();
         let entries = chosen.control.entries.keys();
         let keys = entries.filter(|name| name.starts_with(client_keys::ENTRIES));
-        let left_out = self.reading.left_out.iter().cloned();
+        let left_out = self.reading.left_out.iter().chain(predecessor).cloned();
         RestoreReport {
             gaps: self.reading.gaps.iter().map(ToString::to_string).collect(),
             backups: times.into_iter().collect(),

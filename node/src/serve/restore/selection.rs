@@ -1,6 +1,7 @@
 //! Turns the options of a restore into the snapshots to read, and the time to restore.
 
 use super::RestoreOrder;
+use crate::access::client_keys;
 use crate::backup::BackupRepository;
 use crate::backup::choice::{self, ChosenBackups, FoundBackup};
 use crate::backup::fetch::{PinnedBackups, find, find_pinned};
@@ -18,6 +19,8 @@ pub(super) struct RestoreSelection {
     pub(super) chosen: ChosenBackups,
     pub(super) further: FurtherBackups,
     pub(super) until: Option<Stamp>,
+    /// Names an earlier cluster that the operator may have meant.
+    pub(super) predecessor: Option<String>,
 }
 
 /// Selects the backups that match the options. `found` has the newest backup of each node.
@@ -33,8 +36,12 @@ pub(super) async fn select(
     if !order.nodes.is_empty() {
         return select_named(repository, found, order).await;
     }
+    let chosen = choice::choose(found, cluster).map_err(NodeFailure::Refused)?;
+    let is_ambiguous = order.until.is_some() && cluster.is_none();
     Ok(RestoreSelection {
-        chosen: choice::choose(found, cluster).map_err(NodeFailure::Refused)?,
+        predecessor: describe_predecessor(&chosen, found).filter(|_| is_ambiguous),
+        chosen,
+
         further: FurtherBackups::of_newest(),
         until: order.until,
     })
@@ -54,10 +61,13 @@ async fn select_pinned(
         .map_err(unreadable)?;
     // The access keys are those of the newest backup that can be read.
     let all = choice::accept([pinned.clone(), later.clone()].concat(), found);
+    let mut all = all.map_err(NodeFailure::Refused)?;
+    take_access_keys(&mut all, &successors);
+
     Ok(RestoreSelection {
         chosen: ChosenBackups {
             backups: pinned,
-            ..all.map_err(NodeFailure::Refused)?
+            ..all
         },
         further: FurtherBackups {
             later,
@@ -65,7 +75,35 @@ async fn select_pinned(
             ..FurtherBackups::of_newest()
         },
         until: Some(Stamp::end_of_ms(pin.at_ms)),
+        predecessor: None,
     })
+}
+
+/// Replaces the access keys with those of the latest cluster among the `successors`, if there is
+/// one. It may have revoked some.
+fn take_access_keys(chosen: &mut ChosenBackups, successors: &[FoundBackup]) {
+    let clusters = choice::all_clusters(successors).into_iter();
+    let readable = clusters.filter(|it| it.control.cluster.is_some());
+    if let Some(latest) = readable.max_by_key(|it| it.control_at_ms) {
+        let is_key = |name: &String| name.starts_with(client_keys::ENTRIES);
+        let keys = latest.control.entries.into_iter();
+        let entries = &mut chosen.control.entries;
+        entries.retain(|name, _| !is_key(name));
+        entries.extend(keys.filter(|(name, _)| is_key(name)));
+        chosen.control_at_ms = latest.control_at_ms;
+    }
+}
+
+/// Says which cluster `chosen` was restored from, if that one has backups here too.
+fn describe_predecessor(chosen: &ChosenBackups, found: &[FoundBackup]) -> Option<String> {
+    // The last ancestor of the new cluster is the chosen one.
+    let earlier = chosen.control.ancestors.iter().rev().skip(1);
+    let has_backups = |id: &&String| found.iter().any(|it| it.head.cluster.as_ref() == Some(id));
+    let id = (earlier.filter_map(|it| it.cluster.as_ref())).find(has_backups)?;
+    Some(format!(
+        "the backups of the earlier cluster {id} were not read. If its restore left writes out, \
+         they are missing here too: to restore that cluster instead, add --cluster {id}"
+    ))
 }
 
 /// Selects the snapshots in `--nodes`. Of their nodes' newest ones, only the erasures count.
@@ -94,5 +132,6 @@ async fn select_named(
         chosen: choice::accept(named, found).map_err(NodeFailure::Refused)?,
         further,
         until: order.until,
+        predecessor: None,
     })
 }

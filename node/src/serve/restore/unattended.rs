@@ -5,6 +5,7 @@
 
 use super::{RestoreOrder, restore_if};
 use crate::backup::choice::{ChosenBackups, FoundBackup};
+use crate::data_folder::RESTORE_GAPS;
 use crate::failure::NodeFailure;
 use crate::settings::Settings;
 use model::Stamp;
@@ -28,7 +29,14 @@ pub(in crate::serve) fn restore(settings: &Settings) -> Result<(), NodeFailure> 
         &|chosen, found| must_be_meant(settings, chosen, found),
         &mut |step| tracing::info!("{step}"),
     )?;
-    (report.gaps.iter()).for_each(|gap| tracing::error!("the restore is incomplete: {gap}"));
+    if !report.gaps.is_empty() {
+        let gaps = report.gaps.join("; ");
+        tracing::error!("the restore is incomplete: {gaps}");
+        // Nobody sees an exit code here, so the node reports this file as a finding.
+        std::fs::write(settings.data_dir.join(RESTORE_GAPS), gaps + "\n")
+            .map_err(|error| NodeFailure::of("cannot note what the restore lacks", &error))?;
+    }
+
     (report.left_out.iter()).for_each(|sentence| tracing::warn!("{sentence}"));
     tracing::info!(
         is_complete = report.gaps.is_empty(),

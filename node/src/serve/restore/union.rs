@@ -6,8 +6,10 @@
 use super::RestoreFault;
 use super::download::DownloadedSegment;
 use crate::backup::reading::BackupReading;
+use crate::erasure::subject::subjects_of;
 use model::acceptance::{KeyCache, accept_batch_with};
-use model::{Envelope, ErasedRecord, Record, Stamp, StoreRole};
+use model::canonical::signatures_digest;
+use model::{Envelope, ErasedRecord, Record, RecordId, Stamp, StoreRole};
 use node_world::World;
 use storage::log::{Frame, RecordFrame, SEGMENT_BYTES_LIMIT, frames_in_copy};
 use storage::store::{IdLookup, IncomingRecord, MergeOutcome, RecordSource, StoreWriter};
@@ -119,14 +121,35 @@ impl<'a> RestoredUnion<'a> {
         if is_held || stamp > self.until {
             return Ok(());
         }
-        match StoredRecord::new(record, stamp).and_then(|it| it.to_envelope()) {
-            Some(envelope) => self.page.push((stamp, envelope)),
-            None => self.unusable += 1,
+        let Some(envelope) = StoredRecord::new(record, stamp).and_then(|it| it.to_envelope())
+        else {
+            self.unusable += 1;
+            return Ok(());
+        };
+        if let Some(note) = self.erasure_of_subject(&envelope, stamp) {
+            return Ok(self.store.take_erasures(&[ErasedRecord {
+                id: record.id,
+                home: record.home,
+                stamp,
+                signatures: signatures_digest(envelope.signatures()),
+                ..*note
+            }])?);
         }
+        self.page.push((stamp, envelope));
+
         if self.page.len() >= PAGE {
             self.merge()?;
         }
         Ok(())
+    }
+
+    /// The note that a subject of this record was erased after the record had arrived. The cluster
+    /// that erased the subject has no tombstones for the records that it lacked.
+    fn erasure_of_subject(&self, envelope: &Envelope, stamp: Stamp) -> Option<&'a ErasedRecord> {
+        let tombstones = Some(&self.reading.survey.tombstones).filter(|it| !it.is_empty())?;
+        let ids = subjects_of(envelope.body()).map(|it| RecordId::of_erased_subject(it.as_str()));
+        ids.filter_map(|id| tombstones.get(&id))
+            .find(|note| note.stamp > stamp)
     }
 
     /// Verifies the queued records, and stores them.
