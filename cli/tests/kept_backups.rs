@@ -1,6 +1,7 @@
 //! A backup is complete or everything says that it is not, it never gets worse, and it can be
 //! pinned.
 
+use crate::changes::name_of;
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, claim, client, get, key, post, program, released};
 use api_types::json::envelope_json;
@@ -267,6 +268,42 @@ fn backups_that_were_turned_off_on_nodes_of_the_previous_release_are_reported() 
         let site = BackupSite::new();
         stop_backups_of_two_nodes(&site, site.cluster(&earlier, &[(EVERY, "1s")]));
     }
+}
+
+#[test]
+fn the_backups_of_a_removed_node_expire_only_while_the_members_have_all_records() {
+    let site = BackupSite::new();
+    let settings = [(EVERY, "1h"), ("STEMEDB_BACKUP_KEEP_DAYS", "0")];
+    let mut cluster = site.cluster(&program(), &settings);
+    write(cluster.clients[0].url(), 0..10);
+    cluster.done(2, &["backup"]);
+    let removed = name_of(&cluster.clients[2]);
+    cluster.kill(2);
+    until("the node is removed", || {
+        let output = cluster.command(0, &["node", "remove", &removed, "--force"]);
+        output.status.success().then_some(()).ok_or("not yet")
+    });
+    let folder = site.path(&format!("backups/{removed}/snapshots"));
+    let is_kept = || fs::read_dir(&folder).is_ok_and(|mut names| names.next().is_some());
+
+    // A node removes what has expired at the first backup after its start.
+    cluster.kill(1);
+    cluster.terminate(0);
+    cluster.run(0);
+    until("the node has made a backup", || {
+        let output = cluster.command(0, &["backup"]);
+        output.status.success().then_some(()).ok_or("not yet")
+    });
+    assert!(is_kept(), "a member is down");
+    cluster.run(1);
+    until("the second member has the report of the first", || {
+        let glance = cluster.glance(1)?;
+        let is_known = glance["under_replicated"]["is_exact"] == true;
+        is_known.then_some(()).ok_or(glance.to_string())
+    });
+
+    cluster.done(1, &["backup"]);
+    assert!(!is_kept());
 }
 
 #[test]
