@@ -288,16 +288,20 @@ fn the_backups_of_a_removed_node_expire_only_while_the_members_have_all_records(
 
     // A node removes what has expired at the first backup after its start.
     cluster.kill(1);
-    cluster.terminate(0);
-    cluster.run(0);
-    until("the node has made a backup", || {
-        let output = cluster.command(0, &["backup"]);
-        output.status.success().then_some(()).ok_or("not yet")
+    until("the first member is alone", || {
+        let glance = cluster.glance(0)?;
+        (glance["nodes_up"] == 1)
+            .then_some(())
+            .ok_or(glance.to_string())
     });
+    cluster.done(0, &["backup"]);
+
     assert!(is_kept(), "a member is down");
     cluster.run(1);
     until("the second member has the report of the first", || {
+        cluster.ready(1)?;
         let glance = cluster.glance(1)?;
+
         let is_known = glance["under_replicated"]["is_exact"] == true;
         is_known.then_some(()).ok_or(glance.to_string())
     });
