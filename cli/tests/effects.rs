@@ -258,3 +258,40 @@ fn a_quarantine_takes_the_short_id_that_a_query_prints() {
         });
     }
 }
+
+#[test]
+fn a_claim_says_that_it_ends_a_decision_or_replaces_dated_claims_and_the_advice_undoes_that() {
+    let node = node_with_keys();
+    let winner = |options: &str| {
+        let answers = node.json(&format!("query {options}"));
+        answers["result"]["answers"][0]["winner"]["object"]["value"].clone()
+    };
+    let retract_by_advice = |line: &str, warning: &str| {
+        let stored = node.json(line);
+        let said = stored.to_string();
+        assert!(
+            said.contains(warning) && said.contains("retract ID"),
+            "{said}"
+        );
+        node.run(&format!(
+            "retract {} --key cat",
+            stored["id"].as_str().unwrap()
+        ));
+    };
+    for key in ["ann", "bob"] {
+        node.run(&format!("assert geo://a capital Paris --key {key}"));
+    }
+    node.run("decide geo://a capital Oslo --reason checked --key cat");
+    retract_by_advice(
+        "assert geo://a capital Oslo --key cat",
+        "ends your decision",
+    );
+    assert_eq!(winner("geo://a capital"), "Oslo");
+
+    node.run("assert geo://b city Rome --valid-from 2019-01-01 --valid-to 2020-01-01 --key cat");
+    retract_by_advice(
+        "assert geo://b city Rome --key cat",
+        "replaces your dated claims",
+    );
+    assert_eq!(winner("geo://b city --valid-at 2019-06-01"), "Rome");
+}

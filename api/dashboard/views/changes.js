@@ -122,8 +122,11 @@ async function compare(visit, terms) {
 }
 
 /** @param {Record<string, number>} counts @param {Terms} terms */
-function remark(counts, { source }) {
-  if (!KINDS.some((kind) => counts[kind])) return nothing("No answer changed.");
+function remark(counts, { source, only }) {
+  if (!KINDS.some((kind) => counts[kind])) {
+    const scope = " in a subject with a new claim. Under Options you can include other changes";
+    return nothing(`No answer changed${only ? scope : ""}.`);
+  }
   const advice = "All of these are new in this time. Pick one import to see what it changed.";
   return !counts.changed && !counts.gone && !source && h("p.footnote", advice);
 }
@@ -211,7 +214,11 @@ function filters(visit) {
       field("Subject prefix", below),
       h("button.button", "Compare"),
       !source &&
-        h("label.check", everything, "Include changes by retractions, votes and learning (slower)"),
+        h(
+          "label.check",
+          everything,
+          "Include changes by retractions, rules, votes and learning (slower)",
+        ),
     ),
   );
 }

@@ -535,13 +535,17 @@ fn of_claim(
             .listed
             .iter()
             .any(|it| it.claim.validity.is_bounded());
-    let hint = match overwrites_periods {
-        true => {
-            " This claim has no dates, so it replaces your dated claims in their periods too. To \
-             keep them, retract it (`stemedb retract SUBJECT PREDICATE VALUE`) and state it again \
-             with a start (`--valid-from today`)."
-        }
-        false => "",
+    let is_decision = |claim: &Assertion| claim.meta.get(DECISION_META_KEY).is_some();
+    let mut replaced = effect.replaced.listed.iter();
+    let hint = if !is_decision(claim) && replaced.any(|it| is_decision(&it.claim)) {
+        " This ends your decision, so other sources can outweigh you. To keep the decision, \
+         retract this claim by its id (`stemedb retract ID`)."
+    } else if overwrites_periods {
+        " This claim has no dates, so it replaces your dated claims in their periods too. To keep \
+         them, retract it by its id (`stemedb retract ID`) and state it again with a start \
+         (`--valid-from today`)."
+    } else {
+        ""
     };
     WriteEffect {
         replaces,

@@ -445,13 +445,13 @@ impl ImportCommand {
             ));
         }
         if let Some(name) = undo.filter(|_| has_notes) {
-            // Scripts parse the name after `imports undo`, so only a terminal gets the newer
-            // spelling.
+            // Scripts parse the name at the end of the line, so only a terminal gets the newer
+            // spelling. Its URL keeps a pasted command away from another database.
             let command = match console.progress {
-                true => "import --undo",
-                false => "imports undo",
+                true => format!("import --undo {name} --url {}", shell_word(client.url())),
+                false => format!("imports undo {name}"),
             };
-            tell(format_args!("to undo it: stemedb {command} {name}"));
+            tell(format_args!("to undo it: stemedb {command}"));
         }
         result?;
         if stop.is_asked() {
