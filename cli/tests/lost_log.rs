@@ -11,6 +11,7 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
+use std::process::Command;
 
 /// Number of claims to write. The damaged node shares about a third of them with each other node.
 const CLAIMS: u64 = 300;
@@ -270,4 +271,45 @@ fn a_node_with_lost_records_is_replaced_only_once_the_loss_is_accepted() {
             output.status.success().then_some(()).ok_or(said)
         });
     }
+}
+
+#[test]
+fn an_older_copy_of_a_members_folder_shortens_no_export_and_reports_no_loss() {
+    let mut cluster = ProcessCluster::prepare(3);
+    let backups = cluster.folder().join("backups");
+    cluster.set(2, "STEMEDB_BACKUP_ADDRESS", backups.to_str().unwrap());
+    cluster.set(2, "STEMEDB_BACKUP_EVERY_MS", "1s");
+    (0..3).for_each(|node| cluster.run(node));
+    until("three are one cluster", || cluster.whole());
+    let (folder, copy) = (cluster.data_dir(2), cluster.folder().join("copy"));
+    cluster.terminate(2);
+    let copied = Command::new("cp").arg("-a").args([&folder, &copy]).status();
+    assert!(copied.unwrap().success());
+    cluster.run(2);
+    until("the node is back", || cluster.whole());
+    let ids = store(&cluster);
+    until("every owner has all", || cluster.rested());
+    cluster.done(2, &["backup"]);
+    cluster.terminate(2);
+    std::fs::remove_dir_all(&folder).unwrap();
+    std::fs::rename(&copy, &folder).unwrap();
+    cluster.run(2);
+    until(
+        "the node is to be replaced, and has seen its backup",
+        || {
+            let status = cluster.command(0, &["status", "--json"]).stdout;
+            let status = String::from_utf8(status).unwrap();
+            let is_due = status.contains("replacement_due");
+            let has_counted = is_due && cluster.metric(2, "stemedb_damaged_records") > 0.0;
+            has_counted.then_some(()).ok_or(status)
+        },
+    );
+
+    for node in [0, 1, 0, 1] {
+        let exported = cluster.done(node, &["record", "export"]);
+
+        assert_eq!(exported.matches("\"thing/").count(), ids.len());
+    }
+    let accepted = cluster.done(0, &["node", "repair", "--accept-loss"]);
+    assert!(!accepted.contains("lost at least"), "{accepted}");
 }

@@ -4,7 +4,7 @@
 //! accepts a loss with the control-plane entry `loss/NODE`, which holds the loss's stamp.
 
 use crate::membership::LocalNode;
-use crate::store::loss_watch::LossDecisions;
+use crate::store::loss_watch::{LossDecisions, OwnLoss};
 use ::cluster::NodeId;
 use ::cluster::control::ControlState;
 use ::cluster::placement::homes;
@@ -18,13 +18,19 @@ pub(crate) fn entry_name(node: NodeId) -> String {
 }
 
 impl LocalNode {
+    /// The records that this node has lost, unless it is out of service. It then neither fetches
+    /// nor serves records, so what it lacks says nothing about the cluster.
+    pub(crate) fn own_loss(&self) -> Option<Arc<OwnLoss>> {
+        let loss = self.store.damaged().loss();
+        loss.filter(|_| self.out_of_service().is_none())
+    }
+
     /// Returns the members' losses that no operator has accepted. For a member that is down, its
     /// last report is used.
     pub(crate) fn losses(&self) -> Vec<(NodeId, RecordLoss)> {
         let mut losses = self.reports.losses();
         losses.retain(|(node, _)| *node != self.id);
-        let own = self.store.damaged().loss();
-        losses.extend(own.map(|own| (self.id, own.loss.clone())));
+        losses.extend(self.own_loss().map(|own| (self.id, own.loss.clone())));
         if !losses.is_empty() {
             let state = self.control_state();
             let is_member = |node| state.members().is_some_and(|all| all.contains_key(&node));
@@ -45,7 +51,7 @@ impl LocalNode {
 
     /// Describes this node's unaccepted loss, once recovery of the records is overdue.
     pub(crate) fn overdue_loss(&self) -> Option<String> {
-        let own = self.store.damaged().loss().filter(|own| own.is_overdue)?;
+        let own = self.own_loss().filter(|own| own.is_overdue)?;
         let is_open = Some(own.loss.until) > accepted(&self.control_state(), self.id);
         is_open.then(|| {
             format!(

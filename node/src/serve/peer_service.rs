@@ -320,6 +320,10 @@ impl RpcService for PeerService {
         request: FollowRequest,
         pages: PageSink<FollowPage>,
     ) -> Result<(), CallRefusal> {
+        // An older copy of a member's disk would give an export or an erasure too few records.
+        if let Some(why) = self.0.node.out_of_service() {
+            return Err(CallRefusal::Refused(why));
+        }
         feed::send_changes(&self.0, request, pages)
             .await
             .map_err(|over| CallRefusal::Refused(over.to_string()))

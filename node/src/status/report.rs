@@ -60,7 +60,7 @@ impl StatusReporter {
                     .collect(),
             ),
             used: self.access.own_key_use(self.node.now()),
-            loss: self.node.store.damaged().loss().map(|own| own.loss.clone()),
+            loss: self.node.own_loss().map(|own| own.loss.clone()),
             makes_backups: Some(self.node.settings.makes_backups),
             backup_at_ms: *host::lock(&self.node.store.state.backup_changed_at_ms),
         }
