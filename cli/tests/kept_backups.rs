@@ -295,17 +295,14 @@ fn the_backups_of_a_removed_node_expire_only_while_the_members_have_all_records(
             .ok_or(glance.to_string())
     });
     cluster.done(0, &["backup"]);
-
     assert!(is_kept(), "a member is down");
     cluster.run(1);
     until("the second member has the report of the first", || {
         cluster.ready(1)?;
         let glance = cluster.glance(1)?;
-
         let is_known = glance["under_replicated"]["is_exact"] == true;
         is_known.then_some(()).ok_or(glance.to_string())
     });
-
     cluster.done(1, &["backup"]);
     assert!(!is_kept());
 }
@@ -417,7 +414,6 @@ fn a_listed_time_restores_its_own_cluster_and_a_time_alone_names_the_earlier_one
     let words = Vec::from_iter(listed.split_whitespace());
     let options = words.windows(4).filter(|words| words[0] == "--cluster");
     let options = Vec::from_iter(options);
-
     let mut counts = Vec::new();
     for (number, options) in options.iter().enumerate() {
         assert_eq!(site.restore(&number.to_string(), options).0, 0);

@@ -307,7 +307,6 @@ fn an_older_copy_of_a_members_folder_shortens_no_export_and_reports_no_loss() {
 
     for node in [0, 1, 0, 1] {
         let exported = cluster.done(node, &["record", "export"]);
-
         assert_eq!(exported.matches("\"thing/").count(), ids.len());
     }
     let accepted = cluster.done(0, &["node", "repair", "--accept-loss"]);

@@ -427,7 +427,6 @@ impl NodeBackups {
             return Ok(has_pins);
         }
         let removed = self.newest.borrow().removed().collect();
-
         let keep_days = self.terms.keep_days;
         for node in expired_nodes(&writer.repository, &removed, now_ms, keep_days).await? {
             writer.forget(&node, now_ms).await?;

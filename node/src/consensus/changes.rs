@@ -51,7 +51,6 @@ impl ConsensusMember {
             self.must_hide_no_loss(NodeId(old.0))?;
         }
         let command = self.command(change).await?;
-
         let mut state = self.node.control_state();
         if let ControlCommand::Activate(version) = command
             && state.active_version() < Some(version)

@@ -130,7 +130,6 @@ impl LossWatch {
             self.ledger.add(tally);
         }
         let index = self.reader.index_number();
-
         let last = self.tally.to_compare_with(index);
         let began = Millis::from(self.state.clock.monotonic());
         let is_settled = self.ledger.tallies.is_empty() && self.saved.is_empty();
@@ -153,7 +152,6 @@ impl LossWatch {
         self.state.metrics.set_damaged(self.state.damaged.count());
         match (self.save(), until.max(after_loss)) {
             (Ok(()), Some(until)) => self.tally.resume(index, until),
-
             (Ok(()), None) => {}
             // The tally is unchanged, so the next start detects the same loss.
             (Err(error), _) => {
@@ -174,7 +172,6 @@ impl LossWatch {
         if self.may_have_restore_gaps {
             self.report_restore_gaps();
         }
-
         let checked = self.tally.must_be_in_place();
         match checked.and_then(|()| if syncs { self.tally.sync() } else { Ok(()) }) {
             Err(error) if !is_full(&error) && self.state.fatal().is_none() => {

@@ -41,7 +41,6 @@ pub(super) async fn select(
     Ok(RestoreSelection {
         predecessor: describe_predecessor(&chosen, found).filter(|_| is_ambiguous),
         chosen,
-
         further: FurtherBackups::of_newest(),
         until: order.until,
     })
@@ -63,7 +62,6 @@ async fn select_pinned(
     let all = choice::accept([pinned.clone(), later.clone()].concat(), found);
     let mut all = all.map_err(NodeFailure::Refused)?;
     take_access_keys(&mut all, &successors);
-
     Ok(RestoreSelection {
         chosen: ChosenBackups {
             backups: pinned,

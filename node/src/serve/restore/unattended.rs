@@ -36,7 +36,6 @@ pub(in crate::serve) fn restore(settings: &Settings) -> Result<(), NodeFailure> 
         std::fs::write(settings.data_dir.join(RESTORE_GAPS), gaps + "\n")
             .map_err(|error| NodeFailure::of("cannot note what the restore lacks", &error))?;
     }
-
     (report.left_out.iter()).for_each(|sentence| tracing::warn!("{sentence}"));
     tracing::info!(
         is_complete = report.gaps.is_empty(),

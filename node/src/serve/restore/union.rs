@@ -136,7 +136,6 @@ impl<'a> RestoredUnion<'a> {
             }])?);
         }
         self.page.push((stamp, envelope));
-
         if self.page.len() >= PAGE {
             self.merge()?;
         }
