@@ -263,10 +263,12 @@ impl TierCommand {
                 request.tier = Some(tier.as_str().to_owned());
                 let is = format!("is granted {}", tier.as_str());
                 rule(admin, &request, &is, console)?;
-                tell(
-                    "A grant is an upper limit, and raises no claim: each claim states its own \
-                     tier (`--source-class`).",
-                );
+                if !console.is_json {
+                    tell(
+                        "A grant is an upper limit, and raises no claim: each claim states its \
+                         own tier (`--source-class`).",
+                    );
+                }
                 Ok(())
             }
             Self::Revoke(agent) => {
