@@ -11,14 +11,6 @@ use std::sync::Mutex;
 /// How long a member's report that it is slow stays valid. A slow member misses many requests for a
 /// new report.
 const SLOWNESS_LASTS: Millis = Millis(15_000);
-/// A member with one of these findings may lack records of its partitions.
-const DOUBTS: [Code; 5] = [
-    Code::LogFailed,
-    Code::RecordsLost,
-    Code::RecordsDamaged,
-    Code::IndexRebuilding,
-    Code::ReplacementDue,
-];
 
 /// Whether a member reports this finding about itself.
 pub(crate) fn has_finding(report: &NodeReport, code: Code) -> bool {
@@ -36,7 +28,7 @@ pub(crate) fn has_slow_disk(report: &NodeReport) -> bool {
 
 /// Whether a member reports no loss and no damage.
 pub(crate) fn is_intact(report: &NodeReport) -> bool {
-    report.loss.is_none() && !DOUBTS.iter().any(|code| has_finding(report, *code))
+    report.loss.is_none() && !Code::DOUBTS.iter().any(|code| has_finding(report, *code))
 }
 
 /// Each member's last report, and the time from which its age is measured. For a remote member,
