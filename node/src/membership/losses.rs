@@ -53,10 +53,17 @@ impl LocalNode {
     pub(crate) fn overdue_loss(&self) -> Option<String> {
         let own = self.own_loss().filter(|own| own.is_overdue)?;
         let is_open = Some(own.loss.until) > accepted(&self.control_state(), self.id);
+        // The node cannot tell its own past from what a copy of it has stored in its backups.
+        let doubt = match self.settings.makes_backups {
+            true => {
+                ". If a copy of its data folder made backups in its place, they may be the copy's"
+            }
+            false => "",
+        };
         is_open.then(|| {
             format!(
                 "node {} lost at least {} records in {} partitions because a part of its log is \
-                 gone, and no other node has supplied copies",
+                 gone, and no other node has supplied copies{doubt}",
                 self.id,
                 own.loss.records,
                 own.loss.homes.len()
