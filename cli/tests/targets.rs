@@ -125,16 +125,12 @@ fn a_copy_of_a_cluster_is_another_database_at_any_of_its_nodes() {
         is_refused.then_some(()).ok_or(said)
     });
 
-    production.terminate(1);
-    until("the copy is refused while its original is down", || {
-        let output = production.command(0, &["node", "list", "--url", url]);
-        let said = String::from_utf8(output.stderr).unwrap();
-        let is_refused = output.status.code() == Some(1) && said.contains("may run on a copy");
-        is_refused.then_some(()).ok_or(said)
-    });
+    // Gossip has not yet noticed that the original is down.
+    production.kill(1);
     let erase = Vec::from_iter(ERASE.split(' ').chain(["--url", url]));
     let output = production.command(0, &erase);
     assert_refused(&output, 1, [url, production.admins[0].url()]);
+    assert!(String::from_utf8_lossy(&output.stderr).contains("may run on a copy"));
 }
 
 #[test]

@@ -45,7 +45,7 @@ impl AddressAgreement {
             && let Some(agreement) = node.compare(&at_admin)
         {
             return Ok(match agreement == Self::SameCluster {
-                true => node.confirm_membership(client, admin),
+                true => node.confirm_membership(&at_admin, client, admin),
                 false => agreement,
             });
         }
@@ -87,18 +87,25 @@ impl ReportedIdentity {
 
     /// Checks that this node, which answers at `client`, is the member with its id in the cluster
     /// at `admin`. A node on a copy of a member's folder has the same ids.
-    fn confirm_membership(&self, client: &NodeClient, admin: &NodeClient) -> AddressAgreement {
+    fn confirm_membership(
+        &self,
+        at_admin: &Self,
+        client: &NodeClient,
+        admin: &NodeClient,
+    ) -> AddressAgreement {
         let Ok(NodeReports { nodes }) = get(admin, "/v1/admin/nodes") else {
             return AddressAgreement::SameCluster;
         };
         let is_own = |id: &String| *id == self.node_id;
         let is_same = match nodes.iter().find(|member| is_own(&member.node_id)) {
-            Some(member) if member.state == NodeState::Alive => {
-                if member.started_at.is_some() && member.started_at != self.started_at {
+            Some(member) if member.started_at.is_some() => {
+                if member.started_at != self.started_at {
                     return self.as_a_copy();
                 }
                 true
             }
+            // Gossip calls a node alive for some seconds after it has stopped.
+            Some(member) if at_admin.started_at.is_none() => member.state == NodeState::Alive,
             Some(member) => serves_at(&member.addresses, &sockets(client, admin)),
             None => cluster_at(admin)
                 .is_ok_and(|cluster| cluster.candidates.iter().any(|it| is_own(&it.node_id))),
