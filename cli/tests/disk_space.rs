@@ -12,8 +12,12 @@ fn found_with_claims(cluster: &mut ProcessCluster) {
     cluster.init(0);
     cluster.run(0);
     until("it is ready", || cluster.ready(0));
+    store_claims(cluster, 100);
+}
+
+fn store_claims(cluster: &ProcessCluster, count: usize) {
     let line = |number| envelope_json(named(&format!("claim-{number}")).envelope());
-    let body = Vec::from_iter((0..100).map(line)).join(&b'\n');
+    let body = Vec::from_iter((0..count).map(line)).join(&b'\n');
     let reply = cluster.clients[0].post("/v1/records", &[], "application/x-ndjson", &body);
     assert!(reply.unwrap().is_success());
 }
@@ -42,6 +46,42 @@ fn a_rebuild_without_space_names_what_it_lacks_and_does_not_advise_waiting() {
     cluster.run(0);
     until("it is ready", || cluster.ready(0));
     assert!(cluster.own_records(0).len() >= 100);
+    cluster.terminate(0);
+}
+
+#[test]
+fn a_conversion_names_the_space_that_it_lacks_and_goes_on_once_there_is_some() {
+    let mut cluster = prepare(1);
+    cluster.set(0, "STEMEDB_BOOTSTRAP_COMPATIBLE", "true");
+    cluster.set(0, "STEMEDB_LOG_SEGMENT_BYTES_MAX", "1MiB");
+    cluster.run(0);
+    until("it is ready", || cluster.ready(0));
+    cluster.done(0, &["node", "activate", "3"]);
+    // Only full segments are converted.
+    store_claims(&cluster, 5_000);
+    cluster.terminate(0);
+    cluster.set(0, RESERVE, "900TiB");
+    cluster.run(0);
+    until("it is ready", || cluster.ready(0));
+    cluster.done(0, &["node", "activate", "4"]);
+    let status = |cluster: &ProcessCluster| {
+        String::from_utf8(cluster.command(0, &["status"]).stdout).unwrap()
+    };
+    until("the status names the shortage", || {
+        let said = status(&cluster);
+        let is_named = said.contains("converting the log needs");
+        is_named.then_some(()).ok_or(said)
+    });
+
+    cluster.terminate(0);
+    cluster.unset(0, RESERVE);
+    cluster.run(0);
+    until("the log is converted", || {
+        let said = status(&cluster);
+        let is_done = said.contains("all is well") && !said.contains("convert");
+        is_done.then_some(()).ok_or(said)
+    });
+    assert!(cluster.own_records(0).len() >= 5_000);
     cluster.terminate(0);
 }
 

@@ -12,6 +12,9 @@ use std::sync::Arc;
 use storage::disk::Disk;
 use storage::space::{DiskReserve, DiskWork, SpaceShortage, estimate_index_bytes};
 
+/// The space that a node takes besides its records: its control log, and an empty index.
+const EMPTY_NODE_BYTES: u64 = 4 << 20;
+
 /// The folder with the fetched segments.
 pub(super) struct SegmentDownload<'a> {
     disk: &'a dyn Disk,
@@ -54,7 +57,7 @@ impl<'a> SegmentDownload<'a> {
         let bytes: u64 = chosen.backups.iter().map(|backup| backup.bytes).sum();
         let records: u64 = chosen.backups.iter().map(|it| it.head.records).sum();
         let needs = [
-            (settings.data_dir.clone(), bytes),
+            (settings.data_dir.clone(), bytes + EMPTY_NODE_BYTES),
             (settings.wal_folder(), bytes / copies),
             (settings.db_folder(), estimate_index_bytes(records / copies)),
         ];

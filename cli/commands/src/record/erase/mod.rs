@@ -5,7 +5,9 @@ mod leftovers;
 
 use crate::local::target::NodeTarget;
 use crate::restore::time;
-use api_types::admin::{RecordErasure, SubjectErasure, SubjectErasureStatus};
+use api_types::admin::{
+    RecordErasure, ReportedFinding, StatusReport, SubjectErasure, SubjectErasureStatus,
+};
 use api_types::request::{ErasureRequest, SubjectErasureRequest};
 use comfy_table::{Cell, CellAlignment};
 use model::RecordId;
@@ -13,7 +15,7 @@ use serde_json::{Value, json};
 use signing::options::record_id;
 use std::time::Duration;
 use stemedb_client::NodeClient;
-use stemedb_client::typed::understood;
+use stemedb_client::typed::{get, understood};
 use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, grouped, harmless, shell_word};
@@ -116,7 +118,9 @@ impl EraseCommand {
         };
         let mut answer = match is_preview || self.no_wait {
             true => ask()?,
-            false => ErasureAnswer::read(until_done(ask, console)?, is_subject)?,
+            false => {
+                ErasureAnswer::read(until_done(ask, || shortages(client), console)?, is_subject)?
+            }
         };
         let history = leftovers::history_files(target, &subjects);
         if console.is_json {
@@ -260,9 +264,10 @@ impl ErasureAnswer {
 }
 
 /// Repeats the request until the erasure is complete everywhere. Returns the last response, with
-/// the counts from the first.
+/// the counts from the first. Also shows the `obstacles`, if purging is slow.
 fn until_done(
     ask: impl Fn() -> Result<ErasureAnswer, CommandFailure>,
+    obstacles: impl Fn() -> Vec<String>,
     console: &CommandConsole<'_>,
 ) -> Result<Value, CommandFailure> {
     let bar = console.progress.then(|| console.spinner(""));
@@ -271,6 +276,7 @@ fn until_done(
     let mut reported = Vec::new();
     let mut pause = PAUSE_MIN;
     let mut records_before = u64::MAX;
+    let mut shown_obstacles = Vec::new();
     loop {
         let mut left = left_at(&answer.report);
         if left.is_empty() && answer.status != "under_way" {
@@ -283,6 +289,12 @@ fn until_done(
                 pause = PAUSE_MIN;
             }
             left.push(format!("{} to go", counted(records, "record")));
+        }
+        if pause == PAUSE_MAX && shown_obstacles.is_empty() {
+            shown_obstacles = obstacles();
+        }
+        if !answer.report.in_files_of.is_empty() {
+            left.extend(shown_obstacles.iter().cloned());
         }
         if left != reported {
             match &bar {
@@ -310,6 +322,19 @@ fn until_done(
         }
     }
     Ok(answer.json)
+}
+
+/// A line for each shortage of disk space that holds up the work of a node. The erasure goes on if
+/// the status cannot be read.
+fn shortages(admin: &NodeClient) -> Vec<String> {
+    let status = get::<StatusReport>(admin, "/v1/admin/status");
+    let findings = status.ok().and_then(|it| it.findings).unwrap_or_default();
+    let lacking = findings.iter().filter(|it| it.code == "space_lacking");
+    let line = |it: &ReportedFinding| {
+        let node = it.node_id.as_ref()?;
+        Some(harmless(&format!("node {node}: {}", it.what)))
+    };
+    lacking.filter_map(line).collect()
 }
 
 fn show_preview(
