@@ -151,7 +151,9 @@ fn import(node: &NodeFolder) -> String {
 #[test]
 fn only_its_source_takes_back_the_undo_of_an_import() {
     let node = node_with_keys();
-    assert!(import(&node).contains("stemedb imports undo a-1"));
+    let hints = import(&node);
+    let with_url = format!("stemedb import --undo a-1 --url {}\n", node.node.url);
+    assert!(hints.contains("stemedb imports undo a-1\n") && hints.contains(&with_url));
     node.run("import --undo a-1");
     let answer = || node.json("query p://x height")["result"]["answers"][0].clone();
     let undo = answer()["excluded"][0]["retracted_by"].clone();
@@ -179,6 +181,18 @@ fn only_its_source_takes_back_the_undo_of_an_import() {
         &format!("retract {retraction}"),
         &["only that source"],
     );
+}
+
+#[test]
+fn taking_back_one_of_two_retractions_names_the_other() {
+    let node = node_with_keys();
+    let claim = id(&node, "assert geo://a capital X --key bob");
+    let [own, curators] = [" --key bob", ""].map(|key| id(&node, &format!("retract {claim}{key}")));
+    let line = format!("retract {own} --key bob");
+    says(&node, &line, &["stays retracted by", &curators]);
+    says(&node, &format!("retract {curators}"), &["It retracts its"]);
+    let answer = &node.json("query geo://a capital")["result"]["answers"][0];
+    assert_eq!(answer["winner"]["object"]["value"], "X");
 }
 
 #[test]

@@ -11,6 +11,7 @@ use crate::problem::RequestFault;
 use api_types::access::SubjectScope;
 use api_types::answer::{ReplacedClaim, WriteEffect};
 use model::acts::ClaimEffect;
+use model::canonical::{canonical_bytes, id_of};
 use model::identities::KeyState;
 use model::lens::{DECISION_META_KEY, ExclusionReason};
 use model::record::{
@@ -82,10 +83,23 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
                     let database = app.database().ok()?;
                     let own_keys = Box::pin(keys_of(database, authors)).await?;
                     let target = traced.record.envelope.body();
-                    if let Some(why) = Box::pin(why_final(database, target, &own_keys)).await {
+                    let RecordBody::Retraction(earlier) = target else {
+                        return of_retraction(database, retraction, &traced, &own_keys);
+                    };
+                    let restored = database.trace(earlier.target, earlier.subject().cloned());
+                    let restored = Box::pin(restored).await.ok();
+                    if let Some(restored) = &restored
+                        && let Some(why) =
+                            Box::pin(why_final(database, earlier, restored, &own_keys)).await
+                    {
                         return Some(WriteEffect::none(why));
                     }
-                    of_retraction(database, retraction, &traced, &own_keys)
+                    let effect = of_retraction(database, retraction, &traced, &own_keys)?;
+                    let rest = restored.filter(|_| effect.counts);
+                    Some(
+                        rest.and_then(|it| still_retracted(&it, earlier))
+                            .unwrap_or(effect),
+                    )
                 }
             }
         }
@@ -344,18 +358,29 @@ async fn keys_of(database: GuardedDatabase<'_>, signers: &[AgentId]) -> Option<V
     Some(keys)
 }
 
-/// Says why the holder of `own_keys` cannot take `target` back, if that is a retraction which even
-/// a curator cannot retract.
+/// The effect of taking the retraction `undone` back, if another one keeps its target retracted.
+fn still_retracted(target: &RecordTrace, undone: &Retraction) -> Option<WriteEffect> {
+    let in_force = target.retractions.iter().filter(|judged| judged.counts);
+    let other = in_force
+        .map(|judged| judged.record.envelope.body())
+        .find(|body| !matches!(body, RecordBody::Retraction(it) if **it == *undone))?;
+    let explanation = format!(
+        "It takes that retraction back, but the record stays retracted by {}. To restore the \
+         record, retract that too.",
+        id_of(&canonical_bytes(other))
+    );
+    Some(WriteEffect::of(true, explanation))
+}
+
+/// Says why the holder of `own_keys` cannot take back the retraction `earlier` of a `target`, if
+/// even a curator cannot.
 async fn why_final(
     database: GuardedDatabase<'_>,
-    target: &RecordBody,
+    earlier: &Retraction,
+    target: &RecordTrace,
     own_keys: &[AgentId],
 ) -> Option<String> {
-    let RecordBody::Retraction(earlier) = target else {
-        return None;
-    };
-    let retracted = database.record(earlier.target, earlier.subject().cloned());
-    let retracted = retracted.await.ok()?.envelope;
+    let retracted = &target.record.envelope;
     if let RecordBody::Retraction(first) = retracted.body() {
         return Some(format!(
             "its target restored the record {}, and cannot be retracted. Retract that record again",

@@ -43,7 +43,7 @@ pub struct ShowOptions<'a, 'c> {
     pub agents: BTreeMap<String, String>,
     /// Whether to print one row per value, with short ids, rather than one row per claim.
     pub is_by_value: bool,
-    /// What to suggest if there are no claims.
+    /// The advice that is printed if the page has no claims.
     pub(crate) advice: String,
 }
 

@@ -445,13 +445,16 @@ impl ImportCommand {
             ));
         }
         if let Some(name) = undo.filter(|_| has_notes) {
-            // Scripts parse the name at the end of the line, so only a terminal gets the newer
-            // spelling. Its URL keeps a pasted command away from another database.
-            let command = match console.progress {
-                true => format!("import --undo {name} --url {}", shell_word(client.url())),
-                false => format!("imports undo {name}"),
-            };
-            tell(format_args!("to undo it: stemedb {command}"));
+            // The URL keeps a pasted command away from another database.
+            let url = shell_word(client.url());
+            let command = format!("stemedb import --undo {name} --url {url}");
+            if console.progress {
+                tell(format_args!("to undo it: {command}"));
+            } else {
+                // Scripts parse the name at the end of this line.
+                tell(format_args!("to undo it: stemedb imports undo {name}"));
+                tell(format_args!("or, with its database named: {command}"));
+            }
         }
         result?;
         if stop.is_asked() {

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 
 /// The default of `data_dir`.
 const DEFAULT: &str = "./data";
-/// What the name of the folder beside the log adds to the name of the log's folder.
+/// The data folder beside a log has the name of the log's folder with this suffix.
 const SUFFIX: &str = ".node";
 
 /// Moves the default `data_dir` beside the log, if `wal_dir` is set.
