@@ -3,6 +3,7 @@
 //! It starts nothing. On request it removes the temporary folder that it made.
 
 use crate::identity::secrets::write_cluster_key;
+use node::settings::Settings;
 use std::fs::{self, DirBuilder};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
@@ -20,10 +21,12 @@ const FREE_FROM: u16 = 20_000;
 const FREE_TO: u16 = 32_000;
 /// Maximum number of attempts to find free ports.
 const TRIES_MAX: u32 = 64;
-/// The port for clients that nodes and commands use by default.
-pub(super) const DEFAULT_CLIENT_PORT: u16 = 18_180;
-/// The port for operators that nodes and commands use by default.
-pub(super) const DEFAULT_ADMIN_PORT: u16 = 18_181;
+
+/// The addresses for clients and for operators that nodes and commands use by default.
+pub(super) fn default_addresses() -> [SocketAddr; 2] {
+    let defaults = Settings::default();
+    [defaults.bind_addr, defaults.admin_addr]
+}
 
 /// The paths and addresses of one demo node.
 #[derive(Clone, Debug)]
@@ -119,7 +122,7 @@ impl DemoGround {
     /// Moves the first node to the default ports if both are free, so that commands find it without
     /// flags. Returns whether they were free.
     pub fn take_default_ports(&mut self) -> bool {
-        let addresses = [DEFAULT_CLIENT_PORT, DEFAULT_ADMIN_PORT].map(local);
+        let addresses = default_addresses();
         let are_free = addresses.iter().all(|it| TcpListener::bind(it).is_ok());
         if let Some(first) = self.places.first_mut().filter(|_| are_free) {
             [first.client, first.admin] = addresses;

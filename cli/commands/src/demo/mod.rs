@@ -28,7 +28,7 @@ pub use process::{NodeLaunch, NodeProcess};
 pub use report::{DemoReport, KilledNode};
 pub use writers::write_while;
 
-use ground::{DEFAULT_ADMIN_PORT, DEFAULT_CLIENT_PORT};
+use ground::default_addresses;
 use host::stop::StopRequest;
 use stage::DemoStage;
 use std::path::PathBuf;
@@ -75,9 +75,10 @@ impl DemoCommand {
             .map_err(|error| CommandFailure::of("cannot find the path of this program", &error))?;
         let mut ground = DemoGround::prepare(self.data_dir.as_deref(), self.base_port, NODES)?;
         if self.base_port.is_none() && !ground.take_default_ports() {
+            let [client, admin] = default_addresses().map(|address| address.port());
             warn(&format!(
-                "port {DEFAULT_CLIENT_PORT} or {DEFAULT_ADMIN_PORT} is in use, so the demo takes \
-                 other ports: give commands the addresses that it prints"
+                "port {client} or {admin} is in use, so the demo takes other ports: give commands \
+                 the addresses that it prints"
             ));
         }
         let folder = ground.folder().to_owned();
