@@ -5,7 +5,7 @@
 
 use super::claims::NumberedClaims;
 use super::values;
-use api_types::answer::Decimal;
+use api_types::answer::{Decimal, TracedExclusion};
 use model::RecordId;
 use model::comparison::unit_key;
 use model::learning::GoldRecord;
@@ -534,6 +534,16 @@ pub(super) struct ExclusionExcuse {
     pub(super) retracted_by: Option<RecordId>,
     pub(super) superseded_by: Option<RecordId>,
     pub(super) outdated_by: Option<RecordId>,
+}
+
+/// Explains why a traced claim does not count.
+pub(crate) fn traced_exclusion(reason: ExclusionReason) -> TracedExclusion {
+    let excuse = exclusion(reason, &BTreeMap::new());
+    TracedExclusion {
+        reason: excuse.reason.into(),
+        explanation: excuse.explanation,
+        retracted_by: excuse.retracted_by.map(|id| id.to_string()),
+    }
 }
 
 /// Explains why a claim was excluded. `said` maps the ids of retractions to their reasons.

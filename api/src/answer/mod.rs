@@ -11,6 +11,7 @@ mod printed;
 mod values;
 
 pub(crate) use disputes::*;
+pub(crate) use explain::traced_exclusion;
 pub(crate) use held::*;
 pub(crate) use past::*;
 pub(crate) use printed::{PrintedAnswer, into_pieces};

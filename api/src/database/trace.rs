@@ -1,6 +1,7 @@
 //! The trace of a record: its origin and its later history.
 
 use super::StoredEnvelope;
+use model::lens::ExclusionReason;
 use model::{RecordId, Stamp};
 
 /// A record with the records that it refers to and those that refer to it, all with signatures so
@@ -18,6 +19,8 @@ pub struct RecordTrace {
     /// The number of votes on the record that count. Only each voter's newest vote on the question
     /// does.
     pub votes_in_all: u32,
+    /// Why the record does not count now, if it is a claim that a query would exclude.
+    pub exclusion: Option<ExclusionReason>,
     /// The retractions of the record.
     pub retractions: Vec<JudgingRecord>,
     /// The source that the record cites.
@@ -53,7 +56,8 @@ pub struct NamedEvidence {
 pub struct JudgingRecord {
     /// The signed record that retracts or supersedes the other.
     pub record: StoredEnvelope,
-    /// Whether a curator or an author of the target signed this record.
+    /// Whether the record takes effect: an author of its target or a curator signed it, and it was
+    /// not undone.
     pub counts: bool,
 }
 

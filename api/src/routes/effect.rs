@@ -6,7 +6,7 @@
 use super::App;
 use super::rule_reach::{is_unclaimed, why_idle};
 use crate::access::GuardedDatabase;
-use crate::database::{IdentityPlan, ListedRule, RecordTrace, SubmitError};
+use crate::database::{IdentityPlan, JudgingRecord, ListedRule, RecordTrace, SubmitError};
 use crate::problem::RequestFault;
 use api_types::access::SubjectScope;
 use api_types::answer::{ReplacedClaim, WriteEffect};
@@ -88,7 +88,14 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
                     };
                     let restored = database.trace(earlier.target, earlier.subject().cloned());
                     let restored = Box::pin(restored).await.ok();
-                    if let Some(restored) = &restored
+                    let is_ours =
+                        |it: &&JudgingRecord| it.record.envelope.body() == envelope.body();
+                    if !traced
+                        .retractions
+                        .iter()
+                        .filter(is_ours)
+                        .any(|it| it.counts)
+                        && let Some(restored) = &restored
                         && let Some(why) =
                             Box::pin(why_final(database, earlier, restored, &own_keys)).await
                     {
@@ -372,8 +379,8 @@ fn still_retracted(target: &RecordTrace, undone: &Retraction) -> Option<WriteEff
     Some(WriteEffect::of(true, explanation))
 }
 
-/// Says why the holder of `own_keys` cannot take back the retraction `earlier` of a `target`, if
-/// even a curator cannot.
+/// Explains why the holder of `own_keys` has failed to take back the retraction `earlier` of a
+/// `target`, if even a curator would fail.
 async fn why_final(
     database: GuardedDatabase<'_>,
     earlier: &Retraction,

@@ -5,6 +5,7 @@ use super::describe::{QueryProblems, RecordProblems};
 use super::read::{QUERY, resolve};
 use super::served::Requester;
 use super::{App, DescribedRoutes};
+use crate::answer::traced_exclusion;
 use crate::database::{HiddenAncestors, JudgingRecord, NamedEvidence, RecordTrace, StoredEnvelope};
 use crate::problem::RequestFault;
 use crate::query::{self, GoldQuery, QueryParameters};
@@ -147,6 +148,7 @@ fn shape(trace: RecordTrace) -> Result<TraceShape, RequestFault> {
         beyond_id,
         votes: list(&trace.votes)?,
         votes_in_all: trace.votes_in_all,
+        excluded: trace.exclusion.map(traced_exclusion),
         retractions: judgements(&trace.retractions)?,
         source: trace.source.as_ref().map(evidence).transpose()?,
         epoch: trace.epoch.as_ref().map(evidence).transpose()?,

@@ -464,6 +464,7 @@ impl DatabaseReads for FakeDatabase {
                 beyond: HiddenAncestors::Unknown(id),
                 votes: vec![record.clone()],
                 votes_in_all: 7,
+                exclusion: None,
                 retractions: vec![judged(true)],
                 source: Some(source),
                 epoch: None,

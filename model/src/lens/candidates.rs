@@ -16,6 +16,7 @@
 //! A decision outlasts its curator's term: what she signs after retiring does not retract,
 //! supersede or replace it.
 
+use super::RetractionRule;
 use super::order::{OrderedClaim, newest_first};
 use super::resolution::{ExcludedClaim, ExclusionReason};
 use super::spared_periods::take_yielding;
@@ -26,10 +27,13 @@ use super::{
     LensVersion, StoredClaim, lists,
 };
 use crate::comparison::{unit_in_force, unit_key};
-use crate::id::{AgentId, RecordId};
+use crate::id::{ArchivedAgentId, RecordId};
 use crate::record::Lifecycle;
 use crate::time::Stamp;
 use std::collections::{BTreeMap, BTreeSet};
+
+/// Who may overrule a claim.
+type ClaimRule<'a> = RetractionRule<'a, ArchivedAgentId>;
 
 /// The claims on one question, split into candidates and exclusions.
 #[derive(Debug)]
@@ -139,7 +143,7 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
         let by_timely = replacements(&timely, self.context.cardinality);
         let places = claims.iter().zip(&mut replaced);
         for ((claim, replaced), by) in places.filter(|(it, _)| !is_late(it)).zip(by_timely) {
-            if self.is_decision(claim.claim) {
+            if self.context.is_decision(claim.claim) {
                 *replaced = by;
             }
         }
@@ -165,11 +169,6 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
                 newer.is_some_and(|it| it.row != claim.row && confirmed_at >= Some(it.clamped))
             });
         }
-    }
-
-    fn is_decision(&self, claim: &StoredClaim<'_>) -> bool {
-        self.context.decisions.contains(&claim.id)
-            && (self.context.standing).has_curator(claim.signers(), claim.received_at)
     }
 
     /// The claims accepted by `as_of`, except those of blocked or unadmitted agents.
@@ -219,17 +218,13 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
         claim: &StoredClaim<'_>,
         overruled: &OverrulingRecords<'c, 'a>,
     ) -> Option<ExclusionReason> {
-        let judged = JudgedClaim {
-            claim,
-            is_decision: self.is_decision(claim),
-            standing: &self.context.standing,
-        };
+        let rule = self.context.retraction_rule(claim);
         overruled
-            .retraction_of(judged)
+            .retraction_of(claim.id, &rule)
             .or_else(|| self.withdrawal(claim))
             .or_else(|| {
                 overruled
-                    .successor_of(judged)
+                    .successor_of(claim.id, &rule)
                     .map(ExclusionReason::Superseded)
             })
             .or_else(|| self.past_epoch(claim))
@@ -282,25 +277,6 @@ fn unite_extended_lists(candidates: &mut [OrderedClaim<'_, '_>]) {
     }
 }
 
-/// A claim, and what decides who may retract or supersede it.
-#[derive(Clone, Copy)]
-struct JudgedClaim<'j, 'a> {
-    claim: &'j StoredClaim<'a>,
-    is_decision: bool,
-    standing: &'j AuthorStanding,
-}
-
-impl JudgedClaim<'_, '_> {
-    /// Whether a record comes too late to affect the claim: this is a decision, and the record's
-    /// signer had retired.
-    fn outlasts<Signer>(self, signers: &[Signer], received_at: Stamp) -> bool
-    where
-        for<'s> AgentId: From<&'s Signer>,
-    {
-        self.is_decision && self.standing.has_left(signers, received_at)
-    }
-}
-
 /// Retractions and superseding claims, indexed by target. Their signers' authority is checked at
 /// lookup.
 ///
@@ -337,25 +313,11 @@ impl<'c, 'a> OverrulingRecords<'c, 'a> {
 
     /// Finds the claim's effective retraction with the smallest id or, failing that, its first
     /// quarantine.
-    fn retraction_of(&self, judged: JudgedClaim<'_, '_>) -> Option<ExclusionReason> {
-        let JudgedClaim {
-            claim, standing, ..
-        } = judged;
-        let is_timely =
-            |it: &ClaimRetraction| !judged.outlasts::<AgentId>(&it.signers, it.received_at);
-        let counts = |retraction: &&&ClaimRetraction| {
-            let signers = &retraction.signers;
-            let is_undone = |other: &&ClaimRetraction| {
-                standing.may_undo(&other.signers, other.received_at, signers, claim.authors)
-                    && is_timely(other)
-            };
-            standing.may_judge(signers, retraction.received_at, claim.authors)
-                && is_timely(retraction)
-                && !about(retraction.by, &self.retractions).any(is_undone)
-        };
+    fn retraction_of(&self, claim: RecordId, rule: &ClaimRule<'_>) -> Option<ExclusionReason> {
+        let of = |id: RecordId| about(id, &self.retractions).copied();
         let mut quarantine = None;
-        for retraction in about(claim.id, &self.retractions).filter(counts) {
-            let is_own = (standing.identities).share(&retraction.signers, claim.authors);
+        for retraction in of(claim).filter(|it| rule.is_in_force(it, of(it.by))) {
+            let is_own = (rule.standing.identities).share(&retraction.signers, rule.authors);
             if !retraction.is_quarantine || is_own {
                 return Some(ExclusionReason::Retracted(retraction.by));
             }
@@ -364,18 +326,12 @@ impl<'c, 'a> OverrulingRecords<'c, 'a> {
         quarantine
     }
 
-    /// The newest claim that supersedes `claim`.
-    fn successor_of(&self, judged: JudgedClaim<'_, '_>) -> Option<RecordId> {
-        let JudgedClaim {
-            claim, standing, ..
-        } = judged;
-        let mut others = about(claim.id, &self.successors)
-            .map(|other| other.claim)
-            .filter(|other| other.id != claim.id)
-            .filter(|other| !judged.outlasts(other.signers(), other.received_at));
-        others
-            .find(|other| standing.may_judge(other.signers(), other.received_at, claim.authors))
-            .map(|other| other.id)
+    /// The newest claim that supersedes `claim`. Whoever may retract a claim may supersede it.
+    fn successor_of(&self, claim: RecordId, rule: &ClaimRule<'_>) -> Option<RecordId> {
+        let others = about(claim, &self.successors).map(|other| other.claim);
+        let mut others = others.filter(|other| other.id != claim);
+        let found = others.find(|other| rule.entitles(other.signers(), other.received_at));
+        found.map(|other| other.id)
     }
 }
 

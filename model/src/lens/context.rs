@@ -8,10 +8,12 @@ use super::{
     AgentAdmission, ClaimValue, JointRule, KnownGold, KnownRule, LensSettings, LensTerms,
     LensVersion, Millionths, PredicatePolicy,
 };
+use super::{RetractionRule, StoredClaim};
 use crate::basis::SourceChanges;
 use crate::comparison::{Quantity, ValueComparison};
 use crate::curators::CuratorSet;
 use crate::editions::{Confirmation, EditionEffects};
+use crate::id::ArchivedAgentId;
 use crate::id::{AgentId, RecordId};
 use crate::identities::Identities;
 use crate::learning::ReliabilityModel;
@@ -62,7 +64,7 @@ pub struct LensContext {
     pub retractions: Vec<ClaimRetraction>,
     /// The sources that the claims rest on, as far as they are known.
     pub sources: BTreeMap<RecordId, KnownSource>,
-    /// The claims that an edition confirms. Their [`super::StoredClaim::source`] is then the
+    /// The claims that an edition confirms. Their [`StoredClaim::source`] is then the
     /// edition's, if it names one.
     pub confirmations: BTreeMap<RecordId, Confirmation>,
     /// The claims that editions exclude. There are none before version 7.
@@ -83,6 +85,37 @@ impl LensContext {
     /// How values are compared under these terms, from version 5 on.
     pub fn comparison(&self, terms: &LensTerms) -> ValueComparison {
         terms.comparison.over(self.policy.comparison)
+    }
+
+    /// The retractions of `claim` that are in force, and the records that undo its others.
+    pub fn effective_retractions(&self, claim: &StoredClaim<'_>) -> BTreeSet<RecordId> {
+        let rule = self.retraction_rule(claim);
+        let of = |id: RecordId| self.retractions.iter().filter(move |it| it.target == id);
+        let mut effective = BTreeSet::new();
+        for retraction in of(claim.id) {
+            let is_in_force = rule.is_in_force(retraction, of(retraction.by));
+            effective.extend(is_in_force.then_some(retraction.by));
+            let undoings = of(retraction.by).filter(|it| rule.undoes(it, &retraction.signers));
+            effective.extend(undoings.map(|it| it.by));
+        }
+        effective
+    }
+
+    pub(super) fn retraction_rule<'r>(
+        &'r self,
+        claim: &StoredClaim<'r>,
+    ) -> RetractionRule<'r, ArchivedAgentId> {
+        RetractionRule {
+            standing: &self.standing,
+            authors: claim.authors,
+            is_curation: self.is_decision(claim),
+        }
+    }
+
+    /// Whether a claim is marked as a decision, and a curator in office signed it.
+    pub(super) fn is_decision(&self, claim: &StoredClaim<'_>) -> bool {
+        self.decisions.contains(&claim.id)
+            && (self.standing).has_curator(claim.signers(), claim.received_at)
     }
 
     /// Replaces a reference with its subject's canonical name. Other values are unchanged.
@@ -211,29 +244,6 @@ impl AuthorStanding {
     {
         self.has_curator::<Signer>(signers, received_at)
             || self.identities.share::<Signer, Author>(signers, authors)
-    }
-
-    /// Whether a record by `signers` that was accepted at `received_at` may undo a retraction.
-    ///
-    /// If an author of the claim signed the retraction, only its signers may, because only authors
-    /// can say that they stand by their claim. Otherwise it is a curator's work: curators may undo
-    /// it, and so may its signers until they retire.
-    pub fn may_undo<Author>(
-        &self,
-        signers: &[AgentId],
-        received_at: Stamp,
-        retraction: &[AgentId],
-        authors: &[Author],
-    ) -> bool
-    where
-        for<'a> AgentId: From<&'a Author>,
-    {
-        if (self.identities).share::<AgentId, Author>(retraction, authors) {
-            return (self.identities).share::<AgentId, AgentId>(signers, retraction);
-        }
-        let is_own = signers.iter().any(|signer| retraction.contains(signer));
-        self.has_curator::<AgentId>(signers, received_at)
-            || (is_own && !self.has_left::<AgentId>(signers, received_at))
     }
 
     /// Whether a record that was accepted at `received_at` is a curator's: one of its `signers` is

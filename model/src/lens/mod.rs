@@ -44,6 +44,7 @@ mod policy;
 mod preference;
 mod recency;
 mod resolution;
+mod retractions;
 mod rule;
 mod settings;
 mod skeptic;
@@ -79,6 +80,7 @@ pub use resolution::{
     LensOutcome, ListedClaims, RankedClaim, Resolution, RivalStatement, RuleValue, TierAnswer,
     TierAnswers, WinningClaim,
 };
+pub use retractions::RetractionRule;
 pub use rule::{Lens, Rule};
 pub use settings::{LensSettings, LensVersion};
 pub use summary::{

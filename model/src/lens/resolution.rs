@@ -126,6 +126,27 @@ pub enum ExclusionReason {
 }
 
 impl ExclusionReason {
+    /// Whether the claim was taken back, or never counted. Otherwise it has counted, or counts for
+    /// another time, and remains a part of its question's past.
+    pub fn is_withdrawal(self) -> bool {
+        match self {
+            Self::Blocked
+            | Self::NotAdmitted
+            | Self::Retracted(_)
+            | Self::Quarantined(_)
+            | Self::SourceWithdrawn { .. }
+            | Self::Dropped
+            | Self::NotCurator => true,
+            Self::Superseded(_)
+            | Self::SupersededEpoch { .. }
+            | Self::Lapsed
+            | Self::Inactive(_)
+            | Self::NotValid
+            | Self::Outdated(_)
+            | Self::Repeated => false,
+        }
+    }
+
     /// Whether a claim that is excluded for this reason when validity is ignored may still affect
     /// the answer for a particular period.
     pub(crate) fn depends_on_period(self) -> bool {

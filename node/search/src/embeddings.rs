@@ -48,7 +48,7 @@ impl ClaimFinder {
                     let order = (claim.accepted.to_bits(), claim.short_id);
                     if below.is_none_or(|below| order < below)
                         && (newest.len() < wanted || newest.keys().next() < Some(&order))
-                        && !(scope.is_retracted)(claim)
+                        && !(scope.is_withdrawn)(claim)
                         && let Some(question) = segment.question(document)
                     {
                         let (time, id) = order;

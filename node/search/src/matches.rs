@@ -86,8 +86,8 @@ impl<'a> SearchWord<'a> {
         Ok(())
     }
 
-    /// Links the word to the subjects that have it in an unretracted name, so that it matches their
-    /// claims.
+    /// Links the word to the subjects that have it in a name that is not withdrawn, so that it
+    /// matches their claims.
     pub(crate) fn add_subjects(
         &mut self,
         parts: &[VisiblePart<'_>],
@@ -96,7 +96,7 @@ impl<'a> SearchWord<'a> {
         for part in parts {
             for (kind, labels) in self.labels(part)? {
                 let counts =
-                    |at: &DocId| !part.segment.locator(*at).is_some_and(scope.is_retracted);
+                    |at: &DocId| !part.segment.locator(*at).is_some_and(scope.is_withdrawn);
                 let subjects = labels.into_iter().filter(counts);
                 let subjects = subjects.filter_map(|at| part.segment.subject(at));
                 let links = subjects.map(|subject| ClaimLink::Subject(&subject).hash());

@@ -19,8 +19,9 @@ use tantivy::query::EnableScoring;
 pub struct SearchScope<'a> {
     /// Whether this node should search the given partition.
     pub homes: &'a dyn Fn(Home) -> bool,
-    /// Whether a claim was retracted. Called only for names of subjects and unembedded claims.
-    pub is_retracted: &'a dyn Fn(ClaimLocator) -> bool,
+    /// Whether a claim was taken back, or never counted. Called only for names of subjects and
+    /// unembedded claims.
+    pub is_withdrawn: &'a dyn Fn(ClaimLocator) -> bool,
 }
 
 /// The facts by which a node finds an indexed claim in its store.

@@ -68,12 +68,31 @@ pub struct TraceShape {
     pub votes: Vec<SignedRecord>,
     /// How many votes count: each voter's newest vote on the question.
     pub votes_in_all: u32,
+    /// Why the record does not count now, if it is a claim that a query without aliases would
+    /// exclude. An undone or pruned import excludes claims without retracting each.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub excluded: Option<TracedExclusion>,
     /// The retractions of the record.
     pub retractions: Vec<Judgement>,
     /// The source that the record cites.
     pub source: Option<Named>,
     /// The epoch that the record belongs to.
     pub epoch: Option<Named>,
+}
+
+/// Why a traced claim does not count.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct TracedExclusion {
+    /// The same word as in the `excluded` claims of a query.
+    #[schema(value_type = String, examples("retracted"))]
+    pub reason: Word,
+    /// A human-readable explanation of why the claim is excluded.
+    pub explanation: String,
+    /// The retraction of the claim, of its import, or of its source.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub retracted_by: Option<String>,
 }
 
 /// A page of gold standards.

@@ -90,6 +90,11 @@ fn show(trace: &TraceShape, console: &mut CommandConsole<'_>) -> Result<(), Comm
         judgements(&named.judgements, says, console)?;
     }
     judgements(&trace.retractions, "retracted by", console)?;
+    if let Some(excluded) = &trace.excluded {
+        let (reason, why) = (harmless(&excluded.reason), harmless(&excluded.explanation));
+        let line = format!("  does not count ({reason}): {why}");
+        console.line(console.paint(TextTone::Warning, &line))?;
+    }
     if !trace.votes.is_empty() {
         console.line(format_args!(
             "  votes counted: {}; the newest {}:",
@@ -118,7 +123,7 @@ fn judgements(
             true => (TextTone::Warning, ""),
             false => (
                 TextTone::Dim,
-                ", which does not count: neither its source nor a curator signed it",
+                ", which does not count: it was undone, or its signer lacks the right",
             ),
         };
         console.line(console.paint(tone, &format!("  {says} {}{note}", line(record))))?;

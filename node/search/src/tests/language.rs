@@ -100,10 +100,10 @@ fn a_subject_is_found_by_its_name_until_that_is_retracted() {
         whole.map(|found| found.rank.id).collect::<Vec<_>>()
     };
     assert_eq!(whole(ALL), [short_id(&id(1))]);
-    let is_retracted = &|other: ClaimLocator| other.short_id == short_id(&id(2));
+    let is_withdrawn = &|other: ClaimLocator| other.short_id == short_id(&id(2));
     assert_eq!(
         whole(SearchScope {
-            is_retracted,
+            is_withdrawn,
             ..ALL
         }),
         []

@@ -17,7 +17,7 @@ use std::path::Path;
 const SOURCE: RecordId = RecordId([0xee; 32]);
 const ALL: SearchScope<'static> = SearchScope {
     homes: &|_| true,
-    is_retracted: &|_| false,
+    is_withdrawn: &|_| false,
 };
 
 fn id(number: u8) -> RecordId {

@@ -4,9 +4,11 @@
 //! Statements are looked up by author, so those of unauthorised agents cannot crowd them out.
 
 use crate::read::curation::incremental_cache::{IncrementalCache, IncrementalValue};
-use crate::read::curation::judgements::is_global;
+use crate::read::curation::judgements::{as_retraction, is_global};
 use crate::read::error::to_client_error;
-use model::lens::{AgentFindings, AuthorStanding, LensVersion, Millionths, StoredOutcome};
+use model::lens::{
+    AgentFindings, AuthorStanding, LensVersion, Millionths, RetractionRule, StoredOutcome,
+};
 use model::{AgentId, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use storage::log::LogPosition;
@@ -236,8 +238,12 @@ pub(crate) fn withdrawals(
     standing: &AuthorStanding,
     as_of: Stamp,
 ) -> Result<PostedRecords, ReadError> {
-    let counts = |record: &StoredRecord| is_global(record, standing);
-    retractions((reader, standing), (id, authors), as_of, &counts)
+    let rule = RetractionRule {
+        standing,
+        authors,
+        is_curation: false,
+    };
+    retractions_in_force(reader, id, &rule, as_of)
 }
 
 /// Like [`withdrawals`], for a record that counts only as a curator's, such as an alias or a rule.
@@ -248,49 +254,51 @@ pub(crate) fn curation_withdrawals(
     standing: &AuthorStanding,
     as_of: Stamp,
 ) -> Result<PostedRecords, ReadError> {
-    let counts = |record: &StoredRecord| {
-        is_global(record, standing)
-            && !standing.has_left::<AgentId>(&record.agents(), record.stamp())
+    let rule = RetractionRule {
+        standing,
+        authors,
+        is_curation: true,
     };
-    retractions((reader, standing), (id, authors), as_of, &counts)
+    retractions_in_force(reader, id, &rule, as_of)
 }
 
-/// Returns the retractions of any record that are in force at `as_of`. `is_in_place` checks that a
-/// retraction is stored under the same subject or partition as its target.
-pub(crate) fn retractions(
-    (reader, standing): (&StoreReader, &AuthorStanding),
-    (id, authors): (RecordId, &[AgentId]),
+/// Returns the retractions of the global record `id` that are in force at `as_of` under `rule`.
+pub(crate) fn retractions_in_force(
+    reader: &StoreReader,
+    id: RecordId,
+    rule: &RetractionRule<'_, AgentId>,
     as_of: Stamp,
-    is_in_place: &dyn Fn(&StoredRecord) -> bool,
 ) -> Result<PostedRecords, ReadError> {
-    let retractions_of = |id: RecordId, judges: &[AgentId]| {
-        let about = (ReferenceAnchor::from(&id), ReferenceKind::Retraction);
-        let judges = standing.identities.keys_of_all(judges);
-        let judges = standing.curators.iter().chain(judges.iter());
-        let mut said = last_said_by((reader, standing), about, judges, as_of, RETRACTIONS_MAX)?;
-        said.records.retain(is_in_place);
+    let standing = rule.standing;
+    let retractions_of = |id: RecordId, signers: &[AgentId]| {
+        let mut said = retractions_by((reader, standing), id, signers, as_of)?;
+        said.records.retain(|record| is_global(record, standing));
         Ok::<_, ReadError>(said)
     };
-    let mut counting = retractions_of(id, authors)?;
-    let mut records = Vec::new();
-    for retraction in std::mem::take(&mut counting.records) {
-        let signers = retraction.agents();
-        if !standing.may_judge::<AgentId, AgentId>(&signers, retraction.stamp(), authors) {
-            continue;
-        }
-        let others = retractions_of(retraction.id(), &signers)?;
-        counting.damaged.extend(others.damaged);
-        let undoes = |other: &StoredRecord| {
-            standing.may_undo(&other.agents(), other.stamp(), &signers, authors)
-        };
-        if !others.records.iter().any(undoes) {
-            records.push(retraction);
+    let mut in_force = retractions_of(id, rule.authors)?;
+    for record in std::mem::take(&mut in_force.records) {
+        let undoings = retractions_of(record.id(), &record.agents())?;
+        in_force.damaged.extend(undoings.damaged);
+        let undoings = Vec::from_iter(undoings.records.iter().filter_map(as_retraction));
+        if as_retraction(&record).is_some_and(|it| rule.is_in_force(&it, &undoings)) {
+            in_force.records.push(record);
         }
     }
-    Ok(PostedRecords {
-        records,
-        ..counting
-    })
+    Ok(in_force)
+}
+
+/// Reads the retractions of `id` that curators or the identities of `signers` have signed. Those of
+/// other agents never count.
+pub(crate) fn retractions_by(
+    (reader, standing): (&StoreReader, &AuthorStanding),
+    id: RecordId,
+    signers: &[AgentId],
+    as_of: Stamp,
+) -> Result<PostedRecords, ReadError> {
+    let signers = standing.identities.keys_of_all(signers);
+    let judges = standing.curators.iter().chain(signers.iter());
+    let about = (ReferenceAnchor::from(&id), ReferenceKind::Retraction);
+    last_said_by((reader, standing), about, judges, as_of, RETRACTIONS_MAX)
 }
 
 /// Filters out the curators' records that their authors or a curator had retracted by `as_of`.

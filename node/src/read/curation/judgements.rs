@@ -3,7 +3,7 @@
 //! An access key is checked against the subject that a record names. A record whose subject differs
 //! from its target's must therefore be ignored, or any key could judge any claim.
 
-use model::lens::{AuthorStanding, LensVersion};
+use model::lens::{AuthorStanding, ClaimRetraction, LensVersion};
 use model::record::Subject;
 use model::{Home, RecordId};
 use std::collections::BTreeMap;
@@ -54,6 +54,18 @@ pub(crate) fn subject_of(record: &StoredRecord) -> Option<&str> {
     let vote = || Some(record.vote()?.body.subject.as_str());
     let retraction = || Some(record.retraction()?.body.subject()?.as_str());
     claim().or_else(vote).or_else(retraction)
+}
+
+/// Converts a retraction record to the form that lenses use. `None` for other kinds of record.
+pub(crate) fn as_retraction(record: &StoredRecord) -> Option<ClaimRetraction> {
+    let retraction = &record.retraction()?.body;
+    Some(ClaimRetraction {
+        target: RecordId::from(&retraction.target),
+        is_quarantine: retraction.is_quarantine(),
+        by: record.id(),
+        signers: record.agents(),
+        received_at: record.stamp(),
+    })
 }
 
 fn target_of(record: &StoredRecord) -> Option<RecordId> {

@@ -1,28 +1,27 @@
 //! Searches the cluster's text indexes, splitting the partitions among a few owners.
 
-use crate::read::curation::curated::retractions;
-use crate::read::curation::judgements::is_under;
 use crate::read::error::{to_client_error, to_search_error};
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::owners::ATTEMPTS_MAX;
 use crate::read::gather::tenure::HomeTenure;
+use crate::read::resolve::verdict::WithdrawnClaims;
 use crate::store::text_index::whole_id;
 use ::cluster::NodeId;
 use ::cluster::replication::read::cover;
 use api::database::ReadError;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use model::lens::{AuthorStanding, DECISION_META_KEY};
-use model::record::{Embedding, OpaqueKind as _, Subject};
+use model::record::{Embedding, OpaqueKind as _};
 use model::search::FoundClaim;
 use model::{Home, InputRefusal, RecordId, RefusalCode, Stamp};
 use node_transport::rpc::CallError;
 use proto::{FindReply, FindRequest, FindTask};
 use search::{ClaimLocator, SearchError, SearchScope, TailLookup, short_id};
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
-use storage::store::{self, IdLookup, PostingsEnd, StoreReader};
+use storage::store::{self, PostingsEnd, StoreReader};
 use storage::stored::StoredRecord;
 
 /// Number of top hits requested from a node of an earlier release, which cannot resume below a
@@ -175,11 +174,18 @@ pub(crate) async fn find_here(
     let is_behind = !store.text.catch_up(store.reader(), since_ms).await;
     let indexed = store.text.claims()?;
     let as_of = request.search.until.unwrap_or(Stamp::MAX);
-    let standing = gatherer.linked_standing(as_of).await?;
+    let standing = gatherer.node.standing(as_of);
+    let caches = Arc::clone(&gatherer.caches);
     let found = store.read(move |reader| {
+        let withdrawn = RefCell::new(WithdrawnClaims::new((reader, &caches), standing, as_of));
+        // A claim that cannot be judged is kept: a query of its question reports the trouble.
+        let is_withdrawn = |claim| match whole_id(reader, claim) {
+            Ok(Some(id)) => withdrawn.borrow_mut().contains(id).unwrap_or(false),
+            Ok(None) | Err(_) => false,
+        };
         let scope = SearchScope {
             homes: &|home| request.homes.contains(home),
-            is_retracted: &|claim| is_retracted((reader, &standing), claim, as_of) == Some(true),
+            is_withdrawn: &is_withdrawn,
         };
         let search = (&request.search, request.weights.as_ref());
         let finder = &indexed.finder;
@@ -274,39 +280,4 @@ fn restamped_id(reader: &StoreReader, found: &FoundClaim) -> Option<RecordId> {
     let (claims, _) = newest.ok()?;
     let mut ids = claims.records.iter().map(StoredRecord::id);
     ids.find(|id| short_id(id) == found.rank.id)
-}
-
-/// Whether a local claim was retracted at `as_of`. `None` if it cannot be read.
-fn is_retracted(
-    (reader, standing): (&StoreReader, &AuthorStanding),
-    claim: ClaimLocator,
-    as_of: Stamp,
-) -> Option<bool> {
-    if reader.has_none(ReferenceKind::Retraction).ok()? {
-        return Some(false);
-    }
-    let id = &whole_id(reader, claim).ok()??;
-    let anchor = ReferenceAnchor::from(id);
-    if !reader
-        .may_be_referred_to(anchor, ReferenceKind::Retraction, &[])
-        .ok()?
-    {
-        return Some(false);
-    }
-    let IdLookup::Found(claim) = reader.get(id).ok()? else {
-        return None;
-    };
-    let subject = Subject::new(claim.assertion()?.body.subject.as_str()).ok()?;
-    let standing = standing.on(&[subject.as_str()]);
-    // A retired curator cannot retract the decisions that she made in office.
-    let mut meta = claim.assertion()?.body.meta.pairs();
-    let is_decision = meta.any(|(name, _)| name == DECISION_META_KEY)
-        && standing.has_curator::<model::AgentId>(&claim.agents(), claim.stamp());
-    let counts = |record: &StoredRecord| {
-        is_under(record, &subject, &standing)
-            && !(is_decision
-                && standing.has_left::<model::AgentId>(&record.agents(), record.stamp()))
-    };
-    let said = retractions((reader, &standing), (*id, &claim.agents()), as_of, &counts);
-    Some(!said.ok()?.records.is_empty())
 }

@@ -9,7 +9,7 @@ use crate::read::curation::curated::{said_by, withdrawals};
 use crate::read::curation::decisions::{is_decision, is_sampled, is_uncurated};
 use crate::read::curation::editions::{EditionLookup, EditionView, note_exclusions_at_decisions};
 use crate::read::curation::gold::gold_on;
-use crate::read::curation::judgements::under_their_targets;
+use crate::read::curation::judgements::{as_retraction, under_their_targets};
 use crate::read::curation::learned::{LearnedLookup, LearnedView};
 use crate::read::curation::predicates::{ALL_DEFINITIONS, DefinedTerms, defined, undefined};
 use crate::read::curation::rules::{QuestionRules, RuleLookup, RuleView};
@@ -23,8 +23,8 @@ use model::editions::{
 };
 use model::identities::{Identities, name_with_id};
 use model::lens::{
-    AuthorStanding, ClaimRetraction, JointRule, KnownSource, LensContext, LensVersion, Millionths,
-    SourceIdentity, StoredClaim, VoteCount, VotePoll,
+    AuthorStanding, JointRule, KnownSource, LensContext, LensVersion, Millionths, SourceIdentity,
+    StoredClaim, VoteCount, VotePoll,
 };
 use model::record::{Predicate, PredicateRule, SourceClass};
 use model::{AgentId, Home, Question, RecordId, Stamp, Timestamp};
@@ -184,7 +184,11 @@ impl<'a> ClaimContext<'a> {
         let uncurated_decisions = uncurated.map(StoredRecord::id).collect();
         let mut judgements = under_their_targets(records.clone(), &self.standing);
         judgements.retain(counts);
-        let retractions = judgements.iter().copied().filter_map(retracted).collect();
+        let retractions = judgements
+            .iter()
+            .copied()
+            .filter_map(as_retraction)
+            .collect();
         let mut sources = BTreeMap::new();
         let mut superseded_epochs = BTreeMap::new();
         let mut trust = BTreeMap::new();
@@ -574,16 +578,4 @@ pub(super) fn archived<'c>(
 ) -> impl Iterator<Item = ArchivedClaim<'c>> {
     let archives = records.filter_map(|record| Some(&record.assertion()?.body));
     (claims.iter().zip(archives)).map(|(&claim, archive)| ArchivedClaim { claim, archive })
-}
-
-/// Converts a retraction record to the form that lenses use. `None` for other kinds of record.
-fn retracted(record: &StoredRecord) -> Option<ClaimRetraction> {
-    let retraction = &record.retraction()?.body;
-    Some(ClaimRetraction {
-        target: RecordId::from(&retraction.target),
-        is_quarantine: retraction.is_quarantine(),
-        by: record.id(),
-        signers: record.agents(),
-        received_at: record.stamp(),
-    })
 }

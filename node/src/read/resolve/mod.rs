@@ -4,3 +4,4 @@ pub(crate) mod answer;
 pub(crate) mod answer_cache;
 pub(crate) mod lens_context;
 pub(crate) mod question;
+pub(crate) mod verdict;

@@ -15,7 +15,7 @@ pub(crate) mod sweep;
 pub(crate) mod vote_counts;
 
 use crate::read::curation::aliases::set::AliasCache;
-use crate::read::curation::curated::{CuratedOutcomes, RETRACTIONS_MAX, last_said_by, said_by};
+use crate::read::curation::curated::{CuratedOutcomes, retractions_by, said_by};
 use crate::read::curation::editions::EditionCache;
 use crate::read::curation::global_memo::GlobalMemo;
 use crate::read::curation::identities::IdentityCache;
@@ -656,12 +656,8 @@ fn with_judgements(
         found.damaged.extend(others.damaged);
         bytes_left
     };
-    // Only retractions by curators and by the identities of the given signers are read.
     let retractions_of = |id: &RecordId, signers: &[AgentId]| {
-        let signers = standing.identities.keys_of_all(signers);
-        let judges = standing.curators.iter().chain(signers.iter());
-        let about = (id.into(), ReferenceKind::Retraction);
-        last_said_by((reader, standing), about, judges, as_of, RETRACTIONS_MAX)
+        retractions_by((reader, standing), *id, signers, as_of)
     };
     for (id, authors) in &claims {
         let retractions = retractions_of(id, authors)?;

@@ -62,7 +62,7 @@ pub(crate) fn nearest_questions(
         };
         let scope = SearchScope {
             homes: &|home| homes.contains(home),
-            is_retracted: &|_| false,
+            is_withdrawn: &|_| false,
         };
         let best = indexed.finder.find((&search, None), scope, wanted);
         let best = best.map_err(ScanError::Search)?.into_iter();

@@ -1,15 +1,22 @@
-//! Lists the definitions of predicates, their rules, and the aliases.
+//! Lists the definitions of predicates, their rules, the aliases and the gold standards.
 
+use super::trace::stored;
 use crate::read::curation::aliases::refusals::refused_aliases;
+use crate::read::curation::curated::{said_by, upheld, whole};
 use crate::read::curation::predicates::definitions;
 use crate::read::curation::rules::{RuleLookup, RuleView};
 use crate::read::gather::ClaimGatherer;
-use api::database::{AliasPlan, CountingAlias, DefinedPredicate, ListedRule, ReadError, RulePlan};
+use api::database::{
+    AliasPlan, CountingAlias, DefinedPredicate, GoldPage, ListedRule, ReadError, RulePlan,
+};
 use api_types::access::SubjectScope;
 use model::lens::KnownRule;
-use model::{Stamp, SubjectPrefix};
+use model::record::Subject;
+use model::{AgentId, Stamp, SubjectPrefix};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use storage::reference::{ReferenceAnchor, ReferenceKind};
+use storage::stored::StoredRecord;
 
 /// Lists the predicate definitions in force on all subjects of a scope, sorted by predicate. Reads
 /// this node's copy of the global partition.
@@ -82,4 +89,48 @@ pub(crate) async fn list_aliases(
     }
     let set = gatherer.aliases_within(&plan.within, Stamp::MAX).await?.set;
     Ok(set.page(&plan))
+}
+
+/// Lists a page of curators' gold standards accepted after `after`, from this node's copy of the
+/// global partition. Reads the first `limit`, plus any that share the last one's stamp, and then
+/// drops the retracted ones.
+pub(crate) async fn gold_standards(
+    gatherer: &Arc<ClaimGatherer>,
+    after: Stamp,
+    limit: usize,
+) -> Result<GoldPage, ReadError> {
+    gatherer.replica.must_answer()?;
+    let standing = gatherer.node.standing(Stamp::MAX);
+    let read = gatherer.read_store(move |reader, _| {
+        let all = (ReferenceAnchor::GOLD_STANDARDS, ReferenceKind::GoldStandard);
+        let times = (after, Stamp::MAX);
+        let mut said = whole(said_by(
+            (reader, &standing),
+            all,
+            standing.all_curators(),
+            times,
+            limit,
+        ))?;
+        let last = limit
+            .checked_sub(1)
+            .and_then(|last| said.get(last))
+            .map(StoredRecord::stamp);
+        said.retain(|gold| last.is_none_or(|last| gold.stamp() <= last));
+        let mut gold_standards = Vec::new();
+        for record in said {
+            let gold = stored(&record)?;
+            let subjects = gold.envelope.body().subjects().into_iter().flatten();
+            let standing = standing.on(&Vec::from_iter(subjects.map(Subject::as_str)));
+            if standing.has_curator::<AgentId>(&record.agents(), record.stamp())
+                && !upheld(reader, vec![record], &standing, Stamp::MAX)?.is_empty()
+            {
+                gold_standards.push(gold);
+            }
+        }
+        Ok(GoldPage {
+            gold_standards,
+            next: last,
+        })
+    });
+    read.await
 }
