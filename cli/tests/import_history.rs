@@ -220,6 +220,39 @@ fn an_export_carries_the_history_and_a_part_carries_the_undo() {
 }
 
 #[test]
+fn a_copy_from_the_feed_of_some_subjects_has_no_pruned_row_and_no_undone_value() {
+    let (data, node) = start();
+    let ann = UserMachine::of(&node);
+    ann.import("towns.csv", ["Abe", "Bea"], OFFICE);
+    fs::write(ann.path("towns.csv"), "Town,Mayor\nBay,Bea\n").unwrap();
+    ann.run(&format!("import towns.csv {OFFICE} --prune"));
+    ann.import("towns.csv", ["Cy", "Di"], OFFICE);
+    ann.run("import --undo towns-3");
+    let elsewhere = "--subject u://{Town} --source Other";
+    ann.import("secret.csv", ["Eve", "Flo"], elsewhere);
+    ann.run("import --undo secret-1");
+    let keys = [
+        ("whole", "--read t:// --feed"),
+        ("bay", "--read t://Bay --feed"),
+    ];
+    ann.add_access_keys(&data, &keys);
+    for flags in [
+        "--access-key root.key --prefix t://",
+        "--access-key root.key t://Bay",
+        "--access-key whole.key",
+        "--access-key bay.key",
+    ] {
+        let feed = ann.run(&format!("show feed --json {flags}"));
+        assert!(!feed.contains("secret"), "{flags}: {feed}");
+        let (_copied, copy) = start();
+        let bob = UserMachine::of(&copy);
+        fs::write(bob.path("feed.ndjson"), feed).unwrap();
+        bob.run("import feed.ndjson");
+        assert_eq!(bob.mayors(""), json!([null, "Bea"]), "{flags}");
+    }
+}
+
+#[test]
 fn an_ambiguous_name_is_refused_with_ids_that_undo_one_import_each() {
     let [(_first, node), (_second, other)] = [start(), start()];
     let [ann, bob] = [&node, &other].map(UserMachine::of);

@@ -4,8 +4,8 @@
 use crate::support::cluster::until;
 use crate::support::{NodeServer, access_key, program, without_load_notices};
 use api_types::json::envelope_json;
-use model::record::{Authors, Brief, Retraction, Subject};
-use model::{Home, RecordId, Timestamp, acceptance};
+use model::record::{Authors, Brief, MergeStart, OpaqueKind as _, Retraction, Subject};
+use model::{Home, RecordBody, RecordId, Timestamp, acceptance};
 use serde_json::Value;
 use signing::key_folder::NamedKey;
 use std::process::Command;
@@ -96,6 +96,18 @@ impl SharedNode {
             .client("a")
             .post("/v1/retract", &[], "application/json", &body);
         reply.unwrap()
+    }
+
+    /// Imports one price for a team, as a table of the source Supplier.
+    fn import(&self, team: &str, file: &str, price: u32) {
+        let rows = format!("id,price\ntea,{price}\n");
+        std::fs::write(self.folder.path().join(file), rows).unwrap();
+        let rows = format!("--subject hr://{team}/{{id}} --source Supplier");
+        self.done(team, &format!("import {file} {rows}"));
+    }
+
+    fn json(&self, who: &str, path: &str) -> Value {
+        self.get(who, path).parse().unwrap()
     }
 
     /// Returns two results for `subject`: with a lens that uses votes, trust, epochs and aliases,
@@ -334,4 +346,98 @@ fn a_team_lists_only_aliases_of_the_predicates_that_it_uses() {
     assert_eq!(listed("root", 3), [true; 3]);
     assert_eq!(listed("a", 2), [true, true, false]);
     assert_eq!(listed("ab", 1), [false, false, true]);
+}
+
+#[test]
+fn a_team_reads_the_same_with_and_without_the_imports_of_another() {
+    let node = SharedNode::start();
+    node.import("a", "prices.csv", 5);
+    let reads = || {
+        [
+            "/v1/imports",
+            "/v1/imports/next?stem=prices",
+            "/v1/imports/next?stem=takeover",
+            "/v1/identities?name=Supplier",
+        ]
+        .map(|path| node.json("a", path))
+    };
+    let before = reads();
+    assert_eq!(before[1]["name"], "prices-2");
+    for file in ["prices.csv", "takeover.csv"] {
+        for price in [6, 7] {
+            node.import("ab", file, price);
+        }
+    }
+    assert_eq!(reads(), before);
+    let has_namesakes = |who| {
+        let sources = node.json(who, "/v1/query?subject=hr://a/tea")["meta"]["sources"].take();
+        sources.as_object().unwrap().values().next().unwrap()["has_namesakes"] == true
+    };
+    assert!(has_namesakes("root") && !has_namesakes("a"));
+}
+
+#[test]
+fn a_team_that_shares_a_source_cannot_take_back_the_table_of_the_other() {
+    let node = SharedNode::start();
+    node.import("a", "prices.csv", 5);
+    let share = node.json("a", "/v1/imports")["imports"][0]["sources"][0].take();
+    let [import, identity] = ["id", "agent"].map(|field| share[field].as_str().unwrap());
+    node.done(
+        "ab",
+        &format!("identity join Supplier --identity {identity}"),
+    );
+    let own: Value = node
+        .done("ab", "identity show Supplier --json")
+        .parse()
+        .unwrap();
+    let linked = own["agent_id"].as_str().unwrap();
+    let by_source = format!("--identity {identity} --key Supplier");
+    node.done("a", &format!("identity link {linked} {by_source}"));
+    let price = || node.json("a", "/v1/query?subject=hr://a/tea")["result"].take();
+    let before = price();
+    let source = before["answers"][0]["winner"]["source_hash"]
+        .as_str()
+        .unwrap();
+    for words in [
+        format!("retract {import} --key Supplier"),
+        format!("retract {source} --key Supplier"),
+        format!("identity revoke {identity} {by_source}"),
+    ] {
+        let (succeeded, said) = node.run("ab", &words);
+        assert!(!succeeded && said.contains("wider key"), "{words}: {said}");
+        assert_eq!(price(), before, "{words}");
+    }
+    node.import("ab", "own.csv", 6);
+    node.done("ab", "import --undo own-1");
+    node.done("a", "import --undo prices-1");
+}
+
+#[test]
+fn an_unfinished_merge_holds_up_only_the_files_of_its_own_team() {
+    let node = SharedNode::start();
+    let curator = node.id("a", "keygen");
+    node.done(
+        "root",
+        &format!("agent curator add {curator} --prefix hr://a"),
+    );
+    let agent = NamedKey::read(&node.folder.path().join("agents-a/default.key")).unwrap();
+    for prefix in ["hr://a", "hr://a/"] {
+        let start = MergeStart {
+            authors: Authors::new(vec![agent.agent_id()]).unwrap(),
+            timestamp: Timestamp::EPOCH,
+            prefix: Subject::new(prefix).unwrap(),
+        };
+        let start = RecordBody::Opaque(start.into_opaque().into());
+        let record = acceptance::sign(start, std::slice::from_ref(&agent.secret)).unwrap();
+        let line = envelope_json(record.envelope());
+        let client = node.client("a");
+        let sent = client.post("/v1/records", &[], "application/x-ndjson", &line);
+        assert!(sent.unwrap().is_success());
+    }
+    let has_file = |team: &str| {
+        node.import(team, "prices.csv", 5);
+        let reply = node.client(team).get("/v1/table.csv", &[]);
+        reply.is_ok_and(|it| it.is_success())
+    };
+    assert!(has_file("ab") && !has_file("a"));
 }

@@ -6,7 +6,8 @@
 
 use super::guard::GuardedDatabase;
 use crate::database::{
-    DefinedPredicate, GoldPage, IdentityPlan, ListedRule, RecordError, RulePlan, SubmitError,
+    DefinedPredicate, GoldPage, IdentityPlan, ListedRule, ReadError, RecordError, RulePlan,
+    SubmitError,
 };
 use crate::problem::RequestFault;
 use api_types::access::SubjectScope;
@@ -16,6 +17,12 @@ use model::lens::{AuthorStanding, ExclusionReason};
 use model::record::{Import, Subject};
 use model::{AgentId, Envelope, Question, RecordBody, RecordId, Stamp};
 use std::sync::Arc;
+
+const WIDER_CURATOR: &str = "the record's signer is a curator of subjects on which the key may not \
+    write, and the record would count there too: send it with a wider key, or have an operator \
+    confine the curator with `stemedb agent curator add AGENT --prefix PREFIX`";
+const WIDER_TABLE: &str = "the record would change an imported table with subjects on which the \
+    key may not write: send it with a wider key";
 
 /// The subjects that each curator may curate.
 #[derive(Debug)]
@@ -204,22 +211,33 @@ impl GuardedDatabase<'_> {
                 continue;
             }
             let curators = curators.get_or_insert_with(|| self.curators());
-            let signers = body.authors().as_slice();
-            if curators.of(signers).all(|reach| writes.includes(&reach)) {
-                continue;
-            }
-            let why = "the record's signer is a curator of subjects on which the key may not \
-                       write, and the record would count there too: \
-                       send it with a wider key, or have an operator \
-                       confine the curator with `stemedb agent curator add AGENT --prefix PREFIX`";
-            *refusal = match self.stays_within(body).await {
-                Ok(true) => None,
-                Ok(false) | Err(RecordError::NotFound | RecordError::Erased) => {
-                    Some(SubmitError::Forbidden(why.to_owned()))
-                }
-                Err(RecordError::Read(_)) => Some(SubmitError::Overloaded),
+            *refusal = match Box::pin(self.overreach(body, curators)).await {
+                Ok(why) => why.map(|why| SubmitError::Forbidden(why.to_owned())),
+                Err(_) => Some(SubmitError::Overloaded),
             };
         }
+    }
+
+    /// Explains how a record without a subject would take effect outside the key's write scope, if
+    /// it would.
+    async fn overreach(
+        self,
+        body: &RecordBody,
+        curators: &CuratorReaches,
+    ) -> Result<Option<&'static str>, ReadError> {
+        let signers = body.authors().as_slice();
+        let is_within = curators.of(signers).all(|it| self.writes().includes(&it));
+        if !is_within {
+            match self.stays_within(body).await {
+                Ok(true) => {}
+                Ok(false) | Err(RecordError::NotFound | RecordError::Erased) => {
+                    return Ok(Some(WIDER_CURATOR));
+                }
+                Err(RecordError::Read(error)) => return Err(error),
+            }
+        }
+        let touches_others = self.touches_other_tables(body).await?;
+        Ok(touches_others.then_some(WIDER_TABLE))
     }
 
     /// Whether a record without a subject affects only its signers' own records, or records about

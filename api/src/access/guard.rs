@@ -6,13 +6,14 @@
 //! A subject or record outside a key's prefixes is answered as if it did not exist.
 
 use super::audit;
+use super::extract::{Extract, ExtractFeed};
 use super::ring::{Access, AccessDenied, KeyGrant, KeySigners};
 use super::write_limits::{in_order, unrefused};
 use crate::database::{
     AnswerPage, AuditPage, AuditPlan, ChangeError, ClusterExport, CountPage, CountPlan, Database,
     DatabaseKeys, ExportPage, ExportPosition, Feed, FeedPlan, HiddenAncestors, HitPage, QueryPlan,
-    ReadError, RecordTrace, SearchPlan, SnapshotPage, StoredEnvelope, SubmitError, SubmitTerms,
-    WriteReceipt,
+    QuestionSelection, ReadError, RecordTrace, SearchPlan, SnapshotPage, StoredEnvelope,
+    SubmitError, SubmitTerms, WriteReceipt,
 };
 use crate::problem::RequestFault;
 use api_types::access::{ClientKey, KeyScope, SubjectScope};
@@ -435,7 +436,15 @@ impl<'a> GuardedDatabase<'a> {
     pub(crate) async fn feed(self, mut plan: FeedPlan) -> Result<Box<dyn Feed>, RequestFault> {
         self.must_have(&KeyScope::Feed)?;
         plan.selection.within = self.reads()?.clone();
-        Ok(self.database.feed(plan).await?)
+        let extract = Extract {
+            database: Arc::clone(self.database),
+            selection: plan.selection.clone(),
+        };
+        let candidates = self.database.feed(plan).await?;
+        Ok(Box::new(ExtractFeed {
+            extract,
+            candidates,
+        }))
     }
 
     /// Calls [`crate::database::DatabaseReads::export`], omitting records that the key may not
@@ -445,10 +454,9 @@ impl<'a> GuardedDatabase<'a> {
         after: Option<ExportPosition>,
         limit: usize,
     ) -> Result<ExportPage, RequestFault> {
-        let scope = self.exports()?;
+        let extract = self.exports()?;
         let mut page = self.database.export(after, limit).await?;
-        self.retain_exported(scope, &mut page.envelopes, Envelope::body)
-            .await?;
+        extract.retain(&mut page.envelopes, Envelope::body).await?;
         Ok(page)
     }
 
@@ -464,10 +472,11 @@ impl<'a> GuardedDatabase<'a> {
         self,
         export: &mut ClusterExport,
     ) -> Result<Option<SnapshotPage>, RequestFault> {
-        let scope = self.exports()?;
+        let extract = self.exports()?;
         let mut page = export.records.next().await?;
         if let Some(page) = &mut page {
-            self.retain_exported(scope, &mut page.records, |it| it.envelope.body())
+            extract
+                .retain(&mut page.records, |it| it.envelope.body())
                 .await?;
         }
         Ok(page)
@@ -476,14 +485,21 @@ impl<'a> GuardedDatabase<'a> {
     /// Returns the database for reading the rulings and settings that go into an export. They
     /// concern all subjects, so a key with prefixes gets `None`.
     pub(crate) fn exported_control(self) -> Result<Option<&'a dyn Database>, RequestFault> {
-        Ok((*self.exports()? == SubjectScope::Every).then_some(self.database.as_ref()))
+        let is_whole = self.exports()?.selection.within == SubjectScope::Every;
+        Ok(is_whole.then_some(self.database.as_ref()))
     }
 
-    /// Returns the subjects that the key may export.
-    fn exports(self) -> Result<&'a SubjectScope, RequestFault> {
+    /// Returns the records that the key may export.
+    fn exports(self) -> Result<Extract, RequestFault> {
         self.must_have(&KeyScope::Export)?;
         self.must_be_current()?;
-        self.reads()
+        Ok(Extract {
+            database: Arc::clone(self.database),
+            selection: QuestionSelection {
+                within: self.reads()?.clone(),
+                ..QuestionSelection::default()
+            },
+        })
     }
 
     /// Calls [`crate::database::DatabaseAudit::audit`], and redacts the entries to the key's

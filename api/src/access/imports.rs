@@ -1,23 +1,22 @@
-//! Decides which imports a key sees in their history, and which of their records it exports.
+//! Decides which imports a key sees in their history, and which it may undo.
 //!
-//! The history shows a key only the tables that lie within its prefixes. An export also has the
-//! wider editions of a source that has claims within them, since these decide which claims count.
+//! Both are the imports whose tables lie within its prefixes. Several teams may sign for one
+//! source, so the right to sign a record is not enough.
 
+use super::extract::retracted_by;
 use super::guard::GuardedDatabase;
-use crate::database::{ClaimFilter, ImportsPlan, NextImportPlan, QueryPlan, RecordError, ValidAt};
+use crate::database::{ImportPlace, ImportsPlan, NextImportPlan, ReadError};
 use crate::problem::RequestFault;
 use api_types::access::SubjectScope;
-use api_types::answer::{ImportList, NextImport};
-use model::lens::Rule;
-use model::record::{Import, KeyLink, Subject, TableEdition};
-use model::{AgentId, RecordBody, RecordId};
-use std::collections::{BTreeMap, BTreeSet};
-use std::num::NonZeroUsize;
+use api_types::answer::{ImportList, ImportShare, NextImport};
+use model::canonical::{canonical_bytes, id_of};
+use model::record::{Import, KeyChange, KeyLink, Subject};
+use model::{AgentId, RecordBody};
 
-/// A retraction of a retraction has an effect, and a retraction of that has none.
-const RETRACTIONS_IN_A_CHAIN_MAX: usize = 2;
+/// How many imports are read at a time to find a source's tables.
+const IMPORTS_A_PAGE: usize = 1_000;
 
-impl<'a> GuardedDatabase<'a> {
+impl GuardedDatabase<'_> {
     /// Calls [`crate::database::DatabaseReads::imports`] with the key's rights.
     pub(crate) async fn imports(self, mut plan: ImportsPlan) -> Result<ImportList, RequestFault> {
         plan.within = self.reads_or_writes()?;
@@ -33,28 +32,65 @@ impl<'a> GuardedDatabase<'a> {
         Ok(self.database.next_import(plan).await?)
     }
 
-    /// Removes the records that an export of `scope` does not have.
-    pub(super) async fn retain_exported<Item: Send + Sync>(
-        self,
-        scope: &'a SubjectScope,
-        records: &mut Vec<Item>,
-        body_of: fn(&Item) -> &RecordBody,
-    ) -> Result<(), RequestFault> {
-        if *scope == SubjectScope::Every {
-            return Ok(());
+    /// Whether a record without a subject would withdraw, restore or disown a table that lies
+    /// outside the subjects on which the key may write.
+    pub(super) async fn touches_other_tables(self, body: &RecordBody) -> Result<bool, ReadError> {
+        if let Some(link) = KeyLink::of(body).filter(|it| it.change != KeyChange::Join) {
+            let key = link.key.to_string();
+            return self.imports_elsewhere(link.key, |it| it.agent == key).await;
         }
-        let mut export = ConfinedExport {
-            guard: self,
-            scope,
-            has_claims: BTreeMap::new(),
+        let Some(target) = retracted_by(self.database.as_ref(), body).await? else {
+            return Ok(false);
         };
-        for record in std::mem::take(records) {
-            let body = body_of(&record);
-            if scope.lists(body) || Box::pin(export.needs(body)).await? {
-                records.push(record);
+        if target.view::<Import>().is_some() {
+            let id = id_of(&canonical_bytes(&target));
+            let plan = ImportsPlan {
+                id: Some(id),
+                within: self.writes().clone(),
+                limit: 1,
+                ..ImportsPlan::default()
+            };
+            let listed = self.database.imports(plan).await?.imports;
+            let mut shares = listed.iter().flat_map(|it| &it.sources);
+            return Ok(!shares.any(|it| it.id == id.to_string()));
+        }
+        if let RecordBody::Source(source) = &target {
+            for author in source.authors.as_slice() {
+                if self.imports_elsewhere(*author, |_| true).await? {
+                    return Ok(true);
+                }
             }
         }
-        Ok(())
+        Ok(target.is_of_an_import() && !self.writes().lists(&target))
+    }
+
+    /// Whether the source of `key` has a finished import that `counts`, and whose table reaches
+    /// beyond the subjects on which the access key may write.
+    async fn imports_elsewhere(
+        self,
+        key: AgentId,
+        counts: impl Fn(&ImportShare) -> bool,
+    ) -> Result<bool, ReadError> {
+        let is_elsewhere = |share: &ImportShare| {
+            let prefixes = share
+                .prefixes
+                .iter()
+                .flat_map(|it| Subject::new(it.as_str()));
+            share.is_finished && counts(share) && !self.writes().contains_table(&prefixes.collect())
+        };
+        let mut plan = ImportsPlan {
+            agent: Some(key),
+            limit: IMPORTS_A_PAGE,
+            ..ImportsPlan::default()
+        };
+        loop {
+            let page = self.database.imports(plan.clone()).await?;
+            let is_found = (page.imports.iter().flat_map(|it| &it.sources)).any(&is_elsewhere);
+            plan.after = page.cursor.as_deref().and_then(ImportPlace::parse);
+            if is_found || plan.after.is_none() {
+                return Ok(is_found);
+            }
+        }
     }
 
     /// The subjects that the key may read or write. A key that only writes must be able to import.
@@ -68,96 +104,5 @@ impl<'a> GuardedDatabase<'a> {
         Ok(both.map_or(SubjectScope::Every, |(reads, writes)| {
             SubjectScope::of(reads.iter().chain(writes))
         }))
-    }
-}
-
-/// One page of an export by a key with prefixes.
-struct ConfinedExport<'a> {
-    guard: GuardedDatabase<'a>,
-    scope: &'a SubjectScope,
-    /// Whether each source that was looked up has a claim in the scope.
-    has_claims: BTreeMap<AgentId, bool>,
-}
-
-impl ConfinedExport<'_> {
-    /// Whether a record is an import, an edition or a key link that decides claims in the scope,
-    /// or retracts one.
-    async fn needs(&mut self, body: &RecordBody) -> Result<bool, RequestFault> {
-        if let Some(link) = KeyLink::of(body) {
-            let is_of_source = self.has_claims_of(link.identity).await?;
-            return Ok(is_of_source || self.has_claims_of(link.key).await?);
-        }
-        let mut judged = None;
-        for _ in 0..RETRACTIONS_IN_A_CHAIN_MAX {
-            let RecordBody::Retraction(retraction) = judged.as_ref().unwrap_or(body) else {
-                break;
-            };
-            if retraction.subject().is_some() {
-                return Ok(false);
-            }
-            let target = retraction.target;
-            judged = match self.guard.database.record(target, None).await {
-                Ok(stored) => Some(stored.envelope.into_parts().0),
-                Err(RecordError::NotFound | RecordError::Erased) => return Ok(false),
-                Err(RecordError::Read(error)) => return Err(error.into()),
-            };
-        }
-        let body = judged.as_ref().unwrap_or(body);
-        let prefixes = if let Some(edition) = body.view::<TableEdition>() {
-            edition.prefixes
-        } else if body.view::<Import>().is_some() {
-            let id = model::canonical::id_of(&model::canonical::canonical_bytes(body));
-            self.prefixes_of(id).await?
-        } else {
-            return Ok(body.is_of_an_import() && self.scope.lists(body));
-        };
-        let is_inside = self.scope.contains_table(&prefixes);
-        match body.authors().as_slice() {
-            [source] if !is_inside && self.scope.meets_table(&prefixes) => {
-                self.has_claims_of(*source).await
-            }
-            _ => Ok(is_inside),
-        }
-    }
-
-    /// The prefixes of an import's edition; none, which stands for all subjects, if it has no
-    /// edition.
-    async fn prefixes_of(&self, import: RecordId) -> Result<BTreeSet<Subject>, RequestFault> {
-        let plan = ImportsPlan {
-            id: Some(import),
-            limit: 1,
-            ..ImportsPlan::default()
-        };
-        let listed = self.guard.database.imports(plan).await?.imports;
-        let id = import.to_string();
-        let shares = listed.into_iter().flat_map(|it| it.sources);
-        let prefixes = shares.filter(|it| it.id == id).flat_map(|it| it.prefixes);
-        Ok(prefixes.filter_map(|it| Subject::new(it).ok()).collect())
-    }
-
-    async fn has_claims_of(&mut self, source: AgentId) -> Result<bool, RequestFault> {
-        if let Some(known) = self.has_claims.get(&source) {
-            return Ok(*known);
-        }
-        let mut after = None;
-        loop {
-            let plan = QueryPlan {
-                filter: ClaimFilter {
-                    agent: Some(source),
-                    ..ClaimFilter::default()
-                },
-                valid_at: ValidAt::Any,
-                limit: NonZeroUsize::MIN,
-                after,
-                ..QueryPlan::every(Rule::None.into())
-            };
-            let page = self.guard.query(plan).await?;
-            let is_found = !page.answers.is_empty();
-            after = page.next;
-            if is_found || after.is_none() {
-                self.has_claims.insert(source, is_found);
-                return Ok(is_found);
-            }
-        }
     }
 }

@@ -14,6 +14,7 @@ mod aliases;
 mod audit;
 mod curators;
 mod embeddings;
+mod extract;
 mod guard;
 mod identities;
 mod imports;

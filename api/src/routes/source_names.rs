@@ -5,7 +5,7 @@
 
 use super::looked_up::LookedUp;
 use crate::access::GuardedDatabase;
-use crate::database::{Database, DatabaseReads, IdentityPlan};
+use crate::database::{Database, DatabaseReads, IdentityPage, IdentityPlan, ListedIdentity};
 use api_types::access::KeyId;
 use api_types::answer::NamedSource;
 use memchr::memmem::Finder;
@@ -29,8 +29,8 @@ const ID_CHARS: usize = 64;
 #[derive(Debug, Default)]
 pub(crate) struct KnownSources {
     named: LookedUp<RecordId, NamedSource>,
-    /// Caches whether a key restricted to prefixes may read a source.
-    readable: LookedUp<(KeyId, RecordId), ()>,
+    /// The sources that a key restricted to prefixes may read, as it sees them.
+    readable: LookedUp<(KeyId, RecordId), NamedSource>,
 }
 
 /// The unrestricted database, and the view restricted to one request's rights.
@@ -71,15 +71,22 @@ impl KnownSources {
     ) -> Option<Arc<NamedSource>> {
         let now = database.monotonic();
         let source = self.named.get(id, now, look_up(database, id)).await?;
-        if let Some(key) = guarded.confined_key() {
-            let readable = async {
-                let citing = citing();
-                let may = guarded.may_read_source((id, &source.authors), &citing);
-                Box::pin(may).await.ok()?.then_some(())
-            };
-            self.readable.get((key, id), now, readable).await?;
-        }
-        Some(source)
+        let Some(key) = guarded.confined_key() else {
+            return Some(source);
+        };
+        let readable = async {
+            let citing = citing();
+            let may = guarded.may_read_source((id, &source.authors), &citing);
+            Box::pin(may).await.ok()?.then_some(())?;
+            let mut seen = NamedSource::clone(&source);
+            if seen.has_namesakes {
+                let plan = holders(&seen.title, &seen.authors);
+                let page = Box::pin(guarded.identities(plan)).await.ok()?;
+                seen.has_namesakes = has_namesakes(&page, &seen.authors);
+            }
+            Some(seen)
+        };
+        self.readable.get((key, id), now, readable).await
     }
 }
 
@@ -132,25 +139,35 @@ fn ids(answer: &str) -> impl Iterator<Item = RecordId> {
 async fn look_up(database: &dyn DatabaseReads, id: RecordId) -> Option<NamedSource> {
     let source = database.source(id).await?;
     let mut authors = source.authors.as_slice().to_vec();
-    let plan = IdentityPlan {
-        name: Some(source.title.to_string()),
-        key: authors.first().copied(),
-        after: None,
-    };
+    let plan = holders(source.title.as_str(), &authors);
     let page = database.identities(plan).await.ok()?;
-    let (own, namesakes): (Vec<_>, Vec<_>) =
-        (page.identities.iter()).partition(|it| authors.iter().any(|key| it.has_key(key)));
-    authors.extend(own.iter().map(|it| it.id));
+    let has_namesakes = has_namesakes(&page, &authors);
+    let own = (page.identities.iter()).filter(|it| authors.iter().any(|key| it.has_key(key)));
+    authors.extend(Vec::from_iter(own.map(|it| it.id)));
     authors.sort_unstable();
     authors.dedup();
     Some(NamedSource {
         title: source.title.to_string(),
         url: source.url.to_string(),
         source_class: source.source_class.as_str().into(),
-        // A namesake may be among the sources that were not read.
-        has_namesakes: !namesakes.is_empty() || page.is_cut,
+        has_namesakes,
         authors,
     })
+}
+
+/// Asks for the identities that have a source's title, and for that of its first author.
+fn holders(title: &str, authors: &[AgentId]) -> IdentityPlan {
+    IdentityPlan {
+        name: Some(title.to_owned()),
+        key: authors.first().copied(),
+        after: None,
+    }
+}
+
+fn has_namesakes(holders: &IdentityPage, authors: &[AgentId]) -> bool {
+    let is_other = |it: &ListedIdentity| !authors.iter().any(|key| it.has_key(key));
+    // A namesake may be among the sources that were not read.
+    holders.is_cut || holders.identities.iter().any(is_other)
 }
 
 #[test]

@@ -40,8 +40,8 @@ pub(crate) struct ImportRegister {
     pub(crate) latest: BTreeMap<AgentId, (u64, RecordId)>,
     /// The distinct sets of prefixes of each key's finished imports.
     pub(crate) tables: BTreeMap<AgentId, BTreeSet<BTreeSet<Subject>>>,
-    /// The highest number that follows each stem in a name.
-    numbers: BTreeMap<String, u64>,
+    /// For each stem, the numbers that follow it in names, with the `Import` records of each.
+    numbers: BTreeMap<String, BTreeSet<(u64, RecordId)>>,
     /// The records that complete each import, in the order of their part numbers. The signer is
     /// part of the key, so that nobody completes another's import.
     endings: BTreeMap<(RecordId, AgentId), Vec<ImportEnding>>,
@@ -110,10 +110,17 @@ impl IncrementalValue for ImportRegister {
 }
 
 impl ImportRegister {
-    /// The name for a new import: `stem` with a number above those in all stored names.
-    pub(crate) fn next_name(&self, stem: &str) -> String {
-        let last = self.numbers.get(stem).copied().unwrap_or(0);
-        format!("{stem}-{}", last.saturating_add(1))
+    /// The name for a new import: `stem` with a number above those of the imports that are visible.
+    pub(crate) fn next_name(
+        &self,
+        stem: &str,
+        is_visible: impl Fn(RecordId, &KnownShare) -> bool,
+    ) -> String {
+        let highest_first = self.numbers.get(stem).into_iter().flatten().rev();
+        let next = highest_first
+            .filter(|(_, id)| self.shares.get(id).is_some_and(|it| is_visible(*id, it)))
+            .find_map(|(number, _)| number.checked_add(1));
+        format!("{stem}-{}", next.unwrap_or(1))
     }
 
     /// The stored parts of the record with which `agent` completed the import `id`.
@@ -179,8 +186,8 @@ impl ImportRegister {
         if let Some((stem, number)) = name.rsplit_once('-')
             && let Ok(number) = number.parse::<u64>()
         {
-            let last = self.numbers.entry(stem.to_owned()).or_default();
-            *last = number.max(*last);
+            let numbers = self.numbers.entry(stem.to_owned()).or_default();
+            numbers.insert((number, id));
         }
         let order = (share.import.sequence, id);
         let latest = self.latest.entry(share.agent).or_insert(order);

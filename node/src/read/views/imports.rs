@@ -78,7 +78,7 @@ pub(crate) async fn next_import(
             let latest = plan.agent.map(|agent| imports.latest_of(agent));
             Ok(NextImport {
                 takes_editions,
-                name: register.next_name(&plan.stem),
+                name: register.next_name(&plan.stem, |id, it| imports.is_visible(id, it, false)),
                 latest: latest.transpose()?.flatten(),
                 ..NextImport::default()
             })

@@ -72,15 +72,10 @@ pub(crate) async fn unfinished_merges(
     if standing.all_curators().next().is_none() {
         return Ok(0);
     }
-    let selection = &plan.terms.selection;
-    let (subject, prefix) = (selection.subject.clone(), selection.prefix.clone());
-    let within = selection.within.clone();
+    let selection = plan.terms.selection.clone();
+    // A merge's prefix ends in a slash. Any other could reach beyond the subjects of its curator.
     let is_read = move |merged: &Subject| {
-        let is_merged = |it: &Subject| it.as_str().starts_with(merged.as_str());
-        let meets = |it: &Subject| is_merged(it) || merged.as_str().starts_with(it.as_str());
-        subject.as_ref().is_none_or(is_merged)
-            && prefix.as_ref().is_none_or(meets)
-            && within.parts(Some(merged)).is_none_or(|it| !it.is_empty())
+        merged.as_str().ends_with('/') && selection.meets_table(&[merged.clone()].into())
     };
     let read = gatherer.read_store(move |reader, caches| {
         let view = StartView {
