@@ -7,12 +7,17 @@ use crate::problem::RequestFault;
 use crate::query::{QueryParameters, zone};
 use api_types::acts::{ActDrafts, ActOrder, ActRequest, in_any_zone, in_zone};
 use api_types::request::RequestBody as _;
-use axum::Json;
 use axum::body::Body;
 use axum::extract::RawQuery;
-use axum::http::HeaderMap;
+use axum::http::{HeaderMap, header};
 use axum::response::IntoResponse;
-use model::acts::{ActPeriod, ActRefusal};
+use model::acts::{Act, ActPeriod, ActRefusal};
+
+/// The size of a drafted claim, apart from the texts that its act gives it.
+const CLAIM_BYTES: usize = 512;
+/// How many copies of a claim exist at once: its body, its archive, its JSON, and the response,
+/// which may have twice the capacity that it needs.
+const CLAIM_COPIES: usize = 5;
 
 /// Draft the records of an act: say, correct, decide, add, remove or forget.
 ///
@@ -46,9 +51,23 @@ pub(crate) async fn draft_act(
     order.act.accepts_marks = parameters.is_wanted("marks")?;
     order.act = in_zone(order.act, zone(&parameters, &headers)?);
     let act = order.act.clone();
+    let memory = memory_for(&act, bytes.len());
+    let reserved = app.responses.reserve(app.client().key, memory).await?;
     let ActRound { draft, cursor } = Box::pin(draft_across_zones(&app, order)).await?;
     app.note_subject(&act.subject);
-    Ok((app.loss_header(), Json(ActDrafts::of(&act, draft, cursor))))
+    let drafts = serde_json::to_vec(&ActDrafts::of(&act, draft, cursor));
+    let drafts = reserved.until_sent(drafts.or(Err(RequestFault::Internal))?);
+    let media_type = [(header::CONTENT_TYPE, "application/json")];
+    Ok((media_type, app.loss_header(), drafts))
+}
+
+/// Estimates the memory that the claims of an act take while they are drafted. Each repeats the
+/// act's texts, so a small request can have a large response.
+fn memory_for(act: &Act, request_bytes: usize) -> usize {
+    let predicate = act.predicate.as_ref().map_or("", |it| it.as_str());
+    let reason = act.reason.as_ref().map_or("", |it| it.as_str());
+    let claim_bytes = CLAIM_BYTES + act.subject.as_str().len() + predicate.len() + reason.len();
+    (act.values.len() * claim_bytes + request_bytes) * CLAIM_COPIES
 }
 
 /// Drafts an act. If the question has claims on the same day in another time zone, such as imported

@@ -2,10 +2,10 @@
 //! request's rights.
 
 use super::agent_names::KnownAgents;
+use super::budget::ResponseBudget;
 use super::policy::RevocationEffect;
 use super::served::NotedRequest;
 use super::source_names::KnownSources;
-use super::table::DownloadBudget;
 use super::write_token::TokenReading;
 use crate::access::{Access, AccessDenied, GuardedDatabase, QuotaMeter};
 use crate::database::{
@@ -50,7 +50,7 @@ pub(crate) struct HandlerState {
     pub(crate) arriving: Arc<SharedPlaces>,
     /// The memory budget for upload results that are buffered until their request ends.
     pub(crate) results_room: Arc<Semaphore>,
-    pub(crate) downloads: DownloadBudget,
+    pub(crate) responses: ResponseBudget,
     /// The OpenAPI document as JSON, built on first use.
     pub(crate) openapi: LazyLock<String>,
     sources: KnownSources,
@@ -85,7 +85,7 @@ impl HandlerState {
             arriving,
             results_room,
             openapi: LazyLock::new(openapi),
-            downloads: DownloadBudget::default(),
+            responses: ResponseBudget::default(),
             sources: KnownSources::default(),
             agents: KnownAgents::default(),
         }

@@ -10,6 +10,7 @@ mod aliases;
 mod arrival;
 mod audit;
 mod body;
+mod budget;
 mod bulk;
 mod console;
 mod context;

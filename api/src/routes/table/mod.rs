@@ -4,8 +4,6 @@ mod file;
 mod imports;
 mod review;
 
-pub(super) use file::DownloadBudget;
-
 use super::audit::{AnswerFacts, AuditedQuestion, note};
 use super::describe::QueryProblems;
 use super::served::Requester;

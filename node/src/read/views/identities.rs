@@ -32,25 +32,27 @@ pub(crate) async fn list_identities(
     let read = gatherer.read_store(move |reader, caches| {
         let list = || {
             let standing = &*caches.identities.standing(reader, &ruled, as_of)?;
-            let links = caches.identities.links(reader)?;
             let view = NameView {
                 reader,
                 standing,
                 as_of,
             };
-            let links = links.as_ref().map(|it| it.until(as_of));
-            page(view, &plan, links.unwrap_or_default())
+            let mut page = page(view, &plan)?;
+            if let Some(key) = plan.key {
+                caches.identities.links(reader, |links| {
+                    page.requests = Vec::from_iter(links.requests(key, standing));
+                    page.requests.truncate(LINKS_MAX);
+                    page.links = newest_links(key, &links.about(key));
+                })?;
+            }
+            Ok(page)
         };
-        list().map_err(|error| to_client_error(&error))
+        list().map_err(|error: store::ReadError| to_client_error(&error))
     });
     read.await
 }
 
-fn page(
-    view: NameView<'_>,
-    plan: &IdentityPlan,
-    links: &[KnownLink],
-) -> Result<IdentityPage, store::ReadError> {
+fn page(view: NameView<'_>, plan: &IdentityPlan) -> Result<IdentityPage, store::ReadError> {
     let identities = &view.standing.identities;
     let titled = plan.name.as_deref().map(ReferenceAnchor::title);
     let anchor = titled.unwrap_or(ReferenceAnchor::TITLED_SOURCES);
@@ -73,8 +75,6 @@ fn page(
             sources.extend(read.records);
         }
         found.insert(identities.identity(key), Vec::new());
-        page.requests = identities.requests(key).take(LINKS_MAX).collect();
-        page.links = links_about(key, links);
     } else if titled.is_none() && plan.after.is_none() {
         let linked = identities.known_keys();
         found.extend(linked.map(|key| (identities.identity(key), Vec::new())));
@@ -115,9 +115,9 @@ fn page(
     Ok(page)
 }
 
-/// The newest links about `key`. Those of others cannot crowd out the ones that the key signed.
-fn links_about(key: AgentId, links: &[KnownLink]) -> Vec<KnownLink> {
-    let about = links.iter().rev().filter(|known| known.link.key == key);
+/// The newest of the links about `key`. Those of others cannot crowd out the key's own.
+fn newest_links(key: AgentId, links: &[KnownLink]) -> Vec<KnownLink> {
+    let about = links.iter().rev();
     let (own, others): (Vec<&KnownLink>, Vec<&KnownLink>) =
         about.partition(|known| known.link.authors.as_slice().contains(&key));
     let shown = [own, others].map(|some| some.into_iter().take(LINKS_MAX).cloned());

@@ -2,9 +2,9 @@
 //!
 //! Invariant: a response that completes has only bytes of the file that its `ETag` names.
 
-use super::budget::ReservedMemory;
 use super::ranges::{ByteRange, FilePart, may_stream};
 use crate::problem::RequestFault;
+use crate::routes::budget::ReservedMemory;
 use axum::body::{Body, Bytes};
 use axum::http::request::Parts;
 use axum::http::{Method, StatusCode, header};
@@ -184,7 +184,7 @@ fn body(chunks: FileStream, reserved: ReservedMemory) -> Body {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::routes::table::DownloadBudget;
+    use crate::routes::budget::ResponseBudget;
     use axum::http::{Request, Version, request::Builder};
     use axum::response::IntoResponse as _;
     use std::cell::Cell;
@@ -199,7 +199,7 @@ mod tests {
             Ok(stream::iter(chunks).boxed())
         };
         let (head, ()) = request.body(()).unwrap().into_parts();
-        let reserved = DownloadBudget::default().reserve(None, 0).await.unwrap();
+        let reserved = ResponseBudget::default().reserve(None, 0).await.unwrap();
         deliver(&head, pass, reserved).await.into_response()
     }
 

@@ -9,17 +9,13 @@
 //! | `delivery` | the response: from memory if it is short, and else streamed |
 //! | `readers` | precautions for DuckDB and polars |
 //! | `gzip` | CSV for polars, in a form that reveals a mix of two versions |
-//! | `budget` | the limits that all downloads share |
 
-mod budget;
 mod delivery;
 mod gzip;
 mod pass;
 mod ranges;
 mod readers;
 mod survey;
-
-pub(crate) use budget::DownloadBudget;
 
 use crate::problem::{Problem, RequestFault};
 use crate::query::{self, TableFileQuery, TableRequest};
@@ -149,7 +145,7 @@ async fn file(
         false => file.pass(),
     };
     let key = file.app.client().key;
-    let reserved = file.app.downloads.reserve(key, memory).await?;
+    let reserved = file.app.responses.reserve(key, memory).await?;
     Ok((headers, delivery::deliver(head, pass, reserved).await?).into_response())
 }
 

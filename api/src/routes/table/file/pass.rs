@@ -96,7 +96,7 @@ impl EncodingPass {
         let Some(chunks) = self.chunks.take() else {
             return Ok(None);
         };
-        let _turn = self.app.downloads.page_turn(self.app.client().key).await?;
+        let _turn = self.app.responses.page_turn(self.app.client().key).await?;
         let bytes = match self.pages.next(&self.app).await? {
             Some(page) => self.chunks.insert(chunks).push(&page.rows, yield_now).await,
             None => chunks.finish(yield_now).await,

@@ -82,7 +82,7 @@ async fn find_columns(
     let mut meta = TableMeta::default();
     let mut on_first_page = Some(on_first_page);
     loop {
-        let _turn = app.downloads.page_turn(app.client().key).await?;
+        let _turn = app.responses.page_turn(app.client().key).await?;
         let Some(page) = pages.next(app).await? else {
             return Ok((found, meta));
         };

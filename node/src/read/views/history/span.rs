@@ -52,11 +52,11 @@ impl HistorySpan {
         let identities = &caches.identities;
         let standing = identities.standing(reader, &self.gathered.standing, as_of);
         let standing = standing.map_err(unreadable)?;
-        let links = identities.links(reader).map_err(unreadable)?;
+        let links = identities.links(reader, |links| links.until(&standing, as_of));
         let past = ContextPast {
             reader,
             standing: &standing.on(&[self.question.subject.as_str()]),
-            links: links.as_ref().map(|it| it.until(as_of)).unwrap_or_default(),
+            links: &links.map_err(unreadable)?,
             aliases: Some(&self.gathered.aliases).filter(|_| self.plan.selection.follow_aliases),
             as_of,
         };

@@ -1,4 +1,4 @@
-//! The memory that all downloads of table files share.
+//! The memory that large responses share: table files, and the drafts of acts.
 //!
 //! A page of rows exists only during a turn, and no turn lasts while a client is waited for. The
 //! bytes that do wait for a client are reserved in advance, so no download fails halfway for lack
@@ -6,6 +6,7 @@
 
 use crate::database::ReadError;
 use api_types::access::KeyId;
+use axum::body::Bytes;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -13,21 +14,27 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The number of pages being read or encoded at once.
 const TURNS_MAX: u32 = 6;
-/// The unit of reservations. A smaller file needs none, and so never waits behind large ones.
+/// The unit of reservations. A smaller response needs none, and so never waits behind large ones.
 const UNIT_BYTES: usize = 256 << 10;
-/// The units that all downloads may reserve: 192 MiB.
+/// The units that all responses may reserve: 192 MiB.
 const UNITS_MAX: u32 = 768;
-/// A download that has waited this long for a turn or for memory is refused as overloaded.
+/// A request that has waited this long for a turn or for memory is refused as overloaded.
 const WAIT_MAX: Duration = Duration::from_secs(120);
 
-/// Makes downloads wait for their turn and their memory.
-pub(crate) struct DownloadBudget {
+/// Makes large responses wait for their turn and their memory.
+pub(crate) struct ResponseBudget {
     pages: FairPool,
     memory: FairPool,
 }
 
-/// Memory for one download, which is released when dropped.
+/// Memory for one response, which is released when dropped.
 pub(super) struct ReservedMemory(PoolPermits);
+
+/// A body that releases its memory when it is dropped.
+struct ReservedBody {
+    body: Vec<u8>,
+    _reserved: ReservedMemory,
+}
 
 /// Equally many permits of a pool and, if the request has a key, of that key's share.
 type PoolPermits = Vec<OwnedSemaphorePermit>;
@@ -39,7 +46,7 @@ struct FairPool {
     by_key: Mutex<BTreeMap<KeyId, Arc<Semaphore>>>,
 }
 
-impl Default for DownloadBudget {
+impl Default for ResponseBudget {
     fn default() -> Self {
         Self {
             pages: FairPool::new(TURNS_MAX),
@@ -48,7 +55,7 @@ impl Default for DownloadBudget {
     }
 }
 
-impl DownloadBudget {
+impl ResponseBudget {
     /// Waits for a turn to read and encode one page.
     pub(super) async fn page_turn(&self, key: Option<KeyId>) -> Result<PoolPermits, ReadError> {
         self.pages.acquire(key, 1).await
@@ -65,11 +72,26 @@ impl DownloadBudget {
 }
 
 impl ReservedMemory {
+    /// Keeps only the memory of a finished body, until that body has been sent.
+    pub(super) fn until_sent(mut self, body: Vec<u8>) -> Bytes {
+        self.shrink_to(body.capacity());
+        Bytes::from_owner(ReservedBody {
+            body,
+            _reserved: self,
+        })
+    }
+
     pub(super) fn shrink_to(&mut self, bytes: usize) {
         for permits in &mut self.0 {
             let spare = permits.num_permits().saturating_sub(bytes / UNIT_BYTES);
             drop(permits.split(spare));
         }
+    }
+}
+
+impl AsRef<[u8]> for ReservedBody {
+    fn as_ref(&self) -> &[u8] {
+        &self.body
     }
 }
 
@@ -107,7 +129,7 @@ mod tests {
     use super::*;
 
     /// Whether `bytes` can be reserved at once, while a download of 100 MiB by `greedy` waits.
-    async fn overtakes(budget: &DownloadBudget, greedy: Option<KeyId>, bytes: usize) -> bool {
+    async fn overtakes(budget: &ResponseBudget, greedy: Option<KeyId>, bytes: usize) -> bool {
         let other = tokio::time::timeout(Duration::from_secs(1), budget.reserve(None, bytes));
         let (waiting, other) = tokio::join!(budget.reserve(greedy, 100 << 20), other);
         assert!(matches!(waiting, Err(ReadError::Overloaded)));
@@ -116,7 +138,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn large_downloads_wait_for_memory_and_small_ones_do_not() {
-        let budget = DownloadBudget::default();
+        let budget = ResponseBudget::default();
         let mut first = budget.reserve(None, 100 << 20).await.unwrap();
         assert!(overtakes(&budget, None, 100 << 10).await);
         first.shrink_to(50 << 20);
@@ -124,8 +146,18 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn a_body_keeps_its_memory_until_it_is_sent() {
+        let budget = ResponseBudget::default();
+        let reserved = budget.reserve(None, 120 << 20).await.unwrap();
+        let body = reserved.until_sent(Vec::with_capacity(100 << 20));
+        assert!(overtakes(&budget, None, 100 << 10).await);
+        drop(body);
+        assert!(budget.reserve(None, 100 << 20).await.is_ok());
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn one_key_leaves_memory_for_others() {
-        let budget = DownloadBudget::default();
+        let budget = ResponseBudget::default();
         let greedy = Some(KeyId([1; 8]));
         let _first = budget.reserve(greedy, 90 << 20).await.unwrap();
         assert!(overtakes(&budget, greedy, 60 << 20).await);
