@@ -9,7 +9,8 @@ use api_types::answer::{
 use model::comparison::{UNIT_META_KEY, unit_in_force};
 use model::editions::{EDITION_META_KEY, EditionMark};
 use model::lens::{
-    self, ClaimAppraisal, LensVersion, Rule, ValueSummary, VotePoll, WinnerSupport, clamped,
+    self, ClaimAppraisal, LensFeature, LensVersion, Rule, ValueSummary, VotePoll, WinnerSupport,
+    clamped,
 };
 use model::record::{ClaimMarks, MODEL_META_KEY};
 use model::timeline::PERIOD_META_KEY;
@@ -279,7 +280,9 @@ impl<'a> NumberedClaims<'a> {
                 .take(self.window.max)
                 .map(|view| self.unit(view))
         };
-        if self.version < LensVersion::V6 || units().all(|unit| unit == self.unit(shown)) {
+        if !self.version.has(LensFeature::EquivalentValues)
+            || units().all(|unit| unit == self.unit(shown))
+        {
             return Vec::new();
         }
         units()
@@ -333,7 +336,7 @@ impl<'a> NumberedClaims<'a> {
     /// Renders the excluded claims. A brief answer caps outdated claims and those of other periods,
     /// so that it does not grow with the question's history.
     pub(super) fn all_excluded(&self, all: &[lens::ExcludedClaim]) -> Vec<Excluded> {
-        let is_cut = self.version >= LensVersion::V6
+        let is_cut = self.version.has(LensFeature::BriefExclusions)
             && self.detail == AnswerDetail::Brief
             && self.window == ClaimWindow::ALL
             && all.len() > BRIEF_EXCLUDED_MAX;

@@ -11,7 +11,7 @@ use model::comparison::unit_key;
 use model::learning::GoldRecord;
 use model::lens::{
     ClaimValue, ConflictVerdict, DecidingReason, ExclusionReason, KnownRule, LensConflict,
-    LensVersion, RankedClaim, Rule, RuleValue, WinnerSupport, WinningClaim, clamped,
+    LensFeature, LensVersion, RankedClaim, Rule, RuleValue, WinnerSupport, WinningClaim, clamped,
 };
 use model::record::{ClaimMarks, Lifecycle, Object, Predicate, SourceClass};
 use std::collections::BTreeMap;
@@ -105,7 +105,7 @@ fn unlike_units(among: impl Iterator<Item = usize>, claims: NumberedClaims<'_>) 
     let more = (units.len() > NAMED_MAX).then(|| "…".to_owned());
     let named = named.chain(more).collect::<Vec<_>>().join(", ");
     // If there are just two units, they are not convertible. Among more units, some may be.
-    match claims.version >= LensVersion::V6 && units.len() > 2 {
+    match claims.version.has(LensFeature::EquivalentValues) && units.len() > 2 {
         true => format!(" Not all of these units are compared: {named}."),
         false => format!(" Numbers in different units are not compared: {named}."),
     }
@@ -250,7 +250,7 @@ fn beside(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
     match decision.beside.len() {
         0 => String::new(),
         // Answers under lens version 4, which have no support data, must stay byte-identical.
-        1 if claims.support().is_some() || claims.version >= LensVersion::V6 => {
+        1 if claims.support().is_some() || claims.version.has(LensFeature::Lists) => {
             " 1 more stands beside it.".into()
         }
         count => format!(" {count} more stand beside it."),
@@ -261,7 +261,7 @@ fn beside(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
 /// values in another order, so comparing single values would explain nothing.
 fn opposed_list(decision: &WinningClaim, claims: NumberedClaims<'_>) -> Option<String> {
     let list = &decision.list;
-    if claims.version < LensVersion::V6 || !list.is_ordered {
+    if !claims.version.has(LensFeature::Lists) || !list.is_ordered {
         return None;
     }
     let reasons = [
@@ -395,7 +395,7 @@ fn outweighed(support: &WinnerSupport, claims: NumberedClaims<'_>) -> Option<Str
 
 /// Counts the opposing values that tie with the winner, apart from the first.
 fn further_tied(support: &WinnerSupport, version: LensVersion) -> usize {
-    if version >= LensVersion::V6 {
+    if version.has(LensFeature::ExactExplanations) {
         return support.tied.saturating_sub(1);
     }
     let best = support.rows.first().and_then(|row| row.weight);
@@ -428,7 +428,7 @@ fn source(winner: &RankedClaim, support: &WinnerSupport, claims: NumberedClaims<
     };
     let (agrees, of) = (record.agrees, record.of);
     match record.checked {
-        _ if claims.version < LensVersion::V6 => {
+        _ if !claims.version.has(LensFeature::ExactExplanations) => {
             format!("{name}, which was right in {agrees} of {of}")
         }
         Some(GoldRecord { right, of }) => {
@@ -505,7 +505,7 @@ fn verdict(conflict: &LensConflict, version: LensVersion) -> String {
         |score| Decimal::of_millionths(score).0.to_string(),
     );
     let has_order = conflict.statements.iter().any(|one| one.list.is_ordered);
-    let (count, rivals) = match version >= LensVersion::V6 && has_order {
+    let (count, rivals) = match version.has(LensFeature::Lists) && has_order {
         true => (conflict.statements.len(), "lists"),
         false => (values, "values"),
     };
@@ -675,7 +675,7 @@ fn quoted_claim(claim: usize, claims: NumberedClaims<'_>) -> String {
 /// symbol, so that it cannot pass for part of the sentence.
 fn unit_text(unit: &str, version: LensVersion) -> String {
     let is_of_a_symbol = |letter: char| letter.is_alphanumeric() || "%‰°/^$€£¥".contains(letter);
-    match version < LensVersion::V6 || unit.chars().all(is_of_a_symbol) {
+    match !version.has(LensFeature::ExactExplanations) || unit.chars().all(is_of_a_symbol) {
         true => shortened(unit),
         false => format!("“{}”", shortened(unit).replace(['“', '”'], "'")),
     }

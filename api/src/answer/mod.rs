@@ -25,7 +25,7 @@ use api_types::answer::{
 use claims::NumberedClaims;
 pub(crate) use constraints::render as render_constraints;
 use model::Question;
-use model::lens::{Lens, LensConflict, LensOutcome, LensVersion, TierAnswer, WinningClaim};
+use model::lens::{Lens, LensConflict, LensFeature, LensOutcome, TierAnswer, WinningClaim};
 use serde_json::value::{RawValue, to_raw_value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -154,7 +154,7 @@ fn meta(lens: Lens, page: AnswerPage) -> Meta {
         .iter()
         .any(|one| one.resolution.summary.is_some());
     let version = if is_summed_up {
-        page.lenses.version.max(LensVersion::V5)
+        page.lenses.version.with(LensFeature::ValueGroups)
     } else {
         page.lenses.version
     };

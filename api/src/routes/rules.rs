@@ -13,7 +13,7 @@ use axum::body::Body;
 use axum::extract::RawQuery;
 use axum::http::HeaderMap;
 use axum::response::Response;
-use model::lens::LensVersion;
+use model::lens::LensFeature;
 use model::record::{Predicate, PredicateRule, Subject};
 use model::{InputRefusal, Question, RefusalCode};
 use utoipa_axum::routes;
@@ -125,7 +125,14 @@ async fn preview_rules(
     body: Body,
 ) -> Result<Response, RequestFault> {
     let request = query::rule_preview(query.as_deref())?;
-    if app.database()?.present().await?.lenses.version < LensVersion::V6 {
+    if !app
+        .database()?
+        .present()
+        .await?
+        .lenses
+        .version
+        .has(LensFeature::Rules)
+    {
         let expected = "no rule until `stemedb node activate 3` has activated format version 3";
         let refusal = InputRefusal::new(RefusalCode::UnknownKind, "kind", expected);
         return Err(RequestFault::Body(refusal));

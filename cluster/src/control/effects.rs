@@ -4,7 +4,7 @@
 
 use super::legacy::GrantReader;
 use super::{AuthorityRuling, ChosenSettings, PrefixAppointment, RuledSetting, TimedRuling};
-use model::lens::{AuthorStanding, LensSettings, LensVersion};
+use model::lens::{AuthorStanding, LensFeature, LensSettings, LensVersion};
 use model::{AgentId, CuratorSet, SharedMap, Stamp, SubjectPrefix};
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
@@ -80,7 +80,7 @@ impl RulingEffects {
         standing.lenses = self.chosen.lenses;
         // Releases with lens version 4 do not know these settings, and all nodes must give the same
         // answers.
-        if standing.lenses.version == LensVersion::V4 {
+        if !standing.has(LensFeature::RuledSettings) {
             standing.lenses = LensSettings::INHERITED;
             standing.prefix_curators.clear();
         }

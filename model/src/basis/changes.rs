@@ -5,7 +5,7 @@
 
 use super::sources::{PeriodStatements, digest_of_all, statement_digest, stating};
 use super::{ArchivedClaim, DecisionBasis, QuestionSources, ShortDigest};
-use crate::lens::{ExclusionReason, LensContext, LensVersion, StoredClaim};
+use crate::lens::{ExclusionReason, LensContext, LensFeature, StoredClaim};
 use crate::timeline::RetractionTimes;
 use crate::{RecordId, Stamp, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,7 +35,7 @@ impl SourceChanges {
         retracted_at: &BTreeMap<RecordId, Timestamp>,
     ) -> Self {
         let mut changes = Self::default();
-        if context.standing.lenses.version < LensVersion::V7 {
+        if !context.has(LensFeature::DecisionBases) {
             return changes;
         }
         let sources = QuestionSources::new(claims.iter().copied(), context);

@@ -18,7 +18,7 @@ mod tests;
 pub use changes::{SourceChange, SourceChanges};
 pub use sources::{ArchivedClaim, QuestionSources};
 
-use crate::lens::{AuthorStanding, DECISION_META_KEY, LensVersion};
+use crate::lens::{AuthorStanding, DECISION_META_KEY, LensFeature};
 use crate::record::{ArchivedAssertion, Meta};
 use crate::{InputRefusal, RefusalCode, Stamp, hex};
 use std::collections::BTreeMap;
@@ -58,7 +58,7 @@ pub fn is_uncurated_decision(
     received_at: Stamp,
     standing: &AuthorStanding,
 ) -> bool {
-    standing.lenses.version >= LensVersion::V7
+    standing.has(LensFeature::DecisionBases)
         && claim.meta.pairs().any(|(key, _)| key == DECISION_META_KEY)
         && !standing.has_curator(claim.authors.as_slice(), received_at)
         && DecisionBasis::signed_in(claim).is_some()

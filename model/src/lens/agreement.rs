@@ -4,6 +4,7 @@
 //! and splits them by list order. These steps are skipped for the many questions that do not need
 //! them.
 
+use super::LensFeature;
 use super::decay::WeightDecay;
 use super::order::{OrderedClaim, number_units};
 use super::testimony::testimony;
@@ -20,7 +21,7 @@ pub(super) fn group(
     decay: WeightDecay,
     context: &LensContext,
 ) -> ValueGroups {
-    if !context.has_version_6() {
+    if !context.has(LensFeature::EquivalentValues) {
         return by_spelling(candidates, comparison);
     }
     let mut groups = by_spelling(

@@ -23,8 +23,8 @@ use super::spared_periods::take_yielding;
 use super::statements::replacements;
 use super::tie_rule::TiePlace;
 use super::{
-    AuthorStanding, Cardinality, ClaimAppraisal, ClaimRetraction, LensContext, LensTerms,
-    LensVersion, StoredClaim, lists,
+    AuthorStanding, Cardinality, ClaimAppraisal, ClaimRetraction, LensContext, LensFeature,
+    LensTerms, LensVersion, StoredClaim, lists,
 };
 use crate::comparison::{unit_in_force, unit_key};
 use crate::id::{ArchivedAgentId, RecordId};
@@ -119,7 +119,7 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
             candidates.sort_unstable_by(newest_first);
         }
         unite_extended_lists(&mut candidates);
-        if self.version >= LensVersion::V7 {
+        if self.version.has(LensFeature::TieRules) {
             lists::order_ties(&mut candidates, cardinality);
         }
         excluded.sort_unstable_by_key(|(id, _)| *id);
@@ -187,9 +187,9 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
     fn accepted(&self) -> impl Iterator<Item = OrderedClaim<'c, 'a>> {
         let as_of = self.terms.as_of;
         let defined = self.context.unit.as_str();
-        let has_units = self.version >= LensVersion::V5;
-        let has_rows =
-            self.version >= LensVersion::V7 && self.context.cardinality == Cardinality::One;
+        let has_units = self.version.has(LensFeature::ValueGroups);
+        let has_rows = self.version.has(LensFeature::JoinedRows)
+            && self.context.cardinality == Cardinality::One;
         let appraised = self.claims.iter().zip(self.appraisals).enumerate();
         appraised
             .filter(move |(_, (claim, _))| claim.received_at <= as_of)

@@ -5,8 +5,8 @@
 //! passes them as plain values; nothing here looks anything up.
 
 use super::{
-    AgentAdmission, ClaimValue, JointRule, KnownGold, KnownRule, LensSettings, LensTerms,
-    LensVersion, Millionths, PredicatePolicy,
+    AgentAdmission, ClaimValue, JointRule, KnownGold, KnownRule, LensFeature, LensSettings,
+    LensTerms, Millionths, PredicatePolicy,
 };
 use super::{RetractionRule, StoredClaim};
 use crate::basis::SourceChanges;
@@ -138,9 +138,9 @@ impl LensContext {
         self.rule.as_ref()?.synonym(quantity)
     }
 
-    /// Whether lens version 6 is in force. A request cannot opt in to it early.
-    pub(super) fn has_version_6(&self) -> bool {
-        self.standing.lenses.version >= LensVersion::V6
+    /// Whether the lens version in force has a feature. A request cannot opt in to it early.
+    pub fn has(&self, feature: LensFeature) -> bool {
+        self.standing.has(feature)
     }
 }
 

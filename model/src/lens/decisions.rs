@@ -4,6 +4,7 @@
 //! curator's gold standard. The newest counts, with the values that its authors state at the same
 //! moment or add later; where a predicate has many values, all count. Nothing here weighs a claim.
 
+use super::LensFeature;
 use super::order::{OrderedClaim, number_units};
 use super::summary::CuratorDecision;
 use super::{Cardinality, ClaimValue, LensContext, clamped};
@@ -81,7 +82,7 @@ pub(super) fn imply_units(candidates: &mut [OrderedClaim<'_, '_>], context: &Len
     let is_earlier = |one: &OrderedClaim<'_, '_>| {
         one.claim.value.is_number() && Some(one.claim.received_at) <= decided_at
     };
-    let skips_later = context.has_version_6() && others.clone().any(is_earlier);
+    let skips_later = context.has(LensFeature::ImpliedUnits) && others.clone().any(is_earlier);
     let others = others.filter(|one| !skips_later || is_earlier(one));
     let unit = unit_of_truth("", claimed_units(others, context));
     for decision in candidates.iter_mut().filter(|one| lacks_unit(one)) {
@@ -94,7 +95,10 @@ pub(super) fn implied_units(
     candidates: &[OrderedClaim<'_, '_>],
     context: &LensContext,
 ) -> BTreeMap<RecordId, String> {
-    if context.decisions.is_empty() || !context.unit.trim().is_empty() || !context.has_version_6() {
+    if context.decisions.is_empty()
+        || !context.unit.trim().is_empty()
+        || !context.has(LensFeature::ImpliedUnits)
+    {
         return BTreeMap::new();
     }
     let implied = candidates
@@ -115,7 +119,7 @@ fn claimed_units<'s, 'c: 's, 'a: 'c>(
     let strongest = numbers
         .map(OrderedClaim::tier)
         .min()
-        .filter(|_| context.has_version_6());
+        .filter(|_| context.has(LensFeature::SeparateTiers));
     number_units(candidates.filter(move |one| strongest.is_none_or(|tier| one.tier() == tier)))
 }
 
@@ -131,23 +135,25 @@ pub(super) fn find(
         let synonym = context.synonym(one).filter(|_| !comparison.exact);
         synonym.is_some() && synonym == context.synonym(other)
     };
-    let agree = |one: Quantity<'_>, other: Quantity<'_>| match context.has_version_6() {
-        true if are_synonyms(one, other) => true,
-        true => comparison.same(
-            &context.predicate,
-            Quantity {
-                value: context.referent(one.value),
-                ..one
-            },
-            Quantity {
-                value: context.referent(other.value),
-                ..other
-            },
-        ),
-        false => one.unit == other.unit && comparison.agree(one.value, other.value),
-    };
+    let agree =
+        |one: Quantity<'_>, other: Quantity<'_>| match context.has(LensFeature::EquivalentValues) {
+            true if are_synonyms(one, other) => true,
+            true => comparison.same(
+                &context.predicate,
+                Quantity {
+                    value: context.referent(one.value),
+                    ..one
+                },
+                Quantity {
+                    value: context.referent(other.value),
+                    ..other
+                },
+            ),
+            false => one.unit == other.unit && comparison.agree(one.value, other.value),
+        };
     // Groups tell which claims agree, but version 5 lets near numbers of two groups count as one.
-    let goes_by_groups = context.has_version_6() || comparison.tolerance.is_none();
+    let goes_by_groups =
+        context.has(LensFeature::EquivalentValues) || comparison.tolerance.is_none();
     let mut first_ranks = BTreeMap::new();
     if !context.gold.is_empty() {
         let ranks = candidates.iter().enumerate().rev();

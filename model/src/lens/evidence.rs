@@ -10,6 +10,7 @@
 //! count; otherwise only those that state it together with the winner. Additions are weighed
 //! [apart](super::lists), unless there are no other claims.
 
+use super::LensFeature;
 use super::agreement::has_several_units;
 use super::conflict::part;
 use super::decay::WeightDecay;
@@ -79,8 +80,9 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
             let named: usize = candidates.iter().map(|one| one.claim.authors.len()).sum();
             named > held.len() || held.array_windows().any(|[a, b]| a.author == b.author)
         };
-        let may_span_tiers =
-            context.has_version_6() && !candidates.iter().all(decides) && has_spoken_twice();
+        let may_span_tiers = context.has(LensFeature::SeparateTiers)
+            && !candidates.iter().all(decides)
+            && has_spoken_twice();
         held.retain(|held| decides(held.candidate));
         // An author in the deciding tier may have been counted through a weaker claim of the same
         // value.
@@ -261,7 +263,7 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
                 self.share_of(winner.group)
             }
             // The values of one list do not compete, so each voice counts once.
-            None if has_lists && context.has_version_6() => self.share_of(winner.group),
+            None if has_lists && context.has(LensFeature::Lists) => self.share_of(winner.group),
             Some(probability) => (probability, ConfidenceKind::Probability),
             None => (self.weighed.share, ConfidenceKind::Share),
         };
@@ -362,8 +364,9 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         comparison: ValueComparison,
         context: &LensContext,
     ) -> Option<WeighedEvidence> {
-        let converts =
-            context.has_version_6() && !comparison.exact && has_several_units(self.candidates);
+        let converts = context.has(LensFeature::EquivalentValues)
+            && !comparison.exact
+            && has_several_units(self.candidates);
         let defined = context.unit.trim();
         let units = match converts {
             true => CommonUnits::new(&context.predicate, defined),
@@ -456,12 +459,12 @@ fn form_rank(
     context: &LensContext,
 ) -> (Option<DatePrecision>, bool, bool) {
     match candidate.claim.value {
-        ClaimValue::Text(text) if context.has_version_6() => (
+        ClaimValue::Text(text) if context.has(LensFeature::EquivalentValues) => (
             WrittenDate::read(text).map(|date| date.precision),
             false,
             false,
         ),
-        ClaimValue::Number(_) if context.has_version_6() => (
+        ClaimValue::Number(_) if context.has(LensFeature::EquivalentValues) => (
             None,
             candidate.unit == context.unit.trim(),
             candidate.claim.written.is_none(),

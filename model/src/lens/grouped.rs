@@ -11,9 +11,9 @@ use super::summary::{AppliedRule, ConfidenceKind, ValueSummary, ValueWeight, Win
 use super::testimony::{VoiceSpeaker, hear};
 use super::voices::{VoiceCounts, held};
 use super::{
-    ClaimValue, ConflictVerdict, DecidingReason, LensContext, LensOutcome, LensTerms, LensVersion,
-    Rule, WinningClaim, agreement, authority, confidence, consensus, constraints, layered, lists,
-    none, recency, skeptic, tie_rule,
+    ClaimValue, ConflictVerdict, DecidingReason, LensContext, LensFeature, LensOutcome, LensTerms,
+    LensVersion, Rule, WinningClaim, agreement, authority, confidence, consensus, constraints,
+    layered, lists, none, recency, skeptic, tie_rule,
 };
 use crate::comparison::{ConflictKind, ValueComparison};
 use crate::id::AgentId;
@@ -48,9 +48,9 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
         terms: &LensTerms,
         context: &'a LensContext,
     ) -> Self {
-        let comparison = match version {
-            LensVersion::V4 => ValueComparison::EXACT,
-            LensVersion::V5 | LensVersion::V6 | LensVersion::V7 => context.comparison(terms),
+        let comparison = match version.has(LensFeature::ValueGroups) {
+            true => context.comparison(terms),
+            false => ValueComparison::EXACT,
         };
         decisions::imply_units(&mut candidates, context);
         let decay = WeightDecay::new(terms);
@@ -72,7 +72,7 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
 
     /// Applies a lens rule. Returns its outcome and, from version 5 on, a summary.
     pub(super) fn resolve(mut self, rule: Rule) -> (LensOutcome, Option<ValueSummary>) {
-        if self.version == LensVersion::V4 {
+        if !self.version.has(LensFeature::ValueGroups) {
             return (self.listed(self.outcome(rule)), None);
         }
         let decided = rule.heeds_decisions().then(|| self.decided()).flatten();
@@ -92,7 +92,8 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
         }
         let summary = ValueSummary {
             kind: self.conflict_kind(),
-            converts_units: self.context.has_version_6() && !self.comparison.exact,
+            converts_units: self.context.has(LensFeature::EquivalentValues)
+                && !self.comparison.exact,
             unit: self.context.unit.clone(),
             implied_units: decisions::implied_units(&self.candidates, self.context),
             has_unlike_units: self.has_unlike_units,
@@ -106,7 +107,7 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
     /// Classifies how the candidates' values differ. From lens version 6 on, if all authors state
     /// the same list, its items are not a conflict: only different forms of the same item are.
     fn conflict_kind(&self) -> Option<ConflictKind> {
-        if self.groups < 2 || !self.context.has_version_6() || !self.is_one_list() {
+        if self.groups < 2 || !self.context.has(LensFeature::Lists) || !self.is_one_list() {
             return self.kind;
         }
         let mut firsts = BTreeMap::new();

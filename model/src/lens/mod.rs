@@ -31,6 +31,7 @@ mod decay;
 mod decisions;
 mod evidence;
 mod fallback;
+mod features;
 mod fixed;
 mod grouped;
 mod joint;
@@ -69,6 +70,7 @@ pub use context::{
     VotePoll,
 };
 pub use decisions::{DECISION_META_KEY, KnownGold};
+pub use features::LensFeature;
 pub use fixed::{EXP2_ONE, LOG2_ONE, exp2_neg, log2};
 pub use joint::{JointChoice, JointRule};
 pub use known_rule::KnownRule;
@@ -130,7 +132,11 @@ pub fn resolve_chosen(
     // Earlier releases refuse these requests, so there are no old answers to stay compatible with.
     let is_new = lens.rule == Rule::Evidence || terms.comparison != RequestedComparison::default();
     let version = match is_new {
-        true => context.standing.lenses.version.max(LensVersion::V5),
+        true => context
+            .standing
+            .lenses
+            .version
+            .with(LensFeature::ValueGroups),
         false => context.standing.lenses.version,
     };
     let mut appraisals = appraise(claims, context);
@@ -158,7 +164,7 @@ pub fn resolve_chosen(
         appraisals,
         summary,
         version,
-        tells_statements: terms.statements || context.has_version_6(),
+        tells_statements: terms.statements || context.has(LensFeature::Lists),
     }
 }
 
@@ -175,7 +181,8 @@ pub fn resolve_by_default(
     let lens = context.policy.lens.unwrap_or(settings.default_lens);
     let has_rule = context.rule_terms().is_some_and(RuleTerms::chooses) || context.joint.is_some();
     let asks_evidence = has_rule || (context.policy.takes_median && context.policy.lens.is_none());
-    let may_be_decided = settings.version >= LensVersion::V5 && !context.decisions.is_empty();
+    let may_be_decided =
+        settings.version.has(LensFeature::Decisions) && !context.decisions.is_empty();
     if lens.rule != Rule::Evidence && (asks_evidence || may_be_decided) {
         let rule = Rule::Evidence;
         let by_evidence = resolve_chosen(Lens { rule, ..lens }, claims, terms, context, chosen);
@@ -195,7 +202,11 @@ pub fn observe<'a>(
     terms: &LensTerms,
     context: &'a LensContext,
 ) -> ObservedQuestion<'a> {
-    let version = context.standing.lenses.version.max(LensVersion::V5);
+    let version = context
+        .standing
+        .lenses
+        .version
+        .with(LensFeature::ValueGroups);
     let question = QuestionClaims {
         claims,
         appraisals: &appraise(claims, context),

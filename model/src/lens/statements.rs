@@ -19,7 +19,7 @@
 use super::decay::WeightDecay;
 use super::order::{OrderedClaim, newest_first};
 use super::resolution::{DecidingReason, ListedClaims, WinningClaim};
-use super::{Cardinality, LensVersion, Millionths};
+use super::{Cardinality, LensFeature, LensVersion, Millionths};
 use crate::id::{ArchivedAgentId, RecordId};
 use crate::record::Lifecycle;
 use std::collections::{BTreeMap, BTreeSet};
@@ -252,7 +252,7 @@ impl<'s, 'c, 'a> WeighedClaims<'s, 'c, 'a> {
             .partition(|(place, _)| places.binary_search(place).is_ok());
         let opposes = |group: usize| {
             let beside = friends.binary_search_by_key(&group, |(group, _)| *group);
-            version == LensVersion::V4 || (group != winner.1.group && beside.is_err())
+            !version.has(LensFeature::ValueGroups) || (group != winner.1.group && beside.is_err())
         };
         let opponent = rivals
             .iter()

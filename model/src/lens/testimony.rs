@@ -3,6 +3,7 @@
 //! `evidence` weighs them, and learning estimates reliabilities from them. If several authors
 //! repeat one source, one of them represents the voice.
 
+use super::LensFeature;
 use super::decay::WeightDecay;
 use super::voices::HeldClaim;
 use super::{Cardinality, LensContext, TRUST_AT_START};
@@ -42,7 +43,7 @@ pub(super) fn hear<'s, 'c, 'a>(
     context: &LensContext,
 ) -> HeardQuestion<'s, 'c, 'a> {
     claims.sort_by_key(|held| (held.voice, held.value(), held.candidate.claim.received_at));
-    if context.has_version_6() {
+    if context.has(LensFeature::SharedVoices) {
         let model = context.reliability.as_deref();
         for alike in claims.chunk_by_mut(|a, b| a.voice == b.voice && a.value() == b.value()) {
             match speaker {

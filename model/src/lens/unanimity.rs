@@ -1,5 +1,6 @@
 //! A fast path for undisputed questions, which are the majority in a merged table.
 
+use super::LensFeature;
 use super::{Lens, LensContext, LensTerms, StoredClaim};
 use crate::record::Lifecycle;
 
@@ -26,7 +27,7 @@ pub fn unanimous_claim<'c, 'a>(
             && claim.received_at <= terms.as_of
             && chosen(claim)
     };
-    let has_winner = lens.rule.picks_winner() && context.has_version_6();
+    let has_winner = lens.rule.picks_winner() && context.has(LensFeature::EquivalentValues);
     let is_unanimous = claims.iter().all(repeats) && are_unjudged(claims, context);
     (has_winner && is_undecided && is_valid && is_unanimous).then_some(first)
 }

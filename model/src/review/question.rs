@@ -4,8 +4,8 @@ use super::Stratum;
 use super::draw::lot;
 use crate::id::{AgentId, ArchivedAgentId, RecordId};
 use crate::lens::{
-    Cardinality, ConflictVerdict, CuratorDecision, KnownRule, Lens, LensContext, LensOutcome,
-    LensVersion, Resolution, Rule, StoredClaim,
+    Cardinality, ConflictVerdict, CuratorDecision, KnownRule, Lens, LensContext, LensFeature,
+    LensOutcome, Resolution, Rule, StoredClaim,
 };
 use crate::record::{PredicateRule, RuleTerms, Validity};
 use crate::time::{Stamp, ValidTime};
@@ -88,7 +88,7 @@ impl CellJudgement {
                 && context.retractions.iter().all(|it| it.target != claim.id)
         };
         match decision {
-            _ if context.standing.lenses.version < LensVersion::V7 => None,
+            _ if !context.has(LensFeature::DecisionBases) => None,
             Some(decision) if context.sampled.contains(&decision.id) => Some(Self::Review),
             Some(_) => (!context.gold.is_empty()).then_some(Self::GoldStandard),
             None => claims.iter().any(has_lapsed).then_some(Self::Lapsed),

@@ -10,7 +10,7 @@
 
 use super::{QuestionTimeline, TimelinePeriod};
 use crate::id::AgentId;
-use crate::lens::{Cardinality, JointChoice, LensOutcome, LensVersion, Resolution};
+use crate::lens::{Cardinality, JointChoice, LensFeature, LensOutcome, Resolution};
 use crate::record::{RuleTerms, SourceClass, Validity};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -70,7 +70,12 @@ pub fn choose_joint_sources(timelines: &[QuestionTimeline<'_>]) -> Vec<JointChoi
 
 fn choose(validity: Validity, mut questions: Vec<JointQuestion<'_, '_>>) -> Option<JointChoice> {
     let mut places = BTreeMap::new();
-    if questions.first()?.timeline.context.standing.lenses.version >= LensVersion::V7 {
+    if questions
+        .first()?
+        .timeline
+        .context
+        .has(LensFeature::JointPrecedence)
+    {
         places = apply_precedence(&mut questions);
     }
     for question in &questions {

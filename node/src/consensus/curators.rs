@@ -6,7 +6,7 @@ use ::cluster::control::{
 };
 use api::database::{ChangeError, ReadError};
 use api_types::admin::{DatedRuling, OperatorRuling};
-use model::lens::LensVersion;
+use model::lens::{LensFeature, LensVersion};
 use model::{AgentId, Stamp, SubjectPrefix};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -28,7 +28,11 @@ impl ConsensusMember {
         asked: Stamp,
     ) -> Result<DatedRuling, ChangeError> {
         self.until_current().await?;
-        if self.node.standing(Stamp::MAX).lenses.version == LensVersion::V4 {
+        if !self
+            .node
+            .standing(Stamp::MAX)
+            .has(LensFeature::RuledSettings)
+        {
             return Err(ChangeError::Refused(NOT_UPGRADED.to_owned()));
         }
         let state = self.node.control_state();

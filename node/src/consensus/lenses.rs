@@ -13,7 +13,7 @@ use ::cluster::control::{ControlCommand, RuledSetting};
 use api::database::ChangeError;
 use futures_util::future::join_all;
 use model::Stamp;
-use model::lens::{Lens, LensVersion};
+use model::lens::{Lens, LensFeature, LensVersion};
 use std::time::Duration;
 
 /// How often the active lens version is compared with the members' last greetings.
@@ -40,7 +40,7 @@ impl ConsensusMember {
         }
         let is_current = self.learn_from_leader().await.is_some();
         let settings = self.node.standing(Stamp::MAX).lenses;
-        if settings.version == LensVersion::V4 {
+        if !settings.version.has(LensFeature::RuledSettings) {
             return Err(ChangeError::Refused(NOT_UPGRADED.to_owned()));
         }
         if is_current && settings.default_lens == lens {

@@ -10,7 +10,7 @@ use ::cluster::timing::{
     ElectionView, GRACE_AFTER_STALL, QUORUM_UNHEARD_MAX, REMOTE_HEARTBEAT_EVERY,
 };
 use ::cluster::{Millis, NodeId};
-use model::lens::LensVersion;
+use model::lens::LensFeature;
 use node_raft::{ControlPlane, RaftMetrics};
 use std::time::Duration;
 
@@ -101,11 +101,11 @@ impl ConsensusMember {
         Vec::from_iter([stall].into_iter().chain(transfers)).join("; ")
     }
 
-    /// Whether a node is alive and may pace its heartbeats by its own disk. The common pace shipped
-    /// with lens version 7, which greetings announce.
+    /// Whether a node is alive and may pace its heartbeats by its own disk. The lens version in
+    /// its greeting tells.
     fn has_own_pace(&self, node: NodeId) -> bool {
         let announced = self.node.neighbour(node).map(|it| it.lens_version);
-        announced < Some(LensVersion::V7.number())
+        announced < Some(LensFeature::CommonHeartbeats.since().number())
             && self.node.view.borrow().alive.contains_key(&node)
     }
 }

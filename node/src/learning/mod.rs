@@ -15,7 +15,7 @@ use api_types::admin::{LearningMode, LearningOrder, LearningReport, LearningStat
 use ed25519_dalek::SigningKey;
 use model::Stamp;
 use model::learning::LearningMethod;
-use model::lens::LensVersion;
+use model::lens::LensFeature;
 use model::record::Subject;
 use node_transport::identity::NodeSecret;
 use observers::{ChangedAnswers, FinishedLearning, LearningObserver};
@@ -77,7 +77,7 @@ impl LearningService {
         let busy = "this node is still learning; retry when its current learning run is done";
         let turn = Arc::new(turn.or(Err(not_ready(busy)))?);
         let now = self.now().await?;
-        if self.node.standing(now).lenses.version == LensVersion::V4 {
+        if !self.node.standing(now).has(LensFeature::Learning) {
             return Err(refused(
                 "the cluster uses the lenses of an earlier release, which cannot use a learned \
                  model: upgrade all nodes first",

@@ -9,7 +9,7 @@ use ::cluster::zones::{AckPolicy, Durability, NodeSite, Topology, ZoneBacklog};
 use ::cluster::{Millis, NodeId};
 use host::lock;
 use model::Stamp;
-use model::lens::LensVersion;
+use model::lens::LensFeature;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -150,7 +150,7 @@ impl LocalNode {
         let sites = state.members().into_iter().flatten().map(site);
         let topology = Topology::new(self.id, sites.collect());
         // Lens version 5 shipped with zone support, and tracks upgrades and rollbacks.
-        let all_count_zones = self.standing(Stamp::MAX).lenses.version != LensVersion::V4;
+        let all_count_zones = self.standing(Stamp::MAX).has(LensFeature::Zones);
         let is_remote =
             |node| topology.is_remote(node) && self.peers.round_trip(node).is_current(self.now());
         let saves_traffic = all_count_zones && topology.in_other_zones().any(is_remote);

@@ -8,7 +8,7 @@ use crate::read::plan::{ANSWER_STATEMENTS, TABLE_STATEMENTS};
 use crate::read::scan::ScannedQuestion;
 use api::database::UnlistedPast;
 use model::identities::Identities;
-use model::lens::{AuthorStanding, ExcludedClaim, ExclusionReason, LensVersion};
+use model::lens::{AuthorStanding, ExcludedClaim, ExclusionReason, LensFeature};
 use model::record::{ArchivedAssertion, Validity};
 use model::{AgentId, Question, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -74,7 +74,7 @@ pub(super) fn unlisted(
 /// sufficient. `standing` must be narrowed to the question's subject.
 pub(super) fn needs_the_past(found: &ScannedQuestion, standing: &AuthorStanding) -> bool {
     let mut all = std::iter::once(found).chain(&found.companions);
-    standing.lenses.version >= LensVersion::V7
+    standing.has(LensFeature::RecentClaims)
         && (joint_choice_needs_the_past(found) || all.any(|it| joins_need_the_past(it, standing)))
 }
 

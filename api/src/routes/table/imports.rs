@@ -11,7 +11,7 @@ use crate::routes::{App, reply};
 use api_types::answer::{CountedChanges, StatementList, StatementsResult};
 use axum::extract::RawQuery;
 use axum::response::Response;
-use model::lens::LensVersion;
+use model::lens::LensFeature;
 use model::search::SubjectPart;
 use serde::Serialize;
 
@@ -40,7 +40,13 @@ pub(super) async fn statements(
     let is_whole = readable.is_none_or(|parts| whole.is_some_and(|it| parts.contains(&it)));
     let result = StatementsResult {
         statements: std::mem::take(&mut page.statements),
-        takes_editions: is_whole && page.reading.page.lenses.version >= LensVersion::V6,
+        takes_editions: is_whole
+            && page
+                .reading
+                .page
+                .lenses
+                .version
+                .has(LensFeature::Confirmations),
     };
     page_reply(&app, who, "/v1/statements", &request, page, &result)
 }

@@ -7,7 +7,7 @@ use crate::read::curation::incremental_cache::{IncrementalCache, IncrementalValu
 use crate::read::curation::judgements::{as_retraction, is_global};
 use crate::read::error::to_client_error;
 use model::lens::{
-    AgentFindings, AuthorStanding, LensVersion, Millionths, RetractionRule, StoredOutcome,
+    AgentFindings, AuthorStanding, LensFeature, Millionths, RetractionRule, StoredOutcome,
 };
 use model::{AgentId, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -149,7 +149,7 @@ pub(crate) fn last_said_by<'a>(
     as_of: Stamp,
     limit: usize,
 ) -> Result<PostedRecords, ReadError> {
-    if standing.lenses.version < LensVersion::V7 {
+    if !standing.has(LensFeature::NewestJudgements) {
         let times = (Stamp::ZERO, as_of);
         return said_by((reader, standing), about, signers, times, limit);
     }

@@ -1,7 +1,7 @@
 //! Recognises curators' decisions, and reviews' judgements among them.
 
 use model::basis::{DecisionBasis, is_uncurated_decision};
-use model::lens::{AuthorStanding, DECISION_META_KEY, LensVersion};
+use model::lens::{AuthorStanding, DECISION_META_KEY, LensFeature};
 use model::record::Validity;
 use model::review::SAMPLE_META_KEY;
 use storage::stored::StoredRecord;
@@ -25,7 +25,7 @@ pub(crate) fn is_sampled(record: &StoredRecord) -> bool {
 
 /// Whether this is a decision that lenses compare with the claims of other authors.
 pub(crate) fn depends_on_sources(record: &StoredRecord, standing: &AuthorStanding) -> bool {
-    standing.lenses.version >= LensVersion::V7 && is_decision(record, standing)
+    standing.has(LensFeature::DecisionBases) && is_decision(record, standing)
 }
 
 /// Whether a decision among the `records` on a question is compared with claims that do not count

@@ -12,7 +12,7 @@ use model::editions::{
     ConfirmableClaim, EditedQuestion, EditionEffects, EditionMark, KnownEdition, SourceClaim,
     SourceEditions,
 };
-use model::lens::{AuthorStanding, LensVersion, StoredClaim};
+use model::lens::{AuthorStanding, LensFeature, StoredClaim};
 use model::record::{ArchivedAssertion, Subject};
 use model::{AgentId, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -54,7 +54,7 @@ impl EditionLookup {
     ) -> Result<(), ContextError> {
         let version = view.standing.lenses.version;
         let archives = || records.clone().filter_map(|it| Some(&it.assertion()?.body));
-        if version >= LensVersion::V7
+        if version.has(LensFeature::TableEditions)
             && (self.has_tables(view)? || archives().any(|it| EditionMark::of(it).is_some()))
         {
             let claims = question.claims.to_vec();
@@ -68,7 +68,7 @@ impl EditionLookup {
             }
             self.since = self.since.max(question.effects.since);
         }
-        if version >= LensVersion::V6 && self.has_any(view, ALL_EDITIONS)? {
+        if version.has(LensFeature::Confirmations) && self.has_any(view, ALL_EDITIONS)? {
             self.confirm(view, question, records)?;
         }
         Ok(())

@@ -3,7 +3,7 @@
 use crate::read::curation::curated::{curated, curation_withdrawals};
 use crate::read::error::ContextError;
 use api::database::ClaimView;
-use model::lens::{AuthorStanding, KnownGold, LensVersion};
+use model::lens::{AuthorStanding, KnownGold, LensFeature};
 use model::record::{Assertion, Confidence, Lifecycle, Meta, SourceClass, Validity, Vector};
 use model::{Question, RecordBody, Stamp};
 use storage::reference::{ReferenceAnchor, ReferenceKind};
@@ -24,9 +24,9 @@ pub(crate) fn gold_on(
     }
     let anchor = ReferenceAnchor::question(&question.subject, &question.predicate);
     let about = (anchor, ReferenceKind::GoldStandard);
-    let limit = match standing.lenses.version < LensVersion::V7 {
-        true => GOLD_MAX,
-        false => usize::MAX,
+    let limit = match standing.has(LensFeature::NewestJudgements) {
+        true => usize::MAX,
+        false => GOLD_MAX,
     };
     let said = curated((reader, standing), about, as_of, limit)?;
     let mut gold = Vec::new();

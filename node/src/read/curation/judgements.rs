@@ -3,7 +3,7 @@
 //! An access key is checked against the subject that a record names. A record whose subject differs
 //! from its target's must therefore be ignored, or any key could judge any claim.
 
-use model::lens::{AuthorStanding, ClaimRetraction, LensVersion};
+use model::lens::{AuthorStanding, ClaimRetraction, LensFeature};
 use model::record::Subject;
 use model::{Home, RecordId};
 use std::collections::BTreeMap;
@@ -16,17 +16,15 @@ pub(crate) fn is_under(
     subject: &Subject,
     standing: &AuthorStanding,
 ) -> bool {
-    match standing.lenses.version {
-        LensVersion::V4 => record.home() == Home::of(subject),
-        LensVersion::V5 | LensVersion::V6 | LensVersion::V7 => {
-            subject_of(record) == Some(subject.as_str())
-        }
+    match standing.has(LensFeature::JudgementsBySubject) {
+        true => subject_of(record) == Some(subject.as_str()),
+        false => record.home() == Home::of(subject),
     }
 }
 
 /// Whether a retraction can apply to a target in the global partition.
 pub(crate) fn is_global(record: &StoredRecord, standing: &AuthorStanding) -> bool {
-    standing.lenses.version == LensVersion::V4 || record.home() == Home::GLOBAL
+    !standing.has(LensFeature::JudgementsBySubject) || record.home() == Home::GLOBAL
 }
 
 /// Returns the votes and retractions in `records` that name the same subject as their target. The
@@ -38,7 +36,7 @@ pub(crate) fn under_their_targets<'r>(
     let mut judgements: Vec<_> = (records.clone())
         .filter(|record| target_of(record).is_some())
         .collect();
-    if standing.lenses.version > LensVersion::V4 && !judgements.is_empty() {
+    if standing.has(LensFeature::JudgementsBySubject) && !judgements.is_empty() {
         let subjects = records.map(|record| (record.id(), subject_of(record)));
         let subjects: BTreeMap<_, _> = subjects.collect();
         judgements.retain(|record| {

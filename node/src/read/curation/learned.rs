@@ -12,7 +12,7 @@ use crate::read::error::ContextError;
 use host::lock;
 use lru::LruCache;
 use model::learning::ReliabilityModel;
-use model::lens::{AuthorStanding, LensVersion};
+use model::lens::{AuthorStanding, LensFeature};
 use model::record::{LearnedPart, LearnedRun, OpaqueKind as _};
 use model::{AgentId, RecordId, Stamp};
 use std::cmp::Reverse;
@@ -147,7 +147,7 @@ impl LearnedLookup {
 impl LearnedView<'_> {
     fn curators(self) -> Result<Vec<Arc<CuratorRuns>>, ContextError> {
         let curators = &self.standing.curators;
-        if self.standing.lenses.version == LensVersion::V4
+        if !self.standing.has(LensFeature::Learning)
             || curators.is_empty()
             || !self
                 .reader

@@ -3,7 +3,7 @@
 use crate::read::curation::aliases::set::AliasCache;
 use crate::read::curation::curated::{curated, curation_withdrawals, upheld, whole};
 use api::database::{DefinedPredicate, ReadError};
-use model::lens::{AuthorStanding, Cardinality, LensVersion, PredicatePolicy, clamped};
+use model::lens::{AuthorStanding, Cardinality, LensFeature, PredicatePolicy, clamped};
 use model::record::{OpaqueKind as _, Predicate, PredicateDefinition};
 use model::{RecordId, Stamp, Timestamp};
 use std::cmp::Reverse;
@@ -82,7 +82,7 @@ fn newest_terms(
             continue;
         };
         // Earlier releases cannot read a definition with a policy.
-        if standing.lenses.version == LensVersion::V4
+        if !standing.has(LensFeature::PredicatePolicies)
             && definition.policy != PredicatePolicy::default()
         {
             continue;

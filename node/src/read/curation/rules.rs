@@ -5,7 +5,7 @@ use crate::read::curation::curated::curation_withdrawals;
 use crate::read::curation::predicates::{Rank, rank};
 use crate::read::curation::signer_cache::{ParsedList, SignerCache};
 use crate::read::error::ContextError;
-use model::lens::{AuthorStanding, KnownRule, LensVersion};
+use model::lens::{AuthorStanding, KnownRule, LensFeature};
 use model::record::{OpaqueKind as _, Predicate, PredicateRule, RuleTerms, Subject};
 use model::{AgentId, Question, Stamp};
 use std::cmp::Reverse;
@@ -100,7 +100,7 @@ impl RuleLookup {
                 joint.take_if(|it| !it.rule.terms.together.iter().any(|it| names.contains(it)));
             }
         }
-        let ties = match view.standing.lenses.version >= LensVersion::V7 {
+        let ties = match view.standing.has(LensFeature::TieRules) {
             true => self.of_predicate(view, &ANY_PREDICATE, &question.subject)?,
             false => None,
         };
@@ -176,7 +176,7 @@ impl RuleLookup {
 
 /// Whether any signed rule could be in force under `standing`. Does not read the store.
 pub(crate) fn may_have_rules(standing: &AuthorStanding) -> bool {
-    standing.lenses.version >= LensVersion::V6 && standing.all_curators().next().is_some()
+    standing.has(LensFeature::Rules) && standing.all_curators().next().is_some()
 }
 
 impl<'a> RuleView<'a> {

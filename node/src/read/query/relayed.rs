@@ -11,7 +11,7 @@ use api::database::{
     AnswerDetail, AnswerPage, QueryPlan, QuestionSelection, ReadError, RelayedAnswer,
 };
 use futures_util::future::join_all;
-use model::lens::{LensVersion, Rule};
+use model::lens::{LensFeature, Rule};
 use model::{Home, Question, Stamp};
 use proto::limits::{ANSWER_BYTES_MAX, ANSWER_IDS_MAX};
 use proto::{AnswerReply, AnswerRequest, Bytes, RelayOutcome, RelayedQuestion, WireAnswer};
@@ -35,7 +35,8 @@ impl QueryCoordinator {
         };
         // While earlier releases may be in the cluster, all questions share one default lens.
         let settings = self.node.standing(Stamp::MAX).lenses;
-        let inherited = (settings.version == LensVersion::V4).then_some(settings.default_lens);
+        let inherited =
+            (!settings.version.has(LensFeature::RuledSettings)).then_some(settings.default_lens);
         let question = Question {
             subject: subject.clone(),
             predicate: predicate.clone(),
@@ -44,7 +45,7 @@ impl QueryCoordinator {
             limit: plan.limit,
             detail: plan.detail,
             // From lens version 6 on, `statements` makes no difference to the answer.
-            statements: plan.statements && settings.version >= LensVersion::V6,
+            statements: plan.statements && settings.version.has(LensFeature::Lists),
             ..QueryPlan::by_default(question.clone(), plan.lens)
         };
         // A caller that asks for constraints also needs the claims behind them.

@@ -23,7 +23,7 @@ use model::editions::{
 };
 use model::identities::{Identities, name_with_id};
 use model::lens::{
-    AuthorStanding, JointRule, KnownSource, LensContext, LensVersion, Millionths, SourceIdentity,
+    AuthorStanding, JointRule, KnownSource, LensContext, LensFeature, Millionths, SourceIdentity,
     StoredClaim, VoteCount, VotePoll,
 };
 use model::record::{Predicate, PredicateRule, SourceClass};
@@ -316,7 +316,7 @@ impl<'a> ClaimContext<'a> {
         // If the namesakes cannot be read, showing the id is the safe side.
         let look_up = || {
             let is_repeated = || self.caches.global.is_title_repeated(self.reader, title);
-            self.standing.lenses.version >= LensVersion::V7
+            self.standing.has(LensFeature::SourceNames)
                 && is_repeated().unwrap_or(true)
                 && view.has_namesakes(title, signers).unwrap_or(true)
         };
@@ -424,7 +424,7 @@ impl<'a> ClaimContext<'a> {
         }
         let aliases = self
             .aliases
-            .filter(|_| self.standing.lenses.version >= LensVersion::V6);
+            .filter(|_| self.standing.has(LensFeature::AliasedDefinitions));
         let other_names = aliases
             .and_then(|aliases| aliases.predicates(predicate).get(1..))
             .unwrap_or_default();

@@ -20,7 +20,7 @@ use model::editions::{
 };
 use model::identities::Identities;
 use model::lens::{
-    ExclusionReason, Lens, LensContext, LensOutcome, LensTerms, LensVersion, Resolution, Rule,
+    ExclusionReason, Lens, LensContext, LensFeature, LensOutcome, LensTerms, Resolution, Rule,
     StoredClaim, VotePoll,
 };
 use model::near::SimilarityQuery;
@@ -164,7 +164,7 @@ impl<'a> LoadedQuestion<'a> {
     /// Whether only undated claims count. From lens version 7 on such a question is answered as an
     /// undated one, since its dated claims may be unread.
     pub(crate) fn has_no_period_left(&self) -> bool {
-        self.context.standing.lenses.version >= LensVersion::V7
+        self.context.has(LensFeature::RecentClaims)
             && self.claims.iter().any(|it| !it.validity.is_bounded())
             && self
                 .timeline()
@@ -276,7 +276,7 @@ impl<'a> LoadedQuestion<'a> {
         let resolution = self.how().resolve(&self.claims, &self.context);
         let mut answer = self.shown(self.views(0..self.claims.len()), resolution, sources);
         let standing = &self.context.standing;
-        if standing.lenses.version >= LensVersion::V7 && lists_only_recent(self.plan) {
+        if standing.has(LensFeature::RecentClaims) && lists_only_recent(self.plan) {
             let is_filtered_out = |at: usize| {
                 may_pass_only_old_claims(&self.plan.filter)
                     && !self.claims.get(at).is_some_and(&self.chosen)

@@ -39,7 +39,7 @@ use crate::store::embeddings::read_embeddings;
 use crate::store::text_index::TextIndex;
 use crate::used_share::UsedShare;
 use api::database::ReadError;
-use model::lens::{AuthorStanding, LensVersion, StoredBallot, VoteCount, VotePoll};
+use model::lens::{AuthorStanding, LensFeature, StoredBallot, VoteCount, VotePoll};
 use model::{AgentId, Home, Question, QuestionSelector, RecordId, Stamp};
 use proto::{ScanRequest, VoteForm};
 use std::borrow::Cow;
@@ -490,7 +490,7 @@ fn needed(
         };
         return Ok((found, 0));
     }
-    let reads_recent = standing.lenses.version >= LensVersion::V7;
+    let reads_recent = standing.has(LensFeature::RecentClaims);
     let limits = ScanLimits::of(request);
     let depth = |statements: u32| StatementDepth {
         statements: statements as usize,

@@ -5,7 +5,7 @@ use super::{
     ReadCaches, ScanError, ScanLimits, ScanResult, ScannedQuestion, claims, length, with_judgements,
 };
 use crate::read::plan::{ALL_STATEMENTS, behind};
-use model::lens::{AuthorStanding, LensVersion, StoredClaim};
+use model::lens::{AuthorStanding, LensFeature, StoredClaim};
 use model::record::Subject;
 use model::search::SubjectPart;
 use model::{Home, QuestionSelector};
@@ -124,8 +124,7 @@ impl<'a> ClaimSweep<'a> {
 
     /// The depth that has each author's newest `statements`; `None` if all must be listed.
     pub(crate) fn depth(self, statements: u32) -> Option<StatementDepth> {
-        let may_skip =
-            statements != ALL_STATEMENTS && self.standing.lenses.version >= LensVersion::V7;
+        let may_skip = statements != ALL_STATEMENTS && self.standing.has(LensFeature::RecentClaims);
         may_skip.then_some(StatementDepth {
             statements: statements as usize,
             spare_claims: self.caches.spare_claims,

@@ -13,7 +13,7 @@ use api_types::answer::{
 };
 use model::editions::EditionId;
 use model::identities::KeyState;
-use model::lens::LensVersion;
+use model::lens::LensFeature;
 use model::record::Subject;
 use model::{AgentId, RecordId, Stamp};
 use std::collections::BTreeSet;
@@ -58,7 +58,7 @@ pub(crate) async fn next_import(
 ) -> Result<NextImport, ReadError> {
     gatherer.replica.must_answer()?;
     let standing = gatherer.linked_standing(Stamp::MAX).await?;
-    let takes_editions = standing.lenses.version >= LensVersion::V7
+    let takes_editions = standing.has(LensFeature::TableEditions)
         && gatherer.node.control_state().active_version() >= Some(LIFELONG_SINCE);
     let read = gatherer.read_store(move |reader, caches| {
         let view = EditionView {

@@ -8,7 +8,7 @@ use crate::read::curation::aliases::SubjectRows;
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::find::{find_everywhere, must_know};
 use api::database::{CountPage, CountPlan, QueryPlan, ReadError, SearchPage, SearchPlan};
-use model::lens::LensVersion;
+use model::lens::LensFeature;
 use model::search::{ClaimSearch, FoundClaim, SearchStatistics, SubjectPart, WordMatching};
 use model::{Home, Stamp};
 use proto::limits::FOUND_MAX;
@@ -79,7 +79,10 @@ pub(crate) async fn search(
     }
     // Earlier releases do not report vector lengths, and a search by ids is part of a larger search
     // that has checked them.
-    let knows_lengths = gatherer.node.standing(Stamp::MAX).lenses.version >= LensVersion::V6
+    let knows_lengths = gatherer
+        .node
+        .standing(Stamp::MAX)
+        .has(LensFeature::VectorLengths)
         && !rounds.is_behind
         && plan.search.ids.is_empty();
     if let Some(asked) = plan.search.vector_length().filter(|_| knows_lengths)

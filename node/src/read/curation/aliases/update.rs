@@ -10,7 +10,7 @@ use crate::read::curation::curated::{curation_withdrawals, whole};
 use crate::read::error::{ContextError, to_client_error};
 use api::database::ReadError;
 use api_types::ALIASES_MAX;
-use model::lens::{AuthorStanding, LensVersion};
+use model::lens::{AuthorStanding, LensFeature};
 use model::record::{Predicate, PredicateAlias, Subject};
 use model::{AgentId, RecordId, SharedMap, Stamp, SubjectPrefix};
 use std::collections::{BTreeMap, BTreeSet};
@@ -70,7 +70,7 @@ impl KeptAliasSet {
         };
         match &self.signers {
             // Under lens version 4, retractions outside the global partition count too.
-            Some(signers) if own.lenses.version > LensVersion::V4 => {
+            Some(signers) if own.has(LensFeature::JudgementsBySubject) => {
                 own.lenses.version == other.lenses.version && signers.keys().all(is_alike)
             }
             Some(_) | None => own == other,

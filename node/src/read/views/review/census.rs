@@ -3,7 +3,7 @@
 use super::cells::{DistinctCells, RowCell, TableCell};
 use crate::read::views::table::TableWalk;
 use api::database::ReadError;
-use model::lens::LensVersion;
+use model::lens::{LensFeature, LensVersion};
 use model::review::{CellJudgement, QuestionLottery, Stratum};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -55,7 +55,7 @@ impl CellCensus {
             reviewed_earlier: 0,
             // Use a fixed seed, so that the estimate does not depend on the request's.
             gold: QuestionLottery::new(0, JUDGED_CELLS_MAX),
-            names_judgements: version >= LensVersion::V7,
+            names_judgements: version.has(LensFeature::DecisionBases),
             decided: 0,
             lapsed: 0,
             tied_predicates: BTreeSet::new(),

@@ -14,7 +14,7 @@ use crate::read::scan::{ReadCaches, ScannedQuestion};
 use api::database::{ReadError, TableGap, TableProduct, ValidAt};
 use api_types::answer::{ChangeCounts, ResolvedRow};
 use model::Question;
-use model::lens::LensVersion;
+use model::lens::LensFeature;
 use model::record::Subject;
 use model::table::{ColumnCondition, TableColumn};
 use std::sync::Arc;
@@ -364,7 +364,7 @@ impl TableTask {
         question.is_agent_name()
             && (selection.prefix.is_none() && selection.subject.is_none())
             && !matches!(self.plan.product, TableProduct::Statements { .. })
-            && self.standing.lenses.version >= LensVersion::V7
+            && self.standing.has(LensFeature::SourceNames)
     }
 }
 

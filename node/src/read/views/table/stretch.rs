@@ -8,7 +8,7 @@ use crate::read::scan::companions::CompanionFinder;
 use api::database::{QueryPlan, ReadError, TableGap, TablePlan, TableProduct, ValidAt};
 use api_types::answer::{ChangeCounts, ListedStatement, ResolvedRow};
 use model::Stamp;
-use model::lens::{AuthorStanding, LensVersion};
+use model::lens::{AuthorStanding, LensFeature};
 use model::record::Predicate;
 use model::table::{CellView, TableColumn};
 use serde::{Deserialize, Serialize};
@@ -139,8 +139,7 @@ impl TableTask {
                 may_skip_the_past(&self.plan.terms)
             }
         };
-        match may_skip && !self.plan.terms.reads_past && earliest.lenses.version >= LensVersion::V7
-        {
+        match may_skip && !self.plan.terms.reads_past && earliest.has(LensFeature::RecentClaims) {
             true => TABLE_STATEMENTS,
             false => ALL_STATEMENTS,
         }
