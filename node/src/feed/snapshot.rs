@@ -9,16 +9,16 @@ use super::change_source::FeedListener;
 use super::relay::stream_from;
 use super::reorder::ReorderBuffer;
 use super::{from_wire, wire_homes};
+use crate::read::gather::ask::AskError;
+use crate::read::gather::cover::OwnerReply;
 use crate::read::gather::lookup::{KnownRecord, look_up};
 use crate::services::NodeServices;
 use ::cluster::NodeId;
-use ::cluster::replication::read::cover;
 use api::database::{DatabaseFuture, FeedRecord, ReadError, RecordSnapshot, SnapshotPage};
-use futures_util::future::join_all;
 use model::{Home, RecordId, Stamp};
 use node_transport::rpc::{ReaderGone, encoding};
-use proto::{FollowPage, FollowRequest, FoundRecord, FoundState};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use proto::{FollowPage, FollowRequest, FoundRecord, FoundState, HomeSet};
+use std::collections::{BTreeSet, VecDeque};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
@@ -75,37 +75,23 @@ impl ClusterSnapshot {
     ///
     /// [`ReadError::Unavailable`] if no owner of some partition responds.
     pub(crate) async fn open(cluster: NodeServices, plan: SnapshotPlan) -> Result<Self, ReadError> {
-        let node = &cluster.node;
-        let down = node.down().into_iter().map(|it| (it, "it is down"));
-        let behind = plan.avoided.iter().map(|it| (*it, "it lags behind"));
-        let unusable = behind.chain(down).map(|(it, why)| (it, why.to_owned()));
-        let mut unusable = BTreeMap::from_iter(unusable);
-        // Each round that fails adds a node to `unusable`, so the loop ends.
-        loop {
-            let table = node.table().ok_or_else(|| node.no_cluster())?;
-            let eligibility = |owner, home| {
-                (!unusable.contains_key(&owner)).then(|| cluster.replica.is_eligible(owner, home))
-            };
-            let homes = plan.homes.iter().copied();
-            let covered = cover(&table, homes, eligibility, |owner| node.latency_us(owner));
-            if !covered.left.is_empty() {
-                return Err(unavailable(&unusable));
+        let (cluster, plan) = (&cluster, &plan);
+        let start = |owner, homes: HomeSet| async move {
+            if plan.avoided.contains(&owner) {
+                return Err(AskError::Own(unavailable(owner, "it lags behind")));
             }
-            let start = |(owner, homes)| OwnerStream::start(&cluster, owner, &homes, plan.until);
-            let mut streams = Vec::from_iter(covered.asks.into_iter().map(start));
-            let first = Vec::from_iter(streams.iter_mut().map(|it| it.receive(&cluster)));
-            let failures =
-                Vec::from_iter(join_all(first).await.into_iter().filter_map(Result::err));
-            if failures.is_empty() {
-                return Ok(Self {
-                    cluster: cluster.clone(),
-                    is_ordered: plan.is_ordered,
-                    streams,
-                    last: None,
-                });
-            }
-            unusable.extend(failures);
-        }
+            let mut stream = OwnerStream::start(cluster, owner, homes.iter().collect(), plan.until);
+            stream.receive(cluster).await.map_err(AskError::Own)?;
+            Ok(stream)
+        };
+        let homes = plan.homes.iter().copied().collect();
+        let streams = cluster.queries.gatherer.ask_owners(homes, start).await?;
+        Ok(Self {
+            cluster: cluster.clone(),
+            is_ordered: plan.is_ordered,
+            streams: streams.into_iter().map(|(_, stream)| stream).collect(),
+            last: None,
+        })
     }
 
     async fn page(&mut self) -> Result<Option<SnapshotPage>, ReadError> {
@@ -117,8 +103,7 @@ impl ClusterSnapshot {
                 page.damaged.append(&mut stream.damaged);
             }
             if let Some(stream) = self.streams.iter_mut().find(|it| it.needs_page()) {
-                let received = stream.receive(&self.cluster).await;
-                received.map_err(|failure| unavailable(&[failure].into()))?;
+                stream.receive(&self.cluster).await?;
                 continue;
             }
             let Some(record) = self.take_first()? else {
@@ -158,10 +143,12 @@ impl RecordSnapshot for ClusterSnapshot {
     }
 }
 
+impl OwnerReply for OwnerStream {}
+
 impl OwnerStream {
-    fn start(cluster: &NodeServices, node: NodeId, homes: &BTreeSet<Home>, until: Stamp) -> Self {
+    fn start(cluster: &NodeServices, node: NodeId, homes: BTreeSet<Home>, until: Stamp) -> Self {
         let request = FollowRequest {
-            homes: wire_homes(homes),
+            homes: wire_homes(&homes),
             from: Vec::new(),
             until: Some(until),
         };
@@ -176,7 +163,7 @@ impl OwnerStream {
         });
         Self {
             node,
-            homes: homes.clone(),
+            homes,
             until,
             pages,
             _task: task,
@@ -192,11 +179,11 @@ impl OwnerStream {
         self.records.is_empty() && !self.is_level
     }
 
-    /// Waits for the owner's next page. The error has the owner, and why its stream ended.
-    async fn receive(&mut self, cluster: &NodeServices) -> Result<(), (NodeId, String)> {
+    /// Waits for the owner's next page.
+    async fn receive(&mut self, cluster: &NodeServices) -> Result<(), ReadError> {
         let page = self.pages.recv().await;
         let page = page.unwrap_or_else(|| Err("its stream ended early".to_owned()));
-        let page = page.map_err(|why| (self.node, why))?;
+        let page = page.map_err(|why| unavailable(self.node, &why))?;
         self.is_level = page.level;
         if page.level {
             self.unsorted.complete_to = Stamp::MAX;
@@ -240,10 +227,9 @@ impl FeedListener for PageQueue {
     }
 }
 
-fn unavailable(reasons: &BTreeMap<NodeId, String>) -> ReadError {
-    let who = Vec::from_iter(reasons.iter().map(|(node, why)| format!("{node} ({why})")));
+fn unavailable(owner: NodeId, why: &str) -> ReadError {
     ReadError::Unavailable {
-        who: who.join(", "),
+        who: format!("{owner} ({why})"),
         retry_after_s: 1,
     }
 }

@@ -9,11 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Which nodes to ask about which partitions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ReadCover {
+pub(crate) struct ChosenOwners {
     /// The partitions to request from each node; no partition occurs twice.
-    pub asks: BTreeMap<NodeId, BTreeSet<Home>>,
+    pub(crate) asks: BTreeMap<NodeId, BTreeSet<Home>>,
     /// The partitions that no node can serve.
-    pub left: BTreeSet<Home>,
+    pub(crate) left: BTreeSet<Home>,
 }
 
 /// Finds a few owners that together answer for all of `homes`.
@@ -26,15 +26,15 @@ pub struct ReadCover {
 /// always the smallest (Chvátal, "A Greedy Heuristic for the Set-Covering Problem", 1979). Ties go
 /// to the lower latency, then to the lower id. Eligible owners in this zone always come first, then
 /// eligible owners elsewhere, then the rest. Cost: partitions times copies times nodes chosen.
-pub fn cover(
+pub(crate) fn cover(
     table: &PlacementTable,
     homes: impl IntoIterator<Item = Home>,
     eligibility: impl Fn(NodeId, Home) -> Option<bool>,
     latency_us: impl Fn(NodeId) -> u64,
-) -> ReadCover {
-    let mut cover = ReadCover {
+) -> ChosenOwners {
+    let mut cover = ChosenOwners {
         left: homes.into_iter().collect(),
-        ..ReadCover::default()
+        ..ChosenOwners::default()
     };
     for (is_eligible, latency_us_max) in
         [(true, OTHER_ZONE_US), (true, u64::MAX), (false, u64::MAX)]

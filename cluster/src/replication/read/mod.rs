@@ -1,14 +1,15 @@
 //! Chooses the nodes that answer a read.
 //!
-//! [`one`] asks one owner after another until one responds; [`all`] needs a response from every
-//! node; [`cover`] finds a few owners that together hold all partitions. They only choose the
-//! nodes: no records pass through here.
+//! [`one`] asks one owner after another until one responds; [`many`] does so for many partitions,
+//! at a few owners; [`all`] needs a response from every node. They only choose the nodes: no
+//! records pass through here.
 
 pub mod all;
 mod cover;
+pub mod many;
 pub mod one;
 
-pub use cover::{ReadCover, cover};
+pub(crate) use cover::cover;
 
 use crate::id::{NodeId, TableEpoch};
 

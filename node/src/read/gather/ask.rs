@@ -4,6 +4,7 @@
 
 use crate::read::error::to_client_error;
 use crate::read::gather::ClaimGatherer;
+use crate::read::gather::cover::OwnerReply;
 use crate::read::gather::owners::deadline_factor;
 use crate::read::gather::shares::{is_long, joined, share_of};
 use crate::read::gather::tenure::{HomeLeft, HomeTenure};
@@ -25,7 +26,7 @@ use storage::store::{IdLookup, StoreReader};
 pub(crate) enum AskError {
     /// The RPC failed.
     Call(CallError),
-    /// The local store failed, or the target could not catch up with the client's writes.
+    /// The local store failed, or the target cannot serve this read.
     Own(ReadError),
 }
 
@@ -42,6 +43,12 @@ impl AskError {
     }
 }
 
+impl From<HomeLeft> for AskError {
+    fn from(HomeLeft(theirs): HomeLeft) -> Self {
+        Self::Call(CallError::StaleEpoch { theirs })
+    }
+}
+
 /// A node's response to a scan request.
 #[derive(Clone, Debug)]
 pub(crate) struct ScanAnswer {
@@ -51,6 +58,12 @@ pub(crate) struct ScanAnswer {
     pub(crate) cutoff_age_ms: Option<u64>,
     /// The stable time of the scanned partitions, if the node knows it.
     pub(crate) stable_at: Option<Stamp>,
+}
+
+impl OwnerReply for ScanAnswer {
+    fn is_in_sync(&self) -> bool {
+        self.cutoff_age_ms.is_some()
+    }
 }
 
 impl ClaimGatherer {
@@ -77,8 +90,7 @@ impl ClaimGatherer {
             let cutoff_age_ms = self.replica.cutoff_age_ms(&request.homes);
             let stable_at = self.replica.stable_at(&request.homes);
             let scanned = self.scan_here(request).await.map_err(AskError::Own)?;
-            let stale = |HomeLeft(theirs)| AskError::Call(CallError::StaleEpoch { theirs });
-            tenure.confirm().map_err(stale)?;
+            tenure.confirm()?;
             return Ok(ScanAnswer {
                 scanned,
                 cutoff_age_ms,

@@ -2,15 +2,13 @@
 
 use crate::read::error::{to_client_error, to_search_error};
 use crate::read::gather::ClaimGatherer;
-use crate::read::gather::owners::ATTEMPTS_MAX;
+use crate::read::gather::ask::AskError;
+use crate::read::gather::cover::OwnerReply;
 use crate::read::gather::tenure::HomeTenure;
 use crate::read::resolve::verdict::WithdrawnClaims;
 use crate::store::text_index::whole_id;
 use ::cluster::NodeId;
-use ::cluster::replication::read::cover;
 use api::database::ReadError;
-use futures_util::StreamExt as _;
-use futures_util::stream::FuturesUnordered;
 use model::record::{Embedding, OpaqueKind as _};
 use model::search::FoundClaim;
 use model::{Home, InputRefusal, RecordId, RefusalCode, Stamp};
@@ -18,7 +16,6 @@ use node_transport::rpc::CallError;
 use proto::{FindReply, FindRequest, FindTask};
 use search::{ClaimLocator, SearchError, SearchScope, TailLookup, short_id};
 use std::cell::RefCell;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{self, PostingsEnd, StoreReader};
@@ -58,97 +55,47 @@ pub(crate) async fn find_everywhere(
     request: FindRequest,
 ) -> Result<Vec<FindReply>, ReadError> {
     gatherer.replica.must_answer()?;
-    if gatherer.node.is_alone() {
-        return Ok(vec![find_here(gatherer, request).await?]);
-    }
-    gatherer
-        .falling_back_to_laggards(|| find_at_owners(gatherer, &request))
-        .await
-}
-
-async fn find_at_owners(
-    gatherer: &Arc<ClaimGatherer>,
-    request: &FindRequest,
-) -> Result<Vec<FindReply>, ReadError> {
-    let mut replies = Vec::new();
-    let mut why = None;
-    let mut left: BTreeSet<Home> = request.homes.iter().collect();
-    let mut failed: BTreeSet<NodeId> = BTreeSet::new();
-    for _ in 0..ATTEMPTS_MAX {
-        let table = gatherer
-            .node
-            .table()
-            .ok_or_else(|| gatherer.node.no_cluster())?;
-        let down = gatherer.node.down();
-        let eligibility = |node: NodeId, home| {
-            let can_be_asked = !failed.contains(&node) && !down.contains(&node);
-            can_be_asked.then(|| gatherer.replica.is_eligible(node, home))
+    let request = &request;
+    let find = |node, homes| async move {
+        let request = FindRequest {
+            homes,
+            ..request.clone()
         };
-        let covered = cover(&table, left.iter().copied(), eligibility, |node| {
-            gatherer.node.latency_us(node)
-        });
-        if let Some(home) = covered.left.first() {
-            return Err(gatherer.nobody(*home, why));
-        }
-        let asks = covered.asks.into_iter().map(|(node, homes)| {
-            let request = FindRequest {
-                homes: homes.iter().copied().collect(),
-                ..request.clone()
-            };
-            async move { (node, homes, find_at(gatherer, node, request).await) }
-        });
-        let mut asks: FuturesUnordered<_> = asks.collect();
-        while let Some((node, homes, reply)) = asks.next().await {
-            match reply {
-                Ok(mut reply) => {
-                    let is_eligible = |home: &Home| gatherer.replica.is_eligible(node, *home);
-                    reply.is_behind |= !gatherer.is_current() && !homes.iter().all(is_eligible);
-                    left.retain(|home| !homes.contains(home));
-                    replies.push(reply);
-                }
-                Err(error) => {
-                    failed.insert(node);
-                    why = Some(error);
-                }
-            }
-        }
-        if left.is_empty() {
-            return Ok(replies);
-        }
-    }
-    Err(why.unwrap_or(ReadError::Overloaded))
+        let mut reply = match node == gatherer.node.id {
+            true => find_here(gatherer, request).await.map_err(AskError::Own)?,
+            false => find_there(gatherer, node, request).await?,
+        };
+        let is_eligible = |home| gatherer.replica.is_eligible(node, home);
+        reply.is_behind |=
+            !(gatherer.node.is_alone() || gatherer.is_current() || homes.iter().all(is_eligible));
+        Ok(reply)
+    };
+    let replies = gatherer.ask_owners(request.homes, find).await?;
+    Ok(replies.into_iter().map(|(_, reply)| reply).collect())
 }
 
-async fn find_at(
-    gatherer: &Arc<ClaimGatherer>,
+impl OwnerReply for FindReply {}
+
+async fn find_there(
+    gatherer: &ClaimGatherer,
     node: NodeId,
     request: FindRequest,
-) -> Result<FindReply, ReadError> {
-    gatherer.catch_up(node, request.homes).await?;
-    if node == gatherer.node.id {
-        return find_here(gatherer, request).await;
-    }
-    let unavailable = |why: String| ReadError::Unavailable {
-        who: format!("the text index of node {node} ({why})"),
-        retry_after_s: 1,
-    };
-    let ask = async |request| {
-        let deadline = gatherer.node.settings.read_deadline;
-        let reply = gatherer.node.peers.find(node, request, deadline).await;
-        reply.map_err(|why: CallError| unavailable(why.to_string()))
-    };
-    let mut reply = ask(request.clone()).await?;
+) -> Result<FindReply, AskError> {
+    let deadline = gatherer.node.settings.read_deadline;
+    let peers = &gatherer.node.peers;
+    let first = peers.find(node, request.clone(), deadline);
+    let mut reply = first.await.map_err(AskError::Call)?;
     if reply.latest.is_some() {
         return Ok(reply);
     }
     if request.search.near.is_some() {
-        return Err(unavailable(
-            "the node's release does not support vector search; upgrade the node".to_owned(),
-        ));
+        let why = "its release does not support vector search; upgrade the node";
+        return Err(AskError::Call(CallError::Refused(why.to_owned())));
     }
     if let Some(below) = request.search.below {
         let limit = EARLIER_RELEASE_FOUND;
-        reply = ask(FindRequest { limit, ..request }).await?;
+        let more = peers.find(node, FindRequest { limit, ..request }, deadline);
+        reply = more.await.map_err(AskError::Call)?;
         reply.found.retain(|found| found.rank < below);
     }
     Ok(reply)

@@ -6,6 +6,7 @@ pub(crate) mod ask;
 pub(crate) mod by_name;
 mod catch_up;
 pub(crate) mod companions;
+pub(crate) mod cover;
 mod current;
 pub(crate) mod find;
 pub(crate) mod lookup;

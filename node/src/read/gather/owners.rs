@@ -10,9 +10,9 @@ use crate::read::gather::shares::share_of;
 use crate::read::plan::{ALL_STATEMENTS, request};
 use crate::read::scan::ScannedQuestion;
 
-use ::cluster::placement::{PlacementTable, homes};
+use ::cluster::placement::PlacementTable;
 use ::cluster::replication::read::one::{Output, ReadOne, ReadOutcome, Settings};
-use ::cluster::replication::read::{Input, ReadReplica, cover};
+use ::cluster::replication::read::{Input, ReadReplica};
 use ::cluster::timing::hedge_allowance;
 use ::cluster::{Millis, NodeId};
 use api::database::{Consistency, QueryPlan, ReadError};
@@ -22,7 +22,7 @@ use model::record::Subject;
 use model::{Home, Stamp};
 use node_transport::rpc::CallError;
 use proto::{HomeSet, ScanRequest, ValidMoments, VoteForm};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Maximum number of times that a read chooses owners. It retries if an owner does not respond or
@@ -66,13 +66,6 @@ impl GatheredAnswers {
     }
 }
 
-/// The response of a node that is not in sync with another owner of these partitions.
-struct UnsyncedAnswer {
-    node: NodeId,
-    homes: BTreeSet<Home>,
-    answer: ScanAnswer,
-}
-
 impl ClaimGatherer {
     /// Runs a scan on the nodes that `consistency` and `subject` require, and merges the results.
     pub(crate) async fn gather(
@@ -101,23 +94,12 @@ impl ClaimGatherer {
                 };
                 Box::pin(from_all(self, home, whole)).await
             }
-            (Consistency::One, _) if self.is_current() => {
-                let read = || self.scan_any_owners(subject.as_ref(), request.clone());
+            (Consistency::One, None) => self.from_cover(request).await,
+            (Consistency::One, Some(subject)) if self.is_current() => {
+                let read = || self.from_one(Home::of(subject), request.clone());
                 self.falling_back_to_laggards(read).await
             }
-            (Consistency::One, _) => self.scan_any_owners(subject.as_ref(), request).await,
-        }
-    }
-
-    /// Scans the subject's partition, or else all partitions, at one owner each.
-    async fn scan_any_owners(
-        self: &Arc<Self>,
-        subject: Option<&Subject>,
-        request: ScanRequest,
-    ) -> Result<GatheredAnswers, ReadError> {
-        match subject {
-            Some(subject) => self.from_one(Home::of(subject), request).await,
-            None => self.from_cover(request).await,
+            (Consistency::One, Some(subject)) => self.from_one(Home::of(subject), request).await,
         }
     }
 
@@ -146,7 +128,7 @@ impl ClaimGatherer {
     }
 
     /// Scans the local store of a single node, which holds all partitions.
-    pub(crate) async fn from_here(
+    async fn from_here(
         self: &Arc<Self>,
         request: ScanRequest,
     ) -> Result<GatheredAnswers, ReadError> {
@@ -166,7 +148,7 @@ impl ClaimGatherer {
     }
 
     /// Scans one partition at one owner, hedging with the next owner if that one is slow.
-    pub(crate) async fn from_one(
+    async fn from_one(
         self: &Arc<Self>,
         home: Home,
         request: ScanRequest,
@@ -254,79 +236,11 @@ impl ClaimGatherer {
     }
 
     /// Scans all partitions, at a small set of owners that together hold them.
-    pub(crate) async fn from_cover(
-        self: &Arc<Self>,
-        request: ScanRequest,
-    ) -> Result<GatheredAnswers, ReadError> {
+    async fn from_cover(&self, request: ScanRequest) -> Result<GatheredAnswers, ReadError> {
         let epoch = self.node.epoch();
-        let mut failed = BTreeSet::new();
-        let mut answers = Vec::new();
-        // Responses of nodes that are not in sync, with their partitions. If a partition has no
-        // better one, all of them are merged: any of these nodes may be the more recent.
-        let mut not_in_sync: Vec<UnsyncedAnswer> = Vec::new();
-        let mut left: BTreeSet<Home> = homes().collect();
-        let mut without_synced_owner = BTreeSet::new();
-        let mut why = None;
-        for _ in 0..ATTEMPTS_MAX {
-            let table = self.node.table().ok_or_else(|| self.node.no_cluster())?;
-            let down = self.node.down();
-            let eligibility = |node: NodeId, home| {
-                let can_be_asked = !failed.contains(&node)
-                    && !down.contains(&node)
-                    && !(not_in_sync.iter()).any(|it| it.node == node && it.homes.contains(&home));
-                can_be_asked.then(|| self.replica.is_eligible(node, home))
-            };
-            let covered = cover(&table, left.iter().copied(), eligibility, |node| {
-                self.node.latency_us(node)
-            });
-            for home in covered.left {
-                if !not_in_sync.iter().any(|it| it.homes.contains(&home)) {
-                    return Err(self.nobody(home, why));
-                }
-                left.remove(&home);
-                without_synced_owner.insert(home);
-            }
-            let mut calls: FuturesUnordered<_> = covered
-                .asks
-                .into_iter()
-                .map(|(node, homes)| {
-                    let request = share_of(&request, homes.iter().copied().collect());
-                    let this = Arc::clone(self);
-                    async move { (node, homes, this.scan_caught_up(node, request).await) }
-                })
-                .collect();
-            while let Some((node, homes, answer)) = calls.next().await {
-                match answer {
-                    Ok(answer) if answer.cutoff_age_ms.is_none() => {
-                        not_in_sync.push(UnsyncedAnswer {
-                            node,
-                            homes,
-                            answer,
-                        });
-                    }
-                    Ok(answer) => {
-                        left.retain(|home| !homes.contains(home));
-                        answers.push((node, answer));
-                    }
-                    Err(AskError::Call(CallError::StaleEpoch { theirs })) => {
-                        self.node.refetch(theirs, None).await;
-                    }
-                    Err(error) => {
-                        failed.insert(node);
-                        why = Some(error.into_read_error(node));
-                    }
-                }
-            }
-            if left.is_empty() {
-                let taken = not_in_sync
-                    .into_iter()
-                    .filter(|it| !it.homes.is_disjoint(&without_synced_owner));
-                answers.extend(taken.map(|it| (it.node, it.answer)));
-                let gathered = Self::gathered(answers, &request, 1, None);
-                return Ok(self.fresh_if_current(gathered, epoch));
-            }
-        }
-        Err(why.unwrap_or(ReadError::Overloaded))
+        let scan = |node, homes| self.scan_at(node, share_of(&request, homes));
+        let answers = self.ask_owners(HomeSet::all(), scan).await?;
+        Ok(self.fresh_if_current(Self::gathered(answers, &request, 1, None), epoch))
     }
 
     /// Merges the nodes' responses. `table` is the placement under which all members were asked. If

@@ -2,7 +2,7 @@
 //!
 //! Owners resolve their own partitions and send rows, and this node adds the rows of aliased
 //! subjects. It falls back to gathering all claims, as a query does, under `consistency=all` or if
-//! an owner fails, is behind, or runs an earlier release.
+//! all owners of a partition fail, are behind, or run an earlier release.
 
 use super::budget::{STRETCH_MEMORY_FULL, SUBJECT_BYTES_MAX, too_large};
 use super::joined::joined_stretch;
@@ -11,19 +11,21 @@ use super::rows::{RowMaker, StretchError};
 use super::stretch::{TableStretch, TableTask};
 use super::two_reads::{changes_plan, counted_subjects, needs_two_reads};
 use crate::read::gather::ClaimGatherer;
+use crate::read::gather::ask::AskError;
+use crate::read::gather::cover::OwnerReply;
 use crate::read::gather::owners::older;
 use crate::read::gather::page::{empty_page, gather_page, scan_time};
+use crate::read::gather::tenure::HomeTenure;
 use crate::read::plan::{WantedClaims, behind};
 use crate::read::scan::ScannedQuestion;
 use crate::read::views::merges::unfinished_merges;
 use crate::replica::stable_time::CUTOFF_BACK_MS;
 use ::cluster::NodeId;
-use ::cluster::replication::read::cover;
 use api::database::{Consistency, ReadError, TableGap, TablePlan, TableProduct, TableReading};
-use futures_util::future::join_all;
 use model::record::Subject;
 use model::search::SubjectPart;
 use model::{Home, Stamp, SubjectPrefix};
+use node_transport::rpc::CallError;
 use proto::{HomeSet, RowsRequest};
 use std::collections::{BTreeMap, VecDeque};
 use std::num::NonZeroUsize;
@@ -50,8 +52,8 @@ pub(crate) struct TableWalk<'a> {
     /// If the subject `after` has more rows, the index of the next one.
     pub(super) next_row: Option<u32>,
     claims: u32,
-    /// Whether partition owners resolve the rows. After one fails, this node fetches the claims and
-    /// resolves them itself.
+    /// Whether partition owners resolve the rows. Once they have failed, this node fetches the
+    /// claims and resolves them itself.
     pub(super) asks_owners: bool,
     pub(super) reading: TableReading,
 }
@@ -62,6 +64,8 @@ struct OwnedStretch {
     age_ms: Option<u64>,
     stable_at: Option<Stamp>,
 }
+
+impl OwnerReply for OwnedStretch {}
 
 impl<'a> TableWalk<'a> {
     /// Starts reading a table, and pins its `as_of`.
@@ -233,18 +237,12 @@ impl<'a> TableWalk<'a> {
             claims: self.claims,
             aliases: self.task.aliases.set.digest,
         };
-        let asks = self.owners(homes)?.into_iter().map(|(node, homes)| {
-            self.ask(
-                node,
-                RowsRequest {
-                    homes,
-                    ..request.clone()
-                },
-            )
-        });
+        let ask = |owner, homes| {
+            let request = request.clone();
+            self.ask(owner, RowsRequest { homes, ..request })
+        };
         let mut stretches = Vec::new();
-        for owned in join_all(Vec::from_iter(asks)).await {
-            let owned = owned?;
+        for (_, owned) in self.gatherer.ask_owners(homes, ask).await.ok()? {
             self.count_in(owned.age_ms, owned.stable_at);
             stretches.push(owned.stretch);
         }
@@ -287,58 +285,40 @@ impl<'a> TableWalk<'a> {
         }
     }
 
-    /// Assigns `homes` to a small set of in-sync owners. `None` if some partition has none.
-    fn owners(&self, homes: HomeSet) -> Option<Vec<(NodeId, HomeSet)>> {
+    /// Has `owner` resolve its rows. Unlike claims, the rows of owners that are not in sync cannot
+    /// be merged, so such an owner counts as failed.
+    async fn ask(&self, owner: NodeId, request: RowsRequest) -> Result<OwnedStretch, AskError> {
         let ClaimGatherer { node, replica, .. } = &**self.gatherer;
-        if node.is_alone() {
-            return Some(vec![(node.id, homes)]);
+        let homes = request.homes;
+        if !node.is_alone() && !homes.iter().all(|home| replica.is_eligible(owner, home)) {
+            let why = CallError::Refused("it is not in sync".to_owned());
+            return Err(AskError::Call(why));
         }
-        let down = node.down();
-        let table = node.table()?;
-        let is_eligible = |owner, home| {
-            (!down.contains(&owner) && replica.is_eligible(owner, home)).then_some(true)
-        };
-        let covered = cover(&table, homes.iter(), is_eligible, |owner| {
-            node.latency_us(owner)
-        });
-        let asks = covered
-            .asks
-            .into_iter()
-            .map(|(owner, homes)| (owner, homes.into_iter().collect()));
-        covered.left.is_empty().then(|| asks.collect())
-    }
-
-    async fn ask(&self, owner: NodeId, request: RowsRequest) -> Option<OwnedStretch> {
-        let ClaimGatherer { node, replica, .. } = &**self.gatherer;
-        let epoch = node.epoch();
-        self.gatherer.catch_up(owner, request.homes).await.ok()?;
-        let owned = if owner == node.id {
-            OwnedStretch {
-                age_ms: if node.is_alone() || self.gatherer.is_current() {
-                    Some(0)
-                } else {
-                    replica.cutoff_age_ms(&request.homes)
-                },
-                stable_at: replica.stable_at(&request.homes),
-                stretch: own_stretch(self.gatherer, &self.task, &request)
-                    .await
-                    .ok()?,
-            }
-        } else {
-            node.finish_learning();
-            let reply = node
-                .peers
-                .rows(owner, request, node.settings.read_deadline)
-                .await
-                .ok()?;
-            OwnedStretch {
-                stretch: serde_json::from_slice(&reply.stretch).ok()?,
-                age_ms: Some(reply.cutoff_age_ms),
-                stable_at: reply.stable_at,
-            }
-        };
-        // If the placement changed, the owner may have given up partitions.
-        (node.epoch() == epoch).then_some(owned)
+        if owner == node.id {
+            let tenure = HomeTenure::begin(node, homes);
+            let is_fresh = node.is_alone() || self.gatherer.is_current();
+            let age_ms = is_fresh
+                .then_some(0)
+                .or_else(|| replica.cutoff_age_ms(&homes));
+            let stable_at = replica.stable_at(&homes);
+            let stretch = own_stretch(self.gatherer, &self.task, &request).await;
+            tenure.confirm()?;
+            return Ok(OwnedStretch {
+                stretch: stretch.map_err(AskError::Own)?,
+                age_ms,
+                stable_at,
+            });
+        }
+        node.finish_learning();
+        let reply = node.peers.rows(owner, request, node.settings.read_deadline);
+        let reply = reply.await.map_err(AskError::Call)?;
+        let malformed = |error: serde_json::Error| CallError::Malformed(error.to_string());
+        let stretch = serde_json::from_slice(&reply.stretch).map_err(malformed);
+        Ok(OwnedStretch {
+            stretch: stretch.map_err(AskError::Call)?,
+            age_ms: Some(reply.cutoff_age_ms),
+            stable_at: reply.stable_at,
+        })
     }
 
     /// Builds the next batch of rows by gathering the claims and resolving them on this node.
