@@ -2,11 +2,11 @@
 //! computes the effect of a stored claim.
 
 use crate::read::error::ContextError;
-use crate::read::gather::ClaimGatherer;
 use crate::read::gather::page::{GatheredPage, gather_page};
 use crate::read::plan::{ALL_STATEMENTS, ANSWER_STATEMENTS, WantedClaims};
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::scan::ScannedQuestion;
+use crate::read::view::ReadView;
 use api::database::{
     ActError, ActPlan, ActRound, Consistency, EffectPlan, QueryPlan, ReadError, ValidAt,
 };
@@ -29,11 +29,8 @@ const ROUND_BYTES: usize = 1 << 20;
 
 /// Drafts the records that carry out an act (a client's change, such as a retraction) on one page
 /// of questions.
-pub(crate) async fn draft(
-    gatherer: &Arc<ClaimGatherer>,
-    plan: ActPlan,
-) -> Result<ActRound, ActError> {
-    let (gathered, wanted) = gather(gatherer, &plan).await?;
+pub(crate) async fn draft(view: &ReadView, plan: ActPlan) -> Result<ActRound, ActError> {
+    let (gathered, wanted) = gather(view, &plan).await?;
     let GatheredPage {
         page,
         mut found,
@@ -51,8 +48,8 @@ pub(crate) async fn draft(
         ));
     }
     let next = page.next.filter(|_| act.predicate.is_none());
-    let caches = Arc::clone(&gatherer.caches);
-    let drafted = gatherer.node.store.read(move |reader| {
+    let caches = Arc::clone(&view.gatherer.caches);
+    let drafted = view.gatherer.node.store.read(move |reader| {
         let mut drafter = RoundDrafter {
             plan: &plan,
             context: ClaimContext::new((reader, &caches), standing, page.as_of).following(&aliases),
@@ -66,10 +63,7 @@ pub(crate) async fn draft(
 
 /// Gathers the claims on the questions that the requested change affects, or only the acting
 /// agent's newest claims if there are too many.
-async fn gather(
-    gatherer: &Arc<ClaimGatherer>,
-    plan: &ActPlan,
-) -> Result<(GatheredPage, WantedClaims), ActError> {
+async fn gather(view: &ReadView, plan: &ActPlan) -> Result<(GatheredPage, WantedClaims), ActError> {
     let ActOrder { act, after } = &plan.order;
     let mut query = QueryPlan::every(Rule::None.into());
     query.selection.subject = Some(act.subject.clone());
@@ -84,7 +78,7 @@ async fn gather(
         subject: act.subject.clone(),
         predicate,
     });
-    match Box::pin(gather_page(gatherer, &query, WantedClaims::All)).await {
+    match Box::pin(gather_page(view, &query, WantedClaims::All)).await {
         Err(ReadError::TooManyClaims { .. } | ReadError::TooLarge { .. }) => {}
         gathered => return Ok((gathered?, WantedClaims::All)),
     }
@@ -94,10 +88,7 @@ async fn gather(
     }
     query.filter.agent = Some(act.agent);
     let wanted = WantedClaims::Recent(ALL_STATEMENTS);
-    Ok((
-        Box::pin(gather_page(gatherer, &query, wanted)).await?,
-        wanted,
-    ))
+    Ok((Box::pin(gather_page(view, &query, wanted)).await?, wanted))
 }
 
 /// Drafts the records that carry out a client's requested change on one page of questions.
@@ -185,7 +176,7 @@ impl RoundDrafter<'_> {
 ///
 /// Falls back to asking all members: the first owner may lack the claim if a stand-in stored it.
 pub(crate) async fn claim_effect(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     plan: EffectPlan,
 ) -> Result<Option<ClaimEffect>, ReadError> {
     let mut query = QueryPlan::about(plan.question, Rule::None.into());
@@ -199,8 +190,8 @@ pub(crate) async fn claim_effect(
     ] {
         query.consistency = consistency;
         let wanted = WantedClaims::Recent(statements);
-        let gathered = Box::pin(gather_page(gatherer, &query, wanted)).await?;
-        let effect = gatherer.read_store(move |reader, caches| {
+        let gathered = Box::pin(gather_page(view, &query, wanted)).await?;
+        let effect = view.read_store(move |reader, caches| {
             let Some(found) = gathered.found.first() else {
                 return Ok(None);
             };

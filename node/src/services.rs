@@ -8,7 +8,7 @@ use crate::erasure::Erasures;
 use crate::learning::LearningService;
 use crate::membership::newest_state::ControlStateObserver;
 use crate::membership::{LocalNode, NodeComponents};
-use crate::read::query::QueryCoordinator;
+use crate::read::gather::ClaimGatherer;
 use crate::replica::LocalReplica;
 use crate::replica::health::ReplicaHealth;
 use crate::settings::Settings;
@@ -27,7 +27,7 @@ pub(crate) struct NodeServices {
     pub(crate) access: Arc<ClientAccess>,
     pub(crate) erasures: Arc<Erasures>,
     pub(crate) repair: Arc<AntiEntropy>,
-    pub(crate) queries: Arc<QueryCoordinator>,
+    pub(crate) gatherer: Arc<ClaimGatherer>,
     pub(crate) writes: Arc<WriteCoordinator>,
     pub(crate) learning: Arc<LearningService>,
     pub(crate) status: Arc<StatusReporter>,
@@ -61,10 +61,7 @@ impl NodeServices {
             settings.cluster_key_file.is_some(),
             secret,
         ));
-        let queries = Arc::new(QueryCoordinator::new(
-            Arc::clone(&node),
-            Arc::clone(&replica),
-        ));
+        let gatherer = Arc::new(ClaimGatherer::new(Arc::clone(&node), Arc::clone(&replica)));
         let access = Arc::new(ClientAccess::new(
             Arc::clone(&node),
             Arc::clone(&consensus),
@@ -73,7 +70,7 @@ impl NodeServices {
         let writes = Arc::new(WriteCoordinator::new(
             Arc::clone(&node),
             Arc::clone(&replica),
-            Arc::clone(&queries.gatherer),
+            Arc::clone(&gatherer),
             secret.clone(),
         ));
         Self {
@@ -83,13 +80,13 @@ impl NodeServices {
                 consensus: Arc::clone(&consensus),
                 access: Arc::clone(&access),
                 copy_wait: Default::default(),
-                aliases_in_force: queries.gatherer.caches.aliases.in_force(),
+                aliases_in_force: gatherer.caches.aliases.in_force(),
             }),
             access,
             erasures: Arc::new(Erasures::new(
                 Arc::clone(&node),
                 Arc::clone(&consensus),
-                Arc::clone(&queries),
+                Arc::clone(&gatherer),
                 audit,
                 secret.agent(),
             )),
@@ -100,12 +97,12 @@ impl NodeServices {
             )),
             learning: Arc::new(LearningService::new(
                 (Arc::clone(&node), Arc::clone(&consensus)),
-                (Arc::clone(&queries.gatherer), Arc::clone(&writes)),
+                (Arc::clone(&gatherer), Arc::clone(&writes)),
                 secret,
                 settings.learn_memory_bytes_max,
             )),
             writes,
-            queries,
+            gatherer,
             consensus,
             replica,
             node,

@@ -4,7 +4,7 @@
 
 use super::legacy::GrantReader;
 use super::{AuthorityRuling, ChosenSettings, PrefixAppointment, RuledSetting, TimedRuling};
-use model::lens::{AuthorStanding, LensFeature, LensSettings, LensVersion};
+use model::lens::{AuthorStanding, LensFeature, LensSettings};
 use model::{AgentId, CuratorSet, SharedMap, Stamp, SubjectPrefix};
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;

@@ -23,13 +23,12 @@ use super::spared_periods::take_yielding;
 use super::statements::replacements;
 use super::tie_rule::TiePlace;
 use super::{
-    AuthorStanding, Cardinality, ClaimAppraisal, ClaimRetraction, LensContext, LensFeature,
-    LensTerms, LensVersion, StoredClaim, lists,
+    Cardinality, ClaimAppraisal, ClaimRetraction, LensContext, LensFeature, LensTerms, LensVersion,
+    StoredClaim, lists,
 };
 use crate::comparison::{unit_in_force, unit_key};
 use crate::id::{ArchivedAgentId, RecordId};
 use crate::record::Lifecycle;
-use crate::time::Stamp;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Who may overrule a claim.

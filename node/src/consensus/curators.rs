@@ -6,7 +6,7 @@ use ::cluster::control::{
 };
 use api::database::{ChangeError, ReadError};
 use api_types::admin::{DatedRuling, OperatorRuling};
-use model::lens::{LensFeature, LensVersion};
+use model::lens::LensFeature;
 use model::{AgentId, Stamp, SubjectPrefix};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

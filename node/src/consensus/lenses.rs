@@ -13,7 +13,7 @@ use ::cluster::control::{ControlCommand, RuledSetting};
 use api::database::ChangeError;
 use futures_util::future::join_all;
 use model::Stamp;
-use model::lens::{Lens, LensFeature, LensVersion};
+use model::lens::{Lens, LensFeature};
 use std::time::Duration;
 
 /// How often the active lens version is compared with the members' last greetings.

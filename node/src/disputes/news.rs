@@ -52,15 +52,15 @@ impl SurveyNews {
         ledger: &DisputeLedger,
     ) -> Result<bool, ReadError> {
         self.needs_pass |= self.repeat_at_ms.take_if(|at| *at <= now.ms()).is_some();
-        let stable = reads.queries.gatherer.replica.all_stable_at();
+        let stable = reads.gatherer.replica.all_stable_at();
         self.needs_pass |= self.skipped_to.take_if(|to| Some(*to) <= stable).is_some();
-        if reads.queries.gatherer.has_recent_gaps() || reads.queries.gatherer.is_current() {
+        if reads.gatherer.has_recent_gaps() || reads.gatherer.is_current() {
             // Process the records again: an earlier request may have queried a node that lacked
             // them.
             self.seen.retain(|(_, is_erasure)| *is_erasure);
         }
         let scope = reads.within;
-        let standing = reads.queries.gatherer.node.standing(Stamp::MAX);
+        let standing = reads.view()?.rulings(Stamp::MAX);
         let overdue = Stamp::end_of_ms(now.ms().saturating_sub(REREAD_MS_MAX));
         let mut has_stalled = false;
         let reading = async {

@@ -2,9 +2,9 @@
 
 use crate::erasure::mark::ErasureMark;
 use crate::read::curation::aliases::FollowedAliases;
-use crate::read::gather::page::empty_page;
-use crate::read::query::QueryCoordinator;
+use crate::read::gather::ClaimGatherer;
 use crate::read::query::pages::{answer_page, whole_timelines};
+use crate::read::view::ReadView;
 use api::database::{AnswerPage, DatabaseReads, Feed, FeedPlan, FeedStart, QueryPlan, ReadError};
 use api_types::access::SubjectScope;
 use model::Stamp;
@@ -14,7 +14,7 @@ use std::time::Duration;
 /// Runs a survey's queries, restricted to the subjects that the request's access key may read.
 #[derive(Clone, Copy)]
 pub(crate) struct SurveyReads<'a> {
-    pub(crate) queries: &'a Arc<QueryCoordinator>,
+    pub(crate) gatherer: &'a Arc<ClaimGatherer>,
     pub(crate) feeds: &'a dyn DatabaseReads,
     pub(crate) within: &'a SubjectScope,
 }
@@ -28,10 +28,16 @@ pub(super) struct SurveyBasis {
 }
 
 impl SurveyReads<'_> {
+    /// Opens a view for one read. A request may wait for another's survey, whose time is then later
+    /// than that of the request's own view.
+    pub(super) fn view(self) -> Result<ReadView, ReadError> {
+        ReadView::as_is(self.gatherer)
+    }
+
     /// Runs a query within the access key's scope. A subject in `plan` must be in that scope.
     pub(super) async fn query(self, mut plan: QueryPlan) -> Result<AnswerPage, ReadError> {
         plan.selection.within = self.within.clone();
-        Box::pin(answer_page(self.queries, plan)).await
+        Box::pin(answer_page(&self.view()?, plan)).await
     }
 
     pub(super) async fn whole_timelines(
@@ -39,28 +45,22 @@ impl SurveyReads<'_> {
         mut plan: QueryPlan,
     ) -> Result<AnswerPage, ReadError> {
         plan.selection.within = self.within.clone();
-        whole_timelines(self.queries, plan).await
+        whole_timelines(&self.view()?, plan).await
     }
 
     /// Returns the aliases currently in force.
     pub(super) async fn aliases(self) -> Result<FollowedAliases, ReadError> {
-        let gatherer = &self.queries.gatherer;
-        gatherer.replica.must_answer()?;
-        gatherer.aliases_within(self.within, Stamp::MAX).await
+        self.view()?.aliases_within(self.within, Stamp::MAX).await
     }
 
     /// Returns an empty page, which carries the current `as_of` and lens settings.
     pub(super) fn present(self) -> Result<AnswerPage, ReadError> {
-        let gatherer = &self.queries.gatherer;
-        gatherer.replica.must_answer()?;
-        Ok(empty_page(
-            gatherer,
-            gatherer.not_before_own_writes(gatherer.now()),
-        ))
+        let view = self.view()?;
+        Ok(view.empty_page(view.now()))
     }
 
     pub(super) fn basis(self) -> SurveyBasis {
-        let node = &self.queries.gatherer.node;
+        let node = &self.gatherer.node;
         SurveyBasis {
             rulings: node.control_state().rulings(Stamp::MAX).len(),
             erasures: ErasureMark::of(node),
@@ -79,6 +79,6 @@ impl SurveyReads<'_> {
     }
 
     pub(super) fn monotonic(self) -> Duration {
-        self.queries.gatherer.node.clock.monotonic()
+        self.gatherer.node.clock.monotonic()
     }
 }

@@ -101,7 +101,7 @@ impl Erasures {
     ///
     /// [`EraseError`] if the erasures cannot be ordered, or need another request.
     pub(crate) async fn erase_embeddings(&self, claim: RecordId) -> Result<(), EraseError> {
-        let gatherer = &self.queries.gatherer;
+        let gatherer = &self.gatherer;
         if !owners_know_format_4(gatherer) {
             return Ok(());
         }
@@ -179,7 +179,7 @@ impl Erasures {
     }
 
     async fn if_erased(&self, claim: EmbeddedClaim) -> Option<EmbeddedClaim> {
-        let known = look_up_target(&self.queries.gatherer, claim.id, claim.home).await;
+        let known = look_up_target(&self.gatherer, claim.id, claim.home).await;
         (matches!(known, KnownRecord::Erased) || self.is_being_erased(&claim.id)).then_some(claim)
     }
 }

@@ -17,7 +17,7 @@ pub(crate) mod subject_orders;
 use crate::audit::AuditSender;
 use crate::consensus::ConsensusMember;
 use crate::membership::LocalNode;
-use crate::read::query::QueryCoordinator;
+use crate::read::gather::ClaimGatherer;
 use crate::set_aside::SetAsideData;
 use api::database::EraseError;
 use model::AgentId;
@@ -30,7 +30,7 @@ use storage::store::{ReadError, StoreReader};
 pub(crate) struct Erasures {
     node: Arc<LocalNode>,
     consensus: Arc<ConsensusMember>,
-    queries: Arc<QueryCoordinator>,
+    gatherer: Arc<ClaimGatherer>,
     audit: AuditSender,
     /// This node's public key, which its orders name as the eraser.
     agent: AgentId,
@@ -43,14 +43,14 @@ impl Erasures {
     pub(crate) fn new(
         node: Arc<LocalNode>,
         consensus: Arc<ConsensusMember>,
-        queries: Arc<QueryCoordinator>,
+        gatherer: Arc<ClaimGatherer>,
         audit: AuditSender,
         agent: AgentId,
     ) -> Self {
         Self {
             node,
             consensus,
-            queries,
+            gatherer,
             audit,
             agent,
             set_aside: Mutex::default(),

@@ -11,6 +11,7 @@ use crate::read::curation::editions::ALL_EDITIONS;
 use crate::read::curation::learned::ALL_RUNS;
 use crate::read::curation::rules::ALL_RULES;
 use crate::read::gather::lookup::find_record;
+use crate::read::view::ReadView;
 use api::database::{ClaimView, EraseError, QueryPlan, ValidAt};
 use model::comparison::comparison_key;
 use model::learning::ReliabilityModel;
@@ -93,7 +94,7 @@ impl Erasures {
             return Ok(0);
         }
         // If the record cannot be read, its own erasure reports why.
-        let Ok(record) = find_record(&self.queries.gatherer, id, None).await else {
+        let Ok(record) = find_record(&self.gatherer, id, None).await else {
             return Ok(0);
         };
         let texts = ModelText::of(record.envelope.body()).into_iter().collect();
@@ -205,7 +206,7 @@ impl Erasures {
             !erased.include(claim) && text.label.iter().all(is_its)
         };
         loop {
-            let page = self.queries.query(&plan).await;
+            let page = async { ReadView::as_is(&self.gatherer)?.query(&plan).await }.await;
             let page = page.map_err(|error| not_ready(format!("erasure: {error}")))?;
             let mut claims = page.answers.iter().flat_map(|answer| &answer.claims);
             let is_said = claims.any(says_it);

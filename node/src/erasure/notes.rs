@@ -28,7 +28,7 @@ impl Erasures {
             return Ok(());
         }
         // If the record cannot be read, its own erasure reports why.
-        let record = find_record(&self.queries.gatherer, id, None).await.ok();
+        let record = find_record(&self.gatherer, id, None).await.ok();
         match record.and_then(|it| claim_note(&it.envelope)) {
             Some(note) => self.note(note).await,
             None => Ok(()),

@@ -11,6 +11,7 @@ use crate::erasure::Erasures;
 use crate::erasure::models::{ErasedClaims, ModelText, statement};
 use crate::erasure::records::{OPERATOR_TIMEOUT, not_ready};
 use crate::read::curation::aliases::composed_name;
+use crate::read::view::ReadView;
 use ::cluster::NodeId;
 use api::database::{EraseError, FeedRecord, ReadError, RecordSnapshot};
 use api_types::access::SubjectScope;
@@ -140,8 +141,8 @@ impl Erasures {
     /// Returns the other subjects that share a row with one of `names`, which must be sorted. Only
     /// the aliases in force join rows, and only curators can state those.
     async fn joined_to(&self, names: &[Subject]) -> Result<Vec<String>, ReadError> {
-        let gatherer = &self.queries.gatherer;
-        let aliases = gatherer.aliases_within(&SubjectScope::Every, Stamp::MAX);
+        let view = ReadView::as_is(&self.gatherer)?;
+        let aliases = view.aliases_within(&SubjectScope::Every, Stamp::MAX);
         let aliases = aliases.await?;
         let joined = BTreeSet::from_iter(names.iter().flat_map(|name| aliases.subjects(name)));
         let others = joined.iter().filter(|it| names.binary_search(it).is_err());

@@ -278,16 +278,14 @@ impl RelayRun {
                     self.wait_for_readers(0).await;
                     self.relay.held().window.erased(id);
                 }
-                FoundState::Damaged => {
-                    match look_up(&self.cluster.queries.gatherer, id, None).await {
-                        KnownRecord::Record(record) => self.record(number, record).await,
-                        KnownRecord::Erased | KnownRecord::Absent => {}
-                        KnownRecord::Unsure(_) => {
-                            self.wait_for_readers(0).await;
-                            self.relay.held().window.missing(id);
-                        }
+                FoundState::Damaged => match look_up(&self.cluster.gatherer, id, None).await {
+                    KnownRecord::Record(record) => self.record(number, record).await,
+                    KnownRecord::Erased | KnownRecord::Absent => {}
+                    KnownRecord::Unsure(_) => {
+                        self.wait_for_readers(0).await;
+                        self.relay.held().window.missing(id);
                     }
-                }
+                },
                 FoundState::Absent => {}
             }
         }

@@ -85,7 +85,7 @@ impl ClusterSnapshot {
             Ok(stream)
         };
         let homes = plan.homes.iter().copied().collect();
-        let streams = cluster.queries.gatherer.ask_owners(homes, start).await?;
+        let streams = cluster.gatherer.ask_owners(homes, start).await?;
         Ok(Self {
             cluster: cluster.clone(),
             is_ordered: plan.is_ordered,
@@ -195,7 +195,7 @@ impl OwnerStream {
         for FoundRecord { id, state } in page.found {
             let known = match state {
                 FoundState::Held(held) => KnownRecord::Record(held.record),
-                FoundState::Damaged => Box::pin(look_up(&cluster.queries.gatherer, id, None)).await,
+                FoundState::Damaged => Box::pin(look_up(&cluster.gatherer, id, None)).await,
                 FoundState::Erased(_) | FoundState::Absent => continue,
             };
             match known {

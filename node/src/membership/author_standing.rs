@@ -1,6 +1,7 @@
 //! The curators, tiers and lens settings of a query, by the rulings that this node knows.
 
 use crate::membership::LocalNode;
+use ::cluster::control::ControlState;
 use host::lock;
 use model::Stamp;
 use model::lens::{AuthorStanding, LensVersion};
@@ -38,7 +39,11 @@ impl LocalNode {
     /// The curators and tiers as of a time. The result is final if `as_of` is at or before
     /// [`crate::replica::LocalReplica::global_stable_at`], read beforehand.
     pub(crate) fn standing(&self, as_of: Stamp) -> Arc<AuthorStanding> {
-        let state = self.control_state();
+        self.standing_in(&self.control_state(), as_of)
+    }
+
+    /// Like [`Self::standing`], by a control state that this node has or had.
+    pub(crate) fn standing_in(&self, state: &ControlState, as_of: Stamp) -> Arc<AuthorStanding> {
         let count = state.rulings(as_of).len();
         // The lock is not held while rulings are replayed, which would delay all other queries.
         (self.standings.get(count, None))

@@ -2,7 +2,8 @@
 //! merges their records, [`resolve`] applies the lens with context from [`curation`], and `api`
 //! renders the answer.
 //!
-//! [`query`] drives these steps, or takes a shortcut. [`views`] holds the other kinds of read.
+//! [`query`] drives these steps, or takes a shortcut. [`views`] holds the other kinds of read. Each
+//! read goes through one [`view`].
 
 pub(crate) mod curation;
 pub(crate) mod error;
@@ -12,4 +13,5 @@ pub(crate) mod plan;
 pub(crate) mod query;
 pub(crate) mod resolve;
 pub(crate) mod scan;
+pub(crate) mod view;
 pub(crate) mod views;

@@ -14,6 +14,7 @@ use crate::read::gather::ask::fetch;
 use crate::read::gather::find::find_here;
 use crate::read::gather::tenure::{HomeLeft, HomeTenure};
 use crate::read::scan;
+use crate::read::view::ReadView;
 use crate::read::views::table::rows_for_another;
 use crate::replica::supply::synced;
 use crate::services::NodeServices;
@@ -35,6 +36,13 @@ use storage::store::ReadError;
 /// Handles RPCs from other nodes.
 #[derive(Clone, Debug)]
 pub(crate) struct PeerService(pub(crate) NodeServices);
+
+impl PeerService {
+    /// Opens a view in which this node answers for another.
+    fn view(&self) -> Result<ReadView, CallRefusal> {
+        ReadView::as_is(&self.0.gatherer).map_err(|error| CallRefusal::Refused(error.to_string()))
+    }
+}
 
 #[tonic::async_trait]
 impl RpcService for PeerService {
@@ -228,19 +236,19 @@ impl RpcService for PeerService {
         request: AnswerRequest,
     ) -> Result<AnswerReply, CallRefusal> {
         self.0.node.store.state.note_request();
-        let answered = self.0.queries.answers_for_another(request).await;
+        let answered = self.view()?.answers_for_another(request).await;
         answered.map_err(|error| CallRefusal::Refused(error.to_string()))
     }
 
     async fn find(&self, _: CallingNode, request: FindRequest) -> Result<FindReply, CallRefusal> {
         self.0.node.store.state.note_request();
-        let found = find_here(&self.0.queries.gatherer, request).await;
+        let found = find_here(&self.0.gatherer, request).await;
         found.map_err(|error| CallRefusal::Refused(error.to_string()))
     }
 
     async fn rows(&self, _: CallingNode, request: RowsRequest) -> Result<RowsReply, CallRefusal> {
         self.0.node.store.state.note_request();
-        let rows = rows_for_another(&self.0.queries.gatherer, request).await;
+        let rows = rows_for_another(&self.view()?, request).await;
         rows.map_err(|error| CallRefusal::Refused(error.to_string()))
     }
 
@@ -256,7 +264,6 @@ impl RpcService for PeerService {
         let stable_at = self.0.replica.stable_at(&request.homes);
         let scanned = self
             .0
-            .queries
             .gatherer
             .scan_here(request)
             .await

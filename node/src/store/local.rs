@@ -23,6 +23,7 @@ use model::{Envelope, ErasedRecord, Home, RecordId, Stamp};
 use node_world::BrokenWork;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 use storage::index::IndexEngine;
 use storage::log::LogPosition;
 use storage::space::DiskWork;
@@ -32,6 +33,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 /// Maximum number of attempts to get a stamp, raising the ceiling after each. Repeats come from
 /// races with other writes.
 const STAMP_ATTEMPTS_MAX: usize = 16;
+/// How long a read waits for a new ceiling, and how long none is tried for reads after a failure.
+const CEILING_DEADLINE: Duration = Duration::from_secs(1);
 
 /// Reserves room in the write queue for some records, until it is dropped.
 pub(crate) type WritePermit = OwnedSemaphorePermit;
@@ -53,6 +56,8 @@ pub(crate) struct LocalStore {
     pub(crate) probing_pool: BlockingPool,
     pub(crate) tally: Arc<TallyFile>,
     pub(crate) stamper: Stamper,
+    /// Held while a ceiling is logged for readers. Has the monotonic time of the next attempt.
+    pub(crate) read_time_renewal: Arc<tokio::sync::Mutex<Duration>>,
     pub(crate) state: Arc<NodeState>,
     /// The text index, which serves searches.
     pub(crate) text: Arc<TextIndex>,
@@ -211,22 +216,10 @@ impl LocalStore {
 
     async fn stamp(&self) -> Result<Stamp, SubmitError> {
         for _ in 0..STAMP_ATTEMPTS_MAX {
-            if let Some(trouble) = self
-                .state
-                .clock_trouble()
-                .or_else(|| self.clock_unconfirmed())
-            {
-                return Err(SubmitError::NotReady {
-                    what: format!("clock: {trouble}"),
-                });
-            }
+            self.must_trust_clock()?;
             match self.stamper.stamp(self.state.clock.wall_ms()) {
                 Ok(stamp) => return Ok(stamp),
-                Err(StampError::NeedsCeiling) => {
-                    let (reply, done) = oneshot::channel();
-                    self.send(WriterJob::Reserve { reply }).await?;
-                    done.await.ok().ok_or_else(stopping)??;
-                }
+                Err(StampError::NeedsCeiling) => self.reserve_stamps().await?,
                 Err(StampError::Clock(error)) => {
                     return Err(SubmitError::NotReady {
                         what: format!("clock: {error}"),
@@ -235,6 +228,51 @@ impl LocalStore {
             }
         }
         Err(SubmitError::Overloaded)
+    }
+
+    fn must_trust_clock(&self) -> Result<(), SubmitError> {
+        let trouble = self.state.clock_trouble();
+        match trouble.or_else(|| self.clock_unconfirmed()) {
+            Some(trouble) => Err(SubmitError::NotReady {
+                what: format!("clock: {trouble}"),
+            }),
+            None => Ok(()),
+        }
+    }
+
+    async fn reserve_stamps(&self) -> Result<(), SubmitError> {
+        self.must_trust_clock()?;
+        let (reply, done) = oneshot::channel();
+        self.send(WriterJob::Reserve { reply }).await?;
+        done.await.ok().ok_or_else(stopping)?
+    }
+
+    /// Has a higher ceiling logged in the background if one is due, since the read time never passes
+    /// the ceiling. Returns whether the read time has already fallen behind the wall clock.
+    pub(crate) fn renew_read_time(&self) -> bool {
+        let clock = &self.state.clock;
+        let wall_ms = clock.wall_ms();
+        if !self.stamper.is_low(wall_ms) {
+            return false;
+        }
+        if let Ok(mut retry_at) = Arc::clone(&self.read_time_renewal).try_lock_owned()
+            && clock.monotonic() >= *retry_at
+        {
+            let store = self.clone();
+            tokio::spawn(async move {
+                // The writer reports the cause. Reads go on with an older time.
+                if store.reserve_stamps().await.is_err() {
+                    *retry_at = store.state.clock.monotonic() + CEILING_DEADLINE;
+                }
+            });
+        }
+        self.reader.now(wall_ms).ms() < wall_ms
+    }
+
+    /// Waits a short time for the ceiling that [`Self::renew_read_time`] has asked for.
+    pub(crate) async fn read_time_renewed(&self) {
+        let turn = self.read_time_renewal.lock();
+        tokio::time::timeout(CEILING_DEADLINE, turn).await.ok();
     }
 
     /// Returns the highest stamp that this node has issued or received.

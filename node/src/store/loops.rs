@@ -103,6 +103,7 @@ pub(crate) fn start_loops(
     }
     let queued_max = usize::try_from(settings.write_queue_max).unwrap_or(Semaphore::MAX_PERMITS);
     let local = LocalStore {
+        read_time_renewal: Arc::default(),
         reader,
         verifier: verifier_queue,
         queued: Arc::new(Semaphore::new(queued_max)),

@@ -10,7 +10,7 @@ use super::news::TableNews;
 use super::source::TableSource;
 use super::step::{CopyStep, SLICE_SUBJECTS, SlicePair, StepProgress};
 use crate::feed::FeedRelays;
-use crate::read::gather::ClaimGatherer;
+use crate::read::view::ReadView;
 use crate::read::views::horizon::{HorizonWatch, ReadHorizon};
 use crate::read::views::table::{SliceSubjects, refuse_mismatch};
 use api::database::{
@@ -40,18 +40,17 @@ const ERASED_AFTER: Duration = Duration::from_secs(3);
 
 /// Subscribes to the changes of a table.
 pub(crate) async fn follow_table(
-    gatherer: Arc<ClaimGatherer>,
+    view: ReadView,
     relays: FeedRelays,
     plan: TableFeedPlan,
 ) -> Result<Box<dyn Feed>, FeedError> {
-    gatherer.replica.must_answer()?;
     let from = plan.from.clone();
     // A stream that has begun can always be resumed, whatever its columns hold by then.
     if !matches!(from, FeedStart::Cursor(_)) {
-        Box::pin(refuse_mismatch(&gatherer, &plan.table)).await?;
+        Box::pin(refuse_mismatch(&view, &plan.table)).await?;
     }
     let source = Arc::new(TableSource {
-        gatherer,
+        gatherer: view.gatherer,
         relays,
         plan,
     });
@@ -127,8 +126,9 @@ impl TableFollower {
         basis: TableBasis,
         from: &FeedStart,
     ) -> Result<Self, FeedError> {
-        let began = source.present().await;
-        let now = source.gatherer.now();
+        let view = ReadView::at_present(&source.gatherer).await?;
+        let began = source.present(&view).await;
+        let now = view.now();
         let copy = match from {
             FeedStart::Now => Some(TableCopy::as_of(now)),
             FeedStart::After(time) => Some(TableCopy::as_of(now.min(*time))),
@@ -214,7 +214,7 @@ impl TableFollower {
     async fn turn(&mut self) -> Result<(), FeedError> {
         let pause = std::mem::replace(&mut self.pace.pause, TICK);
         self.news.listen(&self.source, &self.copy, pause).await?;
-        self.source.gatherer.replica.must_answer()?;
+        self.source.view()?; // the subscription ends if this node may no longer answer
         let now = self.source.monotonic();
         match self.next_basis {
             Some((basis, seen_at)) if now >= seen_at + ERASED_AFTER => self.reset(basis).await?,

@@ -43,10 +43,11 @@ pub(super) struct TableNews {
 impl TableNews {
     pub(super) async fn since(source: &TableSource, time: Stamp) -> Result<Self, FeedError> {
         let within = &source.plan.table.terms.selection.within;
+        let view = source.view()?;
         Ok(Self {
             feed: source.records_after(time).await?,
-            aliases: source.gatherer.aliases_within(within, time).await?,
-            standing: source.gatherer.node.standing(time),
+            aliases: view.aliases_within(within, time).await?,
+            standing: view.rulings(time),
             reached: Stamp::ZERO,
             since: time,
             latest: Stamp::ZERO,

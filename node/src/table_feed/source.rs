@@ -4,7 +4,7 @@ use super::cursor::TableBasis;
 use crate::erasure::mark::ErasureMark;
 use crate::feed::{FeedRelays, RelayKind};
 use crate::read::gather::ClaimGatherer;
-use crate::read::views::horizon::advance_clock;
+use crate::read::view::ReadView;
 use crate::read::views::merges::unfinished_merges;
 use crate::read::views::table::{SliceSubjects, TableSlice, table_slice};
 use api::database::{
@@ -30,27 +30,24 @@ pub(super) struct TableSource {
 }
 
 impl TableSource {
+    /// Opens a view for one read. A subscription lasts too long for a single view.
+    pub(super) fn view(&self) -> Result<ReadView, ReadError> {
+        ReadView::as_is(&self.gatherer)
+    }
+
     pub(super) async fn slice(
         &self,
         subjects: &SliceSubjects,
         as_of: Stamp,
     ) -> Result<TableSlice, ReadError> {
-        Box::pin(table_slice(
-            &self.gatherer,
-            &self.plan.table,
-            subjects,
-            as_of,
-        ))
-        .await
+        let view = self.view()?;
+        Box::pin(table_slice(&view, &self.plan.table, subjects, as_of)).await
     }
 
     /// Whether a merge into the table is running or was interrupted.
     pub(super) async fn is_merging(&self) -> Result<bool, ReadError> {
-        let count = Box::pin(unfinished_merges(
-            &self.gatherer,
-            &self.plan.table,
-            Stamp::MAX,
-        ));
+        let view = self.view()?;
+        let count = Box::pin(unfinished_merges(&view, &self.plan.table, Stamp::MAX));
         Ok(count.await? > 0)
     }
 
@@ -95,9 +92,9 @@ impl TableSource {
     }
 
     /// Returns an upper bound on the stamps of all acknowledged writes and rulings.
-    pub(super) async fn present(&self) -> Stamp {
+    pub(super) async fn present(&self, view: &ReadView) -> Stamp {
         let node = &self.gatherer.node;
-        let now = advance_clock(&self.gatherer).await;
+        let now = view.now();
         if node.is_alone() {
             return now;
         }
@@ -106,7 +103,7 @@ impl TableSource {
         let listing = self.list_records_after(latest, |it| latest = latest.max(it.received_at));
         match listing.await {
             true => latest,
-            false => node.ahead_of(now),
+            false => view.latest(),
         }
     }
 

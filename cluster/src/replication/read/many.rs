@@ -168,57 +168,55 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
+            #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
 
-        #[test]
-        fn each_partition_is_answered_once_in_sync_or_by_all_owners_that_respond(
-            behaviours in prop::collection::vec(
-                prop::sample::select(vec![Answers, Moves, NotInSync, Fails, Down]),
-                2..5,
-            ),
-        ) {
-            let mut nodes = Nodes(behaviours);
-            let (table, mut read) = (nodes.table(), ReadCover::new(homes()));
-            let mut responses = BTreeMap::<Home, Vec<Behaviour>>::new();
-            let end = loop {
-                let asks = match read.step(&table, &nodes) {
-                    CoverStep::Ask(asks) => asks,
-                    end => break end,
-                };
-                for (node, asked) in asks {
-                    let behaviour = nodes.of(node);
-                    let input = match behaviour {
-                        Answers => Input::Answered(node),
-                        Moves => Input::StaleEpoch(TableEpoch(9)),
-                        NotInSync => Input::NotInSync(node),
-                        Fails => Input::Failed(node),
-                        Down => panic!("a node that is down was asked"),
-                    };
-                    if behaviour == Moves {
-                        nodes.0[usize::try_from(node.0).unwrap()] = Answers;
-                    } else if behaviour != Fails {
-                        for home in &asked {
-                            responses.entry(*home).or_default().push(behaviour);
+            #[test]
+            fn each_partition_is_answered_once_in_sync_or_by_all_owners_that_respond(
+                behaviours in prop::collection::vec(
+                    prop::sample::select(vec![Answers, Moves, NotInSync, Fails, Down]),
+                    2..5,
+                ),
+            ) {
+                let mut nodes = Nodes(behaviours);
+                let (table, mut read) = (nodes.table(), ReadCover::new(homes()));
+                let mut responses = BTreeMap::<Home, Vec<Behaviour>>::new();
+                let end = loop {
+                    let step = read.step(&table, &nodes);
+    let CoverStep::Ask(asks) = step else { break step };
+                    for (node, asked) in asks {
+                        let behaviour = nodes.of(node);
+                        let input = match behaviour {
+                            Answers => Input::Answered(node),
+                            Moves => Input::StaleEpoch(TableEpoch(9)),
+                            NotInSync => Input::NotInSync(node),
+                            Fails => Input::Failed(node),
+                            Down => panic!("a node that is down was asked"),
+                        };
+                        if behaviour == Moves {
+                            nodes.0[usize::try_from(node.0).unwrap()] = Answers;
+                        } else if behaviour != Fails {
+                            for home in &asked {
+                                responses.entry(*home).or_default().push(behaviour);
+                            }
                         }
+                        read.handle(input, &asked);
                     }
-                    read.handle(input, &asked);
+                };
+                let count = |home, wanted: &[Behaviour]| {
+                    table.readers(home).filter(|node| wanted.contains(&nodes.of(*node))).count()
+                };
+                let responds = |home| count(home, &[Answers, Moves, NotInSync]) > 0;
+                let CoverStep::Done(unsynced) = end else {
+                    prop_assert!(matches!(end, CoverStep::Unavailable(home) if !responds(home)));
+                    return Ok(());
+                };
+                for home in homes() {
+                    let is_in_sync = count(home, &[Answers, Moves]) > 0;
+                    let in_sync = responses[&home].iter().filter(|it| **it == Answers).count();
+                    prop_assert_eq!(in_sync, usize::from(is_in_sync));
+                    prop_assert_eq!(unsynced.contains(&home), !is_in_sync);
+                    prop_assert!(is_in_sync || responses[&home].len() == count(home, &[NotInSync]));
                 }
-            };
-            let count = |home, wanted: &[Behaviour]| {
-                table.readers(home).filter(|node| wanted.contains(&nodes.of(*node))).count()
-            };
-            let responds = |home| count(home, &[Answers, Moves, NotInSync]) > 0;
-            let CoverStep::Done(unsynced) = end else {
-                prop_assert!(matches!(end, CoverStep::Unavailable(home) if !responds(home)));
-                return Ok(());
-            };
-            for home in homes() {
-                let is_in_sync = count(home, &[Answers, Moves]) > 0;
-                let in_sync = responses[&home].iter().filter(|it| **it == Answers).count();
-                prop_assert_eq!(in_sync, usize::from(is_in_sync));
-                prop_assert_eq!(unsynced.contains(&home), !is_in_sync);
-                prop_assert!(is_in_sync || responses[&home].len() == count(home, &[NotInSync]));
             }
         }
-    }
 }

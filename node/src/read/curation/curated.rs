@@ -323,7 +323,7 @@ pub(crate) fn upheld(
 mod tests {
     use crate::read::curation::curated::*;
     use crate::read::resolve::answer_cache::tests::{WALL_MS, WrittenChange, agent, open, record};
-    use model::lens::TRUST_AT_START;
+    use model::lens::{LensVersion, TRUST_AT_START};
 
     /// More unauthorised statements than a read would ever load while looking for an authorised
     /// one.

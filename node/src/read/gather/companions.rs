@@ -1,11 +1,11 @@
 //! Gathers the [companions](crate::read::scan::companions) of the questions of a page.
 
-use crate::read::gather::ClaimGatherer;
 use crate::read::gather::owners::older;
-use crate::read::gather::page::{GatheredPage, gather_questions, latest_stamp};
+use crate::read::gather::page::{GatheredPage, gather_questions};
 use crate::read::plan::WantedClaims;
 use crate::read::scan::ScannedQuestion;
 use crate::read::scan::companions::{CompanionFinder, may_need_companions};
+use crate::read::view::ReadView;
 use api::database::{QueryPlan, ReadError};
 use futures_util::future::try_join_all;
 use model::Stamp;
@@ -22,7 +22,7 @@ const COMPANION_BYTES_MAX: u64 = 256 << 20;
 /// Adds to each question of a page the questions that rules resolve together with it. The `trial`
 /// rules apply as if they had just been signed.
 pub(crate) async fn with_companions(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     gathered: GatheredPage,
     plan: &QueryPlan,
     trial: Arc<[PredicateRule]>,
@@ -37,7 +37,7 @@ pub(crate) async fn with_companions(
     let mut terms = plan.clone();
     (terms.selection.conflicts, terms.selection.quarantined) = (None, false);
     let lookup = terms.clone();
-    let (mut gathered, missing) = gatherer
+    let (mut gathered, missing) = view
         .read_store(move |reader, caches| {
             let finder =
                 CompanionFinder::new(reader, caches, &gathered.standing, gathered.page.as_of);
@@ -55,15 +55,12 @@ pub(crate) async fn with_companions(
     let mut known = BTreeMap::from_iter(on_page.map(|it| (it.question.clone(), it.clone())));
     let page = &mut gathered.page;
     // A write that was acknowledged may bear a stamp ahead of the page's time.
-    let latest = plan
-        .as_of
-        .map_or_else(|| latest_stamp(gatherer, gatherer.now()), |_| page.as_of);
+    let latest = plan.as_of.map_or_else(|| view.latest(), |_| page.as_of);
     let (aliases, times) = (&gathered.aliases, (page.as_of, latest.max(page.as_of)));
     let plans = Vec::from_iter(unread.iter().map(|question| terms.on(question)));
     let mut bytes = 0;
     for plans in plans.chunks(COMPANIONS_IN_FLIGHT_MAX) {
-        let gather =
-            |plan| gather_questions(gatherer, plan, aliases, times, WantedClaims::ThatCount);
+        let gather = |plan| gather_questions(view, plan, aliases, times, WantedClaims::ThatCount);
         for (_, answers) in try_join_all(Vec::from_iter(plans.iter().map(gather))).await? {
             page.freshness_ms = older(page.freshness_ms, answers.freshness_ms);
             page.stable_at = page.stable_at.min(answers.stable_at);

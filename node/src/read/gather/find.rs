@@ -40,7 +40,6 @@ pub(crate) fn must_know(
     gatherer: &ClaimGatherer,
     parameter: &'static str,
 ) -> Result<(), ReadError> {
-    gatherer.replica.must_answer()?;
     if owners_know_format_4(gatherer) {
         return Ok(());
     }
@@ -51,10 +50,9 @@ pub(crate) fn must_know(
 
 /// Runs a search on enough owners to cover the request's partitions, and returns their responses.
 pub(crate) async fn find_everywhere(
-    gatherer: &Arc<ClaimGatherer>,
+    gatherer: &ClaimGatherer,
     request: FindRequest,
 ) -> Result<Vec<FindReply>, ReadError> {
-    gatherer.replica.must_answer()?;
     let request = &request;
     let find = |node, homes| async move {
         let request = FindRequest {

@@ -18,24 +18,19 @@ mod shares;
 pub(crate) mod tenure;
 
 use crate::membership::LocalNode;
-use crate::read::curation::aliases::FollowedAliases;
-use crate::read::curation::aliases::set::AliasSet;
-use crate::read::error::to_client_error;
+use crate::read::query::QueryResources;
 use crate::read::scan::ReadCaches;
 use crate::replica::LocalReplica;
 use ::cluster::{Millis, NodeId};
 use api::database::ReadError;
-use api_types::access::SubjectScope;
 use catch_up::ClosedGaps;
 use current::CurrentRead;
 use model::Stamp;
-use model::lens::AuthorStanding;
-use model::record::Subject;
 use own_writes::OwnWrites;
 use shares::ScanCores;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
-use storage::reference::ReferenceKind;
+use std::time::Duration;
 use storage::store::StoreReader;
 use tokio::sync::Semaphore;
 
@@ -49,6 +44,7 @@ pub(crate) struct ClaimGatherer {
     pub(crate) replica: Arc<LocalReplica>,
     /// Caches shared by all scans of this node's store.
     pub(crate) caches: Arc<ReadCaches>,
+    pub(super) queries: Arc<QueryResources>,
     /// One similarity scan runs at a time.
     similarity_turn: Arc<tokio::sync::Mutex<()>>,
     all_cores: ScanCores,
@@ -76,6 +72,7 @@ impl ClaimGatherer {
         Self {
             all_cores: ScanCores::new(cores),
             all_cores_but_one: ScanCores::new(cores - 1),
+            queries: Arc::new(QueryResources::new(node.settings.answer_cache_bytes)),
             whole_table_turns: Arc::new(Semaphore::new(WHOLE_TABLES_MAX)),
             node,
             replica,
@@ -88,9 +85,14 @@ impl ClaimGatherer {
         }
     }
 
-    /// Returns the default `as_of` for a read.
+    /// This node's time for reads. Only a single node must keep below its logged ceiling, since its
+    /// answers are final at once.
     pub(crate) fn now(&self) -> Stamp {
-        self.node.store.reader().now(self.node.clock.wall_ms())
+        let logged = self.node.store.reader().now(self.node.clock.wall_ms());
+        match self.node.is_alone() {
+            true => logged,
+            false => logged.max(self.ago(Duration::from_millis(1))),
+        }
     }
 
     /// Returns the cores for the next part of a long scan. One core stays free while single
@@ -110,76 +112,6 @@ impl ClaimGatherer {
     ) -> Result<T, ReadError> {
         let caches = Arc::clone(&self.caches);
         let read = self.node.store.read(move |reader| work(reader, &caches));
-        read.await.or(Err(ReadError::Fault))?
-    }
-
-    /// Returns the operators' rulings at `as_of`, with the identities that links make.
-    pub(crate) async fn linked_standing(
-        &self,
-        as_of: Stamp,
-    ) -> Result<Arc<AuthorStanding>, ReadError> {
-        let ruled = self.node.standing(as_of);
-        if matches!(
-            self.node.store.reader().has_none(ReferenceKind::Opaque),
-            Ok(true)
-        ) {
-            return Ok(ruled);
-        }
-        let read = self.read_store(move |reader, caches| {
-            let linked = caches.identities.linked(reader, &ruled, as_of);
-            Ok(linked
-                .map_err(|error| to_client_error(&error))?
-                .unwrap_or(ruled))
-        });
-        read.await
-    }
-
-    /// Returns the aliases in force at `as_of`, for a read restricted to `within`.
-    pub(crate) async fn aliases_within(
-        &self,
-        within: &SubjectScope,
-        as_of: Stamp,
-    ) -> Result<FollowedAliases, ReadError> {
-        Ok(FollowedAliases {
-            set: self.alias_set(self.node.standing(as_of), as_of).await?,
-            within: within.clone(),
-            below: None,
-        })
-    }
-
-    /// Returns the aliases between subjects under `prefix`, stated by curators of that whole
-    /// prefix.
-    pub(crate) async fn aliases_below(
-        &self,
-        prefix: Option<&Subject>,
-        as_of: Stamp,
-    ) -> Result<FollowedAliases, ReadError> {
-        let whole = Vec::from_iter(prefix.map(Subject::as_str));
-        let mut standing = self.node.standing(as_of).on(&whole).into_owned();
-        standing.prefix_curators.clear();
-        Ok(FollowedAliases {
-            set: self.alias_set(Arc::new(standing), as_of).await?,
-            within: SubjectScope::Every,
-            below: prefix.cloned(),
-        })
-    }
-
-    async fn alias_set(
-        &self,
-        standing: Arc<AuthorStanding>,
-        as_of: Stamp,
-    ) -> Result<Arc<AliasSet>, ReadError> {
-        if let Some(set) = (self.caches.aliases).cached(self.node.store.reader(), &standing, as_of)
-        {
-            return Ok(set);
-        }
-        let has_none = |relation| matches!(self.node.store.reader().has_none(relation), Ok(true));
-        if has_none(ReferenceKind::Alias) && has_none(ReferenceKind::Opaque) {
-            return Ok(Arc::default());
-        }
-        let caches = Arc::clone(&self.caches);
-        let read =
-            (self.node.store).read(move |reader| caches.aliases.get(reader, standing, as_of));
         read.await.or(Err(ReadError::Fault))?
     }
 }

@@ -7,7 +7,7 @@ use crate::read::gather::all_owners::from_all;
 use crate::read::gather::ask::{AskError, ScanAnswer};
 use crate::read::gather::merge::{AnswerReach, NodeAnswer, UnitedAnswers, unite};
 use crate::read::gather::shares::share_of;
-use crate::read::plan::{ALL_STATEMENTS, request};
+use crate::read::plan::ALL_STATEMENTS;
 use crate::read::scan::ScannedQuestion;
 
 use ::cluster::placement::PlacementTable;
@@ -15,13 +15,13 @@ use ::cluster::replication::read::one::{Output, ReadOne, ReadOutcome, Settings};
 use ::cluster::replication::read::{Input, ReadReplica};
 use ::cluster::timing::hedge_allowance;
 use ::cluster::{Millis, NodeId};
-use api::database::{Consistency, QueryPlan, ReadError};
+use api::database::{Consistency, ReadError};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use model::record::Subject;
 use model::{Home, Stamp};
 use node_transport::rpc::CallError;
-use proto::{HomeSet, ScanRequest, ValidMoments, VoteForm};
+use proto::{HomeSet, ScanRequest};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -101,30 +101,6 @@ impl ClaimGatherer {
             }
             (Consistency::One, Some(subject)) => self.from_one(Home::of(subject), request).await,
         }
-    }
-
-    /// Gathers the records on a plan's questions without resolving them.
-    pub(crate) async fn found(
-        self: &Arc<Self>,
-        plan: &QueryPlan,
-        votes: VoteForm,
-    ) -> Result<Vec<ScannedQuestion>, ReadError> {
-        self.replica.must_answer()?;
-        let latest = self
-            .node
-            .ahead_of(self.node.store.reader().now(self.node.clock.wall_ms()));
-        let request = ScanRequest {
-            votes,
-            abridge: false,
-            agent: None,
-            valid: ValidMoments::Unknown,
-            ..request(plan, (latest, latest), None, plan.limit.get())
-        };
-        Ok(self
-            .gather(plan.consistency, &plan.selection.subject, request)
-            .await?
-            .united
-            .found)
     }
 
     /// Scans the local store of a single node, which holds all partitions.

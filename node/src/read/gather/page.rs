@@ -2,7 +2,6 @@
 
 use crate::read::curation::aliases::FollowedAliases;
 use crate::read::curation::rules::may_have_rules;
-use crate::read::gather::ClaimGatherer;
 use crate::read::gather::aliased_list::{AliasedList, gather_again, gather_list};
 use crate::read::gather::by_name::{NamedThing, ThingRequest, gather_by};
 use crate::read::gather::companions::with_companions;
@@ -11,6 +10,7 @@ use crate::read::past::needs_the_past;
 use crate::read::plan::{WantedClaims, may_pass_only_old_claims, recent_statements, request};
 use crate::read::scan::ScannedQuestion;
 use crate::read::scan::selection::{is_answered, is_selected};
+use crate::read::view::ReadView;
 use api::database::{AnswerPage, ConflictFilter, Consistency, QueryPlan, ReadError, ValidAt};
 use model::identities::Identities;
 use model::lens::AuthorStanding;
@@ -20,7 +20,6 @@ use model::{Question, Stamp};
 use proto::VoteForm;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 /// Maximum number of consecutive scans for one page.
 const ROUNDS_MAX: usize = 64;
@@ -46,16 +45,16 @@ pub(crate) struct GatheredPage {
 /// Like [`gather_page`], but gathers again with all replaced claims if an answer needs some that no
 /// owner could know to send. In that case it sets `reads_past` in the plan.
 pub(crate) async fn gather_for_answers(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     plan: &mut QueryPlan,
     wanted: WantedClaims,
 ) -> Result<GatheredPage, ReadError> {
-    let gathered = gather_page(gatherer, plan, wanted).await?;
+    let gathered = gather_page(view, plan, wanted).await?;
     let statements = recent_statements(plan);
     if !(gathered.found.iter()).any(|it| it.may_be_cut(statements)) {
         return Ok(gathered);
     }
-    let standing = Box::pin(gatherer.linked_standing(gathered.page.as_of)).await?;
+    let standing = Box::pin(view.standing(gathered.page.as_of)).await?;
     let lacks_claims = |found: &ScannedQuestion| {
         may_pass_only_old_claims(&plan.filter) && !is_answered(plan, found, &standing.identities)
             || needs_the_past(found, &standing.on(&[found.question.subject.as_str()]))
@@ -65,61 +64,46 @@ pub(crate) async fn gather_for_answers(
     }
     drop(gathered);
     plan.reads_past = true;
-    Box::pin(gather_page(gatherer, plan, wanted)).await
+    Box::pin(gather_page(view, plan, wanted)).await
 }
 
 /// Gathers the records on the next questions of a plan, from whichever nodes hold them.
 pub(crate) async fn gather_page(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     plan: &QueryPlan,
     wanted: WantedClaims,
 ) -> Result<GatheredPage, ReadError> {
-    gatherer.replica.must_answer()?;
-    let now = gatherer.now();
-    let began = gatherer.ago(Duration::from_millis(1));
-    let latest = latest_stamp(gatherer, now);
+    let view = &*view.with(plan.consistency).await?;
+    let latest = view.latest();
     let as_of = plan.as_of.map_or(latest, |as_of| as_of.min(latest));
-    let mut now = gatherer.not_before_own_writes(now);
-    let mut global_age_ms = gatherer.replica.global_age_ms();
-    if plan.consistency == Consistency::All && !gatherer.node.is_alone() {
-        // `query_fresh` has fetched the global records, whose stamps may be ahead, too.
-        now = now.max(gatherer.node.store.last_stamp().min(latest));
-        global_age_ms = Some(0);
-    }
     // A similarity search is never final: newer claims may displace the earlier nearest ones.
     let is_fixed = plan.selection.near.is_none() || plan.selection.subject.is_some();
-    let stable_at = gatherer.replica.global_stable_at().filter(|_| is_fixed);
+    let stable_at = view.global_stable_at.filter(|_| is_fixed);
     let selection = &plan.selection;
     let aliases = match selection.follow_aliases {
-        true => gatherer.aliases_within(&selection.within, as_of).await?,
+        true => view.aliases_within(&selection.within, as_of).await?,
         false => FollowedAliases::none(&selection.within),
     };
     let (names, gathered) =
-        gather_questions(gatherer, plan, &aliases, (now, as_of), wanted).await?;
+        gather_questions(view, plan, &aliases, (view.now(), as_of), wanted).await?;
     let found = gathered.united.found;
     let mut page = AnswerPage {
         copies_consulted: gathered.copies,
-        freshness_ms: older(gathered.freshness_ms, global_age_ms),
+        freshness_ms: older(gathered.freshness_ms, view.global_age_ms),
         stable_at: stable_at.min(gathered.stable_at),
         next: gathered.united.looked_to,
         names,
         too_many_names: (found.iter())
             .flat_map(|found| aliases.unfollowed(&found.question))
             .collect(),
-        ..empty_page(gatherer, as_of)
+        ..view.empty_page(as_of)
     };
     if plan.as_of.is_none() {
-        // Use the latest stamp seen, but no earlier than this node's own time.
         let seen = found.iter().flat_map(|found| &found.claims);
         let seen = seen.map(|held| held.record.stamp());
-        let mut now = gatherer.not_before_own_writes(now); // the owners may have caught up since
-        if page.next.is_some() {
-            // The next pages are as of this time too, and may have later claims than this one.
-            now = now.max(began.min(latest));
-        }
-        page.as_of = seen.fold(now.max(aliases.changed_at()), Stamp::max);
+        page.as_of = view.time_covering(seen.chain([aliases.changed_at()]));
     }
-    let standing = gatherer.node.standing(page.as_of);
+    let standing = view.rulings(page.as_of);
     page.lenses = standing.lenses;
     let gathered = GatheredPage {
         page,
@@ -128,48 +112,14 @@ pub(crate) async fn gather_page(
         standing,
     };
     match may_have_rules(&gathered.standing) {
-        true => Box::pin(with_companions(gatherer, gathered, plan, Arc::default())).await,
+        true => Box::pin(with_companions(view, gathered, plan, Arc::default())).await,
         false => Ok(gathered),
     }
 }
 
-/// Returns the highest stamp that a read must include to see every acknowledged write. In a
-/// cluster, other nodes' clocks may be ahead of this one.
-pub(crate) fn latest_stamp(gatherer: &ClaimGatherer, now: Stamp) -> Stamp {
-    match gatherer.node.is_alone() {
-        true => now,
-        false => gatherer.node.ahead_of(now),
-    }
-}
-
-/// Chooses the `as_of` of a read in several parts, such as a table, unless it is `wanted`. Unlike a
-/// query, such a read cannot derive its time from the claims that it finds. Nor can it take this
-/// node's read time, which stands still while only other nodes store records.
-pub(crate) async fn scan_time(
-    gatherer: &Arc<ClaimGatherer>,
-    consistency: Consistency,
-    wanted: Option<Stamp>,
-) -> Result<Stamp, ReadError> {
-    let node = &gatherer.node;
-    gatherer.replica.must_answer()?;
-    if consistency == Consistency::All && !node.is_alone() {
-        Box::pin(gatherer.catch_up_with_all()).await?;
-    } else if gatherer.is_current() {
-        // An owner gives a late record a new stamp, which `as_of` must cover.
-        Box::pin(gatherer.catch_up_everywhere()).await?;
-    }
-    let now = gatherer.not_before_own_writes(gatherer.now());
-    let latest = latest_stamp(gatherer, now);
-    let present = match consistency {
-        Consistency::One => now.max(node.stamp_now()).max(node.store.last_stamp()),
-        Consistency::All => latest,
-    };
-    Ok(wanted.unwrap_or(present).min(latest))
-}
-
 /// Gathers the questions of one page. Also returns the subject's names, if aliases were considered.
 pub(super) async fn gather_questions(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     plan: &QueryPlan,
     aliases: &FollowedAliases,
     times: (Stamp, Stamp),
@@ -207,10 +157,7 @@ pub(super) async fn gather_questions(
         scan
     };
     let identities = match plan.filter.agent.or(plan.filter.without) {
-        Some(_) => Box::pin(gatherer.linked_standing(times.1))
-            .await?
-            .identities
-            .clone(),
+        Some(_) => Box::pin(view.standing(times.1)).await?.identities.clone(),
         None => Identities::default(),
     };
     let may_be_answered = |found: &ScannedQuestion| {
@@ -229,7 +176,7 @@ pub(super) async fn gather_questions(
     } {
         let scan = scan(after.take(), questions_left(plan, &found));
         let gathered = match (list.as_mut().filter(|_| !is_ranked), joined) {
-            (Some(list), _) => Box::pin(gather_list(gatherer, list, plan, scan)).await?,
+            (Some(list), _) => Box::pin(gather_list(&view.gatherer, list, plan, scan)).await?,
             (None, Some(shown)) => {
                 let thing = NamedThing {
                     shown: shown.clone(),
@@ -237,14 +184,14 @@ pub(super) async fn gather_questions(
                     read: Vec::new(),
                 };
                 Box::pin(gather_by(
-                    gatherer,
+                    &view.gatherer,
                     thing,
                     ThingRequest::of(plan, aliases, &scan),
                 ))
                 .await?
             }
             (None, None) => {
-                gatherer
+                view.gatherer
                     .gather(plan.consistency, &selection.subject, scan)
                     .await?
             }
@@ -262,7 +209,7 @@ pub(super) async fn gather_questions(
     if let Some(list) = list.as_mut().filter(|_| is_ranked) {
         let scan = scan(None, 1);
         let wanted = ThingRequest::of(plan, aliases, &scan);
-        let gathered = Box::pin(gather_again(gatherer, list, found, wanted)).await?;
+        let gathered = Box::pin(gather_again(&view.gatherer, list, found, wanted)).await?;
         found = all.count_in(gathered).found;
     }
     if names.len() == 1 && !selection.follow_aliases {
@@ -271,28 +218,6 @@ pub(super) async fn gather_questions(
     all.united.found = found;
     all.united.looked_to = after;
     Ok((names, all))
-}
-
-/// Builds a page of query results at `as_of` that contains no answers.
-pub(crate) fn empty_page(gatherer: &ClaimGatherer, as_of: Stamp) -> AnswerPage {
-    AnswerPage {
-        answers: Vec::new(),
-        next: None,
-        next_period: None,
-        as_of,
-        lenses: gatherer.node.standing(as_of).lenses,
-        placement_epoch: gatherer.node.epoch().0,
-        copies_consulted: 0,
-        freshness_ms: None,
-        stable_at: None,
-        damaged: Vec::new(),
-        may_be_incomplete: false,
-        is_stale: gatherer.may_be_stale(),
-        abridged: Vec::new(),
-        names: Vec::new(),
-        too_many_names: BTreeSet::new(),
-        relayed: None,
-    }
 }
 
 /// How many more questions are likely to fill the page.

@@ -5,8 +5,8 @@
 //! the rank of its best claim that is. If a higher-ranked claim is in force, the question was on an
 //! earlier page.
 
-use crate::read::query::QueryCoordinator;
 use crate::read::query::pages::{PAGE_PERIODS, answer_page, whole_timelines};
+use crate::read::view::ReadView;
 use crate::read::views::search::search;
 use api::database::{
     AnsweredMatch, ClaimView, HitPage, QueryPlan, ReadError, ResolvedQuestion, SearchPage,
@@ -33,23 +33,16 @@ const IN_FLIGHT_MAX: usize = 8;
 
 /// Runs a search, and resolves each question found with the query options in `terms`.
 pub(crate) async fn hit_page(
-    queries: &Arc<QueryCoordinator>,
+    view: &ReadView,
     plan: SearchPlan,
     terms: &QueryPlan,
 ) -> Result<HitPage, ReadError> {
-    Box::pin(
-        PageRequest {
-            queries,
-            plan,
-            terms,
-        }
-        .page(),
-    )
-    .await
+    let view = &*view.with(terms.consistency).await?;
+    Box::pin(PageRequest { view, plan, terms }.page()).await
 }
 
 struct PageRequest<'a> {
-    queries: &'a Arc<QueryCoordinator>,
+    view: &'a ReadView,
     plan: SearchPlan,
     terms: &'a QueryPlan,
 }
@@ -60,7 +53,7 @@ impl PageRequest<'_> {
         let is_first_page = self.plan.search.below.is_none();
         // Fetch extra matches, since some matching claims may have been replaced.
         self.plan.limit = self.plan.limit.saturating_add(limit);
-        let mut batch = search(&self.queries.gatherer, self.plan.clone()).await?;
+        let mut batch = search(self.view, self.plan.clone()).await?;
         let mut page = HitPage {
             first: SearchPage {
                 found: Vec::new(),
@@ -124,7 +117,7 @@ impl PageRequest<'_> {
             }
             self.plan.search.below = end;
             self.plan.limit = self.plan.limit.saturating_add(matches).min(BATCH_MAX);
-            batch = search(&self.queries.gatherer, self.plan.clone()).await?;
+            batch = search(self.view, self.plan.clone()).await?;
         }
     }
 
@@ -136,7 +129,7 @@ impl PageRequest<'_> {
         is_first_page: bool,
     ) -> Result<Option<AnsweredMatch>, ReadError> {
         let question = self.terms.on(&found.question);
-        let mut page = answer_page(self.queries, question.clone().unrelayed()).await?;
+        let mut page = answer_page(self.view, question.clone().unrelayed()).await?;
         let mut answers = page.answers.clone();
         // With validity ignored, each year's claim replaces the previous one. Resolve each period
         // too, since the replaced claim is still in force in its own.
@@ -152,7 +145,7 @@ impl PageRequest<'_> {
                 limit: PAGE_PERIODS,
                 ..question.clone()
             };
-            answers.extend(whole_timelines(self.queries, each).await?.answers);
+            answers.extend(whole_timelines(self.view, each).await?.answers);
         }
         let ids = self.matching(&answers);
         let best = match ids.contains(&found.rank.id) && (is_first_page || ids.len() == 1) {
@@ -275,7 +268,7 @@ impl PageRequest<'_> {
             plan.search.subjects = vec![SubjectPart::One(question.subject.clone())];
             plan.search.predicate = Some(question.predicate.clone());
             plan.search.below = None;
-            let found = search(&self.queries.gatherer, plan).await?.found;
+            let found = search(self.view, plan).await?.found;
             best.extend(found.into_iter().find(|found| ids.contains(&found.rank.id)));
         }
         Ok(best.into_iter().max_by_key(|found| found.rank))

@@ -8,7 +8,6 @@ mod relayed;
 mod staleness;
 mod tails;
 
-use crate::membership::LocalNode;
 use crate::read::curation::aliases::{FollowedAliases, composed_name};
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::page::gather_for_answers;
@@ -17,8 +16,8 @@ use crate::read::resolve::answer::resolve_page;
 use crate::read::resolve::answer_cache::{AnswerCache, QuestionSize};
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::scan::companions::CompanionFinder;
+use crate::read::view::ReadView;
 use crate::read::views::search::must_have_length;
-use crate::replica::LocalReplica;
 use ::cluster::timing::hedge_allowance;
 use api::database::{AnswerPage, ClaimFilter, QueryPlan, ReadError, ValidAt};
 use api_types::access::SubjectScope;
@@ -45,41 +44,28 @@ const HEDGE_LATENCIES: u32 = 4;
 /// Upper bound on the wait before hedging a relayed answer, as a multiple of `read.hedge_ms`.
 const HEDGE_STRETCH_MAX: u32 = 10;
 
-/// Answers queries. Clones share their caches and limits.
-#[derive(Clone, Debug)]
-pub(crate) struct QueryCoordinator {
-    pub(crate) gatherer: Arc<ClaimGatherer>,
-    node: Arc<LocalNode>,
-    replica: Arc<LocalReplica>,
-    answers: Arc<AnswerCache>,
+/// The cache and the limits that all queries of a node share.
+#[derive(Debug)]
+pub(crate) struct QueryResources {
+    answers: AnswerCache,
     small_questions: Arc<ReadBatcher>,
     /// Allows only one very large question to be read at a time, to bound memory use.
-    large_questions: Arc<Semaphore>,
+    large_questions: Semaphore,
 }
 
-impl QueryCoordinator {
-    /// Creates a coordinator with empty caches.
-    pub(crate) fn new(node: Arc<LocalNode>, replica: Arc<LocalReplica>) -> Self {
+impl QueryResources {
+    pub(crate) fn new(answer_cache_bytes: usize) -> Self {
         Self {
-            gatherer: Arc::new(ClaimGatherer::new(Arc::clone(&node), Arc::clone(&replica))),
-            answers: Arc::new(AnswerCache::new(node.settings.answer_cache_bytes)),
-            node,
-            replica,
+            answers: AnswerCache::new(answer_cache_bytes),
             small_questions: Arc::default(),
-            large_questions: Arc::new(Semaphore::new(1)),
+            large_questions: Semaphore::new(1),
         }
     }
+}
 
-    /// Returns a coordinator for one request, which reads through `gatherer`.
-    pub(crate) fn through(&self, gatherer: ClaimGatherer) -> Self {
-        Self {
-            gatherer: Arc::new(gatherer),
-            ..self.clone()
-        }
-    }
-
+impl ReadView {
     /// Answers one page of a query.
-    pub(crate) async fn query(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
+    pub(crate) async fn query(&self, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
         if plan.selection.conflicts.is_some() {
             return Box::pin(self.sifted(plan)).await;
         }
@@ -101,7 +87,7 @@ impl QueryCoordinator {
     }
 
     /// Reads batches of questions until enough match the plan's conflict filter to fill a page.
-    async fn sifted(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
+    async fn sifted(&self, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
         let mut page = self.by_any_way(plan).await?;
         for _ in 1..SIFTINGS_MAX {
             let left = NonZeroUsize::new(plan.limit.get().saturating_sub(page.answers.len()));
@@ -121,17 +107,14 @@ impl QueryCoordinator {
         Ok(page)
     }
 
-    async fn by_any_way(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
+    async fn by_any_way(&self, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
         match plan.selection.follow_aliases {
             true => Box::pin(self.with_aliases(plan)).await,
             false => self.whole_page(plan).await,
         }
     }
 
-    async fn with_aliases(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
-        self.replica.must_answer()?;
-        // Read this before the aliases, so that it cannot cover an alias that arrives in between.
-        let stable_at = self.replica.global_stable_at();
+    async fn with_aliases(&self, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
         let Some(plain) = self.without_aliases(plan).await? else {
             return self.whole_page(plan).await;
         };
@@ -139,16 +122,14 @@ impl QueryCoordinator {
         // The question has no alias, but its reference values may, even in an answer that the
         // conflict filter dropped.
         if page.has_references() || plan.selection.conflicts.is_some() {
-            let aliases = self
-                .gatherer
-                .aliases_within(&plan.selection.within, Stamp::MAX);
+            let aliases = self.aliases_within(&plan.selection.within, Stamp::MAX);
             if !aliases.await?.is_empty() {
                 return self.whole_page(plan).await;
             }
         }
         Ok(AnswerPage {
             names: Vec::from_iter(plan.selection.subject.clone()),
-            stable_at: page.stable_at.min(stable_at),
+            stable_at: page.stable_at.min(self.global_stable_at),
             ..page
         })
     }
@@ -165,9 +146,8 @@ impl QueryCoordinator {
         ) else {
             return Ok(None);
         };
-        let now = self.gatherer.now();
-        let aliases = (self.gatherer.aliases_within(&selection.within, Stamp::MAX)).await?;
-        let mut is_plain = aliases.changed_at() <= now
+        let aliases = self.aliases_within(&selection.within, Stamp::MAX).await?;
+        let mut is_plain = aliases.changed_at() <= self.now()
             && composed_name(subject).is_none()
             && !aliases.concern(Some(&SubjectPart::One(subject.clone())), Some(predicate));
         if is_plain && aliases.aliased_predicates().next().is_some() {
@@ -189,8 +169,8 @@ impl QueryCoordinator {
         question: Question,
         aliases: FollowedAliases,
     ) -> Result<bool, ReadError> {
-        let standing = self.node.standing(Stamp::MAX);
-        let found = self.gatherer.read_store(move |reader, caches| {
+        let standing = self.rulings(Stamp::MAX);
+        let found = self.read_store(move |reader, caches| {
             let finder = CompanionFinder::new(reader, caches, &standing, Stamp::MAX);
             Ok(!finder.under(&aliases, &[]).of(&question)?.is_empty())
         });
@@ -198,7 +178,7 @@ impl QueryCoordinator {
     }
 
     /// Reads one page, and reads it again if an answer needs votes or replaced claims.
-    async fn whole_page(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
+    async fn whole_page(&self, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
         let mut plan = Cow::Borrowed(plan);
         loop {
             let page = self.one_page(&plan).await?;
@@ -209,30 +189,28 @@ impl QueryCoordinator {
         }
     }
 
-    async fn one_page(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
-        self.replica.must_answer()?;
-        let now = self.gatherer.now();
+    async fn one_page(&self, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
         if lists_all_of_an_agent(plan) {
             match Box::pin(self.gather_and_resolve(plan.clone(), WantedClaims::All)).await {
                 Err(ReadError::TooManyClaims { .. } | ReadError::TooLarge { .. }) => {}
                 listed => return listed,
             }
         }
-        let page = match self.from_own_store(plan, now, QuestionSize::Any).await? {
+        let page = match self.from_own_store(plan, QuestionSize::Any).await? {
             OwnAnswer::Page(page) => *page,
             OwnAnswer::None | OwnAnswer::TooLarge => Box::pin(self.from_others(plan)).await?,
         };
         if page.abridged.is_empty() || !plan.selection.is_one_question() {
             return Ok(page);
         }
-        let _turn = self.large_questions.acquire().await;
+        let _turn = self.gatherer.queries.large_questions.acquire().await;
         let wanted = WantedClaims::ThatCountAlone;
         Box::pin(self.gather_and_resolve(plan.clone(), wanted)).await
     }
 
     /// Answers one page without the answer cache: from a relayed answer, or by gathering the
     /// claims.
-    async fn from_others(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
+    async fn from_others(&self, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
         if plan.selection.is_ranked() {
             return Box::pin(self.nearest(plan.clone())).await;
         }
@@ -242,15 +220,16 @@ impl QueryCoordinator {
         let Some(ask) = ask else {
             let page = from_claims().await?;
             if plan.selection.near.is_some() && page.answers.is_empty() {
-                Box::pin(must_have_length(&self.gatherer, plan)).await?;
+                Box::pin(must_have_length(self, plan)).await?;
             }
             return Ok(page);
         };
         // Fetch the claims themselves only if the owner fails or is slow to respond.
-        let hedge = self.node.settings.read_hedge;
-        let usual = self.node.peers.latency(ask.0).unwrap_or_default();
+        let node = &self.gatherer.node;
+        let hedge = node.settings.read_hedge;
+        let usual = node.peers.latency(ask.0).unwrap_or_default();
         let hedge = (usual * HEDGE_LATENCIES).clamp(hedge, hedge * HEDGE_STRETCH_MAX);
-        let hedge = hedge.max(hedge_allowance(self.node.peers.round_trip(ask.0).distance()).into());
+        let hedge = hedge.max(hedge_allowance(node.peers.round_trip(ask.0).distance()).into());
         let mut answer = pin!(self.answer_of_another(ask));
         match timeout(hedge, &mut answer).await {
             Ok(Some(page)) => Ok(page),
@@ -280,16 +259,15 @@ impl QueryCoordinator {
             plan.reads_past = true;
             plan.filter.source = None; // the index knows only the source that a claim names
         }
-        let gathered = gather_for_answers(&self.gatherer, &mut plan, wanted).await?;
+        let gathered = gather_for_answers(self, &mut plan, wanted).await?;
         (plan.limit, plan.filter.source) = (limit, source);
-        (self.gatherer)
-            .read_store(move |reader, caches| resolve_page(gathered, &plan, reader, caches))
+        self.read_store(move |reader, caches| resolve_page(gathered, &plan, reader, caches))
             .await
     }
 
     async fn has_confirmed_claims(&self, source: RecordId) -> Result<bool, ReadError> {
-        let standing = self.node.standing(Stamp::MAX);
-        let found = self.gatherer.read_store(move |reader, caches| {
+        let standing = self.rulings(Stamp::MAX);
+        let found = self.read_store(move |reader, caches| {
             let mut context = ClaimContext::new((reader, caches), standing, Stamp::MAX);
             Ok(context.has_confirmed_claims(source)?)
         });
@@ -298,13 +276,10 @@ impl QueryCoordinator {
 
     /// Whether this node may answer for a partition from its own store, without asking others.
     fn reads_by_itself(&self, home: Home) -> bool {
-        let reads = || {
-            self.node
-                .table()
-                .is_some_and(|table| table.readers(home).any(|node| node == self.node.id))
-        };
-        let is_eligible = || reads() && self.replica.is_eligible(self.node.id, home);
-        self.node.is_alone() || (!self.gatherer.is_current() && is_eligible())
+        let ClaimGatherer { node, replica, .. } = &*self.gatherer;
+        let reads = || node.table().is_some_and(|table| table.reads(node.id, home));
+        let is_eligible = || reads() && replica.is_eligible(node.id, home);
+        node.is_alone() || (!self.gatherer.is_current() && is_eligible())
     }
 }
 

@@ -1,23 +1,19 @@
 //! Answers similarity queries: the questions with the nearest claims come first.
 
 use crate::read::plan::WantedClaims;
-use crate::read::query::QueryCoordinator;
 use crate::read::scan::similar::FOUND_MAX;
+use crate::read::view::ReadView;
 use crate::read::views::search::must_have_length;
 use api::database::{AnswerPage, ClaimFilter, QueryPlan, ReadError, ResolvedQuestion};
 
 use model::lens::Millionths;
 use std::cmp::Reverse;
 use std::num::NonZeroUsize;
-use std::sync::Arc;
 
-impl QueryCoordinator {
+impl ReadView {
     /// Returns one page of the questions whose claims are most similar to the plan's vector or
     /// image.
-    pub(super) async fn nearest(
-        self: &Arc<Self>,
-        plan: QueryPlan,
-    ) -> Result<AnswerPage, ReadError> {
+    pub(super) async fn nearest(&self, plan: QueryPlan) -> Result<AnswerPage, ReadError> {
         let limit = plan.limit.get();
         let after = plan.after.clone();
         // Add one to detect a next page, and double that because some claims may be replaced.

@@ -3,14 +3,14 @@
 //! Small questions that arrive together are read in one batch. A large question is read separately
 //! afterwards, so that it does not delay them.
 
+use crate::read::gather::ClaimGatherer;
 use crate::read::gather::owners::older;
-use crate::read::gather::page::{empty_page, latest_stamp};
 use crate::read::gather::tenure::HomeTenure;
 use crate::read::plan::request;
-use crate::read::query::QueryCoordinator;
 use crate::read::resolve::answer_cache;
 use crate::read::resolve::answer_cache::joined::JoinedNames;
 use crate::read::resolve::answer_cache::{CacheableAnswer, QuestionSize, UncachedQuestion};
+use crate::read::view::ReadView;
 use api::database::{AnswerPage, QueryPlan, ReadError};
 use model::{Home, Stamp};
 use node_transport::batching::{OpenBatch, RequestBatcher};
@@ -36,13 +36,12 @@ pub(super) enum OwnAnswer {
     None,
 }
 
-impl QueryCoordinator {
+impl ReadView {
     /// Answers a cacheable single-question query locally, if this node may answer for the
     /// partitions of all names of its subject.
     pub(super) async fn from_own_store(
-        self: &Arc<Self>,
+        &self,
         plan: &QueryPlan,
-        now: Stamp,
         size: QuestionSize,
     ) -> Result<OwnAnswer, ReadError> {
         let home = plan.selection.subject.as_ref().map(Home::of);
@@ -52,15 +51,14 @@ impl QueryCoordinator {
         let Some(mut key) = answer_cache::key(plan) else {
             return Ok(OwnAnswer::None);
         };
-        // Read this before the aliases and the standing, so that it cannot cover an alias or a
-        // ruling that arrives in between.
-        let global_stable_at = self.replica.global_stable_at();
+        let ClaimGatherer { node, replica, .. } = &*self.gatherer;
+        let now = self.now();
         let mut homes = HomeSet::from_iter([home]);
         let mut joined = None;
         let mut aliases_as_of = Stamp::MAX;
         if plan.selection.follow_aliases {
-            aliases_as_of = latest_stamp(&self.gatherer, now);
-            let aliases = (self.gatherer).aliases_within(&plan.selection.within, aliases_as_of);
+            aliases_as_of = self.latest();
+            let aliases = self.aliases_within(&plan.selection.within, aliases_as_of);
             let names = JoinedNames::of(&plan.selection, Box::pin(aliases).await?);
             let Some(names) = names.filter(|it| it.aliases.changed_at() <= now) else {
                 return Ok(OwnAnswer::None);
@@ -74,29 +72,30 @@ impl QueryCoordinator {
             names.extend_key(&mut key);
             joined = Some(names);
         }
-        let tenure = HomeTenure::begin(&self.node, homes);
-        if self.gatherer.catch_up(self.node.id, homes).await.is_err() {
+        let tenure = HomeTenure::begin(node, homes);
+        if self.gatherer.catch_up(node.id, homes).await.is_err() {
             return Ok(OwnAnswer::None);
         }
-        let freshness_ms = match self.node.is_alone() {
+        let freshness_ms = match node.is_alone() {
             true => Some(0),
-            false => older(
-                self.replica.cutoff_age_ms(&homes),
-                self.replica.global_age_ms(),
-            ),
+            false => older(replica.cutoff_age_ms(&homes), self.global_age_ms),
         };
-        let stable_at = self.replica.stable_at(&homes).min(global_stable_at);
-        let standing = self.node.standing(now);
+        let stable_at = replica.stable_at(&homes).min(self.global_stable_at);
+        let standing = self.rulings(now);
         let mut page = Box::new(AnswerPage {
             copies_consulted: 1,
             freshness_ms,
             stable_at,
-            ..empty_page(&self.gatherer, now)
+            ..self.empty_page(now)
         });
-        let cached = self.answers.get((&key, joined.as_ref()), &standing, now);
+        let cached = self
+            .gatherer
+            .queries
+            .answers
+            .get((&key, joined.as_ref()), &standing, now);
         let lookups = match cached {
-            Some(_) => &self.node.store.metrics().readers.cache_hits,
-            None => &self.node.store.metrics().readers.cache_misses,
+            Some(_) => &node.store.metrics().readers.cache_hits,
+            None => &node.store.metrics().readers.cache_misses,
         };
         let answer = match cached {
             Some(cached) => CacheableAnswer::Whole(cached),
@@ -108,7 +107,7 @@ impl QueryCoordinator {
                     now,
                     standing,
                 });
-                self.read_in_pool(question, size).await?
+                self.gatherer.read_in_pool(question, size).await?
             }
         };
         if tenure.confirm().is_err() {
@@ -117,7 +116,7 @@ impl QueryCoordinator {
         match answer {
             CacheableAnswer::Whole(answer) => {
                 let seen = answer.claims.iter().map(|claim| claim.received_at);
-                page.as_of = seen.fold(self.gatherer.not_before_own_writes(now), Stamp::max);
+                page.as_of = self.time_covering(seen);
                 // A claim arrived after the aliases were read, and so may an alias have.
                 if page.as_of > aliases_as_of {
                     return Ok(OwnAnswer::None);
@@ -132,14 +131,19 @@ impl QueryCoordinator {
         }
         Ok(OwnAnswer::Page(page))
     }
+}
 
+impl ClaimGatherer {
     async fn read_in_pool(
         self: &Arc<Self>,
         question: Arc<UncachedQuestion>,
         size: QuestionSize,
     ) -> ReadResult {
         let serve = |batch| Arc::clone(self).read_batch(batch);
-        let read = self.small_questions.call(Arc::clone(&question), serve);
+        let read = self
+            .queries
+            .small_questions
+            .call(Arc::clone(&question), serve);
         match read.await.or(Err(ReadError::Fault))? {
             Ok(CacheableAnswer::TooLarge) if size == QuestionSize::Any => {
                 let this = Arc::clone(self);
@@ -170,7 +174,7 @@ impl QueryCoordinator {
     ) -> ReadResult {
         let UncachedQuestion { plan, now, .. } = question;
         let request = request(plan, (*now, self.node.ahead_of(*now)), None, 1);
-        let store = (reader, &*self.gatherer.caches);
-        self.answers.make(question, &request, store, size)
+        let store = (reader, &*self.caches);
+        self.queries.answers.make(question, &request, store, size)
     }
 }

@@ -2,14 +2,12 @@
 //! may be incomplete.
 
 use crate::read::gather::find::must_know;
-use crate::read::gather::page::{empty_page, scan_time};
-use crate::read::query::QueryCoordinator;
 use crate::read::query::tails::tail_page;
+use crate::read::view::ReadView;
 use api::database::{AnswerPage, QueryPlan, ReadError};
 use model::Home;
 use model::search::SubjectPart;
 use std::num::NonZeroUsize;
-use std::sync::Arc;
 
 /// Maximum number of extra pages read to complete one question's periods.
 const PERIOD_PAGES_MAX: usize = 10;
@@ -17,16 +15,13 @@ const PERIOD_PAGES_MAX: usize = 10;
 pub(crate) const PAGE_PERIODS: NonZeroUsize = NonZeroUsize::new(20_000).unwrap();
 
 /// Answers one page of a query, within the subjects that its access key may read.
-pub(crate) async fn answer_page(
-    queries: &Arc<QueryCoordinator>,
-    plan: QueryPlan,
-) -> Result<AnswerPage, ReadError> {
+pub(crate) async fn answer_page(view: &ReadView, plan: QueryPlan) -> Result<AnswerPage, ReadError> {
     let selection = &plan.selection;
     if selection.model().is_some() {
-        must_know(&queries.gatherer, "model")?;
+        must_know(&view.gatherer, "model")?;
     }
     if let (Some(tail), None) = (&selection.tail, &selection.subject) {
-        return Box::pin(tail_page(queries, &plan, tail)).await;
+        return Box::pin(tail_page(view, &plan, tail)).await;
     }
     // A similarity query has one ranking across all subjects, so it cannot be split.
     let is_list = selection.subject.is_none() && selection.near.is_none();
@@ -34,18 +29,18 @@ pub(crate) async fn answer_page(
         .then(|| selection.within.parts(selection.prefix.as_ref()))
         .flatten()
     {
-        Some(parts) => Box::pin(over_parts(queries, plan, parts)).await,
-        None => of_one_part(queries, plan).await,
+        Some(parts) => Box::pin(over_parts(view, plan, parts)).await,
+        None => of_one_part(view, plan).await,
     }
 }
 
 /// Reads a page of periods, and extends it to the end of its last question's timeline unless that
 /// is too long.
 pub(crate) async fn whole_timelines(
-    queries: &Arc<QueryCoordinator>,
+    view: &ReadView,
     plan: QueryPlan,
 ) -> Result<AnswerPage, ReadError> {
-    let mut page = Box::pin(answer_page(queries, plan.clone())).await?;
+    let mut page = Box::pin(answer_page(view, plan.clone())).await?;
     for _ in 0..PERIOD_PAGES_MAX {
         let (Some(question), Some(_)) = (page.next.clone(), page.next_period) else {
             break;
@@ -56,7 +51,7 @@ pub(crate) async fn whole_timelines(
             limit: PAGE_PERIODS,
             ..plan.on(&question)
         };
-        page = page.and(Box::pin(answer_page(queries, rest)).await?);
+        page = page.and(Box::pin(answer_page(view, rest)).await?);
         page.next = Some(question);
     }
     Ok(page)
@@ -64,12 +59,13 @@ pub(crate) async fn whole_timelines(
 
 /// Fills one page from several subject ranges, which must be in ascending order.
 async fn over_parts(
-    queries: &Arc<QueryCoordinator>,
+    view: &ReadView,
     mut plan: QueryPlan,
     parts: Vec<SubjectPart>,
 ) -> Result<AnswerPage, ReadError> {
+    let view = &*view.with(plan.consistency).await?;
     if parts.len() > 1 && plan.as_of.is_none() {
-        plan.as_of = Some(scan_time(&queries.gatherer, plan.consistency, None).await?);
+        plan.as_of = Some(view.scan_time(plan.consistency, None).await?);
     }
     let mut page = None::<AnswerPage>;
     let after = plan.after.as_ref().map(|after| &after.subject);
@@ -77,7 +73,7 @@ async fn over_parts(
         let mut one = plan.clone();
         one.selection.narrow(part);
         let Some(mut before) = page.take() else {
-            page = Some(of_one_part(queries, one).await?);
+            page = Some(of_one_part(view, one).await?);
             continue;
         };
         let left = NonZeroUsize::new(plan.limit.get().saturating_sub(before.answers.len()));
@@ -86,28 +82,23 @@ async fn over_parts(
             before.next = before.next.or(last);
             return Ok(before);
         };
-        page = Some(before.and(of_one_part(queries, QueryPlan { limit, ..one }).await?));
+        page = Some(before.and(of_one_part(view, QueryPlan { limit, ..one }).await?));
     }
-    let gatherer = &queries.gatherer;
-    Ok(page.unwrap_or_else(|| empty_page(gatherer, plan.as_of.unwrap_or_else(|| gatherer.now()))))
+    Ok(page.unwrap_or_else(|| view.empty_page(plan.as_of.unwrap_or_else(|| view.now()))))
 }
 
-pub(super) async fn of_one_part(
-    queries: &Arc<QueryCoordinator>,
-    plan: QueryPlan,
-) -> Result<AnswerPage, ReadError> {
+pub(super) async fn of_one_part(view: &ReadView, plan: QueryPlan) -> Result<AnswerPage, ReadError> {
     // A part of a list does not report the aliases that it read, so any partition may matter.
     let subject = plan.selection.subject.as_ref();
     let home = subject
         .filter(|_| plan.selection.part_of.is_none())
         .map(Home::of);
-    let mut page = queries.query_fresh(plan).await?;
+    let mut page = view.query_fresh(plan).await?;
     let reads = |lacking| {
         home.is_none_or(|home| home == lacking)
             || page.names.iter().any(|name| Home::of(name) == lacking)
     };
-    page.may_be_incomplete =
-        queries.node.may_lack_records(reads) || queries.gatherer.may_miss_writes();
+    page.may_be_incomplete = view.may_be_incomplete(reads);
     match page.damaged.first() {
         Some(damaged) if page.answers.is_empty() && page.next.is_none() => {
             Err(ReadError::NotReady {

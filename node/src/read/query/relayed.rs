@@ -2,10 +2,10 @@
 //! that owner.
 
 use crate::read::curation::aliases::has_other_names;
-use crate::read::gather::page::empty_page;
 use crate::read::query::own_store::OwnAnswer;
-use crate::read::query::{QueryCoordinator, unread_part};
+use crate::read::query::unread_part;
 use crate::read::resolve::answer_cache::QuestionSize;
+use crate::read::view::ReadView;
 use ::cluster::NodeId;
 use api::database::{
     AnswerDetail, AnswerPage, QueryPlan, QuestionSelection, ReadError, RelayedAnswer,
@@ -16,9 +16,8 @@ use model::{Home, Question, Stamp};
 use proto::limits::{ANSWER_BYTES_MAX, ANSWER_IDS_MAX};
 use proto::{AnswerReply, AnswerRequest, Bytes, RelayOutcome, RelayedQuestion, WireAnswer};
 use serde_json::value::RawValue;
-use std::sync::Arc;
 
-impl QueryCoordinator {
+impl ReadView {
     /// Picks the nearest eligible owner to resolve a query, and builds its request. Returns `None`
     /// if the query cannot be relayed, or there is no such owner.
     pub(super) fn whom_to_ask_for_an_answer(
@@ -34,7 +33,7 @@ impl QueryCoordinator {
             return None;
         };
         // While earlier releases may be in the cluster, all questions share one default lens.
-        let settings = self.node.standing(Stamp::MAX).lenses;
+        let settings = self.rulings(Stamp::MAX).lenses;
         let inherited =
             (!settings.version.has(LensFeature::RuledSettings)).then_some(settings.default_lens);
         let question = Question {
@@ -49,7 +48,7 @@ impl QueryCoordinator {
             ..QueryPlan::by_default(question.clone(), plan.lens)
         };
         // A caller that asks for constraints also needs the claims behind them.
-        if self.node.is_alone()
+        if self.gatherer.node.is_alone()
             || self.gatherer.is_current()
             || plan.rule() == Some(Rule::Constraints)
             || plain != *plan
@@ -61,7 +60,7 @@ impl QueryCoordinator {
             .gatherer
             .candidates(Home::of(&question.subject))
             .into_iter()
-            .filter(|other| other.is_eligible && other.node != self.node.id);
+            .filter(|other| other.is_eligible && other.node != self.gatherer.node.id);
         let nearest = others.min_by_key(|other| (other.latency_us, other.node))?;
         Some((
             nearest.node,
@@ -84,9 +83,10 @@ impl QueryCoordinator {
         }
         let wants_brief = request.brief;
         let answered = self
+            .gatherer
             .node
             .peers
-            .answer(node, request, self.node.settings.read_deadline)
+            .answer(node, request, self.gatherer.node.settings.read_deadline)
             .await?;
         let WireAnswer {
             text,
@@ -109,19 +109,17 @@ impl QueryCoordinator {
             copies_consulted: 1,
             freshness_ms: Some(cutoff_age_ms),
             stable_at,
-            ..empty_page(&self.gatherer, as_of)
+            ..self.empty_page(as_of)
         })
     }
 
     /// Resolves questions that another node has relayed here. In a batch, large questions are
     /// deferred so that they do not delay the others.
     pub(crate) async fn answers_for_another(
-        self: &Arc<Self>,
+        &self,
         AnswerRequest(questions): AnswerRequest,
     ) -> Result<AnswerReply, ReadError> {
-        self.replica.must_answer()?;
-        self.node.store.state.note_single_request();
-        let now = self.gatherer.now();
+        self.gatherer.node.store.state.note_single_request();
         let size = match questions.len() {
             1 => QuestionSize::Any,
             _ => QuestionSize::Small,
@@ -129,7 +127,7 @@ impl QueryCoordinator {
         let bytes_max = ANSWER_BYTES_MAX / questions.len().max(1);
         let answer = |asked: RelayedQuestion| async move {
             let plan = QueryPlan::by_default(asked.question, asked.lens);
-            let answer = match self.from_own_store(&plan, now, size).await {
+            let answer = match self.from_own_store(&plan, size).await {
                 Ok(OwnAnswer::Page(page)) if unread_part(&plan, &page).is_none() => {
                     to_wire(&page, asked.brief)
                 }

@@ -5,10 +5,9 @@
 
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::find::{find_everywhere, must_know};
-use crate::read::gather::page::{empty_page, latest_stamp};
 use crate::read::plan::behind;
-use crate::read::query::QueryCoordinator;
 use crate::read::query::pages::of_one_part;
+use crate::read::view::ReadView;
 use api::database::{AnswerPage, Consistency, QueryPlan, ReadError};
 use model::search::{ClaimSearch, SubjectPart};
 use model::{Stamp, SubjectTail};
@@ -24,12 +23,12 @@ const PAGE_COST_MAX: usize = 8_192;
 
 /// Answers one page of the questions whose subjects end in `tail`.
 pub(super) async fn tail_page(
-    queries: &Arc<QueryCoordinator>,
+    view: &ReadView,
     plan: &QueryPlan,
     tail: &SubjectTail,
 ) -> Result<AnswerPage, ReadError> {
-    let replies = Box::pin(ask_owners(&queries.gatherer, plan, tail)).await?;
-    let mut page = page_without_answers(&queries.gatherer, plan, &replies);
+    let replies = Box::pin(ask_owners(&view.gatherer, plan, tail)).await?;
+    let mut page = page_without_answers(view, plan, &replies);
     let subjects = BTreeSet::from_iter(replies.into_iter().flat_map(|reply| reply.subjects));
     let mut looked_to = None;
     let mut cost = 0;
@@ -55,7 +54,7 @@ pub(super) async fn tail_page(
         one.selection.subject = Some(subject);
         one.selection.prefix = None;
         one.selection.tail = None;
-        let mut answered = Box::pin(of_one_part(queries, one)).await?;
+        let mut answered = Box::pin(of_one_part(view, one)).await?;
         answered.names.clear();
         cost += answered
             .answers
@@ -106,21 +105,14 @@ async fn ask_owners(
 }
 
 /// Describes the listing of subjects. It has no stable time, because owners report none for it.
-fn page_without_answers(
-    gatherer: &ClaimGatherer,
-    plan: &QueryPlan,
-    replies: &[FindReply],
-) -> AnswerPage {
-    let now = gatherer.now();
-    let seen = replies.iter().filter_map(|reply| reply.latest);
-    let seen = seen.fold(gatherer.not_before_own_writes(now), Stamp::max);
-    let as_of = plan.as_of.unwrap_or(seen).min(latest_stamp(gatherer, now));
+fn page_without_answers(view: &ReadView, plan: &QueryPlan, replies: &[FindReply]) -> AnswerPage {
+    let seen = view.time_covering(replies.iter().filter_map(|reply| reply.latest));
+    let as_of = plan.as_of.unwrap_or(seen).min(view.latest());
     AnswerPage {
         copies_consulted: 1,
-        freshness_ms: gatherer.replica.global_age_ms(),
+        freshness_ms: view.global_age_ms,
         may_be_incomplete: replies.iter().any(|reply| reply.is_behind)
-            || gatherer.node.may_lack_records(|_| true)
-            || gatherer.may_miss_writes(),
-        ..empty_page(gatherer, as_of)
+            || view.may_be_incomplete(|_| true),
+        ..view.empty_page(as_of)
     }
 }

@@ -7,6 +7,7 @@
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::page::gather_page;
 use crate::read::plan::WantedClaims;
+use crate::read::view::ReadView;
 use crate::replica::stable_time::CUTOFF_BACK_MS;
 use api::database::{QueryPlan, ReadError};
 use model::Stamp;
@@ -14,14 +15,11 @@ use model::lens::Rule;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::timeout;
 
 /// The stable time has stalled if it lags by this much. A healthy cluster needs 2 to 6 s.
 const STALLED_AFTER_MS: u64 = 8_000;
 /// The age of a provisional time: owners have closed it, and have had time to compare their sets.
 const PROVISIONAL_AGE_MS: u64 = CUTOFF_BACK_MS + 2_000;
-/// How long a read waits for the store to log a new ceiling of its clock.
-const CEILING_DEADLINE: Duration = Duration::from_secs(1);
 
 /// A time as of which a read can be repeated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,12 +43,13 @@ impl HorizonWatch {
         gatherer: &Arc<ClaimGatherer>,
     ) -> Result<Option<ReadHorizon>, ReadError> {
         let node = &gatherer.node;
-        let now = advance_clock(gatherer).await;
+        // An idle node's time would hold the stable time back.
+        let view = &ReadView::at_present(gatherer).await?;
         // A single node never receives records with earlier stamps.
         if node.is_alone() {
-            return Ok(Some(ReadHorizon::stable(now)));
+            return Ok(Some(ReadHorizon::stable(view.now())));
         }
-        let stable = stable_time(gatherer).await?;
+        let stable = stable_time(view).await?;
         let down = node.down();
         let is_away = |member| down.contains(&member) || node.is_laggard(member);
         let is_node_away = node.member_ids().into_iter().any(is_away);
@@ -94,21 +93,13 @@ impl ReadHorizon {
     }
 }
 
-/// Moves the node's read time to the present, and returns it. On an idle node the read time lags by
-/// up to a minute, and holds the stable time back. It keeps lagging if the disk accepts no write.
-pub(crate) async fn advance_clock(gatherer: &ClaimGatherer) -> Stamp {
-    let stamped = gatherer.node.store.stamps(1);
-    timeout(CEILING_DEADLINE, stamped).await.ok();
-    gatherer.now()
-}
-
 /// Returns a time that is stable in all partitions, if one is known.
-async fn stable_time(gatherer: &Arc<ClaimGatherer>) -> Result<Option<Stamp>, ReadError> {
+async fn stable_time(view: &ReadView) -> Result<Option<Stamp>, ReadError> {
     let plan = QueryPlan {
         limit: NonZeroUsize::MIN,
         ..QueryPlan::every(Rule::Skeptic.into())
     };
-    let gathered = Box::pin(gather_page(gatherer, &plan, WantedClaims::ThatCount)).await?;
+    let gathered = Box::pin(gather_page(view, &plan, WantedClaims::ThatCount)).await?;
     Ok(gathered.page.stable_at)
 }
 

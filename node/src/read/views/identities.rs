@@ -2,13 +2,12 @@
 
 use crate::read::curation::source_names::{NameView, TITLED_MAX};
 use crate::read::error::to_client_error;
-use crate::read::gather::ClaimGatherer;
+use crate::read::view::ReadView;
 use api::database::{IdentityPage, IdentityPlan, ListedIdentity, ReadError, TitledSource};
 use model::identities::KnownLink;
 use model::record::SourceClass;
 use model::{AgentId, Stamp, Timestamp};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use storage::reference::ReferenceAnchor;
 use storage::store::{self, PostingsEnd};
 use storage::stored::StoredRecord;
@@ -23,13 +22,12 @@ const LINKS_MAX: usize = 1_000;
 
 /// Looks up the identities that `plan` names.
 pub(crate) async fn list_identities(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     plan: IdentityPlan,
 ) -> Result<IdentityPage, ReadError> {
-    gatherer.replica.must_answer()?;
     let as_of = Stamp::MAX;
-    let ruled = gatherer.node.standing(as_of);
-    let read = gatherer.read_store(move |reader, caches| {
+    let ruled = view.rulings(as_of);
+    let read = view.read_store(move |reader, caches| {
         let list = || {
             let standing = &*caches.identities.standing(reader, &ruled, as_of)?;
             let view = NameView {

@@ -4,7 +4,7 @@ use crate::read::curation::editions::{EditionLookup, EditionView};
 use crate::read::curation::imports::{EndingKind, ImportRegister, KnownShare};
 use crate::read::curation::tables::{SourceTable, tables_of};
 use crate::read::error::ContextError;
-use crate::read::gather::ClaimGatherer;
+use crate::read::view::ReadView;
 use ::cluster::control::LIFELONG_SINCE;
 use api::database::{ImportPlace, ImportsPlan, NextImportPlan, ReadError};
 use api_types::access::SubjectScope;
@@ -24,12 +24,11 @@ const SHARES_A_PAGE: usize = 5_000;
 
 /// Lists one page of imports, the latest first.
 pub(crate) async fn list_imports(
-    gatherer: &ClaimGatherer,
+    view: &ReadView,
     plan: ImportsPlan,
 ) -> Result<ImportList, ReadError> {
-    gatherer.replica.must_answer()?;
-    let standing = gatherer.linked_standing(Stamp::MAX).await?;
-    let read = gatherer.read_store(move |reader, caches| {
+    let standing = view.standing(Stamp::MAX).await?;
+    let read = view.read_store(move |reader, caches| {
         let view = EditionView {
             reader,
             cache: &caches.editions,
@@ -53,14 +52,13 @@ pub(crate) async fn list_imports(
 
 /// Finds a name for a new import, and the latest import and the tables of its source.
 pub(crate) async fn next_import(
-    gatherer: &ClaimGatherer,
+    view: &ReadView,
     plan: NextImportPlan,
 ) -> Result<NextImport, ReadError> {
-    gatherer.replica.must_answer()?;
-    let standing = gatherer.linked_standing(Stamp::MAX).await?;
+    let standing = view.standing(Stamp::MAX).await?;
     let takes_editions = standing.has(LensFeature::TableEditions)
-        && gatherer.node.control_state().active_version() >= Some(LIFELONG_SINCE);
-    let read = gatherer.read_store(move |reader, caches| {
+        && view.control.active_version() >= Some(LIFELONG_SINCE);
+    let read = view.read_store(move |reader, caches| {
         let view = EditionView {
             reader,
             cache: &caches.editions,

@@ -6,7 +6,7 @@ use crate::read::curation::editions::{ALL_TABLE_EDITIONS, EditionView};
 use crate::read::curation::merge_starts::StartView;
 use crate::read::curation::tables::tables_of;
 use crate::read::error::ContextError;
-use crate::read::gather::ClaimGatherer;
+use crate::read::view::ReadView;
 use api::database::{MergeQuestion, ReadError, StoredMerge, TablePlan};
 use api_types::access::SubjectScope;
 use model::editions::ContentDigest;
@@ -24,14 +24,13 @@ use storage::stored::StoredRecord;
 /// Returns the state of the merge under a prefix. Reads all table editions, and all records of that
 /// merge.
 pub(crate) async fn stored_merge(
-    gatherer: &ClaimGatherer,
+    view: &ReadView,
     question: MergeQuestion,
 ) -> Result<StoredMerge, ReadError> {
-    gatherer.replica.must_answer()?;
-    let standing = gatherer.linked_standing(Stamp::MAX).await?;
-    let aliases = gatherer.aliases_within(&SubjectScope::Every, Stamp::MAX);
+    let standing = view.standing(Stamp::MAX).await?;
+    let aliases = view.aliases_within(&SubjectScope::Every, Stamp::MAX);
     let aliases = aliases.await?.set;
-    let read = gatherer.read_store(move |reader, caches| {
+    let read = view.read_store(move |reader, caches| {
         let view = EditionView {
             reader,
             cache: &caches.editions,
@@ -64,11 +63,11 @@ pub(crate) async fn stored_merge(
 
 /// Counts the merges that were changing rows of a table at `as_of`.
 pub(crate) async fn unfinished_merges(
-    gatherer: &ClaimGatherer,
+    view: &ReadView,
     plan: &TablePlan,
     as_of: Stamp,
 ) -> Result<u64, ReadError> {
-    let standing = gatherer.node.standing(as_of);
+    let standing = view.rulings(as_of);
     if standing.all_curators().next().is_none() {
         return Ok(0);
     }
@@ -77,7 +76,7 @@ pub(crate) async fn unfinished_merges(
     let is_read = move |merged: &Subject| {
         merged.as_str().ends_with('/') && selection.meets_table(&[merged.clone()].into())
     };
-    let read = gatherer.read_store(move |reader, caches| {
+    let read = view.read_store(move |reader, caches| {
         let view = StartView {
             reader,
             cache: &caches.merge_starts,

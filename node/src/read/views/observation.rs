@@ -12,6 +12,7 @@ use crate::read::gather::merge::UnitedAnswers;
 use crate::read::plan::request;
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::scan::ScannedQuestion;
+use crate::read::view::ReadView;
 use crate::read::views::horizon::HorizonWatch;
 use api::database::{QueryPlan, ReadError};
 use model::learning::ObservedQuestion;
@@ -75,7 +76,7 @@ pub(crate) async fn observe<Observer: QuestionObserver>(
 ) -> Result<Observer, ReadError> {
     let as_of = time.as_of;
     let mut plan = QueryPlan::every(Rule::Evidence.into());
-    let standing = gatherer.node.standing(as_of);
+    let standing = ReadView::as_is(gatherer)?.rulings(as_of);
     let whole = Vec::from_iter(prefix.as_ref().map(Subject::as_str));
     let teachers = Arc::new(standing.on(&whole).into_owned());
     plan.selection.prefix = prefix;
@@ -108,12 +109,11 @@ pub(crate) async fn until_settled(
 /// Returns the learning run in force for `prefix`, and whether it applies to every subject under
 /// it.
 pub(crate) async fn run_in_force(
-    gatherer: &ClaimGatherer,
+    gatherer: &Arc<ClaimGatherer>,
     prefix: Option<Subject>,
     as_of: Stamp,
 ) -> Result<(Option<RunInForce>, bool), ReadError> {
-    let standing = gatherer.node.standing(as_of);
-
+    let standing = ReadView::as_is(gatherer)?.rulings(as_of);
     let found = gatherer.read_store(move |reader, caches| {
         let standing = standing.on(&Vec::from_iter(prefix.as_ref().map(Subject::as_str)));
         let view = LearnedView {
@@ -142,17 +142,17 @@ async fn settled_page(
     let deadline = gatherer.node.clock.monotonic() + PAGE_DEADLINE;
     let mut limit = PAGE_QUESTIONS_MAX;
     loop {
-        gatherer.replica.must_answer()?;
+        let view = ReadView::as_is(gatherer)?;
         // A single node never receives records with earlier stamps.
         let needs_no_proof = gatherer.node.is_alone() || time.is_provisional;
         let is_settled = |stable_at| needs_no_proof || stable_at >= Some(as_of);
         let mut error = not_final();
-        if is_settled(gatherer.replica.global_stable_at()) {
+        if is_settled(view.global_stable_at) {
             let mut scan = request(plan, (as_of, as_of), after.clone(), limit);
             let mut aliases = FollowedAliases::default();
             if plan.selection.follow_aliases {
                 scan.valid = ValidMoments::Unknown; // no period may be left out
-                aliases = (gatherer.aliases_below(plan.selection.prefix.as_ref(), as_of)).await?;
+                aliases = (view.aliases_below(plan.selection.prefix.as_ref(), as_of)).await?;
             }
             let gathered = match AliasedList::of(&plan.selection, &aliases) {
                 Some(mut list) => Box::pin(gather_list(gatherer, &mut list, plan, scan)).await,
@@ -183,13 +183,12 @@ async fn settled_page(
 }
 
 async fn show<Observer: QuestionObserver>(
-    gatherer: &ClaimGatherer,
+    gatherer: &Arc<ClaimGatherer>,
     (page, aliases): ObservedPage,
     (terms, teachers): (LensTerms, Arc<AuthorStanding>),
     mut observer: Observer,
 ) -> Result<Observer, ReadError> {
-    let standing = gatherer.node.standing(terms.as_of);
-
+    let standing = ReadView::as_is(gatherer)?.rulings(terms.as_of);
     let shown = gatherer.read_store(move |reader, caches| {
         let mut claim_context =
             ClaimContext::new((reader, caches), standing, terms.as_of).following(&aliases);

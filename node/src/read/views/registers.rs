@@ -5,7 +5,7 @@ use crate::read::curation::aliases::refusals::refused_aliases;
 use crate::read::curation::curated::{said_by, upheld, whole};
 use crate::read::curation::predicates::definitions;
 use crate::read::curation::rules::{RuleLookup, RuleView};
-use crate::read::gather::ClaimGatherer;
+use crate::read::view::ReadView;
 use api::database::{
     AliasPlan, CountingAlias, DefinedPredicate, GoldPage, ListedRule, ReadError, RulePlan,
 };
@@ -21,12 +21,11 @@ use storage::stored::StoredRecord;
 /// Lists the predicate definitions in force on all subjects of a scope, sorted by predicate. Reads
 /// this node's copy of the global partition.
 pub(crate) async fn list_predicates(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     on: SubjectScope,
 ) -> Result<Vec<DefinedPredicate>, ReadError> {
-    gatherer.replica.must_answer()?;
-    let standing = gatherer.node.standing(Stamp::MAX);
-    let read = gatherer.node.store.read(move |reader| {
+    let standing = view.rulings(Stamp::MAX);
+    let read = view.gatherer.node.store.read(move |reader| {
         let prefixes = on.prefixes().unwrap_or_default().iter();
         let standing = standing.on(&prefixes.map(SubjectPrefix::as_str).collect::<Vec<_>>());
         definitions(reader, &standing)
@@ -36,13 +35,12 @@ pub(crate) async fn list_predicates(
 
 /// Lists the rules currently in force, sorted by predicate and prefix.
 pub(crate) async fn list_rules(
-    gatherer: &ClaimGatherer,
+    view: &ReadView,
     plan: RulePlan,
 ) -> Result<Vec<ListedRule>, ReadError> {
-    gatherer.replica.must_answer()?;
-    let standing = gatherer.node.standing(Stamp::MAX);
-    let aliases = gatherer.aliases_within(&plan.within, Stamp::MAX).await?;
-    let read = gatherer.read_store(move |reader, caches| {
+    let standing = view.rulings(Stamp::MAX);
+    let aliases = view.aliases_within(&plan.within, Stamp::MAX).await?;
+    let read = view.read_store(move |reader, caches| {
         let view = RuleView {
             reader,
             cache: &caches.rules,
@@ -78,16 +76,15 @@ pub(crate) async fn list_rules(
 
 /// Lists one page of the aliases (or alias refusals) currently in force, in id order.
 pub(crate) async fn list_aliases(
-    gatherer: &ClaimGatherer,
+    view: &ReadView,
     plan: AliasPlan,
 ) -> Result<Vec<CountingAlias>, ReadError> {
-    gatherer.replica.must_answer()?;
     if plan.are_refused {
-        let standing = gatherer.node.standing(Stamp::MAX);
-        let read = (gatherer.node.store).read(move |it| refused_aliases(it, &standing, &plan));
+        let standing = view.rulings(Stamp::MAX);
+        let read = (view.gatherer.node.store).read(move |it| refused_aliases(it, &standing, &plan));
         return read.await.or(Err(ReadError::Fault))?;
     }
-    let set = gatherer.aliases_within(&plan.within, Stamp::MAX).await?.set;
+    let set = view.aliases_within(&plan.within, Stamp::MAX).await?.set;
     Ok(set.page(&plan))
 }
 
@@ -95,13 +92,12 @@ pub(crate) async fn list_aliases(
 /// global partition. Reads the first `limit`, plus any that share the last one's stamp, and then
 /// drops the retracted ones.
 pub(crate) async fn gold_standards(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     after: Stamp,
     limit: usize,
 ) -> Result<GoldPage, ReadError> {
-    gatherer.replica.must_answer()?;
-    let standing = gatherer.node.standing(Stamp::MAX);
-    let read = gatherer.read_store(move |reader, _| {
+    let standing = view.rulings(Stamp::MAX);
+    let read = view.read_store(move |reader, _| {
         let all = (ReferenceAnchor::GOLD_STANDARDS, ReferenceKind::GoldStandard);
         let times = (after, Stamp::MAX);
         let mut said = whole(said_by(

@@ -5,8 +5,8 @@
 //! the same rank on any node, and the coordinator only merges.
 
 use crate::read::curation::aliases::SubjectRows;
-use crate::read::gather::ClaimGatherer;
 use crate::read::gather::find::{find_everywhere, must_know};
+use crate::read::view::ReadView;
 use api::database::{CountPage, CountPlan, QueryPlan, ReadError, SearchPage, SearchPlan};
 use model::lens::LensFeature;
 use model::search::{ClaimSearch, FoundClaim, SearchStatistics, SubjectPart, WordMatching};
@@ -17,7 +17,6 @@ use search::search_words;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
-use std::sync::Arc;
 
 /// Maximum number of subjects and prefixes per request to an owner. This many fit in a message even
 /// at maximum length.
@@ -25,38 +24,35 @@ const REQUEST_SUBJECTS_MAX: usize = 1_024;
 
 /// State shared by the rounds of requests in one search: weighting, then ranking or counting.
 struct SearchRounds<'a> {
-    gatherer: &'a Arc<ClaimGatherer>,
+    view: &'a ReadView,
     /// The template for the next round's request; each round sets its own task and partitions.
     request: FindRequest,
     is_behind: bool,
 }
 
 /// Searches the cluster's claims, and returns one page of matching questions.
-pub(crate) async fn search(
-    gatherer: &Arc<ClaimGatherer>,
-    plan: SearchPlan,
-) -> Result<SearchPage, ReadError> {
+pub(crate) async fn search(view: &ReadView, plan: SearchPlan) -> Result<SearchPage, ReadError> {
     if plan
         .search
         .near
         .as_ref()
         .is_some_and(|it| it.model().is_some())
     {
-        must_know(gatherer, "model")?;
+        must_know(&view.gatherer, "model")?;
     }
     let as_of = plan.search.until.unwrap_or(Stamp::MAX);
     let limit = plan.limit.get().min(FOUND_MAX as usize - 1);
     let words = search_words(&plan.search.words);
-    let default_lens = Some(gatherer.node.standing(as_of).lenses.default_lens);
+    let default_lens = Some(view.rulings(as_of).lenses.default_lens);
     let mut rows = match &plan.aliases {
         Some(within) => {
-            let aliases = gatherer.aliases_within(within, as_of).await?;
+            let aliases = view.aliases_within(within, as_of).await?;
             Some(aliases.rows(plan.search.subjects.clone()))
         }
         None => None,
     };
     // One extra hit shows whether another page follows.
-    let mut rounds = SearchRounds::new(gatherer, plan.search.clone(), limit + 1, plan.waits);
+    let mut rounds = SearchRounds::new(view, plan.search.clone(), limit + 1, plan.waits);
     rounds.request.weights = plan.weights;
     rounds.weigh().await?;
     let searches = match &mut rows {
@@ -79,10 +75,7 @@ pub(crate) async fn search(
     }
     // Earlier releases do not report vector lengths, and a search by ids is part of a larger search
     // that has checked them.
-    let knows_lengths = gatherer
-        .node
-        .standing(Stamp::MAX)
-        .has(LensFeature::VectorLengths)
+    let knows_lengths = view.rulings(Stamp::MAX).has(LensFeature::VectorLengths)
         && !rounds.is_behind
         && plan.search.ids.is_empty();
     if let Some(asked) = plan.search.vector_length().filter(|_| knows_lengths)
@@ -113,10 +106,7 @@ pub(crate) async fn search(
 }
 
 /// Fails if vectors are stored in the query's scope, but none has the length of the query's vector.
-pub(crate) async fn must_have_length(
-    gatherer: &Arc<ClaimGatherer>,
-    query: &QueryPlan,
-) -> Result<(), ReadError> {
+pub(crate) async fn must_have_length(view: &ReadView, query: &QueryPlan) -> Result<(), ReadError> {
     let selection = &query.selection;
     let readable = selection.within.parts(selection.prefix.as_ref());
     let subjects = match (selection.subject.clone(), readable) {
@@ -138,22 +128,19 @@ pub(crate) async fn must_have_length(
         waits: true,
         aliases: None,
     };
-    match search(gatherer, plan).await {
+    match search(view, plan).await {
         Err(refusal @ ReadError::VectorLength { .. }) => Err(refusal),
         Ok(_) | Err(_) => Ok(()), // the query has its answer without the index
     }
 }
 
 /// Counts the matching claims, grouped by the plan's field.
-pub(crate) async fn count_claims(
-    gatherer: &Arc<ClaimGatherer>,
-    plan: CountPlan,
-) -> Result<CountPage, ReadError> {
+pub(crate) async fn count_claims(view: &ReadView, plan: CountPlan) -> Result<CountPage, ReadError> {
     if is_hopeless(&plan.search) {
         return Ok(CountPage::default());
     }
     let limit = plan.limit.get();
-    let mut rounds = SearchRounds::new(gatherer, plan.search.clone(), limit, plan.waits);
+    let mut rounds = SearchRounds::new(view, plan.search.clone(), limit, plan.waits);
     rounds.weigh().await?;
     let mut all: BTreeMap<String, u64> = BTreeMap::new();
     // Each owner returns its first `limit` groups, so the first `limit` overall have full counts.
@@ -177,12 +164,7 @@ fn is_hopeless(search: &ClaimSearch) -> bool {
 }
 
 impl<'a> SearchRounds<'a> {
-    fn new(
-        gatherer: &'a Arc<ClaimGatherer>,
-        search: ClaimSearch,
-        limit: usize,
-        waits: bool,
-    ) -> Self {
+    fn new(view: &'a ReadView, search: ClaimSearch, limit: usize, waits: bool) -> Self {
         let fresh_since_ms = search.until.map_or(u64::MAX, Stamp::ms);
         let request = FindRequest {
             search,
@@ -190,14 +172,14 @@ impl<'a> SearchRounds<'a> {
             limit: u32::try_from(limit).unwrap_or(u32::MAX).min(FOUND_MAX),
             task: FindTask::Rank,
             weights: None,
-            fresh_since_ms: if waits || gatherer.has_recent_writes() {
+            fresh_since_ms: if waits || view.gatherer.has_recent_writes() {
                 fresh_since_ms
             } else {
                 0
             },
         };
         Self {
-            gatherer,
+            view,
             request,
             is_behind: false,
         }
@@ -233,15 +215,10 @@ impl<'a> SearchRounds<'a> {
             task,
             ..self.request.clone()
         };
-        let replies = find_everywhere(self.gatherer, request).await?;
+        let replies = find_everywhere(&self.view.gatherer, request).await?;
         self.is_behind |= replies.iter().any(|reply| reply.is_behind);
         if until.is_none() {
-            let node = &self.gatherer.node;
-            let now = node.store.reader().now(node.clock.wall_ms());
-            let latest = replies
-                .iter()
-                .filter_map(|reply| reply.latest)
-                .fold(self.gatherer.not_before_own_writes(now), Stamp::max);
+            let latest = (self.view).time_covering(replies.iter().filter_map(|it| it.latest));
             self.request.search.until = Some(latest);
             self.request.fresh_since_ms = self.request.fresh_since_ms.min(latest.ms());
         }

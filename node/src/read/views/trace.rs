@@ -6,11 +6,12 @@
 use crate::read::curation::curated::{retractions_in_force, said_by};
 use crate::read::curation::judgements::{as_retraction, is_global};
 use crate::read::error::to_client_error;
-use crate::read::gather::ClaimGatherer;
 use crate::read::gather::lookup::find_record;
+use crate::read::plan::request;
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::verdict::{ClaimVerdict, plan_of};
 use crate::read::scan::VOTES_NEWEST;
+use crate::read::view::ReadView;
 use api::database::{
     HiddenAncestors, JudgingRecord, NamedEvidence, ReadError, RecordError, RecordTrace,
     StoredEnvelope,
@@ -18,9 +19,8 @@ use api::database::{
 use model::lens::{AuthorStanding, RetractionRule};
 use model::record::{Retraction, Subject};
 use model::{AgentId, Assertion, CuratorSet, Home, Question, RecordBody, RecordId, Stamp};
-use proto::VoteForm;
+use proto::{ScanRequest, ValidMoments, VoteForm};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{IdLookup, PostingsEnd, StoreReader};
 use storage::stored::StoredRecord;
@@ -53,13 +53,13 @@ struct JudgedWork {
 
 /// Fetches a record with its ancestors, source, epoch, votes and retractions.
 pub(crate) async fn trace(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     id: RecordId,
     subject: Option<Subject>,
 ) -> Result<RecordTrace, RecordError> {
-    let record = find_record(gatherer, id, subject).await?;
+    let record = find_record(&view.gatherer, id, subject).await?;
     let body = record.envelope.body().clone();
-    let standing = gatherer.linked_standing(Stamp::MAX).await?;
+    let standing = view.standing(Stamp::MAX).await?;
     let mut trace = RecordTrace {
         record,
         ancestry: Vec::new(),
@@ -72,21 +72,21 @@ pub(crate) async fn trace(
         epoch: None,
     };
     if let Some(claim) = body.assertion() {
-        let judged = JudgedClaim::gather(gatherer, id, claim).await?;
+        let judged = JudgedClaim::gather(view, id, claim).await?;
         trace.votes = judged.newest_votes()?;
         trace.votes_in_all = judged.voters;
         trace.exclusion = judged.verdict.exclusion;
         trace.retractions = judged.retractions_of(id)?;
-        (trace.ancestry, trace.beyond) = ancestry_of(gatherer, claim).await?;
+        (trace.ancestry, trace.beyond) = ancestry_of(view, claim).await?;
         let standing = standing.on(&[claim.subject.as_str()]);
-        let evidence = |id, relation| evidence_of(gatherer, id, relation, &standing);
+        let evidence = |id, relation| evidence_of(view, id, relation, &standing);
         trace.source = evidence(claim.source_hash, ReferenceKind::Retraction).await?;
         trace.epoch = evidence(claim.epoch, ReferenceKind::Supersedes).await?;
     } else if let RecordBody::Retraction(retraction) = &body {
-        trace.retractions = undoings(gatherer, id, retraction, &standing).await?;
+        trace.retractions = undoings(view, id, retraction, &standing).await?;
     } else {
         let work = JudgedWork::of(id, Some(&body), &standing);
-        let read = gatherer.read_store(move |reader, _| work.retractions(reader));
+        let read = view.read_store(move |reader, _| work.retractions(reader));
         trace.retractions = read.await?;
     }
     Ok(trace)
@@ -94,13 +94,13 @@ pub(crate) async fn trace(
 
 /// Returns the records that try to undo the retraction `id`, and whether each does.
 async fn undoings(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     id: RecordId,
     retraction: &Retraction,
     standing: &AuthorStanding,
 ) -> Result<Vec<JudgingRecord>, RecordError> {
     let subject = retraction.subject();
-    let target = match find_record(gatherer, retraction.target, subject.cloned()).await {
+    let target = match find_record(&view.gatherer, retraction.target, subject.cloned()).await {
         Ok(target) => Some(target.envelope.into_parts().0),
         Err(RecordError::NotFound | RecordError::Erased) => None,
         Err(error @ RecordError::Read(_)) => return Err(error),
@@ -109,13 +109,13 @@ async fn undoings(
         let Some(claim) = target.as_ref().and_then(RecordBody::assertion) else {
             return Ok(Vec::new());
         };
-        let judged = JudgedClaim::gather(gatherer, retraction.target, claim).await?;
+        let judged = JudgedClaim::gather(view, retraction.target, claim).await?;
         return Ok(judged.retractions_of(id)?);
     }
     let is_final = matches!(target, Some(RecordBody::Retraction(_)));
     let work = JudgedWork::of(retraction.target, target.as_ref(), standing);
     let retractors = retraction.authors.as_slice().to_vec();
-    let read = gatherer.read_store(move |reader, _| {
+    let read = view.read_store(move |reader, _| {
         let undoes = |record: &StoredRecord| {
             !is_final
                 && work.admits(record)
@@ -133,21 +133,27 @@ async fn undoings(
 
 impl JudgedClaim {
     /// Fetches the records on the question of the claim `id` from an owner, and judges the claim.
-    async fn gather(
-        gatherer: &Arc<ClaimGatherer>,
-        id: RecordId,
-        claim: &Assertion,
-    ) -> Result<Self, ReadError> {
+    async fn gather(view: &ReadView, id: RecordId, claim: &Assertion) -> Result<Self, ReadError> {
         let plan = plan_of(Question {
             subject: claim.subject.clone(),
             predicate: claim.predicate.clone(),
         });
-        let Some(found) = gatherer.found(&plan, VoteForm::Newest(id)).await?.pop() else {
+        let latest = view.latest();
+        let scan = ScanRequest {
+            votes: VoteForm::Newest(id),
+            abridge: false,
+            valid: ValidMoments::Unknown,
+            ..request(&plan, (latest, latest), None, 1)
+        };
+        let gathered = view
+            .gatherer
+            .gather(plan.consistency, &plan.selection.subject, scan);
+        let Some(found) = gathered.await?.united.found.pop() else {
             return Ok(Self::default());
         };
-        let standing = gatherer.node.standing(Stamp::MAX);
-        let now = gatherer.now();
-        let read = gatherer.read_store(move |reader, caches| {
+        let standing = view.rulings(Stamp::MAX);
+        let now = view.now();
+        let read = view.read_store(move |reader, caches| {
             let mut context = ClaimContext::new((reader, caches), standing, Stamp::MAX);
             let verdict = context.verdict(&found, id, now)?;
             let records = found.claims.into_iter().map(|held| held.record);
@@ -177,7 +183,7 @@ impl JudgedClaim {
 
 /// Follows a claim's `parent_hash` chain. Returns the ancestors, and why the chain ends.
 async fn ancestry_of(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     claim: &Assertion,
 ) -> Result<(Vec<StoredEnvelope>, HiddenAncestors), RecordError> {
     let mut ancestry = Vec::new();
@@ -187,7 +193,7 @@ async fn ancestry_of(
             return Ok((ancestry, HiddenAncestors::More(parent)));
         }
         // Ancestors usually have the same subject, so ask its owners first.
-        match find_record(gatherer, parent, Some(claim.subject.clone())).await {
+        match find_record(&view.gatherer, parent, Some(claim.subject.clone())).await {
             Ok(record) => {
                 next = record
                     .envelope
@@ -207,14 +213,14 @@ async fn ancestry_of(
 
 /// Reads the source or epoch `id` that a claim names, with the records that end it by `relation`.
 async fn evidence_of(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     id: Option<RecordId>,
     relation: ReferenceKind,
     standing: &AuthorStanding,
 ) -> Result<Option<NamedEvidence>, ReadError> {
     let Some(id) = id else { return Ok(None) };
     let standing = standing.clone();
-    let read = gatherer.read_store(move |reader, _| {
+    let read = view.read_store(move |reader, _| {
         let record = match reader.get(&id).map_err(|error| to_client_error(&error))? {
             IdLookup::Found(record) => Some(stored(&record)?),
             IdLookup::Erased(_) | IdLookup::Damaged(_) | IdLookup::Absent => None,

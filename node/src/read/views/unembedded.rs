@@ -1,8 +1,8 @@
 //! Lists the claims that have no vector of a model, with the texts to embed.
 
-use crate::read::gather::ClaimGatherer;
 use crate::read::gather::find::{find_everywhere, must_know};
 use crate::read::gather::lookup::find_record;
+use crate::read::view::ReadView;
 use api::database::{ReadError, RecordError, UnembeddedPage, UnembeddedPlan};
 use api_types::answer::UnembeddedClaim;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
@@ -11,17 +11,16 @@ use model::search::FoundClaim;
 use proto::limits::FOUND_MAX;
 use proto::{FindRequest, FindTask, HomeSet};
 use std::cmp::Reverse;
-use std::sync::Arc;
 
 /// Maximum number of claims that are fetched concurrently.
 const IN_FLIGHT_MAX: usize = 8;
 
 /// Returns one page of the claims that lack a vector, newest first.
 pub(crate) async fn list_unembedded(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     plan: UnembeddedPlan,
 ) -> Result<UnembeddedPage, ReadError> {
-    must_know(gatherer, "model")?;
+    must_know(&view.gatherer, "model")?;
     let limit = plan.limit.get().min(FOUND_MAX as usize - 1);
     let is_first_page = plan.search.below.is_none();
     let request = FindRequest {
@@ -38,14 +37,14 @@ pub(crate) async fn list_unembedded(
             0
         },
     };
-    let replies = find_everywhere(gatherer, request).await?;
+    let replies = find_everywhere(&view.gatherer, request).await?;
     let is_behind = is_first_page && replies.iter().any(|reply| reply.is_behind);
     let mut found = Vec::from_iter(replies.into_iter().flat_map(|reply| reply.found));
     found.sort_by_key(|found| Reverse(found.rank));
     let has_more = found.len() > limit;
     found.truncate(limit);
     let next = found.last().filter(|_| has_more).map(|last| last.rank);
-    let fetches = Vec::from_iter(found.into_iter().map(|found| with_text(gatherer, found)));
+    let fetches = Vec::from_iter(found.into_iter().map(|found| with_text(view, found)));
     let claims: Vec<_> = stream::iter(fetches)
         .buffered(IN_FLIGHT_MAX)
         .try_collect()
@@ -59,11 +58,11 @@ pub(crate) async fn list_unembedded(
 
 /// Fetches a claim's text. Returns `None` if the claim has been erased meanwhile.
 async fn with_text(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     found: FoundClaim,
 ) -> Result<Option<UnembeddedClaim>, ReadError> {
     let id = found.rank.id;
-    let stored = match find_record(gatherer, id, Some(found.question.subject)).await {
+    let stored = match find_record(&view.gatherer, id, Some(found.question.subject)).await {
         Ok(stored) => stored,
         Err(RecordError::NotFound | RecordError::Erased) => return Ok(None),
         Err(RecordError::Read(error)) => return Err(error),

@@ -35,7 +35,7 @@ impl DatabaseHealth for SharedDatabase {
     }
 
     fn may_be_stale(&self) -> bool {
-        self.coordinator().gatherer.may_be_stale()
+        self.gatherer().may_be_stale()
     }
 
     fn has_lost_records(&self) -> bool {
@@ -148,7 +148,7 @@ impl DatabaseHealth for SharedDatabase {
 impl NodeDatabase {
     /// The used share of each limit that can fill up, by its label in metrics.
     fn capacity_ratios(&self) -> Vec<(&'static str, f64)> {
-        let caches = &self.services.queries.gatherer.caches;
+        let caches = &self.services.gatherer.caches;
         let log_bytes = self.state.metrics.disk_bytes.with_label_values(&["log"]);
         let mut ratios = self.services.status.capacity_ratios();
         ratios.extend([

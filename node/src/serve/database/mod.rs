@@ -17,7 +17,7 @@ use crate::disputes::DisputeSurveys;
 use crate::feed::FeedRelays;
 use crate::login::ClientLogins;
 use crate::read::gather::ClaimGatherer;
-use crate::read::query::QueryCoordinator;
+use crate::read::view::ReadView;
 use crate::services::NodeServices;
 use crate::store::blocking_pool::BlockingPool;
 use crate::store::compaction::Compactor;
@@ -65,38 +65,38 @@ pub(super) struct KeptBackups {
     pub(super) keep_days: u64,
 }
 
-/// A shared handle to the database, with the query coordinator to use: the node's own, or one
-/// specific to a request with a write token.
+/// A shared handle to the database, with the gatherer to use: the node's own, or that of a request
+/// which must see certain writes.
 #[derive(Debug, Clone)]
-pub(super) struct SharedDatabase(Arc<NodeDatabase>, Arc<QueryCoordinator>);
+pub(super) struct SharedDatabase(Arc<NodeDatabase>, Arc<ClaimGatherer>);
 
 impl Database for SharedDatabase {}
 
 impl SharedDatabase {
     pub(super) fn new(database: Arc<NodeDatabase>) -> Self {
-        let queries = Arc::clone(&database.services.queries);
-        Self(database, queries)
+        let gatherer = Arc::clone(&database.services.gatherer);
+        Self(database, gatherer)
     }
 
     /// Returns a handle for one request, which reads through `gatherer`.
     fn through(&self, gatherer: ClaimGatherer) -> Self {
-        Self(Arc::clone(&self.0), Arc::new(self.1.through(gatherer)))
+        Self(Arc::clone(&self.0), Arc::new(gatherer))
     }
 
-    fn coordinator(&self) -> &Arc<QueryCoordinator> {
+    fn gatherer(&self) -> &Arc<ClaimGatherer> {
         &self.1
     }
 
-    /// Returns the query coordinator, after waiting for the writes in the request's tokens.
-    async fn queries(&self) -> Result<&Arc<QueryCoordinator>, ReadError> {
-        self.coordinator().gatherer.prepare_to_read().await?;
-        Ok(self.coordinator())
+    /// Opens the view of one read.
+    async fn view(&self) -> Result<ReadView, ReadError> {
+        ReadView::open(self.gatherer()).await
     }
 
-    /// Returns the gatherer for reads other than queries, after waiting for the writes in the
-    /// request's tokens.
-    async fn gatherer(&self) -> Result<&Arc<ClaimGatherer>, ReadError> {
-        Ok(&self.queries().await?.gatherer)
+    /// Returns the gatherer once this node has the request's writes, for reads of plain records.
+    /// They apply no lens, so a node serves them even while it may not answer queries.
+    async fn caught_up(&self) -> Result<&Arc<ClaimGatherer>, ReadError> {
+        self.gatherer().prepare_to_read().await?;
+        Ok(self.gatherer())
     }
 
     /// Runs a short read in the blocking pool.

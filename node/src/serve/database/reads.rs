@@ -6,7 +6,6 @@ use crate::feed::{ClusterSnapshot, RelayKind, SnapshotPlan};
 use crate::read::error::to_client_error;
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::lookup::{find_record, find_source};
-use crate::read::gather::page::scan_time;
 use crate::read::query::hits::hit_page;
 use crate::read::query::pages::answer_page;
 use crate::read::views::changes::{changes, import_times};
@@ -46,17 +45,17 @@ use storage::log::LogPosition;
 #[deny(clippy::missing_trait_methods)]
 impl DatabaseReads for SharedDatabase {
     fn after_writes(&self, tokens: &JoinedTokens) -> Option<Arc<dyn Database>> {
-        let gatherer = self.coordinator().gatherer.after_writes(tokens);
+        let gatherer = self.gatherer().after_writes(tokens);
         Some(Arc::new(self.through(gatherer)))
     }
 
     fn current(&self, tokens: &JoinedTokens) -> Option<Arc<dyn Database>> {
-        let gatherer = self.coordinator().gatherer.after_writes(tokens);
+        let gatherer = self.gatherer().after_writes(tokens);
         Some(Arc::new(self.through(gatherer.current())))
     }
 
     fn may_miss_writes(&self) -> bool {
-        self.coordinator().gatherer.may_miss_writes()
+        self.gatherer().may_miss_writes()
     }
 
     fn query(&self, plan: QueryPlan) -> DatabaseFuture<'_, Result<AnswerPage, ReadError>> {
@@ -64,12 +63,12 @@ impl DatabaseReads for SharedDatabase {
         if plan.selection.is_one_question() {
             self.0.state.note_single_request();
         }
-        Box::pin(async move { answer_page(self.queries().await?, plan).await })
+        Box::pin(async move { answer_page(&self.view().await?, plan).await })
     }
 
     fn table(&self, plan: TablePlan) -> DatabaseFuture<'_, Result<TablePage, ReadError>> {
         self.0.state.note_request();
-        Box::pin(async move { table_page(self.gatherer().await?, plan).await })
+        Box::pin(async move { table_page(&self.view().await?, plan).await })
     }
 
     fn count_rows(
@@ -77,17 +76,17 @@ impl DatabaseReads for SharedDatabase {
         plan: TablePlan,
     ) -> DatabaseFuture<'_, Result<(RowCounts, TableReading), ReadError>> {
         self.0.state.note_request();
-        Box::pin(async move { count_rows(self.gatherer().await?, plan).await })
+        Box::pin(async move { count_rows(&self.view().await?, plan).await })
     }
 
     fn review(&self, plan: ReviewPlan) -> DatabaseFuture<'_, Result<ReviewState, ReadError>> {
         self.0.state.note_request();
-        Box::pin(async move { review(self.gatherer().await?, plan).await })
+        Box::pin(async move { review(&self.view().await?, plan).await })
     }
 
     fn decisions(&self, plan: TablePlan) -> DatabaseFuture<'_, Result<DecisionPage, ReadError>> {
         self.0.state.note_request();
-        Box::pin(async move { list_decisions(self.gatherer().await?, plan).await })
+        Box::pin(async move { list_decisions(&self.view().await?, plan).await })
     }
 
     fn follow_table(
@@ -95,9 +94,9 @@ impl DatabaseReads for SharedDatabase {
         plan: TableFeedPlan,
     ) -> DatabaseFuture<'_, Result<Box<dyn Feed>, FeedError>> {
         Box::pin(async move {
-            let gatherer = Arc::clone(self.gatherer().await?);
+            let view = self.view().await?;
             let client = plan.client;
-            let feed = Box::pin(follow_table(gatherer, self.0.relays.clone(), plan));
+            let feed = Box::pin(follow_table(view, self.0.relays.clone(), plan));
             self.0.relays.table_slots().admit(client, feed).await
         })
     }
@@ -108,16 +107,16 @@ impl DatabaseReads for SharedDatabase {
         plan: QueryPlan,
     ) -> DatabaseFuture<'_, Result<HistoryPage, ReadError>> {
         self.0.state.note_request();
-        Box::pin(async move { history(self.gatherer().await?, question, plan).await })
+        Box::pin(async move { history(&self.view().await?, question, plan).await })
     }
 
     fn scan_time(&self, consistency: Consistency) -> DatabaseFuture<'_, Result<Stamp, ReadError>> {
-        Box::pin(async move { scan_time(self.gatherer().await?, consistency, None).await })
+        Box::pin(async move { self.view().await?.scan_time(consistency, None).await })
     }
 
     fn changes(&self, plan: ChangesPlan) -> DatabaseFuture<'_, Result<ChangesPage, ReadError>> {
         self.0.state.note_request();
-        Box::pin(async move { changes(self.gatherer().await?, &plan).await })
+        Box::pin(async move { changes(&self.view().await?, &plan).await })
     }
 
     fn search(
@@ -126,7 +125,7 @@ impl DatabaseReads for SharedDatabase {
         terms: QueryPlan,
     ) -> DatabaseFuture<'_, Result<HitPage, ReadError>> {
         self.0.state.note_request();
-        Box::pin(async move { hit_page(self.queries().await?, plan, &terms).await })
+        Box::pin(async move { hit_page(&self.view().await?, plan, &terms).await })
     }
 
     fn import_times(
@@ -134,7 +133,7 @@ impl DatabaseReads for SharedDatabase {
         claims: ClaimSearch,
     ) -> DatabaseFuture<'_, Result<Option<RangeInclusive<Stamp>>, ReadError>> {
         self.0.state.note_request();
-        Box::pin(async move { import_times(self.gatherer().await?, claims).await })
+        Box::pin(async move { import_times(&self.view().await?, claims).await })
     }
 
     fn contested(
@@ -166,14 +165,14 @@ impl DatabaseReads for SharedDatabase {
     }
 
     fn count_claims(&self, plan: CountPlan) -> DatabaseFuture<'_, Result<CountPage, ReadError>> {
-        Box::pin(async move { count_claims(self.gatherer().await?, plan).await })
+        Box::pin(async move { count_claims(&self.view().await?, plan).await })
     }
 
     fn unembedded(
         &self,
         plan: UnembeddedPlan,
     ) -> DatabaseFuture<'_, Result<UnembeddedPage, ReadError>> {
-        Box::pin(async move { list_unembedded(self.gatherer().await?, plan).await })
+        Box::pin(async move { list_unembedded(&self.view().await?, plan).await })
     }
 
     fn record(
@@ -181,11 +180,11 @@ impl DatabaseReads for SharedDatabase {
         id: RecordId,
         subject: Option<Subject>,
     ) -> DatabaseFuture<'_, Result<StoredEnvelope, RecordError>> {
-        Box::pin(async move { find_record(self.gatherer().await?, id, subject).await })
+        Box::pin(async move { find_record(self.caught_up().await?, id, subject).await })
     }
 
     fn source(&self, id: RecordId) -> DatabaseFuture<'_, Option<Source>> {
-        Box::pin(async move { find_source(self.gatherer().await.ok()?, id).await })
+        Box::pin(async move { find_source(self.caught_up().await.ok()?, id).await })
     }
 
     fn trace(
@@ -193,7 +192,7 @@ impl DatabaseReads for SharedDatabase {
         id: RecordId,
         subject: Option<Subject>,
     ) -> DatabaseFuture<'_, Result<RecordTrace, RecordError>> {
-        Box::pin(async move { trace(self.gatherer().await?, id, subject).await })
+        Box::pin(async move { trace(&self.view().await?, id, subject).await })
     }
 
     fn gold_standards(
@@ -201,59 +200,59 @@ impl DatabaseReads for SharedDatabase {
         after: Stamp,
         limit: usize,
     ) -> DatabaseFuture<'_, Result<GoldPage, ReadError>> {
-        Box::pin(async move { gold_standards(self.gatherer().await?, after, limit).await })
+        Box::pin(async move { gold_standards(&self.view().await?, after, limit).await })
     }
 
     fn predicates(
         &self,
         on: SubjectScope,
     ) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>> {
-        Box::pin(async move { list_predicates(self.gatherer().await?, on).await })
+        Box::pin(async move { list_predicates(&self.view().await?, on).await })
     }
 
     fn rules(&self, plan: RulePlan) -> DatabaseFuture<'_, Result<Vec<ListedRule>, ReadError>> {
-        Box::pin(async move { list_rules(self.gatherer().await?, plan).await })
+        Box::pin(async move { list_rules(&self.view().await?, plan).await })
     }
 
     fn aliases(
         &self,
         plan: AliasPlan,
     ) -> DatabaseFuture<'_, Result<Vec<CountingAlias>, ReadError>> {
-        Box::pin(async move { list_aliases(self.gatherer().await?, plan).await })
+        Box::pin(async move { list_aliases(&self.view().await?, plan).await })
     }
 
     fn merge(&self, asked: MergeQuestion) -> DatabaseFuture<'_, Result<StoredMerge, ReadError>> {
-        Box::pin(async move { stored_merge(self.gatherer().await?, asked).await })
+        Box::pin(async move { stored_merge(&self.view().await?, asked).await })
     }
 
     fn imports(&self, plan: ImportsPlan) -> DatabaseFuture<'_, Result<ImportList, ReadError>> {
-        Box::pin(async move { list_imports(self.gatherer().await?, plan).await })
+        Box::pin(async move { list_imports(&self.view().await?, plan).await })
     }
 
     fn next_import(
         &self,
         plan: NextImportPlan,
     ) -> DatabaseFuture<'_, Result<NextImport, ReadError>> {
-        Box::pin(async move { next_import(self.gatherer().await?, plan).await })
+        Box::pin(async move { next_import(&self.view().await?, plan).await })
     }
 
     fn identities(
         &self,
         plan: IdentityPlan,
     ) -> DatabaseFuture<'_, Result<IdentityPage, ReadError>> {
-        Box::pin(async move { list_identities(self.gatherer().await?, plan).await })
+        Box::pin(async move { list_identities(&self.view().await?, plan).await })
     }
 
     fn draft(&self, plan: ActPlan) -> DatabaseFuture<'_, Result<ActRound, ActError>> {
         self.0.state.note_request();
-        Box::pin(async move { crate::acts::draft(self.gatherer().await?, plan).await })
+        Box::pin(async move { crate::acts::draft(&self.view().await?, plan).await })
     }
 
     fn claim_effect(
         &self,
         plan: EffectPlan,
     ) -> DatabaseFuture<'_, Result<Option<ClaimEffect>, ReadError>> {
-        Box::pin(async move { crate::acts::claim_effect(self.gatherer().await?, plan).await })
+        Box::pin(async move { crate::acts::claim_effect(&self.view().await?, plan).await })
     }
 
     fn feed(&self, plan: FeedPlan) -> DatabaseFuture<'_, Result<Box<dyn Feed>, FeedError>> {
@@ -261,7 +260,7 @@ impl DatabaseReads for SharedDatabase {
             let mut kind = RelayKind::Shared;
             // A following feed need not wait: it eventually receives every write.
             if !plan.follow {
-                let gatherer = self.gatherer().await?;
+                let gatherer = self.caught_up().await?;
                 if gatherer.has_recent_writes() || gatherer.has_gaps() {
                     let avoided = gatherer.catch_up_everywhere().await?;
                     kind = RelayKind::Private { avoided };
@@ -314,14 +313,14 @@ impl DatabaseReads for SharedDatabase {
             })
         };
         Box::pin(async move {
-            self.coordinator().gatherer.prepare_to_read_here().await?;
+            self.gatherer().prepare_to_read_here().await?;
             self.read(export).await
         })
     }
 
     fn export_cluster(&self) -> DatabaseFuture<'_, Result<ClusterExport, ReadError>> {
         Box::pin(async move {
-            let mut gatherer = ClaimGatherer::clone(&self.coordinator().gatherer);
+            let mut gatherer = ClaimGatherer::clone(self.gatherer());
             // A single node has all there is, and must export it even if it refuses other reads.
             if !gatherer.node.is_alone() {
                 gatherer = gatherer.current();
@@ -349,8 +348,9 @@ impl SharedDatabase {
         &'a self,
         within: &'a SubjectScope,
     ) -> Result<SurveyReads<'a>, ReadError> {
+        self.view().await?;
         Ok(SurveyReads {
-            queries: self.queries().await?,
+            gatherer: self.gatherer(),
             feeds: self,
             within,
         })

@@ -2,9 +2,9 @@
 
 mod stretch;
 
-use crate::read::gather::ClaimGatherer;
 use crate::read::gather::lookup::find_record;
 use crate::read::plan::behind;
+use crate::read::view::ReadView;
 use crate::read::views::search::{count_claims, search};
 use api::database::{ChangesPage, ChangesPlan, CountPlan, ReadError, SearchPlan};
 use futures_util::future::try_join_all;
@@ -14,7 +14,6 @@ use model::{RecordBody, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::ops::RangeInclusive;
-use std::sync::Arc;
 use std::time::Duration;
 use stretch::compare_stretch;
 pub(crate) use stretch::count_stretch;
@@ -27,19 +26,17 @@ const BATCH: NonZeroUsize = NonZeroUsize::new(256).unwrap();
 const IN_FLIGHT_MAX: usize = 16;
 
 /// One page of changes, in the order of their questions.
-pub(crate) async fn changes(
-    gatherer: &Arc<ClaimGatherer>,
-    plan: &ChangesPlan,
-) -> Result<ChangesPage, ReadError> {
+pub(crate) async fn changes(view: &ReadView, plan: &ChangesPlan) -> Result<ChangesPage, ReadError> {
+    let view = &*view.with(plan.terms.consistency).await?;
     let selection = &plan.terms.selection;
     if selection.is_one_question() {
-        return compare_stretch(gatherer, plan, None, None).await;
+        return compare_stretch(view, plan, None, None).await;
     }
     let mut walk = ChangesWalk {
-        gatherer,
+        view,
         plan,
         page: ChangesPage::default(),
-        deadline: gatherer.node.clock.monotonic() + PAGE_TIME_MAX,
+        deadline: view.monotonic() + PAGE_TIME_MAX,
     };
     let listed = || Some(vec![SubjectPart::Beginning(selection.prefix.clone()?)]);
     match selection
@@ -58,7 +55,7 @@ pub(crate) async fn changes(
 /// Returns the time range of the matching claims that cite a source, starting just before the
 /// first. `None` if the search names no source or matches nothing.
 pub(crate) async fn import_times(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     claims: ClaimSearch,
 ) -> Result<Option<RangeInclusive<Stamp>>, ReadError> {
     let latest_until = |until| {
@@ -75,7 +72,7 @@ pub(crate) async fn import_times(
         };
         async move {
             Ok::<_, ReadError>(
-                search(gatherer, plan)
+                search(view, plan)
                     .await?
                     .found
                     .first()
@@ -87,7 +84,7 @@ pub(crate) async fn import_times(
         return Ok(None);
     };
     // A source is usually accepted before its claims. If not, search backwards in doubling steps.
-    let stored = find_record(gatherer, source, None).await.ok();
+    let stored = find_record(&view.gatherer, source, None).await.ok();
     let stored = stored.filter(|it| matches!(it.envelope.body(), RecordBody::Source(_)));
     let mut before = stored
         .map_or(last, |source| source.received_at.min(last))
@@ -102,7 +99,7 @@ pub(crate) async fn import_times(
 
 /// Fills one page of changes. The page is complete once its `next` cursor is set.
 struct ChangesWalk<'a> {
-    gatherer: &'a Arc<ClaimGatherer>,
+    view: &'a ReadView,
     plan: &'a ChangesPlan,
     page: ChangesPage,
     deadline: Duration,
@@ -114,7 +111,7 @@ impl ChangesWalk<'_> {
         let mut after = self.plan.terms.after.clone();
         for part in parts {
             while part.is_none_or(|part| part.ends_behind(after.as_ref().map(|it| &it.subject))) {
-                self.add(compare_stretch(self.gatherer, self.plan, part, after.clone()).await?);
+                self.add(compare_stretch(self.view, self.plan, part, after.clone()).await?);
                 match self.page.next {
                     None => break,
                     Some(_) if self.is_spent() => return Ok(()),
@@ -139,7 +136,7 @@ impl ChangesWalk<'_> {
                 let parts = Vec::from_iter(subjects.iter().cloned().map(SubjectPart::One));
                 let compared = parts
                     .iter()
-                    .map(|it| compare_stretch(self.gatherer, self.plan, Some(it), None));
+                    .map(|it| compare_stretch(self.view, self.plan, Some(it), None));
                 for stretch in try_join_all(Vec::from_iter(compared)).await? {
                     self.add(stretch);
                 }
@@ -170,7 +167,7 @@ impl ChangesWalk<'_> {
         let mut subjects = BTreeSet::from_iter(claimed);
         if selection.follow_aliases {
             let aliases = self
-                .gatherer
+                .view
                 .aliases_within(&selection.within, self.plan.to)
                 .await?;
             let list = selection.prefix.clone().map(SubjectPart::Beginning);
@@ -222,7 +219,7 @@ impl ChangesWalk<'_> {
             limit: BATCH,
             waits: true,
         };
-        let counted = count_claims(self.gatherer, plan).await?;
+        let counted = count_claims(self.view, plan).await?;
         self.page.may_be_incomplete |= counted.is_behind;
         Ok(counted
             .names
@@ -248,6 +245,6 @@ impl ChangesWalk<'_> {
         self.page.changes.len() >= self.plan.terms.limit.get()
             || cost > stretch::CLAIMS_MAX
             || self.page.next_period.is_some()
-            || self.gatherer.node.clock.monotonic() >= self.deadline
+            || self.view.monotonic() >= self.deadline
     }
 }

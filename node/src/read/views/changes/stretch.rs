@@ -5,13 +5,13 @@
 
 use super::BATCH;
 use crate::read::error::ContextError;
-use crate::read::gather::ClaimGatherer;
 use crate::read::gather::companions::with_companions;
 use crate::read::gather::page::{GatheredPage, gather_for_answers};
 use crate::read::plan::WantedClaims;
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
 use crate::read::scan::{ReadCaches, ScannedQuestion};
+use crate::read::view::ReadView;
 use crate::read::views::table::count_differences;
 use api::database::{
     AnswerChange, ChangesPage, ChangesPlan, QueryPlan, ReadError, ResolvedQuestion, TableGap,
@@ -52,28 +52,28 @@ type StretchComparison<Compared> =
 /// Returns the changes in the next batch of questions, within `part` or else the plan's whole
 /// selection.
 pub(super) async fn compare_stretch(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     plan: &ChangesPlan,
     part: Option<&SubjectPart>,
     after: Option<Question>,
 ) -> Result<ChangesPage, ReadError> {
-    with_stretch(gatherer, plan, part, after, GatheredStretch::compare).await
+    with_stretch(view, plan, part, after, GatheredStretch::compare).await
 }
 
 /// Like [`compare_stretch`], but only counts the changes. The plan's `only_claimed` selects the
 /// questions that got a claim.
 pub(crate) async fn count_stretch(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     plan: &ChangesPlan,
     part: Option<&SubjectPart>,
     after: Option<Question>,
 ) -> Result<CountedStretch, ReadError> {
-    with_stretch(gatherer, plan, part, after, GatheredStretch::count).await
+    with_stretch(view, plan, part, after, GatheredStretch::count).await
 }
 
 /// Gathers the next batch of questions for `compare`, and again with votes if it returns `None`.
 async fn with_stretch<Compared: Default + Send + 'static>(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     plan: &ChangesPlan,
     part: Option<&SubjectPart>,
     after: Option<Question>,
@@ -94,8 +94,8 @@ async fn with_stretch<Compared: Default + Send + 'static>(
         return Ok(Compared::default());
     }
     loop {
-        let gathered = Box::pin(GatheredStretch::of(gatherer, plan, terms.clone())).await?;
-        match gatherer
+        let gathered = Box::pin(GatheredStretch::of(view, plan, terms.clone())).await?;
+        match view
             .read_store(move |reader, caches| compare(&gathered, reader, caches))
             .await?
         {
@@ -117,11 +117,7 @@ struct GatheredStretch {
 }
 
 impl GatheredStretch {
-    async fn of(
-        gatherer: &Arc<ClaimGatherer>,
-        plan: &ChangesPlan,
-        terms: QueryPlan,
-    ) -> Result<Self, ReadError> {
+    async fn of(view: &ReadView, plan: &ChangesPlan, terms: QueryPlan) -> Result<Self, ReadError> {
         let at_time = |terms: &QueryPlan, as_of| QueryPlan {
             as_of: Some(as_of),
             valid_at: Some(terms.valid_at)
@@ -134,9 +130,9 @@ impl GatheredStretch {
         };
         let gather = |terms: &QueryPlan, as_of| {
             let mut plan = at_time(terms, as_of);
-            Box::pin(async move {
-                gather_for_answers(gatherer, &mut plan, WantedClaims::ThatCount).await
-            })
+            Box::pin(
+                async move { gather_for_answers(view, &mut plan, WantedClaims::ThatCount).await },
+            )
         };
         let (mut earlier, mut later) =
             try_join(gather(&terms, plan.from), gather(&terms, plan.to)).await?;
@@ -166,7 +162,7 @@ impl GatheredStretch {
         }
         if !plan.trial.is_empty() {
             let (terms, trial) = (at_time(&terms, plan.to), Arc::clone(&plan.trial));
-            later = Box::pin(with_companions(gatherer, later, &terms, trial)).await?;
+            later = Box::pin(with_companions(view, later, &terms, trial)).await?;
         }
         Ok(Self {
             terms,

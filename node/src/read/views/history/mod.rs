@@ -7,9 +7,9 @@
 mod span;
 
 use crate::membership::LocalNode;
-use crate::read::gather::ClaimGatherer;
 use crate::read::gather::page::gather_page;
 use crate::read::plan::{ANSWER_STATEMENTS, WantedClaims};
+use crate::read::view::ReadView;
 use api::database::{HistoryPage, PastAnswer, QueryPlan, ReadError, hold_the_same};
 use model::timeline::StepCause;
 use model::{Question, Stamp};
@@ -25,12 +25,13 @@ const PAGE_CLAIMS_MAX: usize = 100_000;
 
 /// Returns up to `plan.limit` steps of a question's history, latest first.
 pub(crate) async fn history(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     question: Question,
     mut plan: QueryPlan,
 ) -> Result<HistoryPage, ReadError> {
+    let view = &*view.with(plan.consistency).await?;
     plan.reads_past = true; // also that of the questions that a rule resolves with this one
-    let node = Arc::clone(&gatherer.node);
+    let node = Arc::clone(&view.gatherer.node);
     let mut walk = HistoryWalk {
         page: HistoryPage::default(),
         pending: None,
@@ -40,23 +41,23 @@ pub(crate) async fn history(
         node,
     };
     loop {
-        let gathered = match gather_page(gatherer, &plan, WantedClaims::All).await {
+        let gathered = match gather_page(view, &plan, WantedClaims::All).await {
             Err(ReadError::TooManyClaims { .. } | ReadError::TooLarge { .. }) => {
                 walk.page.is_abridged = true;
-                gather_page(gatherer, &plan, WantedClaims::Recent(ANSWER_STATEMENTS)).await?
+                gather_page(view, &plan, WantedClaims::Recent(ANSWER_STATEMENTS)).await?
             }
             gathered => gathered?,
         };
         let as_of = gathered.page.as_of;
         walk.page.as_of = walk.page.as_of.max(as_of);
-        let ruled_at = gatherer.node.control_state().answers_ruled_at(as_of);
+        let ruled_at = view.control.answers_ruled_at(as_of);
         let span = HistorySpan {
             question: question.clone(),
             plan: plan.clone(),
             gathered,
             ruled_at: ruled_at.unwrap_or(Stamp::ZERO),
         };
-        let walked = gatherer
+        let walked = view
             .read_store(move |reader, caches| Ok((span.walk(reader, caches, &mut walk)?, walk)));
         let end;
         (end, walk) = walked.await?;

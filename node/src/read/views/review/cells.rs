@@ -1,10 +1,10 @@
 //! The cells of a table, and the claims behind them.
 
-use crate::read::gather::ClaimGatherer;
 use crate::read::gather::page::gather_for_answers;
 use crate::read::plan::WantedClaims;
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
+use crate::read::view::ReadView;
 use api::database::{QueryPlan, ReadError, ValidAt};
 use api_types::answer::{ResolvedCell, ResolvedRow, ShownPeriod};
 use futures_util::future::try_join_all;
@@ -109,7 +109,7 @@ pub(super) trait CellObserver: Send + 'static {
 /// Loads `cells` with their table's query options, passes them to `observer` in order, and returns
 /// the observer. Skips cells with too many claims to read in full.
 pub(super) async fn observe_cells<Observer: CellObserver>(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     terms: &QueryPlan,
     cells: &[&TableCell],
     mut observer: Observer,
@@ -117,12 +117,12 @@ pub(super) async fn observe_cells<Observer: CellObserver>(
     for cells in cells.chunks(CELLS_IN_FLIGHT_MAX) {
         let gather = async |cell: &TableCell| {
             let mut plan = plan_for(cell, terms).ok_or(ReadError::Fault)?;
-            let page = gather_for_answers(gatherer, &mut plan, WantedClaims::ThatCount);
+            let page = gather_for_answers(view, &mut plan, WantedClaims::ThatCount);
             let page = Box::pin(page).await?;
             Ok::<_, ReadError>((cell.clone(), plan, page))
         };
         let gathered = try_join_all(Vec::from_iter(cells.iter().map(|it| gather(it)))).await?;
-        let shown = gatherer.read_store(move |reader, caches| {
+        let shown = view.read_store(move |reader, caches| {
             for (cell, plan, gathered) in &gathered {
                 let (standing, as_of) = (Arc::clone(&gathered.standing), gathered.page.as_of);
                 let sources = ClaimContext::new((reader, caches), standing, as_of);

@@ -34,7 +34,7 @@ pub(super) struct CellCensus {
 
 impl CellCensus {
     pub(super) async fn take(
-        walk: &mut TableWalk<'_>,
+        walk: &mut TableWalk,
         seed: u64,
         version: LensVersion,
     ) -> Result<Self, ReadError> {

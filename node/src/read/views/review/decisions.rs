@@ -2,27 +2,26 @@
 
 use super::cells::{CellObserver, DistinctCells, TableCell, observe_cells};
 use crate::read::curation::gold;
-use crate::read::gather::ClaimGatherer;
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
+use crate::read::view::ReadView;
 use crate::read::views::table::TableWalk;
 use api::database::{DecidedCell, DecisionPage, QueryPlan, ReadError, TablePlan};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// A decision's sort key and cursor: its time, newest first, then the cell's key.
 type DecisionPlace = (Reverse<u64>, [String; 4]);
 
 /// Lists one page of the cells that curators have decided.
 pub(crate) async fn list_decisions(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     mut plan: TablePlan,
 ) -> Result<DecisionPage, ReadError> {
     let after = plan.after.take();
     let after: Option<DecisionPlace> = after.and_then(|it| serde_json::from_slice(&it).ok());
-    let _turn = gatherer.whole_table_turns.acquire().await;
-    let mut walk = TableWalk::begin(gatherer, plan.clone()).await?;
+    let _turn = view.gatherer.whole_table_turns.acquire().await;
+    let mut walk = TableWalk::begin(view, plan.clone()).await?;
     let mut newest = BTreeMap::<DecisionPlace, TableCell>::new();
     let (mut total, mut has_more) = (0, false);
     let mut cells = DistinctCells::default();
@@ -48,7 +47,7 @@ pub(crate) async fn list_decisions(
     let next = last.map(serde_json::to_vec).transpose();
     let cells = Vec::from_iter(newest.values());
     Ok(DecisionPage {
-        cells: observe_cells(gatherer, &terms, &cells, Vec::new()).await?,
+        cells: observe_cells(view, &terms, &cells, Vec::new()).await?,
         total,
         next: next.or(Err(ReadError::Fault))?,
         reading: walk.end(),

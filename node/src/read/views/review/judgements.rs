@@ -4,14 +4,13 @@
 use super::cells::{CellObserver, TableCell, observe_cells};
 use crate::read::curation::learned::{LearnedLookup, LearnedView};
 use crate::read::error::to_client_error;
-use crate::read::gather::ClaimGatherer;
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
+use crate::read::view::ReadView;
 use api::database::{ListedRule, QueryPlan, ReadError, TablePlan};
 use model::review::{JudgedAnswer, SAMPLE_META_KEY};
 use model::{RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use storage::store::IdLookup;
 
 /// The name of a sample of all cells.
@@ -45,29 +44,29 @@ pub(super) fn sample_name(table: &TablePlan) -> String {
 }
 
 pub(super) async fn read_judgements(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     terms: &QueryPlan,
     decided: &[&TableCell],
 ) -> Result<Vec<JudgedCell>, ReadError> {
-    let judged = observe_cells(gatherer, terms, decided, JudgedCells::new()).await?;
+    let judged = observe_cells(view, terms, decided, JudgedCells::new()).await?;
     Ok(judged.into_values().collect())
 }
 
 /// Returns the held-out judgements: those drawn at random from the reviewed cells, and made after
 /// the last rule or learned model that could have been fitted to them.
 pub(super) async fn held_out(
-    gatherer: &ClaimGatherer,
+    view: &ReadView,
     table: &TablePlan,
     mut judged: Vec<JudgedCell>,
     rules: &[ListedRule],
 ) -> Result<Vec<JudgedCell>, ReadError> {
     let as_of = table.terms.as_of.unwrap_or(Stamp::MAX);
-    let standing = gatherer.node.standing(as_of);
+    let standing = view.rulings(as_of);
     let samples = [sample_name(table), WHOLE_TABLE.to_owned()];
     judged.retain(|it| samples.contains(&it.sample));
     let choosing = rules.iter().filter(|it| it.known.rule.terms.chooses());
     let ids = Vec::from_iter(choosing.map(|it| it.known.id));
-    let read = gatherer.read_store(move |reader, caches| {
+    let read = view.read_store(move |reader, caches| {
         let mut shaped_at = Stamp::ZERO;
         for id in ids {
             if let IdLookup::Found(rule) = reader.get(&id).map_err(|it| to_client_error(&it))? {

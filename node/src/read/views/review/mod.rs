@@ -10,7 +10,7 @@ mod questions;
 
 pub(crate) use decisions::list_decisions;
 
-use crate::read::gather::ClaimGatherer;
+use crate::read::view::ReadView;
 use crate::read::views::registers::list_rules;
 use crate::read::views::table::TableWalk;
 use api::database::{ListedRule, QueryPlan, ReadError, ReviewPlan, ReviewState, RulePlan};
@@ -20,27 +20,23 @@ use model::record::Subject;
 use model::review::{ReviewTally, Stratum};
 use proposals::SampledDisputes;
 use questions::{DrawnQuestions, draw};
-use std::sync::Arc;
 
 /// Computes a review's current tally and next questions, and its proposals if requested.
-pub(crate) async fn review(
-    gatherer: &Arc<ClaimGatherer>,
-    plan: ReviewPlan,
-) -> Result<ReviewState, ReadError> {
-    let _turn = gatherer.whole_table_turns.acquire().await;
+pub(crate) async fn review(view: &ReadView, plan: ReviewPlan) -> Result<ReviewState, ReadError> {
+    let _turn = view.gatherer.whole_table_turns.acquire().await;
     let mut table = plan.table;
-    let mut walk = TableWalk::begin(gatherer, table.clone()).await?;
+    let mut walk = TableWalk::begin(view, table.clone()).await?;
     table.terms.as_of = Some(walk.as_of());
     let terms = &table.terms;
-    let version = gatherer.node.standing(walk.as_of()).lenses.version;
+    let version = view.rulings(walk.as_of()).lenses.version;
     let census = Box::pin(CellCensus::take(&mut walk, plan.seed, version)).await?;
     let decided = census.judged();
-    let judged = Box::pin(read_judgements(gatherer, terms, &decided)).await?;
-    let rules = rules_on(gatherer, terms).await?;
-    let counting = held_out(gatherer, &table, judged.clone(), &rules).await?;
+    let judged = Box::pin(read_judgements(view, terms, &decided)).await?;
+    let rules = rules_on(view, terms).await?;
+    let counting = held_out(view, &table, judged.clone(), &rules).await?;
     let tally = tally(&census, &counting);
     let cells = Vec::from_iter(draw(&census, tally, &counting));
-    let drawn = Box::pin(DrawnQuestions::of(gatherer, &table, &cells, plan.questions)).await?;
+    let drawn = Box::pin(DrawnQuestions::of(view, &table, &cells, plan.questions)).await?;
     let mut state = ReviewState {
         questions: drawn.questions,
         questions_left_out: drawn.left_out as u64,
@@ -53,9 +49,9 @@ pub(crate) async fn review(
         reading: walk.end(),
     };
     if plan.proposes {
-        let disputes = Box::pin(SampledDisputes::read(gatherer, terms, &census, &judged)).await?;
+        let disputes = Box::pin(SampledDisputes::read(view, terms, &census, &judged)).await?;
         state.rules = disputes.rules(&judged, &census, &rules);
-        state.tolerances = Box::pin(disputes.tolerances(gatherer, terms)).await?;
+        state.tolerances = Box::pin(disputes.tolerances(view, terms)).await?;
     }
     Ok(state)
 }
@@ -77,16 +73,13 @@ fn tally(census: &CellCensus, judged: &[JudgedCell]) -> ReviewTally {
 }
 
 /// The rules that apply to some of the reviewed subjects.
-async fn rules_on(
-    gatherer: &ClaimGatherer,
-    terms: &QueryPlan,
-) -> Result<Vec<ListedRule>, ReadError> {
+async fn rules_on(view: &ReadView, terms: &QueryPlan) -> Result<Vec<ListedRule>, ReadError> {
     let selection = &terms.selection;
     let plan = RulePlan {
         question: None,
         within: selection.within.clone(),
     };
-    let mut rules = list_rules(gatherer, plan).await?;
+    let mut rules = list_rules(view, plan).await?;
     let prefix = selection.prefix.as_ref().map_or("", Subject::as_str);
     rules.retain(|ListedRule { known, .. }| {
         known.covers(prefix) || known.prefix().starts_with(prefix)

@@ -4,9 +4,9 @@ use super::cells::{CellObserver, TableCell, observe_cells};
 use super::census::CellCensus;
 use super::judgements::JudgedCell;
 use crate::read::curation::aliases::FollowedAliases;
-use crate::read::gather::ClaimGatherer;
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
+use crate::read::view::ReadView;
 use crate::read::views::registers::list_predicates;
 use api::database::{ListedRule, ProposedDefinition, ProposedRule, QueryPlan, ReadError};
 use api_types::access::SubjectScope;
@@ -19,7 +19,6 @@ use model::record::{
 use model::review::{SourceRecords, SourceVerdict, Stratum};
 use model::{AgentId, Stamp, SubjectPrefix, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 /// Maximum number of open disputes read per predicate; `DISPUTES_MAX` limits the total.
 const PREDICATE_DISPUTES_MAX: usize = 100;
@@ -47,7 +46,7 @@ struct DisputedPredicate {
 
 impl SampledDisputes {
     pub(super) async fn read(
-        gatherer: &Arc<ClaimGatherer>,
+        view: &ReadView,
         terms: &QueryPlan,
         census: &CellCensus,
         judged: &[JudgedCell],
@@ -64,12 +63,12 @@ impl SampledDisputes {
         let selection = &terms.selection;
         let disputes = Self {
             prefix: (selection.prefix.as_ref()).and_then(|it| rule_prefix(it, &sample)),
-            aliases: (gatherer.aliases_within(&selection.within, Stamp::MAX)).await?,
+            aliases: (view.aliases_within(&selection.within, Stamp::MAX)).await?,
             learner: ReliabilityLearner::new(LearningMethod::Agreement4, LEARNER_BYTES_MAX),
             predicates: BTreeMap::new(),
             names: BTreeMap::new(),
         };
-        observe_cells(gatherer, terms, &sample, disputes).await
+        observe_cells(view, terms, &sample, disputes).await
     }
 
     /// Proposes an order of sources for each predicate where it beats the current answers, or
@@ -132,17 +131,17 @@ impl SampledDisputes {
     /// measurements.
     pub(super) async fn tolerances(
         self,
-        gatherer: &Arc<ClaimGatherer>,
+        view: &ReadView,
         terms: &QueryPlan,
     ) -> Result<Vec<ProposedDefinition>, ReadError> {
         let learner = self.learner;
-        let learned = gatherer.read_store(move |_, _| Ok(learner.finish().tolerances));
+        let learned = view.read_store(move |_, _| Ok(learner.finish().tolerances));
         let selection = &terms.selection;
         let prefix = (selection.prefix.as_ref()).and_then(|it| SubjectPrefix::parse(it.as_str()));
         let scope = prefix.map(|prefix| SubjectScope::of([&prefix]));
         let scope = scope.filter(|it| selection.within.includes(it));
         let defined =
-            list_predicates(gatherer, scope.unwrap_or_else(|| selection.within.clone())).await?;
+            list_predicates(view, scope.unwrap_or_else(|| selection.within.clone())).await?;
         let proposal = |(name, tolerance): (String, Tolerance)| {
             let predicate = Predicate::new(name).ok()?;
             self.predicates

@@ -3,9 +3,9 @@
 use super::cells::{CellObserver, TableCell, observe_cells};
 use super::census::CellCensus;
 use super::judgements::{JudgedCell, sample_name};
-use crate::read::gather::ClaimGatherer;
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
+use crate::read::view::ReadView;
 use crate::read::views::table::TableWalk;
 use api::database::{ReadError, TablePlan};
 use api_types::acts::RequestedValue;
@@ -15,7 +15,6 @@ use model::lens::{Cardinality, StoredClaim};
 use model::record::{Subject, Validity};
 use model::review::{ReviewTally, Stratum, spread_over_predicates};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// A review stops picking random cells for a curator after skipping this many that cannot be
 /// judged.
@@ -64,7 +63,7 @@ pub(super) struct DrawnQuestions {
 impl DrawnQuestions {
     /// Builds up to `count` questions from `cells`, in the order in which they were drawn.
     pub(super) async fn of(
-        gatherer: &Arc<ClaimGatherer>,
+        view: &ReadView,
         table: &TablePlan,
         mut cells: &[&TableCell],
         count: usize,
@@ -79,14 +78,14 @@ impl DrawnQuestions {
             let known = drawn.questions.len();
             let next;
             (next, cells) = cells.split_at(cells.len().min(count - known));
-            drawn = observe_cells(gatherer, &table.terms, next, drawn).await?;
+            drawn = observe_cells(view, &table.terms, next, drawn).await?;
             drawn.left_out += known + next.len() - drawn.questions.len();
         }
         let whole_rows = TablePlan {
             columns: Vec::new(),
             ..table.clone()
         };
-        let mut whole_rows = TableWalk::begin(gatherer, whole_rows).await?;
+        let mut whole_rows = TableWalk::begin(view, whole_rows).await?;
         for (question, predicate) in drawn.questions.iter_mut().zip(&drawn.predicates) {
             let subject = Subject::new(&question.subject).or(Err(ReadError::Fault))?;
             let mut stretch = whole_rows.only(&subject, 0).await?;

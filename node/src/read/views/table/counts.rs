@@ -3,7 +3,7 @@
 use super::mismatch::explain_no_rows;
 use super::walk::TableWalk;
 use crate::read::curation::aliases::FollowedAliases;
-use crate::read::gather::ClaimGatherer;
+use crate::read::view::ReadView;
 use api::database::{ReadError, TablePlan, TableReading};
 use api_types::answer::{RowCounts, RowGroup};
 use model::comparison::{Quantity, comparison_key};
@@ -21,11 +21,11 @@ const GROUP_BYTES: usize = 192;
 
 /// Counts the rows of a table, optionally by group. Scans the whole table.
 pub(crate) async fn count_rows(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     plan: TablePlan,
 ) -> Result<(RowCounts, TableReading), ReadError> {
-    let _turn = gatherer.whole_table_turns.acquire().await;
-    let mut walk = TableWalk::begin(gatherer, plan).await?;
+    let _turn = view.gatherer.whole_table_turns.acquire().await;
+    let mut walk = TableWalk::begin(view, plan).await?;
     Arc::make_mut(&mut walk.task).only_counts = true;
     let task = Arc::clone(&walk.task);
     let column = task.plan.counted_by.as_ref();
@@ -58,7 +58,7 @@ pub(crate) async fn count_rows(
         }
     }
     if rows == 0 {
-        explain_no_rows(gatherer, &walk).await?;
+        explain_no_rows(view, &walk).await?;
     }
     let mut groups = Vec::from_iter(counter.groups.into_values());
     groups.sort_by_key(|group| Reverse(group.rows));

@@ -4,12 +4,12 @@
 use super::budget::{STRETCH_MEMORY_FULL, memory_per_core};
 use super::rows::{RowMaker, StretchError};
 use super::stretch::{TableStretch, TableTask};
-use crate::read::gather::ClaimGatherer;
 use crate::read::gather::by_name::{NamedThing, joinable_votes, read_names, under_one_name};
 use crate::read::gather::owners::GatheredAnswers;
 use crate::read::plan::request;
 use crate::read::scan::companions::CompanionFinder;
 use crate::read::scan::{ReadCaches, SCAN_BYTES_MAX, ScannedQuestion};
+use crate::read::view::ReadView;
 use api::database::{Consistency, ReadError};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use model::Question;
@@ -45,14 +45,14 @@ struct ThingBatch {
 /// Resolves the rows displayed under `subjects`, which must be ascending. Stops early after reading
 /// `claims_full` claims or filling a stretch, and fails if a batch exceeds the scan limits.
 pub(super) async fn joined_stretch(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     task: &Arc<TableTask>,
     subjects: &[Subject],
     claims_full: usize,
 ) -> Result<JoinedStretch, StretchError> {
-    let cores = gatherer.scan_cores().for_one_scan();
+    let cores = view.gatherer.scan_cores().for_one_scan();
     let batches = subjects.chunks(subjects.len().div_ceil(cores).clamp(1, BATCH_SUBJECTS_MAX));
-    let resolved = Vec::from_iter(batches.clone().map(|it| resolve_batch(gatherer, task, it)));
+    let resolved = Vec::from_iter(batches.clone().map(|it| resolve_batch(view, task, it)));
     let mut resolved = stream::iter(resolved).buffered(cores);
     let mut all = JoinedStretch::empty();
     let mut parts = Vec::new();
@@ -79,20 +79,20 @@ pub(super) async fn joined_stretch(
 }
 
 async fn resolve_batch(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     task: &Arc<TableTask>,
     subjects: &[Subject],
 ) -> Result<JoinedStretch, StretchError> {
-    let turn = gatherer.scan_cores().turn().await;
+    let turn = view.gatherer.scan_cores().turn().await;
     let subjects = subjects.to_vec();
     let shared = Arc::clone(task);
-    let batch = gatherer
-        .read_store(move |reader, caches| ThingBatch::of(subjects, &shared, reader, caches));
+    let batch =
+        view.read_store(move |reader, caches| ThingBatch::of(subjects, &shared, reader, caches));
     let mut batch = batch.await?;
-    let mut joined = Box::pin(batch.gather(gatherer, task)).await?;
+    let mut joined = Box::pin(batch.gather(view, task)).await?;
     let task = Arc::clone(task);
-    let memory_full = memory_per_core(gatherer.scan_cores().for_one_scan());
-    let resolved = gatherer.read_store(move |reader, caches| {
+    let memory_full = memory_per_core(view.gatherer.scan_cores().for_one_scan());
+    let resolved = view.read_store(move |reader, caches| {
         let _turn = turn; // held until the work is done, even if the caller cancels
         let mut maker = RowMaker::new(&task, reader, caches, memory_full);
         let added = batch.resolve(&task, task.companion_finders(reader, caches), &mut maker);
@@ -153,20 +153,20 @@ impl ThingBatch {
     /// Reads the claims under all names in the batch. The result has statistics, but no rows yet.
     async fn gather(
         &mut self,
-        gatherer: &Arc<ClaimGatherer>,
+        view: &ReadView,
         task: &TableTask,
     ) -> Result<JoinedStretch, ReadError> {
         let terms = task.scanned_terms();
         let mut scan = request(&terms, (task.as_of, task.as_of), None, usize::MAX);
         let Some((from, _)) = task.earlier else {
             scan.recent_statements = task.scanned_statements();
-            return self.read(gatherer, terms.consistency, &scan).await;
+            return self.read(view, terms.consistency, &scan).await;
         };
         scan.recent_statements = task.listed_statements();
         scan.valid = ValidMoments::Unknown;
         scan.votes = joinable_votes(scan.votes);
         let mut earlier = self.clone();
-        let mut joined = self.read(gatherer, terms.consistency, &scan).await?;
+        let mut joined = self.read(view, terms.consistency, &scan).await?;
         // An owner checks its recent statements for one time, so long histories are read for both.
         for (earlier, later) in earlier.things.iter_mut().zip(&self.things) {
             let cut = (later.read.iter()).filter(|it| it.may_be_cut(scan.recent_statements));
@@ -174,7 +174,7 @@ impl ThingBatch {
             earlier.unread.retain(|it| names.contains(it));
         }
         scan.as_of = from;
-        let before = earlier.read(gatherer, terms.consistency, &scan).await?;
+        let before = earlier.read(view, terms.consistency, &scan).await?;
         joined.heard.count_in(before.heard);
         joined.claims += before.claims;
         joined.bytes += before.bytes;
@@ -192,7 +192,7 @@ impl ThingBatch {
     /// Runs `scan` on the batch's unread names.
     async fn read(
         &mut self,
-        gatherer: &Arc<ClaimGatherer>,
+        view: &ReadView,
         consistency: Consistency,
         scan: &ScanRequest,
     ) -> Result<JoinedStretch, ReadError> {
@@ -205,7 +205,7 @@ impl ThingBatch {
             }
             unread_before = unread;
             let Self { things, predicates } = self;
-            let heard = read_names(gatherer, things, predicates, consistency, scan).await?;
+            let heard = read_names(&view.gatherer, things, predicates, consistency, scan).await?;
             joined.heard.count_in(heard);
             let found = things.iter().flat_map(|it| &it.read);
             joined.claims = found.clone().map(|it| it.claims.len()).sum();

@@ -1,39 +1,32 @@
 //! Refuses a condition such as `due < soon`, whose word suits no value of its column.
 
 use super::walk::TableWalk;
-use crate::read::gather::ClaimGatherer;
+use crate::read::view::ReadView;
 use api::database::{ReadError, TableGap, TablePlan};
 use model::lens::ClaimValue;
 use model::table::ColumnCondition;
 use model::{InputRefusal, RefusalCode};
-use std::sync::Arc;
 
 /// A column whose first so many values are dates or numbers is taken to have no others.
 const SAMPLED_VALUES_MAX: usize = 10_000;
 
 /// Checks the conditions of a read that found no row, if some values were incomparable. Later pages
 /// are never refused.
-pub(super) async fn explain_no_rows(
-    gatherer: &Arc<ClaimGatherer>,
-    walk: &TableWalk<'_>,
-) -> Result<(), ReadError> {
+pub(super) async fn explain_no_rows(view: &ReadView, walk: &TableWalk) -> Result<(), ReadError> {
     let plan = &walk.task.plan;
     if plan.after.is_none() && walk.reading.gaps.contains_key(&TableGap::Incomparable) {
-        Box::pin(refuse_mismatch(gatherer, plan)).await?;
+        Box::pin(refuse_mismatch(view, plan)).await?;
     }
     Ok(())
 }
 
 /// Fails if a condition orders a column of dates or numbers by a word of another kind.
-pub(crate) async fn refuse_mismatch(
-    gatherer: &Arc<ClaimGatherer>,
-    plan: &TablePlan,
-) -> Result<(), ReadError> {
+pub(crate) async fn refuse_mismatch(view: &ReadView, plan: &TablePlan) -> Result<(), ReadError> {
     let mut plan = plan.clone();
-    plan.read_dates(plan.terms.as_of.unwrap_or_else(|| gatherer.now()));
+    plan.read_dates(plan.terms.as_of.unwrap_or_else(|| view.now()));
     for condition in &plan.conditions {
         if let Some((word, column)) = condition.ordering_word().zip(condition.column.predicate())
-            && let Some(kind) = Box::pin(needed_kind(gatherer, &plan, condition)).await?
+            && let Some(kind) = Box::pin(needed_kind(view, &plan, condition)).await?
         {
             let word = word.replace(char::is_control, "");
             let expected = format!("{kind}: “{word:.200}” cannot be compared with “{column}”");
@@ -46,7 +39,7 @@ pub(crate) async fn refuse_mismatch(
 
 /// Describes the operand that a column needs; `None` if it is empty, or a value suits the word.
 async fn needed_kind(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     plan: &TablePlan,
     condition: &ColumnCondition,
 ) -> Result<Option<&'static str>, ReadError> {
@@ -57,7 +50,7 @@ async fn needed_kind(
         counted_by: None,
         ..plan.clone()
     };
-    let mut walk = TableWalk::begin(gatherer, column).await?;
+    let mut walk = TableWalk::begin(view, column).await?;
     // Owners would parse the original query, which has the conditions.
     walk.asks_owners = false;
     let mut kind = None;

@@ -7,7 +7,6 @@ use super::rare_values::narrowed_stretch;
 use super::rows::{RowMaker, StretchError};
 use super::stretch::{TableStretch, TableTask};
 use crate::read::curation::aliases::FollowedAliases;
-use crate::read::gather::ClaimGatherer;
 use crate::read::gather::by_name::{joinable_votes, under_one_name};
 use crate::read::gather::owners::older;
 use crate::read::gather::tenure::HomeTenure;
@@ -16,6 +15,7 @@ use crate::read::scan::companions::CompanionFinder;
 use crate::read::scan::recent::RecentCheck;
 use crate::read::scan::sweep::ClaimSweep;
 use crate::read::scan::{ReadCaches, SCAN_BYTES_MAX, ScannedQuestion};
+use crate::read::view::ReadView;
 use api::database::{QueryPlan, ReadError, TableProduct};
 use api_types::access::SubjectScope;
 use futures_util::future::try_join_all;
@@ -37,31 +37,25 @@ const QUESTIONS_MAX: usize = 500_000;
 
 /// Serves another node's request for a range of table rows.
 pub(crate) async fn rows_for_another(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     mut request: RowsRequest,
 ) -> Result<RowsReply, ReadError> {
     let declined = |what: &str| ReadError::NotReady {
         what: what.to_owned(),
     };
-    let replica = &gatherer.replica;
-    replica.must_answer()?;
-    let tenure = HomeTenure::begin(&gatherer.node, request.homes);
-    let age_ms = older(
-        replica.cutoff_age_ms(&request.homes),
-        replica.global_age_ms(),
-    );
+    let replica = &view.gatherer.replica;
+    let tenure = HomeTenure::begin(&view.gatherer.node, request.homes);
+    let age_ms = older(replica.cutoff_age_ms(&request.homes), view.global_age_ms);
     let cutoff_age_ms = age_ms.ok_or_else(|| declined("this node is not in sync"))?;
-    let stable_at = replica
-        .stable_at(&request.homes)
-        .min(replica.global_stable_at());
+    let stable_at = replica.stable_at(&request.homes).min(view.global_stable_at);
     let plan = api::relayed_table(std::mem::take(&mut request.query));
     let mut plan = plan.ok_or_else(|| declined("this release cannot parse the table query"))?;
     plan.terms.selection.within = SubjectScope::of(&request.readable);
-    let task = Arc::new(TableTask::new(gatherer, plan, request.as_of).await?);
+    let task = Arc::new(TableTask::new(view, plan, request.as_of).await?);
     if task.aliases.set.digest != request.aliases {
         return Err(declined("this node has a different set of aliases"));
     }
-    let stretch = own_stretch(gatherer, &task, &request).await?;
+    let stretch = own_stretch(view, &task, &request).await?;
     tenure.confirm()?;
     let is_whole = stretch.next_row.is_none();
     let stretch = serde_json::to_vec(&stretch).or(Err(ReadError::Fault))?;
@@ -77,24 +71,24 @@ pub(crate) async fn rows_for_another(
 
 /// Resolves the next rows in the requested local partitions, skipping subjects with aliases.
 pub(super) async fn own_stretch(
-    gatherer: &ClaimGatherer,
+    view: &ReadView,
     task: &Arc<TableTask>,
     request: &RowsRequest,
 ) -> Result<TableStretch, ReadError> {
-    match Box::pin(narrowed_stretch(gatherer, task, request)).await? {
+    match Box::pin(narrowed_stretch(view, task, request)).await? {
         Some(stretch) => Ok(stretch),
-        None => stretch_of(gatherer, task, request, None).await,
+        None => stretch_of(view, task, request, None).await,
     }
 }
 
 /// Like [`own_stretch`], but reads only the given subjects, or all for `None`.
 pub(super) async fn stretch_of(
-    gatherer: &ClaimGatherer,
+    view: &ReadView,
     task: &Arc<TableTask>,
     request: &RowsRequest,
     subjects: Option<&BTreeSet<Subject>>,
 ) -> Result<TableStretch, ReadError> {
-    let cores = gatherer.scan_cores();
+    let cores = view.gatherer.scan_cores();
     let shares = cores.shares(request.homes);
     let share = |homes: &HomeSet| {
         let share = StretchShare {
@@ -109,7 +103,7 @@ pub(super) async fn stretch_of(
         let task = Arc::clone(task);
         async move {
             let turn = cores.turn().await;
-            let resolved = gatherer.read_store(move |reader, caches| {
+            let resolved = view.read_store(move |reader, caches| {
                 let _turn = turn; // held until the work is done, even if the caller cancels
                 let mut task = task;
                 loop {

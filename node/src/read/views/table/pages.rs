@@ -8,7 +8,7 @@ use super::mismatch::explain_no_rows;
 use super::statements::mind_aliases;
 use super::stretch::TableStretch;
 use super::walk::TableWalk;
-use crate::read::gather::ClaimGatherer;
+use crate::read::view::ReadView;
 use api::database::{ReadError, TablePage, TablePlan, TableProduct};
 use api_types::answer::{ChangeCounts, ListedStatement, ResolvedRow};
 use model::comparison::Quantity;
@@ -35,11 +35,8 @@ const LAST_ROW: u32 = u32::MAX;
 type PlacedRows = (Vec<ResolvedRow>, Option<Vec<u8>>);
 
 /// Reads one page of a table, starting after the plan's cursor.
-pub(crate) async fn table_page(
-    gatherer: &Arc<ClaimGatherer>,
-    plan: TablePlan,
-) -> Result<TablePage, ReadError> {
-    let mut walk = TableWalk::begin(gatherer, plan).await?;
+pub(crate) async fn table_page(view: &ReadView, plan: TablePlan) -> Result<TablePage, ReadError> {
+    let mut walk = TableWalk::begin(view, plan).await?;
     let TablePlan {
         order,
         skips_sorting,
@@ -52,17 +49,17 @@ pub(crate) async fn table_page(
     }
     let task = Arc::clone(&walk.task);
     if task.plan.product != TableProduct::Rows {
-        return without_rows(gatherer, walk).await;
+        return without_rows(view, walk).await;
     }
     let (mut rows, next) = match is_by_subject {
-        true => by_subject(gatherer, &mut walk, &task.plan).await?,
+        true => by_subject(view, &mut walk, &task.plan).await?,
         false => {
-            let _turn = gatherer.whole_table_turns.acquire().await;
+            let _turn = view.gatherer.whole_table_turns.acquire().await;
             sorted(&mut walk, &task.plan).await?
         }
     };
     if rows.is_empty() {
-        explain_no_rows(gatherer, &walk).await?;
+        explain_no_rows(view, &walk).await?;
     }
     task.keep_shown_columns(&mut rows);
     Ok(TablePage {
@@ -75,11 +72,8 @@ pub(crate) async fn table_page(
 }
 
 /// Reads a table page that holds authors' statements or counts of changed answers instead of rows.
-async fn without_rows(
-    gatherer: &Arc<ClaimGatherer>,
-    mut walk: TableWalk<'_>,
-) -> Result<TablePage, ReadError> {
-    let deadline = gatherer.node.clock.monotonic() + PAGE_TIME_MAX;
+async fn without_rows(view: &ReadView, mut walk: TableWalk) -> Result<TablePage, ReadError> {
+    let deadline = view.monotonic() + PAGE_TIME_MAX;
     let after = walk.task.plan.after.as_deref().and_then(read_place);
     walk.after = after.map(|(subject, _)| subject);
     let (mut statements, mut changes) = (Vec::new(), ChangeCounts::default());
@@ -91,8 +85,7 @@ async fn without_rows(
         walk.note(&stretch);
         statements.extend(stretch.statements);
         (stretch.changes.into_iter()).for_each(|(_, counts)| changes += counts);
-        let is_spent =
-            stretches >= PAGE_STRETCHES_MAX || gatherer.node.clock.monotonic() >= deadline;
+        let is_spent = stretches >= PAGE_STRETCHES_MAX || view.monotonic() >= deadline;
         // A key may read many ranges with nothing in them, and those do not move the cursor.
         if is_spent && walk.after != resumed {
             break;
@@ -105,7 +98,7 @@ async fn without_rows(
     let is_of_table = matches!(product, TableProduct::Statements { table: Some(_), .. });
     if !is_of_table && statements.iter().any(has_digest) {
         let as_of = walk.task.as_of;
-        Box::pin(mind_aliases(gatherer, within, as_of, &mut statements)).await?;
+        Box::pin(mind_aliases(view, within, as_of, &mut statements)).await?;
     }
     let last = walk.after.as_ref().map_or("", Subject::as_str);
     Ok(TablePage {
@@ -118,11 +111,11 @@ async fn without_rows(
 }
 
 async fn by_subject(
-    gatherer: &ClaimGatherer,
-    walk: &mut TableWalk<'_>,
+    view: &ReadView,
+    walk: &mut TableWalk,
     plan: &TablePlan,
 ) -> Result<PlacedRows, ReadError> {
-    let deadline = gatherer.node.clock.monotonic() + PAGE_TIME_MAX;
+    let deadline = view.monotonic() + PAGE_TIME_MAX;
     let limit = plan.terms.limit.get();
     let mut rows = Vec::new();
     if let Some((subject, number)) = plan.after.as_deref().and_then(read_place) {
@@ -148,7 +141,7 @@ async fn by_subject(
         if let Some(end) = fill(&mut rows, numbered(stretch), limit).or(behind_last) {
             return Ok((rows, Some(end)));
         }
-        if has_more && (bytes >= PAGE_BYTES_FULL || gatherer.node.clock.monotonic() >= deadline) {
+        if has_more && (bytes >= PAGE_BYTES_FULL || view.monotonic() >= deadline) {
             break;
         }
     }
@@ -177,7 +170,7 @@ fn fill(
 }
 
 /// Scans the whole table, and keeps the first rows after the cursor in sort order.
-async fn sorted(walk: &mut TableWalk<'_>, plan: &TablePlan) -> Result<PlacedRows, ReadError> {
+async fn sorted(walk: &mut TableWalk, plan: &TablePlan) -> Result<PlacedRows, ReadError> {
     let limit = plan.terms.limit.get().min(SORTED_ROWS_MAX);
     let mut order = plan.order.clone();
     let mut first = BTreeMap::new();

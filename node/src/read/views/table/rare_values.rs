@@ -6,8 +6,8 @@
 
 use super::own_store::stretch_of;
 use super::stretch::{TableStretch, TableTask};
-use crate::read::gather::ClaimGatherer;
 use crate::read::plan::{self, behind};
+use crate::read::view::ReadView;
 use api::database::{ReadError, TableProduct};
 use model::record::{Predicate, Subject};
 use model::{Home, QuestionSelector, Stamp};
@@ -36,14 +36,14 @@ struct CandidateSubjects {
 /// Resolves the next local rows from the text index's candidates. Returns `None` if the caller must
 /// scan the table.
 pub(super) async fn narrowed_stretch(
-    gatherer: &ClaimGatherer,
+    view: &ReadView,
     task: &Arc<TableTask>,
     request: &RowsRequest,
 ) -> Result<Option<TableStretch>, ReadError> {
     if lookups(task, request).next().is_none() || !reads_plain_rows(task) {
         return Ok(None);
     }
-    let text = &gatherer.node.store.text;
+    let text = &view.gatherer.node.store.text;
     let read = format!(
         "{} {:?} {:?}",
         task.as_of, request.prefix, task.plan.conditions
@@ -52,9 +52,9 @@ pub(super) async fn narrowed_stretch(
     if text.has_declined(&read) {
         return Ok(None);
     }
-    let turn = gatherer.scan_cores().turn().await;
+    let turn = view.gatherer.scan_cores().turn().await;
     let shared = (Arc::clone(task), request.clone(), Arc::clone(text));
-    let candidates = gatherer.read_store(move |reader, _| {
+    let candidates = view.read_store(move |reader, _| {
         let _turn = turn; // held until the work is done, even if the caller cancels
         let (task, request, text) = shared;
         let subjects = lookups(&task, &request).find_map(|lookup| {
@@ -65,7 +65,7 @@ pub(super) async fn narrowed_stretch(
         Ok(subjects.and_then(|it| with_samples(it, reader, &task, &request)))
     });
     if let Some(CandidateSubjects { subjects, claimed }) = candidates.await? {
-        let stretch = stretch_of(gatherer, task, request, Some(&subjects)).await?;
+        let stretch = stretch_of(view, task, request, Some(&subjects)).await?;
         if claimed
             .iter()
             .all(|it| stretch.present.contains(it.as_str()))

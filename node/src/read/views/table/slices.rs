@@ -3,13 +3,12 @@
 use super::budget::row_bytes;
 use super::stretch::TableStretch;
 use super::walk::TableWalk;
-use crate::read::gather::ClaimGatherer;
+use crate::read::view::ReadView;
 use api::database::{ReadError, TableGap, TablePlan, TableReading};
 use api_types::answer::ResolvedRow;
 use model::Stamp;
 use model::record::Subject;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// Maximum size of one subject's rows as JSON. A change carries all of them, before and after.
 const SUBJECT_ROWS_BYTES_MAX: usize = 16 << 20;
@@ -41,14 +40,14 @@ pub(crate) struct TableSlice {
 
 /// Reads the rows of `subjects` as of `as_of`, which is capped at the present.
 pub(crate) async fn table_slice(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     plan: &TablePlan,
     subjects: &SliceSubjects,
     as_of: Stamp,
 ) -> Result<TableSlice, ReadError> {
     let mut dated = plan.clone();
     dated.terms.as_of = Some(as_of);
-    let mut walk = TableWalk::begin(gatherer, dated).await?;
+    let mut walk = TableWalk::begin(view, dated).await?;
     let mut stretches = Vec::<TableStretch>::new();
     match subjects {
         SliceSubjects::Listed(subjects) => {
@@ -95,7 +94,7 @@ pub(crate) async fn table_slice(
 /// Appends the remaining rows of the subject in which `stretch` ends. A subject with too many rows
 /// becomes a gap, so that it does not hold up the changes of the others.
 async fn completed(
-    walk: &mut TableWalk<'_>,
+    walk: &mut TableWalk,
     mut stretch: TableStretch,
 ) -> Result<TableStretch, ReadError> {
     while let Some((next_row, end)) = stretch.next_row.zip(stretch.end.as_ref()) {

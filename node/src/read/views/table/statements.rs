@@ -2,9 +2,9 @@
 //! subjects.
 
 use crate::read::error::ContextError;
-use crate::read::gather::ClaimGatherer;
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
+use crate::read::view::ReadView;
 use crate::read::views::search::count_claims;
 use api::database::{CountPlan, ReadError};
 use api_types::access::SubjectScope;
@@ -16,7 +16,6 @@ use model::search::{ClaimSearch, CountedField, SubjectPart};
 use model::{AgentId, Stamp, ValidTime};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
-use std::sync::Arc;
 
 /// How many other names of subjects are looked up at once.
 const NAMES_AT_ONCE: NonZeroUsize = NonZeroUsize::new(256).unwrap();
@@ -180,12 +179,12 @@ pub(super) fn statement_bytes(statement: &ListedStatement) -> usize {
 /// Clears the digest of each cell whose author also has claims under an alias of its subject or
 /// predicate. A new claim in the cell would replace those claims, but an edition would not.
 pub(super) async fn mind_aliases(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     within: &SubjectScope,
     as_of: Stamp,
     statements: &mut [ListedStatement],
 ) -> Result<(), ReadError> {
-    let aliases = gatherer.aliases_within(within, as_of).await?;
+    let aliases = view.aliases_within(within, as_of).await?;
     let mut other_names = BTreeMap::<_, BTreeMap<_, Vec<_>>>::new();
     for (at, it) in statements
         .iter()
@@ -207,11 +206,10 @@ pub(super) async fn mind_aliases(
         }
     }
     for (author, names) in other_names {
-        let standing = gatherer.linked_standing(as_of).await?;
+        let standing = view.standing(as_of).await?;
         let mut claimed = Vec::new();
         for key in Vec::from_iter(standing.identities.keys(author)) {
-            claimed
-                .extend(with_claims(gatherer, key, Vec::from_iter(names.keys().cloned())).await?);
+            claimed.extend(with_claims(view, key, Vec::from_iter(names.keys().cloned())).await?);
         }
         for name in claimed {
             for at in names.get(&name).into_iter().flatten() {
@@ -245,7 +243,7 @@ pub(super) async fn mind_aliases(
 
 /// Returns the `subjects` on which `author` may have claims.
 async fn with_claims(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     author: AgentId,
     subjects: Vec<Subject>,
 ) -> Result<Vec<Subject>, ReadError> {
@@ -263,7 +261,7 @@ async fn with_claims(
             waits: true,
         };
         // A node may have no text index, which must not keep a source from importing its file.
-        let counted = count_claims(gatherer, plan).await;
+        let counted = count_claims(view, plan).await;
         let counted = counted.inspect_err(|error| tracing::debug!(%error, "claims not counted"));
         match counted.ok().filter(|it| !it.is_behind) {
             None => found.extend_from_slice(some),

@@ -1,10 +1,10 @@
 //! The rows of consecutive subjects, and the terms under which they are resolved.
 
 use crate::read::curation::aliases::FollowedAliases;
-use crate::read::gather::ClaimGatherer;
 use crate::read::plan::{ALL_STATEMENTS, TABLE_STATEMENTS, UnreadPart, may_skip_the_past};
 use crate::read::scan::ReadCaches;
 use crate::read::scan::companions::CompanionFinder;
+use crate::read::view::ReadView;
 use api::database::{QueryPlan, ReadError, TableGap, TablePlan, TableProduct, ValidAt};
 use api_types::answer::{ChangeCounts, ListedStatement, ResolvedRow};
 use model::Stamp;
@@ -68,7 +68,7 @@ pub(crate) struct TableStretch {
 
 impl TableTask {
     pub(super) async fn new(
-        gatherer: &ClaimGatherer,
+        view: &ReadView,
         mut plan: TablePlan,
         as_of: Stamp,
     ) -> Result<Self, ReadError> {
@@ -76,7 +76,7 @@ impl TableTask {
         plan.read_dates(as_of);
         let selection = &plan.terms.selection;
         let aliases = match selection.follow_aliases {
-            true => gatherer.aliases_within(&selection.within, as_of).await?,
+            true => view.aliases_within(&selection.within, as_of).await?,
             false => FollowedAliases::none(&selection.within),
         };
         for condition in &mut plan.conditions {
@@ -111,7 +111,7 @@ impl TableTask {
             TableProduct::Rows | TableProduct::Statements { .. } => None,
         };
         Ok(Self {
-            earlier: earlier.map(|from| (from, gatherer.node.standing(from))),
+            earlier: earlier.map(|from| (from, view.rulings(from))),
             only_sorting,
             shows_all,
             only_counts: false,
@@ -119,7 +119,7 @@ impl TableTask {
             reads_all: shows_all || wants_empty_cells,
             plan,
             as_of,
-            standing: gatherer.node.standing(as_of),
+            standing: view.rulings(as_of),
             aliases,
             names,
         })

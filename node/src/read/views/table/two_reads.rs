@@ -6,9 +6,9 @@
 //! in for an owner that fails to count its own changes.
 
 use super::stretch::{TableStretch, TableTask};
-use crate::read::gather::ClaimGatherer;
 use crate::read::gather::owners::GatheredAnswers;
 use crate::read::plan::behind;
+use crate::read::view::ReadView;
 use crate::read::views::changes::count_stretch;
 use api::database::{ChangesPlan, ReadError, TableProduct};
 use api_types::answer::ChangeCounts;
@@ -19,16 +19,13 @@ use model::search::SubjectPart;
 use std::sync::Arc;
 
 /// Whether the task counts changes that one read cannot show.
-pub(super) async fn needs_two_reads(
-    gatherer: &ClaimGatherer,
-    task: &TableTask,
-) -> Result<bool, ReadError> {
+pub(super) async fn needs_two_reads(view: &ReadView, task: &TableTask) -> Result<bool, ReadError> {
     let Some((from, earlier)) = &task.earlier else {
         return Ok(false);
     };
     let selection = &task.plan.terms.selection;
     if selection.follow_aliases {
-        let aliases = gatherer.aliases_within(&selection.within, *from).await?;
+        let aliases = view.aliases_within(&selection.within, *from).await?;
         if aliases.set.digest != task.aliases.set.digest {
             return Ok(true);
         }
@@ -55,7 +52,7 @@ pub(super) fn changes_plan(task: &TableTask) -> Option<ChangesPlan> {
 /// Counts the changes on the next whole subjects in `part`. Also returns the freshness and stable
 /// time of the owners that were read.
 pub(super) async fn counted_subjects(
-    gatherer: &Arc<ClaimGatherer>,
+    view: &ReadView,
     task: &TableTask,
     plan: &ChangesPlan,
     mut part: Option<SubjectPart>,
@@ -66,7 +63,7 @@ pub(super) async fn counted_subjects(
     let mut after = after.and_then(behind);
     loop {
         let narrowed = (part.as_ref()).filter(|_| plan.terms.selection.subject.is_none());
-        let counted = Box::pin(count_stretch(gatherer, plan, narrowed, after)).await?;
+        let counted = Box::pin(count_stretch(view, plan, narrowed, after)).await?;
         heard.count_freshness(counted.freshness_ms, counted.stable_at);
         for (question, counts) in counted.changes {
             if counts != ChangeCounts::default() && !task.hides(&question) {

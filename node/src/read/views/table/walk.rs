@@ -14,14 +14,16 @@ use crate::read::gather::ClaimGatherer;
 use crate::read::gather::ask::AskError;
 use crate::read::gather::cover::OwnerReply;
 use crate::read::gather::owners::older;
-use crate::read::gather::page::{empty_page, gather_page, scan_time};
+use crate::read::gather::page::gather_page;
 use crate::read::gather::tenure::HomeTenure;
 use crate::read::plan::{WantedClaims, behind};
 use crate::read::scan::ScannedQuestion;
+use crate::read::view::ReadView;
 use crate::read::views::merges::unfinished_merges;
-use crate::replica::stable_time::CUTOFF_BACK_MS;
 use ::cluster::NodeId;
-use api::database::{Consistency, ReadError, TableGap, TablePlan, TableProduct, TableReading};
+use api::database::{
+    AnswerPage, Consistency, ReadError, TableGap, TablePlan, TableProduct, TableReading,
+};
 use model::record::Subject;
 use model::search::SubjectPart;
 use model::{Home, Stamp, SubjectPrefix};
@@ -42,8 +44,8 @@ const JOINED_CLAIMS_FACTOR: usize = 4;
 const GATHERED_QUESTIONS: NonZeroUsize = NonZeroUsize::new(1_000).unwrap();
 
 /// Reads a table in subject order, one batch of rows at a time.
-pub(crate) struct TableWalk<'a> {
-    gatherer: &'a Arc<ClaimGatherer>,
+pub(crate) struct TableWalk {
+    view: ReadView,
     pub(super) task: Arc<TableTask>,
     /// The remaining subject ranges that the client may read; `None` stands for all subjects.
     parts: VecDeque<Option<SubjectPart>>,
@@ -67,24 +69,21 @@ struct OwnedStretch {
 
 impl OwnerReply for OwnedStretch {}
 
-impl<'a> TableWalk<'a> {
+impl TableWalk {
     /// Starts reading a table, and pins its `as_of`.
-    pub(crate) async fn begin(
-        gatherer: &'a Arc<ClaimGatherer>,
-        plan: TablePlan,
-    ) -> Result<Self, ReadError> {
-        let as_of = scan_time(gatherer, plan.terms.consistency, plan.terms.as_of).await?;
-        let hears_all = plan.terms.consistency == Consistency::All && !gatherer.node.is_alone();
-        let mut page = empty_page(gatherer, as_of);
-        page.freshness_ms = if hears_all {
-            Some(0)
-        } else {
-            gatherer.replica.global_age_ms()
+    pub(crate) async fn begin(view: &ReadView, plan: TablePlan) -> Result<Self, ReadError> {
+        let view = view.with(plan.terms.consistency).await?.into_owned();
+        let as_of = (view.scan_time(plan.terms.consistency, plan.terms.as_of)).await?;
+        let hears_all =
+            plan.terms.consistency == Consistency::All && !view.gatherer.node.is_alone();
+        let page = AnswerPage {
+            freshness_ms: view.global_age_ms,
+            stable_at: view.global_stable_at,
+            ..view.empty_page(as_of)
         };
-        page.stable_at = gatherer.replica.global_stable_at();
         let mut gaps = BTreeMap::new();
         if plan.product == TableProduct::Rows && plan.after.is_none() {
-            let count = Box::pin(unfinished_merges(gatherer, &plan, as_of)).await?;
+            let count = Box::pin(unfinished_merges(&view, &plan, as_of)).await?;
             gaps.extend((count > 0).then_some((TableGap::UnfinishedMerge, count)));
         }
         let selection = &plan.terms.selection;
@@ -99,10 +98,9 @@ impl<'a> TableWalk<'a> {
             (None, Some(parts)) => parts.into_iter().map(Some).collect(),
             (None, None) => [selection.prefix.clone().map(SubjectPart::Beginning)].into(),
         };
-        let task = Arc::new(TableTask::new(gatherer, plan, as_of).await?);
+        let task = Arc::new(TableTask::new(&view, plan, as_of).await?);
         let plan = &task.plan;
         Ok(Self {
-            gatherer,
             parts,
             after: None,
             next_row: None,
@@ -113,13 +111,14 @@ impl<'a> TableWalk<'a> {
             } else {
                 CLAIMS_MAX
             },
-            asks_owners: !hears_all && !Box::pin(needs_two_reads(gatherer, &task)).await?,
+            asks_owners: !hears_all && !Box::pin(needs_two_reads(&view, &task)).await?,
             reading: TableReading {
                 page,
                 gaps,
                 absent: plan.predicates().map(ToString::to_string).collect(),
             },
             task,
+            view,
         })
     }
 
@@ -139,7 +138,7 @@ impl<'a> TableWalk<'a> {
             return Ok(None);
         };
         if let Some((first_row, subject)) = self.next_row.zip(self.after.clone()) {
-            let _turn = self.gatherer.scan_cores().turn().await;
+            let _turn = self.view.gatherer.scan_cores().turn().await;
             let mut stretch = self.only(&subject, first_row).await?;
             stretch.end = Some(subject.to_string());
             self.next_row = stretch.next_row;
@@ -198,16 +197,9 @@ impl<'a> TableWalk<'a> {
     }
 
     pub(crate) fn end(mut self) -> TableReading {
-        let node = &self.gatherer.node;
         let page = &mut self.reading.page;
-        page.may_be_incomplete = node.may_lack_records(|_| true) || self.gatherer.may_miss_writes();
-        if let Some(silence) = node.zone_silence() {
-            let age_ms = node
-                .has_reached_other_zone()
-                .then_some(silence.0 + CUTOFF_BACK_MS);
-            page.freshness_ms = older(page.freshness_ms, age_ms);
-            page.is_stale = true;
-        }
+        page.may_be_incomplete = self.view.may_be_incomplete(|_| true);
+        self.view.mark_if_cut_off(page);
         self.reading
     }
 
@@ -242,7 +234,7 @@ impl<'a> TableWalk<'a> {
             self.ask(owner, RowsRequest { homes, ..request })
         };
         let mut stretches = Vec::new();
-        for (_, owned) in self.gatherer.ask_owners(homes, ask).await.ok()? {
+        for (_, owned) in self.view.gatherer.ask_owners(homes, ask).await.ok()? {
             self.count_in(owned.age_ms, owned.stable_at);
             stretches.push(owned.stretch);
         }
@@ -273,7 +265,7 @@ impl<'a> TableWalk<'a> {
         subjects.retain(|it| Some(it) != after);
         let claims_full = self.claims as usize * JOINED_CLAIMS_FACTOR;
         loop {
-            match joined_stretch(self.gatherer, &self.task, &subjects, claims_full).await {
+            match joined_stretch(&self.view, &self.task, &subjects, claims_full).await {
                 Ok(mut joined) => {
                     self.count_in(joined.heard.freshness_ms, joined.heard.stable_at);
                     joined.stretch.end = joined.stretch.end.or(cut_at);
@@ -288,7 +280,7 @@ impl<'a> TableWalk<'a> {
     /// Has `owner` resolve its rows. Unlike claims, the rows of owners that are not in sync cannot
     /// be merged, so such an owner counts as failed.
     async fn ask(&self, owner: NodeId, request: RowsRequest) -> Result<OwnedStretch, AskError> {
-        let ClaimGatherer { node, replica, .. } = &**self.gatherer;
+        let ClaimGatherer { node, replica, .. } = &*self.view.gatherer;
         let homes = request.homes;
         if !node.is_alone() && !homes.iter().all(|home| replica.is_eligible(owner, home)) {
             let why = CallError::Refused("it is not in sync".to_owned());
@@ -296,12 +288,12 @@ impl<'a> TableWalk<'a> {
         }
         if owner == node.id {
             let tenure = HomeTenure::begin(node, homes);
-            let is_fresh = node.is_alone() || self.gatherer.is_current();
+            let is_fresh = node.is_alone() || self.view.gatherer.is_current();
             let age_ms = is_fresh
                 .then_some(0)
                 .or_else(|| replica.cutoff_age_ms(&homes));
             let stable_at = replica.stable_at(&homes);
-            let stretch = own_stretch(self.gatherer, &self.task, &request).await;
+            let stretch = own_stretch(&self.view, &self.task, &request).await;
             tenure.confirm()?;
             return Ok(OwnedStretch {
                 stretch: stretch.map_err(AskError::Own)?,
@@ -329,7 +321,7 @@ impl<'a> TableWalk<'a> {
         first_row: u32,
     ) -> Result<TableStretch, ReadError> {
         if let Some(plan) = changes_plan(&self.task) {
-            let counted = counted_subjects(self.gatherer, &self.task, &plan, part, after.as_ref());
+            let counted = counted_subjects(&self.view, &self.task, &plan, part, after.as_ref());
             let (stretch, heard) = Box::pin(counted).await?;
             self.count_in(heard.freshness_ms, heard.stable_at);
             return Ok(stretch);
@@ -337,7 +329,7 @@ impl<'a> TableWalk<'a> {
         loop {
             let (found, end) = self.whole_subjects(part.clone(), after.as_ref()).await?;
             let task = Arc::clone(&self.task);
-            let resolved = self.gatherer.read_store(move |reader, caches| {
+            let resolved = self.view.read_store(move |reader, caches| {
                 let mut maker = RowMaker::new(&task, reader, caches, STRETCH_MEMORY_FULL);
                 maker.stretch.first_row = first_row;
                 maker.stretch.end = end.map(|subject| subject.to_string());
@@ -377,7 +369,7 @@ impl<'a> TableWalk<'a> {
         let mut found = Vec::new();
         loop {
             let wanted = WantedClaims::Recent(self.task.scanned_statements());
-            let gathered = Box::pin(gather_page(self.gatherer, &terms, wanted)).await?;
+            let gathered = Box::pin(gather_page(&self.view, &terms, wanted)).await?;
             self.count_in(gathered.page.freshness_ms, gathered.page.stable_at);
             found.extend(gathered.found);
             let next = gathered.page.next;
