@@ -312,6 +312,23 @@ fn a_survey_that_may_not_wait_shows_one_page_of_questions_and_goes_on_from_there
         json!({"complete": false, "passes": 0, "questions_checked": 1_000, "truncated": false});
     assert_eq!(first["meta"]["survey"], survey);
     assert_eq!(first["result"]["total"], 10);
+    // The survey has the first ranking, and a scan the second.
+    for options in ["", "&tolerance=none"] {
+        let terms = format!("ranked=true&open=questions&valid_at=each&aliases=follow{options}");
+        let mut subjects = Vec::new();
+        let mut cursor = Some(String::new());
+        while let Some(from) = cursor {
+            let page = get(client, "/v1/skeptic", &format!("{terms}&limit=60{from}"));
+            let answers = page["result"]["answers"].as_array().unwrap();
+            assert!(answers.is_empty() || page["meta"]["total"] == 110, "{page}");
+            subjects.extend(answers.iter().map(|it| it["subject"].clone()));
+            cursor = page["meta"]["cursor"]
+                .as_str()
+                .map(|it| format!("&cursor={it}"));
+        }
+        let ranked = (990..1_100).map(|number| format!("n://{number:04}"));
+        assert_eq!(subjects, Vec::from_iter(ranked), "{options}");
+    }
     let all = surveyed(client, "/v1/contested", "limit=1000");
     assert_eq!(all["result"]["total"], 110);
     assert_eq!(all["result"]["questions"].as_array().unwrap().len(), 100);

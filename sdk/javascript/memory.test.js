@@ -138,12 +138,11 @@ test("the node ranks the disputes, so only the worst are read", async (context) 
     await ann.say(`c://${at}`, "is", 100);
     await bob.say(`c://${at}`, "is", 110 + at);
   }));
-  const scanned = await ann.contested("", { limit: 3, valid_at: "each" });
+  const scanned = await ann.contested("", { limit: 3, tolerance: "none" });
   const { mock } = context.mock.method(globalThis, "fetch");
   assert.deepEqual(await ann.contested("", { limit: 3 }), scanned);
   const asked = mock.calls.map((call) => String(call.arguments[0]));
-  const read = asked.filter((url) => url.includes("/v1/skeptic"));
-  assert.deepEqual(read.map((url) => url.includes("subject=")), [true, true, true]);
+  assert.equal(asked.filter((url) => url.includes("/v1/skeptic")).length, 1);
   assert.equal((await ann.contested("", { limit: 500 })).length, 30);
 });
 

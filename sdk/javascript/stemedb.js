@@ -36,8 +36,6 @@ const TIME_FIELDS = ["timestamp", "valid_from", "valid_to"];
 const WRITES_MAX = 16;
 /** The most answers, and the most hits, of one request. */
 const [PAGE_MAX, HITS_MAX] = [1000, 100];
-/** How long one request lets a node continue its survey of disputes. */
-const SURVEY_WAIT_MS = 2000;
 const WORDS_BYTES_MAX = 1024;
 /** The least cosine of a claim without the words. With the nodes' 0, nearly all claims match. */
 const SIMILARITY = 0.3;
@@ -514,16 +512,11 @@ export class Memory {
    */
   async contested(prefix = "", { limit = 20, ...terms } = {}) {
     const asked = { prefix: prefix || undefined, open: "questions", valid_at: "each", ...terms };
-    const isPlain = Object.keys(terms).length === 0;
-    const ranked = isPlain ? await this.#nodes.ranked(asked.prefix, Number(limit)) : undefined;
     /** @type {Conflict[]} */
-    let hottest = [];
-    for (const question of ranked ?? [{}]) {
-      for await (const { result } of this.#nodes.pages("/v1/skeptic", { ...asked, ...question })) {
-        hottest = [...hottest, ...result.answers.map(conflictOf)]
-          .sort((one, other) => other.severity - one.severity).slice(0, Number(limit));
-      }
-    }
+    const hottest = [];
+    if (Number(limit) === 0) return hottest;
+    const pages = this.#nodes.pages("/v1/skeptic", { ...asked, ranked: true, limit });
+    for await (const { result } of pages) hottest.push(...result.answers.map(conflictOf));
     return hottest;
   }
 
@@ -1082,30 +1075,6 @@ class Nodes {
       : await this.request(`${path}?${query}`);
     for (const text of warningsOf(page.meta)) this.#warn(text);
     return page;
-  }
-
-  /** The terms that select each of the most contested questions, as a node ranks them. Nothing if
-   * the node has no complete ranking: the caller must then read all disputes.
-   * @param {string | undefined} prefix @param {number} limit
-   * @returns {Promise<RequestTerms[] | undefined>} */
-  async ranked(prefix, limit) {
-    // Reading the disputes under a prefix is faster than waiting for a survey of all subjects.
-    const query = queryOf({ prefix, limit, wait_ms: prefix ? undefined : SURVEY_WAIT_MS });
-    for (let checked = 0;;) {
-      const page = await this.request(`/v1/contested?${query}`).catch((error) => {
-        // An earlier release lacks the route, and a long list exceeds its limit.
-        if (![400, 404].includes(error.problem?.status)) throw error;
-      });
-      const survey = page?.meta.survey;
-      if (!survey || survey.truncated || page.meta.may_be_incomplete) return undefined;
-      if (survey.complete) {
-        return page.result.questions.map((/** @type {any} */ { subject, predicate }) => (
-          { prefix: undefined, subject, predicate }
-        ));
-      }
-      if (prefix || survey.passes > 0 || survey.questions_checked <= checked) return undefined;
-      checked = survey.questions_checked;
-    }
   }
 
   /** All pages, or those with the first `limit` answers. Fails at the end if some are missing.

@@ -1,13 +1,14 @@
 //! Tables, histories and other views, restricted to the subjects that a key may read.
 
-use super::guard::GuardedDatabase;
+use super::guard::{GuardedDatabase, NOBODY};
 use crate::database::{
     AuthorsPlan, ChangesPage, ChangesPlan, Consistency, ContestedPage, ContestedPlan, DecisionPage,
-    Feed, HistoryPage, QueryPlan, ReviewPlan, ReviewState, SurveyedAuthors, TableFeedPlan,
-    TablePage, TablePlan, TableReading,
+    Feed, HistoryPage, QueryPlan, RankedPage, RankingPlan, ReviewPlan, ReviewState,
+    SurveyedAuthors, TableFeedPlan, TablePage, TablePlan, TableReading,
 };
 use crate::problem::RequestFault;
 use api_types::answer::RowCounts;
+use model::record::Subject;
 use model::search::ClaimSearch;
 use model::{Question, RecordId, Stamp};
 use std::ops::RangeInclusive;
@@ -80,6 +81,16 @@ impl GuardedDatabase<'_> {
         plan: ContestedPlan,
     ) -> Result<ContestedPage, RequestFault> {
         Ok(self.database.contested(self.reads()?.clone(), plan).await?)
+    }
+
+    /// Calls [`crate::database::DatabaseReads::ranked`] within the key's read scope.
+    pub(crate) async fn ranked(self, mut plan: RankingPlan) -> Result<RankedPage, RequestFault> {
+        let selection = &mut plan.terms.selection;
+        selection.within = self.reads()?.clone();
+        if (selection.subject.iter()).any(|it| !selection.within.contains(it)) {
+            selection.subject = Some(Subject::new(NOBODY).or(Err(RequestFault::Internal))?);
+        }
+        Ok(self.database.ranked(plan).await?)
     }
 
     /// Calls [`crate::database::DatabaseReads::authors`] within the key's read scope.

@@ -27,6 +27,17 @@ impl ResolvedQuestion {
         let claims = NumberedClaims::of(self, AnswerDetail::Brief);
         claims.severity(&claims.conflict(conflict)).unwrap_or(0)
     }
+
+    /// Like [`Self::severity`], but also under lens version 4, whose answers have none.
+    pub fn ranking_weight(&self) -> u64 {
+        match (&self.resolution.outcome, &self.resolution.summary) {
+            (LensOutcome::Conflict(conflict), None) => {
+                let shown = self.shown_conflict(conflict);
+                shown.known_kind().map_or(0, |kind| shown.weight(kind))
+            }
+            _ => self.severity(),
+        }
+    }
 }
 
 /// The values of an answer with their support, best first; empty unless its lens picks a winner.

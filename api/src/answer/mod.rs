@@ -176,6 +176,7 @@ fn meta(lens: Lens, page: AnswerPage) -> Meta {
         abridged: page.abridged.into_iter().map(abridged).collect(),
         too_many_names: page.too_many_names.into_iter().collect(),
         names: page.names.iter().map(ToString::to_string).collect(),
+        total: None,
     }
 }
 

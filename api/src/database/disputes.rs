@@ -1,13 +1,15 @@
 //! Types of the lists of contested questions and of authors.
 
-use super::{AnswerPage, ResolvedQuestion};
+use super::{AnswerPage, QueryPlan, ResolvedQuestion};
 use api_types::answer::{ConflictCounts, SurveyProgress};
 use model::comparison::ConflictKind;
 use model::learning::AuthorRecord;
 use model::lens::ConflictVerdict;
 use model::record::Validity;
 use model::search::QuestionScope;
-use model::{AgentId, Question, RecordId, ValidTime};
+use model::{AgentId, Question, RecordId, Stamp, ValidTime};
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -86,6 +88,49 @@ pub struct WorstConflict {
     pub moment: Option<ValidTime>,
     /// The number of other periods in which the question is contested.
     pub other_periods: usize,
+}
+
+/// A request for a page of the skeptic's answers, the most severe conflict first.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RankingPlan {
+    /// The answers to rank, and how many to return.
+    pub terms: QueryPlan,
+    /// Only the questions on which a key with one of these beginnings has a claim that counts, each
+    /// in the worst period in which it has one.
+    pub among: Option<BTreeSet<[u8; 4]>>,
+    /// Where the previous page ended.
+    pub from: Option<RankingPlace>,
+}
+
+/// The place of an answer in a ranking.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct AnswerRank {
+    /// The answer's [`ResolvedQuestion::ranking_weight`].
+    pub weight: Reverse<u64>,
+    /// The question that it answers.
+    pub question: Question,
+    /// The number of answers on that question for earlier periods.
+    pub period: u32,
+}
+
+/// Where a ranking continues.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RankingPlace {
+    /// The time as of which all pages are read.
+    pub as_of: Stamp,
+    /// The last answer that was returned, if there was one.
+    pub after: Option<AnswerRank>,
+}
+
+/// A page of a ranking. It has no answers and no total until the node has ranked all questions.
+#[derive(Debug)]
+pub struct RankedPage {
+    /// The answers in the order of their ranks.
+    pub page: AnswerPage,
+    /// The number of answers on all pages.
+    pub total: Option<u64>,
+    /// Where the next page begins, if one follows.
+    pub next: Option<RankingPlace>,
 }
 
 /// A request for statistics on authors.

@@ -7,6 +7,8 @@
 //!         | length of the subject 2 | subject | predicate
 //! for a search: version 2 | as_of 8 | digest 8 | rank 45 | weights, if it has words
 //! for a table: version 4 | as_of 8 | digest 8 | the place of a row
+//! for a ranking: version 5 | as_of 8 | digest 8, and after an answer: | weight 8 | period 4
+//!         | length of the subject 2 | subject | predicate
 //! ```
 //!
 //! The cursor pins the time, so all pages show one moment. It also pins the digest of the
@@ -17,15 +19,17 @@
 //! the word refers to, so that later pages read it alike.
 
 use super::clock::{NOW, ZONE};
-use crate::database::QueryPlan;
+use crate::database::{AnswerRank, QueryPlan, RankingPlace};
 use model::record::{Predicate, Subject, Validity};
 use model::search::{SearchRank, SearchWeights};
 use model::{Question, Stamp, ValidTime, canonical, hex};
+use std::cmp::Reverse;
 
 const VERSION: u8 = 1;
 const SEARCH_VERSION: u8 = 2;
 const PERIOD_VERSION: u8 = 3;
 pub(super) const TABLE_VERSION: u8 = 4;
+const RANKING_VERSION: u8 = 5;
 const DIGEST_BYTES: usize = 8;
 
 /// The decoded cursor of a query.
@@ -59,10 +63,7 @@ impl QueryCursor {
 
     /// Encodes the cursor for the query with this digest.
     pub(crate) fn print(&self, digest: &QueryDigest) -> String {
-        let subject = self.after.subject.as_str().as_bytes();
-        let length = u16::try_from(subject.len()).unwrap_or(u16::MAX);
-        let predicate = self.after.predicate.as_str().as_bytes();
-        let place = [&length.to_be_bytes(), subject, predicate].concat();
+        let place = question_bytes(&self.after);
         let Some(rest) = self.rest else {
             return printed(VERSION, self.as_of, digest, &place);
         };
@@ -94,16 +95,53 @@ impl QueryCursor {
                 (as_of, Validity::new(from, None).ok(), place.to_vec())
             }
         };
-        let (&length, bytes) = place.split_first_chunk::<2>()?;
-        let (subject, predicate) =
-            bytes.split_at_checked(usize::from(u16::from_be_bytes(length)))?;
-        let subject = Subject::new(str::from_utf8(subject).ok()?).ok()?;
-        let predicate = Predicate::new(str::from_utf8(predicate).ok()?).ok()?;
-        Some(Self {
-            as_of,
-            after: Question { subject, predicate },
-            rest,
-        })
+        let after = question_in(&place)?;
+        Some(Self { as_of, after, rest })
+    }
+}
+
+fn question_bytes(question: &Question) -> Vec<u8> {
+    let subject = question.subject.as_str().as_bytes();
+    let length = u16::try_from(subject.len()).unwrap_or(u16::MAX);
+    let predicate = question.predicate.as_str().as_bytes();
+    [&length.to_be_bytes(), subject, predicate].concat()
+}
+
+fn question_in(bytes: &[u8]) -> Option<Question> {
+    let (&length, bytes) = bytes.split_first_chunk::<2>()?;
+    let (subject, predicate) = bytes.split_at_checked(usize::from(u16::from_be_bytes(length)))?;
+    Some(Question {
+        subject: Subject::new(str::from_utf8(subject).ok()?).ok()?,
+        predicate: Predicate::new(str::from_utf8(predicate).ok()?).ok()?,
+    })
+}
+
+impl RankingPlace {
+    /// Encodes the cursor for the ranking with this digest.
+    pub(crate) fn print(&self, digest: &QueryDigest) -> String {
+        let mut place = Vec::new();
+        if let Some(after) = &self.after {
+            place.extend(after.weight.0.to_be_bytes());
+            place.extend(after.period.to_be_bytes());
+            place.extend(question_bytes(&after.question));
+        }
+        printed(RANKING_VERSION, self.as_of, digest, &place)
+    }
+
+    /// Decodes a cursor; `None` unless it belongs to the ranking with this digest.
+    pub(super) fn parse(text: &str, digest: &QueryDigest) -> Option<Self> {
+        let (as_of, place) = parsed(RANKING_VERSION, text, digest)?;
+        if place.is_empty() {
+            return Some(Self { as_of, after: None });
+        }
+        let (weight, place) = place.split_first_chunk()?;
+        let (period, place) = place.split_first_chunk()?;
+        let after = Some(AnswerRank {
+            weight: Reverse(u64::from_be_bytes(*weight)),
+            question: question_in(place)?,
+            period: u32::from_be_bytes(*period),
+        });
+        Some(Self { as_of, after })
     }
 }
 

@@ -76,7 +76,7 @@ parameters_of! {
         "bits" "agent" "source_class" "lifecycle" "epoch" "source" "quarantined" "verdict" "as_of"
         "valid_at" "half_life" "consistency" "detail" "claims" "claims_from" "names" "limit"
         "cursor" "compare" "tolerance" "kind" "dated" "open" "max_staleness" "statements" "tail"
-        "model";
+        "model" "ranked" "among";
     /// The parameters of reads whose path names the lens.
     LensedQuery: "subject" "predicate" "prefix" "aliases" "vector" "similarity" "visual_hash" "bits"
         "agent" "source_class" "lifecycle" "epoch" "source" "quarantined" "as_of" "valid_at"
@@ -489,6 +489,20 @@ const PARAMETERS: &[Described] = &[
         what: "Only undecided conflicts that await a curator. They must be contested, unless a \
                `kind` other than `substance` is given. With `valid_at=each`, `questions` keeps \
                only the most contested period of each question; the latest wins a tie.",
+    },
+    Described {
+        name: "ranked",
+        takes: Takes::Words(TRUTH),
+        what: "With `true`, the most severe conflict comes first, and `meta.total` counts all \
+               answers. Pages are empty until the node has ranked all questions: follow \
+               `meta.cursor`.",
+    },
+    Described {
+        name: "among",
+        takes: Takes::Pattern("^([0-9a-f]{8}([.][0-9a-f]{8})*)?$"),
+        what: "With `ranked`, only the questions on which one of these keys has a claim that \
+               counts, each in the worst such period. Give the first 8 digits of each key, \
+               separated by dots.",
     },
     Described {
         name: "compare",

@@ -1,13 +1,16 @@
 //! The parameters of the lists of contested questions and of authors.
 
 use super::describe::{self, AccessQuery, ContestedQuery};
-use super::{QueryDigest, QueryParameters, RankedCursor, limit_within, place, refuse};
-use crate::database::{AuthorRole, ContestedPlan};
+use super::{
+    QueryDigest, QueryParameters, QueryRequest, RankedCursor, limit_within, place, refuse,
+};
+use crate::database::{AuthorRole, ContestedPlan, RankingPlace, RankingPlan};
 use crate::problem::RequestFault;
 use model::comparison::ConflictKind;
 use model::record::Predicate;
 use model::search::QuestionScope;
 use model::{AgentId, RefusalCode};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// The default and maximum of `wait_ms`: how long a request may update the survey of disputes.
@@ -66,6 +69,22 @@ pub(crate) fn contested(query: Option<&str>) -> Result<ContestedRequest, Request
         digest,
         parameters,
     })
+}
+
+/// Reads the parameters of `/v1/skeptic` that only a ranking has.
+pub(crate) fn ranking(request: &QueryRequest) -> Result<RankingPlan, RequestFault> {
+    let parameters = &request.parameters;
+    let place = |text| RankingPlace::parse(text, &request.digest()).ok_or(RequestFault::Cursor);
+    let expected = "the first 8 hex digits of each key, separated by dots";
+    Ok(RankingPlan {
+        terms: request.plan.clone(),
+        among: parameters.get("among", RefusalCode::BadHex, expected, beginnings)?,
+        from: parameters.text("cursor").map(place).transpose()?,
+    })
+}
+
+fn beginnings(keys: &str) -> Option<BTreeSet<[u8; 4]>> {
+    keys.split_terminator('.').map(model::hex::parse).collect()
 }
 
 /// Parses the query string of a list of authors, or of one author's profile.

@@ -34,7 +34,7 @@ pub(crate) use describe::{
     ReviewQuery, RowCountQuery, RulePreviewQuery, SearchBody, SearchQuery, SkepticQuery,
     StatementsQuery, TableFileQuery, TableQuery, UnembeddedQuery,
 };
-pub(crate) use disputes::{authors, contested, named_agent};
+pub(crate) use disputes::{authors, contested, named_agent, ranking};
 pub(crate) use feed::{FeedQuery, TableFeedQuery, feed, table_feed};
 pub(crate) use gold::{GoldQuery, curator, gold};
 pub(crate) use identities::{IdentitiesQuery, identities};
@@ -75,6 +75,8 @@ pub(crate) struct QueryRequest {
     /// The question whose periods did not all fit on the previous page. Set only if more questions
     /// may follow it.
     pub(crate) resumed: Option<Question>,
+    /// Whether the answers are wanted in the order of their conflicts: see [`ranking`].
+    pub(crate) is_ranking: bool,
     /// The parameters as the client sent them.
     pub(crate) parameters: QueryParameters,
 }
@@ -117,9 +119,13 @@ pub(crate) fn request(
         ConflictVerdict::from_word,
     )?;
     let cursor = |text| QueryCursor::parse(text, &digest(&parameters, lens));
-    let cursor = (parameters.text("cursor").map(cursor))
-        .map(|cursor| cursor.ok_or(RequestFault::Cursor))
-        .transpose()?;
+    let is_ranking = parameters.is_wanted("ranked")?;
+    let cursor = (parameters
+        .text("cursor")
+        .filter(|_| !is_ranking)
+        .map(cursor))
+    .map(|cursor| cursor.ok_or(RequestFault::Cursor))
+    .transpose()?;
     let terms = plan(&parameters, lens, limit(&parameters, settings)?)?;
     let mut plan = QueryPlan {
         selection: selection(&parameters)?,
@@ -139,7 +145,15 @@ pub(crate) fn request(
         let expected = "no `each` together with `quarantined`, or in a list by similarity";
         return Err(refuse(RefusalCode::UnknownValue, "valid_at", expected));
     }
+    if !is_ranking && parameters.text("among").is_some() {
+        return Err(refuse(
+            RefusalCode::MissingField,
+            "ranked",
+            "`true`, since `among` is given",
+        ));
+    }
     Ok(QueryRequest {
+        is_ranking,
         resumed: cursor.and_then(|cursor| cursor.resume(&mut plan)),
         plan,
         parameters,

@@ -44,9 +44,8 @@ fn is_kept(path: &str, name: &str, value: &str) -> bool {
         // Subjects, which an erasure finds and removes, and predicates.
         "subject" | "prefix" | "context" | "predicate" | "columns" | "group" | "order" => true,
         // The ids of agents and records, the names of keys, and the hashes of tables' names.
-        "agent" | "agents" | "author" | "curator" | "epoch" | "id" | "key" | "source" | "table" => {
-            true
-        }
+        "agent" | "agents" | "among" | "author" | "curator" | "epoch" | "id" | "key" | "source"
+        | "table" => true,
         // The name of a model. A `tail` is hidden, since no erasure could tell whom it names.
         "model" => true,
         // Times and durations.
@@ -61,8 +60,8 @@ fn is_kept(path: &str, name: &str, value: &str) -> bool {
         | "source_class" | "verdict" => true,
         // Booleans.
         "dated" | "dry_run" | "effect" | "follow" | "marks" | "migrated" | "names"
-        | "proposals" | "quarantined" | "raw" | "refused" | "signed" | "sources" | "statements"
-        | "values" | "wait" | "writable" => true,
+        | "proposals" | "quarantined" | "ranked" | "raw" | "refused" | "signed" | "sources"
+        | "statements" | "values" | "wait" | "writable" => true,
         // A stream may also begin at a cursor, which contains subjects.
         "from" => {
             let clock = time::UserClock::new(time::UserZone::default(), 0);

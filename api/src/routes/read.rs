@@ -8,7 +8,7 @@ use super::earlier_importers;
 use super::served::Requester;
 use super::{App, DescribedRoutes};
 use crate::answer;
-use crate::database::{AnswerPage, ClaimWindow, HttpObservation, QueryPlan};
+use crate::database::{AnswerPage, ClaimWindow, HttpObservation, QueryPlan, RankedPage};
 use crate::problem::RequestFault;
 use crate::query::{
     self, CONSTRAINTS_LENS, ConstraintsQuery, LensedQuery, Query, QueryBody, QueryParameters,
@@ -25,7 +25,7 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use axum::response::{AppendHeaders, IntoResponse, Response};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
-use model::lens::Rule;
+use model::lens::{Lens, Rule};
 use model::record::Subject;
 use model::{RecordId, RefusalCode};
 
@@ -244,6 +244,9 @@ pub(crate) async fn resolve(
         let mut relayed = page.relayed.iter();
         relayed.any(|relayed| relayed.text.get().len() > bytes_max)
     };
+    if request.is_ranking {
+        return Box::pin(ranked(app, who, route, request)).await;
+    }
     let mut page = match ask(app, request.plan.clone()).await? {
         // An answer that another node rendered cannot be shortened here, so query again without
         // relaying.
@@ -260,18 +263,61 @@ pub(crate) async fn resolve(
         [alone] => Some(alone.printed.with(request.plan.detail).digest.clone()),
         _ => None,
     };
-    let mut answer = answer::render(&request.plan, || request.digest(), page, bytes_max);
+    let answer = answer::render(&request.plan, || request.digest(), page, bytes_max);
     // The cached digest is valid only for the complete answer.
     let is_whole = request.plan.claims == ClaimWindow::ALL && answer.meta.more_claims.is_empty();
     if let Some(digest) = digest.filter(|_| is_whole) {
         facts.digest = digest;
     }
+    let audited = AuditedAnswer { route, lens, facts };
+    respond(app, who, &request, answer, audited).await
+}
+
+/// Answers a query of the lens `skeptic` with the most severe conflict first.
+async fn ranked(
+    app: &App,
+    who: Requester,
+    route: &'static str,
+    request: query::QueryRequest,
+) -> Result<Response, RequestFault> {
+    let RankedPage { page, total, next } =
+        app.database()?.ranked(query::ranking(&request)?).await?;
+    let audited = AuditedAnswer {
+        route,
+        lens: Rule::Skeptic.into(),
+        facts: AnswerFacts::of(&page),
+    };
+    let bytes_max = app.settings.answer_bytes_max;
+    let mut answer = answer::render(&request.plan, || request.digest(), page, bytes_max);
+    answer.meta.total = total;
+    answer.meta.cursor = next.map(|place| place.print(&request.digest()));
+    // A lost record may belong to any question of a list, also to one that is not on this page.
+    let is_list = request.plan.selection.subject.is_none();
+    answer.meta.may_be_incomplete |= is_list && app.may_be_incomplete();
+    respond(app, who, &request, answer, audited).await
+}
+
+/// What the audit log keeps of a query besides its parameters.
+struct AuditedAnswer {
+    route: &'static str,
+    lens: Lens,
+    facts: AnswerFacts,
+}
+
+/// Adds the names of sources and authors to an answer, and notes it in the audit log.
+async fn respond(
+    app: &App,
+    who: Requester,
+    request: &query::QueryRequest,
+    mut answer: QueryAnswer<answer::PrintedAnswer>,
+    AuditedAnswer { route, lens, facts }: AuditedAnswer,
+) -> Result<Response, RequestFault> {
     answer.meta.sources = app.sources_of(&answer.result.answers).await?;
     let agents = app.agents_of(&request.parameters, &answer.result.answers);
     answer.meta.agents = agents.await?;
     let query::QueryRequest {
         plan, parameters, ..
-    } = &request;
+    } = request;
     // The logged query needs no lens filled in, because `as_of` determines the default lens.
     let filled_in = [("limit", plan.limit.to_string())];
     let question = AuditedQuestion {

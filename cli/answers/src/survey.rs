@@ -47,6 +47,8 @@ pub struct QuestionSurvey<'a> {
     pub agents: BTreeMap<String, String>,
     /// True if any page was marked `may_be_incomplete`.
     pub may_be_incomplete: bool,
+    /// The number of answers on all pages of a ranking.
+    pub(crate) total: u64,
     damaged: u64,
     abridged: u64,
 }
@@ -75,6 +77,7 @@ impl<'a> QuestionSurvey<'a> {
             sources: BTreeMap::new(),
             agents: BTreeMap::new(),
             may_be_incomplete: false,
+            total: 0,
             damaged: 0,
             abridged: 0,
         }
@@ -108,18 +111,21 @@ impl<'a> QuestionSurvey<'a> {
         Ok(None)
     }
 
-    /// Restarts the scan on a single question, as of the same time.
-    pub(crate) fn turn_to(&mut self, subject: &str, predicate: &str) {
-        self.terms
-            .retain(|(name, _)| !["subject", "prefix", "predicate", "as_of"].contains(name));
-        self.terms.extend([
-            ("subject", subject.to_owned()),
-            ("predicate", predicate.to_owned()),
-        ]);
-        self.terms
-            .extend((!self.as_of.is_empty()).then(|| ("as_of", self.as_of.clone())));
-        self.cursor = None;
-        self.is_over = false;
+    /// Fetches up to `limit` answers, from the cursor `from` on. Returns them with the cursor for
+    /// the answers that follow.
+    pub(crate) fn some(
+        &mut self,
+        limit: usize,
+        from: Option<String>,
+    ) -> Result<(Vec<SurveyedAnswer>, Option<String>), CommandFailure> {
+        let mut answers = Vec::new();
+        self.cursor = from;
+        self.limit = PAGE_ANSWERS.1;
+        while !self.is_over && answers.len() < limit {
+            self.limit = self.limit.min(limit - answers.len());
+            answers.extend(self.page()?.into_iter().flatten());
+        }
+        Ok((answers, self.cursor.take()))
     }
 
     fn asked(&self, cursor: Option<String>) -> Vec<(&'static str, String)> {
@@ -163,6 +169,7 @@ impl<'a> QuestionSurvey<'a> {
 
     fn note(&mut self, meta: &mut Meta) {
         self.may_be_incomplete |= meta.may_be_incomplete;
+        self.total = meta.total.unwrap_or_default();
         if self.sources.len() + self.agents.len() < NAMES_MAX {
             self.sources.append(&mut meta.sources);
             self.agents.append(&mut meta.agents);

@@ -6,7 +6,7 @@ use super::lists::{ClaimList, by_author, is_addition};
 use super::notes::{INCOMPLETE, more, with_notes};
 use super::size::{MENTION_BYTES_MAX, page};
 use super::values::{period, values};
-use answers::contested::{ContestedCommand, ContestedCursor, ContestedListing, LEFT_OUT};
+use answers::contested::{ContestedCommand, ContestedListing, LEFT_OUT, parse_cursor};
 use answers::{AliasTerms, ComparisonTerms};
 use api_types::answer::{Conflict, Contested};
 use std::collections::BTreeMap;
@@ -45,10 +45,7 @@ fn findings(
     call: &ToolCall<'_>,
     given: &ToolArguments,
 ) -> Result<ContestedListing, CommandFailure> {
-    let cursor = given
-        .text("cursor")
-        .map(|it| ContestedCursor::parse(&it))
-        .transpose();
+    let cursor = given.text("cursor").map(|it| parse_cursor(&it)).transpose();
     let valid_at = given
         .parameters()
         .into_iter()

@@ -3,6 +3,7 @@
 use super::conflict::{about, is_listed};
 use super::ledger::Dispute;
 use super::{DisputeSurveys, IN_FLIGHT_MAX, SurveyDepth, SurveyReads};
+use crate::read::curation::aliases::FollowedAliases;
 use api::database::{
     AnsweredDispute, AuthorRole, AuthorsPlan, ContestedPage, ContestedPlan, ReadError,
     SurveyedAuthors, WorstConflict,
@@ -13,6 +14,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use model::Question;
 use model::comparison::ConflictKind;
 use model::lens::Rule;
+use model::search::QuestionScope;
 use std::cmp::Reverse;
 
 /// Maximum number of similar authors in an author's profile.
@@ -52,12 +54,6 @@ impl DisputeSurveys {
             .author
             .map_or(SurveyDepth::Conflicts, |_| SurveyDepth::Sides);
         let aliases = reads.aliases().await?;
-        // The ledger has each question under its preferred names.
-        let is_asked = |question: &Question| {
-            plan.scope.contains(question)
-                || !aliases.is_empty()
-                    && (aliases.questions(question).iter()).any(|name| plan.scope.contains(name))
-        };
         let (locked, survey) = self.advanced(reads, depth, plan.wait).await?;
         let author = (plan.author).map(|(author, role)| (locked.ledger.number(&author), role));
         let is_wanted = |dispute: &Dispute, kind: Option<ConflictKind>| {
@@ -71,7 +67,8 @@ impl DisputeSurveys {
                     AuthorRole::Decides => side.decides,
                 })
         };
-        let mut rows = Vec::from_iter(locked.ledger.disputes().filter(|(it, _)| is_asked(it)));
+        let disputes = locked.ledger.disputes();
+        let mut rows = Vec::from_iter(disputes.filter(|(it, _)| is_in(&plan.scope, &aliases, it)));
         let count = |kind| rows.iter().filter(|(_, it)| is_wanted(it, kind)).count() as u64;
         let total = count(plan.kind);
         let counts = ConflictCounts {
@@ -134,6 +131,12 @@ impl DisputeSurveys {
             survey,
         })
     }
+}
+
+/// Whether any name of a question is in `scope`. The ledger has each under its preferred names.
+pub(super) fn is_in(scope: &QuestionScope, aliases: &FollowedAliases, question: &Question) -> bool {
+    scope.contains(question)
+        || !aliases.is_empty() && (aliases.questions(question).iter()).any(|it| scope.contains(it))
 }
 
 async fn answered(

@@ -12,6 +12,7 @@ mod conflict;
 mod ledger;
 mod lists;
 mod news;
+mod ranking;
 mod reads;
 mod sides;
 
@@ -49,6 +50,8 @@ const PASS_EVERY_MS: u64 = 3_600_000;
 #[derive(Debug, Default)]
 pub(crate) struct DisputeSurveys {
     kept: Mutex<Vec<(SubjectScope, SharedSurvey)>>,
+    /// The rankings that clients are paging through, most recently used last.
+    rankings: Mutex<Vec<ranking::Ranking>>,
     /// The share of its limits that the fullest survey uses.
     pub(crate) fullest: UsedShare,
 }

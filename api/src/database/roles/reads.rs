@@ -5,10 +5,10 @@ use crate::database::{
     ClusterExport, Consistency, ContestedPage, ContestedPlan, CountPage, CountPlan, CountingAlias,
     Database, DatabaseFuture, DecisionPage, DefinedPredicate, EffectPlan, ExportPage,
     ExportPosition, Feed, FeedError, FeedPlan, GoldPage, HistoryPage, HitPage, IdentityPage,
-    IdentityPlan, ImportsPlan, ListedRule, MergeQuestion, NextImportPlan, QueryPlan, ReadError,
-    RecordError, RecordTrace, ReviewPlan, ReviewState, RulePlan, SearchPlan, StoredEnvelope,
-    StoredMerge, SurveyedAuthors, TableFeedPlan, TablePage, TablePlan, TableReading,
-    UnembeddedPage, UnembeddedPlan,
+    IdentityPlan, ImportsPlan, ListedRule, MergeQuestion, NextImportPlan, QueryPlan, RankedPage,
+    RankingPlan, ReadError, RecordError, RecordTrace, ReviewPlan, ReviewState, RulePlan,
+    SearchPlan, StoredEnvelope, StoredMerge, SurveyedAuthors, TableFeedPlan, TablePage, TablePlan,
+    TableReading, UnembeddedPage, UnembeddedPlan,
 };
 use api_types::access::SubjectScope;
 use api_types::answer::{ImportList, NextImport, RowCounts};
@@ -117,6 +117,11 @@ pub trait DatabaseReads: Send + Sync {
         within: SubjectScope,
         plan: ContestedPlan,
     ) -> DatabaseFuture<'_, Result<ContestedPage, ReadError>>;
+
+    /// Returns a page of the skeptic's answers, the most severe conflict first.
+    fn ranked(&self, _plan: RankingPlan) -> DatabaseFuture<'_, Result<RankedPage, ReadError>> {
+        Box::pin(async { Err(ReadError::Fault) })
+    }
 
     /// Returns how each author fares in the disputes on the given subjects.
     fn authors(

@@ -2,7 +2,7 @@
 //! nodes and commands agree on the order.
 
 use super::{ClaimObject, Conflict, Decimal, Position};
-use model::comparison::{ConflictKind, UNIT_META_KEY};
+use model::comparison::{ConflictKind, UNIT_META_KEY, ValueComparison, ValueGroups};
 use model::units::{UnitConversion, WrittenUnit};
 use std::collections::BTreeSet;
 
@@ -29,6 +29,15 @@ impl Conflict {
         let weaker_kinds = ConflictKind::ALL.iter().filter(|other| **other < kind);
         let score = self.score.map_or(0.0, Decimal::get);
         weaker_kinds.count() as u64 * KIND_WEIGHT + (score * self.distance() * 1e9) as u64
+    }
+
+    /// The conflict's kind. Lens version 4 reports none, so it is then derived from the values.
+    pub fn known_kind(&self) -> Option<ConflictKind> {
+        let named = self.kind.as_deref().and_then(ConflictKind::from_word);
+        named.or_else(|| {
+            let values = Vec::from_iter(self.values.iter().filter_map(|it| it.object.compared()));
+            ValueGroups::of(&values, ValueComparison::default()).kind
+        })
     }
 
     /// How far the values lie apart, as a share of the largest; 1 unless all are numbers whose

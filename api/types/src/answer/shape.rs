@@ -156,6 +156,10 @@ pub struct Meta {
     /// more than 256 names.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub too_many_names: Vec<String>,
+    /// With `ranked`, the number of answers on all pages; omitted while the node is still ranking.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub total: Option<u64>,
 }
 
 /// The human-readable details of a source.

@@ -1,10 +1,10 @@
 //! `contested`: the questions on which sources disagree and no curator has decided: conflicts of
 //! substance first, and of each kind the most contested.
 //!
-//! Claims disagree only if they are valid at the same time, so each period is judged by itself.
+//! Claims disagree only if they are valid at the same time, so each period is judged by itself. The
+//! node ranks the questions.
 
 mod rows;
-mod sorted;
 
 use crate::labels::{shortest_period, with_unit};
 use crate::source_titles::{SourceTitles, sources_in};
@@ -14,13 +14,10 @@ use crate::tables::{ShowOptions, show_column};
 use crate::value_table::more;
 use crate::{AliasTerms, ComparisonTerms};
 use api_types::answer::{Answer, Conflict, Contested, Decimal};
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use comfy_table::{Cell, CellAlignment};
 use host::text_input::composed;
-use model::comparison::{ConflictKind, ValueComparison, ValueGroups};
+use model::comparison::ConflictKind;
 use rows::ContestedRows;
-use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use signing::key_folder::KeyFolder;
 use std::cmp::Reverse;
@@ -80,15 +77,8 @@ pub struct ContestedCommand {
     #[arg(long)]
     pub raw: bool,
     /// Continues after an earlier page, as of the time of the first page
-    #[arg(long, value_parser = ContestedCursor::parse)]
-    pub cursor: Option<ContestedCursor>,
-}
-
-/// A pagination cursor: the listing's time and the last question shown.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct ContestedCursor {
-    as_of: String,
-    last: QuestionRank,
+    #[arg(long, value_parser = parse_cursor)]
+    pub cursor: Option<String>,
 }
 
 /// One page of contested questions, for a caller that formats them itself.
@@ -106,11 +96,7 @@ pub struct ContestedListing {
     pub warnings: Vec<String>,
 }
 
-/// A question's sort key: its conflict weight, descending, then its subject and predicate.
-type QuestionRank = (Reverse<u64>, String, String);
-
 /// One page of contested questions, the most contested first.
-#[derive(Default)]
 struct ContestedPage {
     top: Vec<ContestedQuestion>,
     /// The number of contested questions on all pages.
@@ -125,7 +111,6 @@ struct ContestedQuestion {
     score: f64,
     /// The range of the competing numbers, as a share of the largest; 1 for text values.
     spread: f64,
-    rank: QuestionRank,
     /// When the values are valid; empty if they have no period.
     period: String,
     /// In how many other periods the question is contested.
@@ -136,7 +121,7 @@ struct ContestedQuestion {
 }
 
 impl ContestedQuestion {
-    /// Ranks an answer's conflict. Returns `None` if its claims do not differ.
+    /// Describes an answer's conflict. Returns `None` if its claims do not differ.
     fn of((answer, json): SurveyedAnswer) -> Option<Self> {
         let period = answer
             .period()
@@ -145,15 +130,13 @@ impl ContestedQuestion {
             return None;
         };
         let conflict = &answer.conflict;
-        let kind = kind(conflict)?;
+        let kind = conflict.known_kind()?;
         let score = conflict.score.map_or(0.0, Decimal::get);
         let spread = conflict.spread();
-        let weight = Reverse(conflict.weight(kind));
         Some(Self {
             kind,
             score,
             spread,
-            rank: (weight, answer.subject.clone(), answer.predicate.clone()),
             period,
             other_periods: answer.other_periods.unwrap_or(0),
             answer: *answer,
@@ -187,38 +170,17 @@ impl ContestedQuestion {
         }
         self.json
     }
-
-    /// Builds the cursor for a page that ends with this question.
-    fn cursor(&self, as_of: String) -> String {
-        let last = self.rank.clone();
-        URL_SAFE_NO_PAD.encode(json!(ContestedCursor { as_of, last }).to_string())
-    }
 }
 
-impl ContestedCursor {
-    /// Reads a cursor that the command printed.
-    pub fn parse(text: &str) -> Result<Self, String> {
-        let json = URL_SAFE_NO_PAD.decode(text).ok();
-        let cursor = json.and_then(|json| serde_json::from_slice(&json).ok());
-        cursor.ok_or_else(|| "expected a cursor that `contested` printed".to_owned())
-    }
+/// Checks the form of a cursor that the command printed.
+pub fn parse_cursor(text: &str) -> Result<String, String> {
+    let cursor = model::hex::parse_all(text).map(|_| text.to_owned());
+    cursor.ok_or_else(|| "expected a cursor that `contested` printed".to_owned())
 }
 
 fn parse_kind(word: &str) -> Result<ConflictKind, String> {
     let kind = ConflictKind::from_word(word);
     kind.ok_or_else(|| "expected spelling, near_numbers or substance".to_owned())
-}
-
-/// Returns the conflict's kind. Lens version 4 reports none, so it is then derived from the values.
-fn kind(conflict: &Conflict) -> Option<ConflictKind> {
-    let named = conflict.kind.as_deref().and_then(ConflictKind::from_word);
-    named.or_else(|| {
-        let values = conflict
-            .values
-            .iter()
-            .filter_map(|value| value.object.compared());
-        ValueGroups::of(&values.collect::<Vec<_>>(), ValueComparison::default()).kind
-    })
 }
 
 /// Whether a conflicting claim arrived after the decision; `None` if there is no decision.
@@ -240,11 +202,11 @@ impl ContestedCommand {
     ) -> Result<(), CommandFailure> {
         let names = KeyFolder::new(keys, true).names();
         if self.csv || self.out.is_some() {
-            let mut survey = self.survey(client, "periods");
+            let mut survey = self.survey(client, vec![("open", "periods".to_owned())]);
             return self.export(&mut survey, ShowOptions::new(console, names));
         }
-        let mut survey = self.survey(client, "questions");
-        let ContestedPage { top, count, cursor } = self.worst(client, &mut survey, &names)?;
+        let mut survey = self.ranking(client, &names);
+        let ContestedPage { top, count, cursor } = self.worst(&mut survey)?;
         let may_be_incomplete = std::mem::take(&mut survey.may_be_incomplete);
         survey.warnings().iter().for_each(tell);
         let QuestionSurvey {
@@ -346,8 +308,8 @@ impl ContestedCommand {
         keys: &Path,
     ) -> Result<ContestedListing, CommandFailure> {
         let names = KeyFolder::new(keys, true).names();
-        let mut survey = self.survey(client, "questions");
-        let ContestedPage { top, count, cursor } = self.worst(client, &mut survey, &names)?;
+        let mut survey = self.ranking(client, &names);
+        let ContestedPage { top, count, cursor } = self.worst(&mut survey)?;
         Ok(ContestedListing {
             answers: top.into_iter().map(|it| it.answer).collect(),
             count,
@@ -357,17 +319,17 @@ impl ContestedCommand {
         })
     }
 
-    /// Takes a page from the node's ranking or, if that cannot give it, from a scan.
-    fn worst(
-        &self,
-        client: &NodeClient,
-        survey: &mut QuestionSurvey<'_>,
-        names: &BTreeMap<String, String>,
-    ) -> Result<ContestedPage, CommandFailure> {
-        match self.sorted_by_node(client)? {
-            Some(sorted) => Self::page_of(sorted, survey),
-            None => self.page(client, survey, names),
-        }
+    /// Reads one page of the node's ranking.
+    fn worst(&self, ranking: &mut QuestionSurvey<'_>) -> Result<ContestedPage, CommandFailure> {
+        let limit = self.limit.unwrap_or(LIMIT_DEFAULT);
+        // Only a page with an answer has the count.
+        let (answers, cursor) = ranking.some(limit.max(1), self.cursor.clone())?;
+        let answers = answers.into_iter().take(limit);
+        Ok(ContestedPage {
+            top: answers.filter_map(ContestedQuestion::of).collect(),
+            count: ranking.total,
+            cursor: cursor.filter(|_| limit > 0),
+        })
     }
 
     /// Formats the sentence that says how many contested questions were found.
@@ -387,90 +349,38 @@ impl ContestedCommand {
         self.valid_at.as_deref().filter(|time| *time != "any")
     }
 
-    fn survey<'a>(&self, client: &'a NodeClient, open: &str) -> QuestionSurvey<'a> {
-        let terms = [
-            ("open", Some(open.to_owned())),
+    /// Asks for each question in its worst period, the worst first. `names` holds this machine's
+    /// keys, for `--mine`.
+    fn ranking<'a>(
+        &self,
+        client: &'a NodeClient,
+        names: &BTreeMap<String, String>,
+    ) -> QuestionSurvey<'a> {
+        let mut terms = vec![
+            ("open", "questions".to_owned()),
+            ("ranked", "true".to_owned()),
+        ];
+        if self.mine {
+            let beginnings = Vec::from_iter(names.keys().map(|key| format!("{key:.8}")));
+            terms.push(("among", beginnings.join(".")));
+        }
+        self.survey(client, terms)
+    }
+
+    fn survey<'a>(
+        &self,
+        client: &'a NodeClient,
+        mut terms: Vec<(&'static str, String)>,
+    ) -> QuestionSurvey<'a> {
+        let filters = [
             ("kind", self.kind.map(|kind| kind.as_str().to_owned())),
             ("prefix", self.prefix.as_deref().map(composed)),
             ("predicate", self.predicate.as_deref().map(composed)),
-            (
-                "as_of",
-                self.cursor.as_ref().map(|after| after.as_of.clone()),
-            ),
         ];
-        let terms = terms
-            .into_iter()
-            .filter_map(|(name, value)| Some((name, value?)));
-        let terms = terms.chain(self.comparison.parameters());
-        let terms = terms.chain(self.aliases.parameter()).collect();
+        terms.extend((filters.into_iter()).filter_map(|(name, value)| Some((name, value?))));
+        terms.extend(self.comparison.parameters());
+        terms.extend(self.aliases.parameter());
         QuestionSurvey::new(client, "/v1/skeptic", terms, self.moment())
-    }
-
-    /// Picks the conflicts out of `answers`. `names` holds this machine's identities, for `--mine`.
-    fn conflicts(
-        &self,
-        answers: Vec<SurveyedAnswer>,
-        names: &BTreeMap<String, String>,
-    ) -> Vec<ContestedQuestion> {
-        let conflicts = answers.into_iter().filter_map(ContestedQuestion::of);
-        conflicts
-            .filter(|one| !self.mine || one.has_any(names))
-            .collect()
-    }
-
-    /// Applies `--mine` to a question: returns its worst period in which a local identity has a
-    /// claim, if any. Without `--mine`, returns `worst`.
-    fn listed(
-        &self,
-        client: &NodeClient,
-        worst: ContestedQuestion,
-        names: &BTreeMap<String, String>,
-    ) -> Result<Option<ContestedQuestion>, CommandFailure> {
-        if !self.mine || worst.other_periods == 0 {
-            return Ok(Some(worst).filter(|it| !self.mine || it.has_any(names)));
-        }
-        let mut periods = self.survey(client, "periods");
-        periods.turn_to(&worst.answer.subject, &worst.answer.predicate);
-        let mut own = Vec::new();
-        while let Some(answers) = periods.page()? {
-            own.extend(self.conflicts(answers, names));
-        }
-        let other_periods = own.len().saturating_sub(1);
-        let first = own.into_iter().rev().min_by_key(|it| it.rank.0);
-        Ok(first.map(|it| ContestedQuestion {
-            other_periods,
-            ..it
-        }))
-    }
-
-    /// Scans all questions and keeps the most contested ones after the cursor, each in its worst
-    /// period.
-    fn page(
-        &self,
-        client: &NodeClient,
-        survey: &mut QuestionSurvey<'_>,
-        names: &BTreeMap<String, String>,
-    ) -> Result<ContestedPage, CommandFailure> {
-        let limit = self.limit.unwrap_or(LIMIT_DEFAULT);
-        let mut kept = ContestedPage::default();
-        let mut top = BTreeMap::new();
-        let mut has_more = false;
-        while let Some(answers) = survey.page()? {
-            for worst in answers.into_iter().filter_map(ContestedQuestion::of) {
-                let Some(worst) = self.listed(client, worst, names)? else {
-                    continue;
-                };
-                kept.count += 1;
-                if (self.cursor.as_ref()).is_none_or(|after| worst.rank > after.last) {
-                    top.insert(worst.rank.clone(), worst);
-                    has_more |= top.len() > limit && top.pop_last().is_some();
-                }
-            }
-        }
-        kept.top = top.into_values().collect();
-        let last = kept.top.last().filter(|_| has_more);
-        kept.cursor = last.map(|last| last.cursor(survey.as_of.clone()));
-        Ok(kept)
     }
 
     /// Writes every conflict of every period as rows.
@@ -488,12 +398,13 @@ impl ContestedCommand {
         survey.has_bare_conflicts = true;
         survey.reads_ahead = true;
         while let Some(answers) = survey.page()? {
-            let conflicts = self.conflicts(answers, &show.names);
             // Each page brings the names that its rows need.
             show.sources = std::mem::take(&mut survey.sources);
             show.agents = std::mem::take(&mut survey.agents);
-            for conflict in &conflicts {
-                rows.push(conflict, &show)?;
+            for conflict in answers.into_iter().filter_map(ContestedQuestion::of) {
+                if !self.mine || conflict.has_any(&show.names) {
+                    rows.push(&conflict, &show)?;
+                }
             }
         }
         let format = RowFormat::Csv { is_raw: self.raw };

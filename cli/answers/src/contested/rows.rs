@@ -64,7 +64,7 @@ impl ContestedRows {
                 text(&who.join(", ")),
             ]
         });
-        let key = [u64::MAX - question.rank.0.0, self.found];
+        let key = [u64::MAX - answer.conflict.weight(question.kind), self.found];
         let mut entry = key.map(u64::to_be_bytes).concat();
         serde_json::to_writer(&mut entry, &rows.collect::<Vec<_>>())?;
         self.found += 1;

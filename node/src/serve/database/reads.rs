@@ -27,9 +27,9 @@ use api::database::{
     Database, DatabaseFuture, DatabaseHealth as _, DatabaseReads, DecisionPage, DefinedPredicate,
     EffectPlan, ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage, HistoryPage,
     HitPage, IdentityPage, IdentityPlan, ImportsPlan, ListedRule, MergeQuestion, NextImportPlan,
-    QueryPlan, ReadError, RecordError, RecordTrace, ReviewPlan, ReviewState, RulePlan, SearchPlan,
-    StoredEnvelope, StoredMerge, SurveyedAuthors, TableFeedPlan, TablePage, TablePlan,
-    TableReading, UnembeddedPage, UnembeddedPlan,
+    QueryPlan, RankedPage, RankingPlan, ReadError, RecordError, RecordTrace, ReviewPlan,
+    ReviewState, RulePlan, SearchPlan, StoredEnvelope, StoredMerge, SurveyedAuthors, TableFeedPlan,
+    TablePage, TablePlan, TableReading, UnembeddedPage, UnembeddedPlan,
 };
 use api_types::access::SubjectScope;
 use api_types::answer::{ImportList, NextImport, RowCounts};
@@ -147,6 +147,14 @@ impl DatabaseReads for SharedDatabase {
                 .surveys
                 .contested(self.survey_reads(&within).await?, &plan)
                 .await
+        })
+    }
+
+    fn ranked(&self, plan: RankingPlan) -> DatabaseFuture<'_, Result<RankedPage, ReadError>> {
+        self.0.state.note_request();
+        Box::pin(async move {
+            let reads = self.survey_reads(&plan.terms.selection.within).await?;
+            self.0.surveys.ranked(reads, &plan).await
         })
     }
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import warnings
-from bisect import insort
 from contextlib import nullcontext, suppress
 from dataclasses import replace
 from os import PathLike
@@ -261,15 +260,9 @@ class AsyncMemory:
 
         `terms` are others of `GET /v1/skeptic`, such as `kind="spelling"` and `tolerance`.
         """
-        ranked = None if terms else await self._reads.ranked(prefix, limit)
         terms = {"prefix": prefix or None, "valid_at": "each", "open": "questions"} | terms
-        worst: list[tuple[int, Conflict]] = []
-        for question in [{}] if ranked is None else ranked:
-            async for reader, answer in self._reads.pages("/v1/skeptic", **terms | question):
-                entry = (-answer["conflict"]["severity"], reader.conflict(answer))
-                insort(worst, entry, key=lambda one: one[0])
-                del worst[limit:]
-        return Answers(conflict for _, conflict in worst)
+        worst = self._reads.pages("/v1/skeptic", **terms, ranked=True, limit=limit)
+        return Answers([reader.conflict(answer) async for reader, answer in worst])
 
     async def forget(
         self,

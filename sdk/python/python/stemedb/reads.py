@@ -7,7 +7,7 @@ from datetime import date
 from typing import TYPE_CHECKING, Any
 
 from stemedb.answers import Reader
-from stemedb.errors import RefusedError, UnavailableError
+from stemedb.errors import UnavailableError
 from stemedb.values import nfc, to_time
 
 if TYPE_CHECKING:
@@ -18,8 +18,6 @@ if TYPE_CHECKING:
 
 PAGE_MAX = 1000
 """The most answers of one request."""
-_SURVEY_WAIT_MS = 2000
-"""How long one request lets a node continue its survey of disputes."""
 
 
 class Reads:
@@ -50,31 +48,6 @@ class Reads:
             "/v1/unembedded", asked | {"dimensions": dimensions, "limit": 1}
         )
         return bool(page["claims"] or page["cursor"])
-
-    async def ranked(self, prefix: str, limit: int) -> list[dict[str, Any]] | None:
-        """Return the terms that select each of the most contested questions, as a node ranks them.
-
-        Return `None` if the node has no complete ranking: the caller must then read all disputes.
-        """
-        # Reading the disputes under a prefix is faster than waiting for a survey of all subjects.
-        terms: dict[str, Any] = {"prefix": nfc(prefix)} if prefix else {"wait_ms": _SURVEY_WAIT_MS}
-        checked = 0
-        while True:
-            try:
-                reply = await self._nodes.get("/v1/contested", terms | {"limit": limit})
-            except RefusedError:  # an earlier release lacks the route, or the list is too long
-                return None
-            survey = reply["meta"]["survey"]
-            if survey.get("truncated") or reply["meta"].get("may_be_incomplete"):
-                return None
-            if survey["complete"]:
-                return [
-                    {"prefix": None, "subject": one["subject"], "predicate": one["predicate"]}
-                    for one in reply["result"]["questions"]
-                ]
-            if prefix or survey["passes"] or survey["questions_checked"] <= checked:
-                return None
-            checked = survey["questions_checked"]
 
     async def pages(self, path: str, **terms: Any) -> AsyncIterator[tuple[Reader, dict[str, Any]]]:
         """Yield all answers, each with what reads it. Fail at the end if some are missing."""

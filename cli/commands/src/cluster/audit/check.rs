@@ -63,6 +63,7 @@ pub(crate) fn ask_again(
             value == HIDDEN && (name == "cursor" || name == "tail" || !parameters.contains('&'))
         });
     if UNREPEATABLE.iter().any(|route| path.starts_with(route))
+        || parameters.split('&').any(|pair| pair == "ranked=true")
         || is_erased
         || audited.is_withheld()
     {
