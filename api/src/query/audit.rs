@@ -1,6 +1,6 @@
 //! The parameters of audit searches, and the canonical form in which queries are logged.
 
-use super::{QueryParameters, limit};
+use super::{QueryParameters, declared, limit};
 use crate::database::{AuditPlan, AuditPosition};
 use crate::problem::RequestFault;
 use crate::settings::ApiSettings;
@@ -87,11 +87,11 @@ fn plan(
     names: &[&'static str],
 ) -> Result<AuditPlan, RequestFault> {
     let parameters = QueryParameters::parse(query, names)?;
-    let moment = |name| parameters.time(name, super::describe::MOMENT, time::moment);
-    let text = |name| parameters.text(name).map(str::to_owned);
+    let moment = |parameter| parameters.time(parameter, time::moment);
+    let text = |name: &str| parameters.text(name).map(str::to_owned);
     Ok(AuditPlan {
-        since: moment("since")?,
-        until: moment("until")?,
+        since: moment(declared::SINCE)?,
+        until: moment(declared::UNTIL)?,
         subject: text("subject"),
         agent: text("agent"),
         key: text("key"),
@@ -99,7 +99,7 @@ fn plan(
         id: parameters.get(
             "id",
             RefusalCode::BadHex,
-            super::describe::HEX_64,
+            declared::HEX_64,
             RecordId::from_hex,
         )?,
         limit: limit(&parameters, settings)?.get(),
@@ -120,7 +120,7 @@ pub(crate) fn asked_again(
     filled_in: &[(&str, String)],
     as_of: Stamp,
 ) -> String {
-    let mut all = parameters.sorted_without(&["consistency", "max_staleness"]);
+    let mut all = parameters.sorted_without(&[declared::CONSISTENCY, declared::MAX_STALENESS]);
     // A cursor already pins `as_of`, and is valid only with its original parameters.
     let as_of = (parameters.text("cursor").is_none()).then(|| ("as_of", as_of.to_string()));
     for (name, value) in filled_in.iter().chain(&as_of) {

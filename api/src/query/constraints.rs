@@ -4,7 +4,7 @@
 //! A subject's parent is the subject without its last `/`-separated part, up to the scheme. The
 //! ancestors of `geo://country/BO` are `geo://country` and `geo://`; `Tesla_Inc` has none.
 
-use super::{ConstraintsQuery, QueryParameters, follows_aliases, plan, refuse};
+use super::{ConstraintsQuery, QueryParameters, declared, follows_aliases, plan, refuse};
 use crate::database::{QueryPlan, QuestionSelection};
 use crate::problem::RequestFault;
 use model::RefusalCode;
@@ -58,7 +58,7 @@ pub(crate) struct ConstraintsRequest {
 /// Parses the query string of `GET /v1/constraints`.
 pub(crate) fn constraints(query: Option<&str>) -> Result<ConstraintsRequest, RequestFault> {
     let parameters = QueryParameters::parse(query, ConstraintsQuery::NAMES)?;
-    let context = parameters.field("context", |text| Subject::new(text))?;
+    let context = parameters.field(declared::CONTEXT, |text| Subject::new(text))?;
     let context = context.ok_or_else(|| {
         refuse(
             RefusalCode::MissingField,

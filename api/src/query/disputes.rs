@@ -1,8 +1,8 @@
 //! The parameters of the lists of contested questions and of authors.
 
-use super::describe::{self, AccessQuery, ContestedQuery};
+use super::describe::{AccessQuery, ContestedQuery};
 use super::{
-    QueryDigest, QueryParameters, QueryRequest, RankedCursor, limit_within, place, refuse,
+    QueryDigest, QueryParameters, QueryRequest, RankedCursor, declared, limit_within, place, refuse,
 };
 use crate::database::{AuthorRole, ContestedPlan, RankingPlace, RankingPlan};
 use crate::problem::RequestFault;
@@ -35,17 +35,21 @@ pub(crate) struct AuthorsRequest {
 /// Reads the query string of a list of contested questions.
 pub(crate) fn contested(query: Option<&str>) -> Result<ContestedRequest, RequestFault> {
     let parameters = QueryParameters::parse(query, ContestedQuery::NAMES)?;
-    let same_list = parameters.sorted_without(&["limit", "names", "wait_ms", "cursor"]);
+    let same_list = parameters.sorted_without(&[
+        declared::LIMIT,
+        declared::NAMES,
+        declared::WAIT_MS,
+        declared::CURSOR,
+    ]);
     let digest = QueryDigest::of("contested", &same_list);
-    let cursor = parameters.text("cursor");
+    let cursor = parameters.text(declared::CURSOR);
     let cursor = cursor.map(|text| RankedCursor::parse(text, &digest).ok_or(RequestFault::Cursor));
-    let unknown = RefusalCode::UnknownValue;
-    let role = parameters.get("role", unknown, describe::ROLES, |word| match word {
+    let role = parameters.value(declared::ROLE, |word| match word {
         "loses" => Some(AuthorRole::Loses),
         "decides" => Some(AuthorRole::Decides),
         _ => None,
     })?;
-    let author = agent(&parameters, "author")?;
+    let author = parameters.value(declared::AUTHOR, AgentId::from_hex)?;
     if role.is_some() && author.is_none() {
         let expected = "the id of the author that `role` applies to";
         return Err(refuse(RefusalCode::MissingField, "author", expected));
@@ -54,9 +58,9 @@ pub(crate) fn contested(query: Option<&str>) -> Result<ContestedRequest, Request
     let plan = ContestedPlan {
         scope: QuestionScope {
             subjects: super::search::subjects(&parameters)?,
-            predicate: parameters.field("predicate", |text| Predicate::new(text))?,
+            predicate: parameters.field(declared::PREDICATE, |text| Predicate::new(text))?,
         },
-        kind: parameters.get("kind", unknown, describe::KINDS, ConflictKind::from_word)?,
+        kind: parameters.value(declared::KIND, ConflictKind::from_word)?,
         author: author.map(|author| (author, role.unwrap_or(AuthorRole::Loses))),
         limit: limit_within(&parameters, 20, 1_000)?.get().min(100),
         after: cursor
@@ -75,11 +79,10 @@ pub(crate) fn contested(query: Option<&str>) -> Result<ContestedRequest, Request
 pub(crate) fn ranking(request: &QueryRequest) -> Result<RankingPlan, RequestFault> {
     let parameters = &request.parameters;
     let place = |text| RankingPlace::parse(text, &request.digest()).ok_or(RequestFault::Cursor);
-    let expected = "the first 8 hex digits of each key, separated by dots";
     Ok(RankingPlan {
         terms: request.plan.clone(),
-        among: parameters.get("among", RefusalCode::BadHex, expected, beginnings)?,
-        from: parameters.text("cursor").map(place).transpose()?,
+        among: parameters.value(declared::AMONG, beginnings)?,
+        from: parameters.text(declared::CURSOR).map(place).transpose()?,
     })
 }
 
@@ -92,25 +95,21 @@ pub(crate) fn authors(query: Option<&str>, names: &[&str]) -> Result<AuthorsRequ
     let parameters = QueryParameters::parse(query, names)?;
     Ok(AuthorsRequest {
         limit: limit_within(&parameters, 100, 1_000)?.get(),
-        after: agent(&parameters, "cursor").or(Err(RequestFault::Cursor))?,
+        after: parameters
+            .value(declared::CURSOR, AgentId::from_hex)
+            .or(Err(RequestFault::Cursor))?,
         wait: wait(&parameters)?,
     })
 }
 
 /// Parses the `agent` parameter of `GET /v1/access`.
 pub(crate) fn named_agent(query: Option<&str>) -> Result<Option<AgentId>, RequestFault> {
-    agent(&QueryParameters::parse(query, AccessQuery::NAMES)?, "agent")
-}
-
-fn agent(parameters: &QueryParameters, name: &str) -> Result<Option<AgentId>, RequestFault> {
-    let code = RefusalCode::BadHex;
-    parameters.get(name, code, describe::HEX_64, AgentId::from_hex)
+    QueryParameters::parse(query, AccessQuery::NAMES)?.value(declared::AGENT, AgentId::from_hex)
 }
 
 fn wait(parameters: &QueryParameters) -> Result<Duration, RequestFault> {
     let (default, max) = WAIT_MS;
     let read = |text: &str| place(text).filter(|ms| *ms <= max);
-    let expected = "a whole number from 0 to 5000";
-    let ms = parameters.get("wait_ms", RefusalCode::OutOfRange, expected, read)?;
+    let ms = parameters.value(declared::WAIT_MS, read)?;
     Ok(Duration::from_millis(ms.unwrap_or(default) as u64))
 }

@@ -2,7 +2,7 @@
 
 use super::clock::{NOW, ZONE, names_day, user_clock};
 use super::describe::FollowedTableQuery;
-use super::{QueryParameters, describe, filter, selection, table, valid_at};
+use super::{QueryParameters, declared, describe, filter, selection, table, valid_at};
 use crate::database::{FeedPlan, FeedStart, TableFeedPlan};
 use crate::problem::RequestFault;
 use api_types::time;
@@ -110,7 +110,7 @@ pub(crate) fn table_feed(
     let parameters =
         QueryParameters::parse(query, &[FollowedTableQuery::NAMES, &OF_STREAMS].concat())?;
     let terms = stream_terms(&parameters, last_event)?;
-    let first_valid_at = parameters.time("valid_at", describe::VALID_AT, valid_at)?;
+    let first_valid_at = parameters.time(declared::VALID_AT, valid_at)?;
     // A zone that only `from` needs is no part of the table, since a cursor replaces `from`.
     let has_days = names_day(&parameters, "where") || names_day(&parameters, "valid_at");
     let mut others = Vec::from(OF_STREAMS);

@@ -1,6 +1,6 @@
 //! Turns the parameters of the routes under `/v1/imports` into plans.
 
-use super::describe::HEX_64;
+use super::declared::HEX_64;
 use super::{QueryParameters, limit_within};
 use crate::database::{ImportPlace, ImportsPlan, NextImportPlan};
 use crate::problem::RequestFault;

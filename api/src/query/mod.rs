@@ -8,6 +8,7 @@ mod audit;
 mod clock;
 mod constraints;
 mod cursor;
+mod declared;
 mod describe;
 mod disputes;
 mod feed;
@@ -106,22 +107,12 @@ pub(crate) fn request(
         Some(lens) => Some(lens),
         None => named_lens(&parameters)?,
     };
-    let kind = parameters.get(
-        "kind",
-        RefusalCode::UnknownValue,
-        describe::KINDS,
-        ConflictKind::from_word,
-    )?;
-    let verdict = parameters.get(
-        "verdict",
-        RefusalCode::UnknownValue,
-        describe::VERDICTS,
-        ConflictVerdict::from_word,
-    )?;
+    let kind = parameters.value(declared::KIND, ConflictKind::from_word)?;
+    let verdict = parameters.value(declared::VERDICT, ConflictVerdict::from_word)?;
     let cursor = |text| QueryCursor::parse(text, &digest(&parameters, lens));
-    let is_ranking = parameters.is_wanted("ranked")?;
+    let is_ranking = parameters.is_wanted(declared::RANKED)?;
     let cursor = (parameters
-        .text("cursor")
+        .text(declared::CURSOR)
         .filter(|_| !is_ranking)
         .map(cursor))
     .map(|cursor| cursor.ok_or(RequestFault::Cursor))
@@ -135,8 +126,8 @@ pub(crate) fn request(
     let conflicts = ConflictFilter {
         verdict,
         kind,
-        or_dated: parameters.is_wanted("dated")?,
-        open: parameters.get("open", RefusalCode::UnknownValue, describe::OPEN, open)?,
+        or_dated: parameters.is_wanted(declared::DATED)?,
+        open: parameters.value(declared::OPEN, open)?,
     };
     let is_filtered = verdict.is_some() || kind.is_some() || conflicts.open.is_some();
     plan.selection.conflicts = is_filtered.then_some(conflicts);
@@ -145,7 +136,7 @@ pub(crate) fn request(
         let expected = "no `each` together with `quarantined`, or in a list by similarity";
         return Err(refuse(RefusalCode::UnknownValue, "valid_at", expected));
     }
-    if !is_ranking && parameters.text("among").is_some() {
+    if !is_ranking && parameters.text(declared::AMONG).is_some() {
         return Err(refuse(
             RefusalCode::MissingField,
             "ranked",
@@ -175,25 +166,20 @@ fn must_name_a_time(plan: QueryPlan) -> Result<QueryPlan, RequestFault> {
 
 fn digest(parameters: &QueryParameters, lens: Option<Lens>) -> QueryDigest {
     let same_query = parameters.sorted_without(&[
-        "lens",
-        "limit",
-        "consistency",
-        "max_staleness",
-        "claims",
-        "claims_from",
-        "names",
-        "cursor",
+        declared::LENS,
+        declared::LIMIT,
+        declared::CONSISTENCY,
+        declared::MAX_STALENESS,
+        declared::CLAIMS,
+        declared::CLAIMS_FROM,
+        declared::NAMES,
+        declared::CURSOR,
     ]);
     QueryDigest::of(cursor_lens(lens), &same_query)
 }
 
 fn named_lens(parameters: &QueryParameters) -> Result<Option<Lens>, RequestFault> {
-    parameters.get(
-        "lens",
-        RefusalCode::UnknownValue,
-        Lens::CHOICES,
-        Lens::from_word,
-    )
+    parameters.value(declared::LENS, Lens::from_word)
 }
 
 /// The lens name in a cursor's digest. `None` maps to the default lens of earlier releases, so that
@@ -203,12 +189,11 @@ fn cursor_lens(lens: Option<Lens>) -> &'static str {
 }
 
 fn comparison(parameters: &QueryParameters) -> Result<RequestedComparison, RequestFault> {
-    let code = RefusalCode::UnknownValue;
-    let exact = parameters.get("compare", code, describe::COMPARE, is_exact)?;
+    let exact = parameters.value(declared::COMPARE, is_exact)?;
     // `none` means a tolerance of 0, which overrides the predicate's; an omitted tolerance does
     // not.
     let read = |word: &str| Tolerance::from_word(if word == "none" { "0" } else { word });
-    let tolerance = parameters.get("tolerance", code, describe::TOLERANCE, read)?;
+    let tolerance = parameters.value(declared::TOLERANCE, read)?;
     if exact == Some(true) && tolerance.is_some() {
         let expected = "either `compare=exact` or `tolerance`";
         return Err(refuse(RefusalCode::UnknownField, "tolerance", expected));
@@ -229,62 +214,36 @@ fn plan(
         reads_votes: false,
         reads_past: false,
         comparison: comparison(parameters)?,
-        as_of: parameters.time("as_of", describe::AS_OF, time::as_of)?,
+        as_of: parameters.time(declared::AS_OF, time::as_of)?,
         valid_at: parameters
-            .time("valid_at", describe::VALID_AT, valid_at)?
+            .time(declared::VALID_AT, valid_at)?
             .unwrap_or_default(),
         half_life: parameters
-            .get(
-                "half_life",
-                RefusalCode::UnknownValue,
-                describe::HALF_LIFE,
-                time::half_life,
-            )?
+            .value(declared::HALF_LIFE, time::half_life)?
             .unwrap_or(HalfLife::Off),
         consistency: parameters
-            .get(
-                "consistency",
-                RefusalCode::UnknownValue,
-                describe::CONSISTENCY,
-                consistency,
-            )?
+            .value(declared::CONSISTENCY, consistency)?
             .unwrap_or_default(),
         max_staleness_ms: parameters
-            .get(
-                "max_staleness",
-                RefusalCode::UnknownValue,
-                "a duration such as `10s`",
-                time::duration,
-            )?
+            .value(declared::MAX_STALENESS, time::duration)?
             .map(|bound| bound.ms().get()),
         limit,
         after: None,
-        statements: parameters.is_wanted("statements")?,
+        statements: parameters.is_wanted(declared::STATEMENTS)?,
         first_period: None,
         detail: parameters
-            .get(
-                "detail",
-                RefusalCode::UnknownValue,
-                describe::DETAIL,
-                detail,
-            )?
+            .value(declared::DETAIL, detail)?
             .unwrap_or_default(),
         claims: ClaimWindow {
             from: parameters
-                .get(
-                    "claims_from",
-                    RefusalCode::OutOfRange,
-                    describe::CLAIMS_FROM,
-                    |text| place(text).filter(|from| *from <= describe::CLAIMS_FROM_MAX),
-                )?
+                .value(declared::CLAIMS_FROM, |text| {
+                    place(text).filter(|from| *from <= declared::CLAIMS_FROM_MAX)
+                })?
                 .unwrap_or(0),
             max: parameters
-                .get(
-                    "claims",
-                    RefusalCode::OutOfRange,
-                    describe::CLAIMS,
-                    |text| place(text).filter(|max| (1..=1000).contains(max)),
-                )?
+                .value(declared::CLAIMS, |text| {
+                    place(text).filter(|max| (1..=1000).contains(max))
+                })?
                 .unwrap_or(usize::MAX),
         },
     })
@@ -318,14 +277,14 @@ fn selection(parameters: &QueryParameters) -> Result<QuestionSelection, RequestF
     let near = near(parameters, SIMILARITY_DEFAULT)?;
     let selection = QuestionSelection {
         near,
-        subject: parameters.field("subject", |text| Subject::new(text))?,
-        prefix: parameters.field("prefix", |text| Subject::new(text))?,
-        predicate: parameters.field("predicate", |text| Predicate::new(text))?,
-        tail: parameters.field("tail", SubjectTail::new)?,
+        subject: parameters.field(declared::SUBJECT, |text| Subject::new(text))?,
+        prefix: parameters.field(declared::PREFIX, |text| Subject::new(text))?,
+        predicate: parameters.field(declared::PREDICATE, |text| Predicate::new(text))?,
+        tail: parameters.field(declared::TAIL, SubjectTail::new)?,
         follow_aliases: follows_aliases(parameters)?,
         part_of: None,
         conflicts: None,
-        quarantined: parameters.is_wanted("quarantined")?,
+        quarantined: parameters.is_wanted(declared::QUARANTINED)?,
         within: SubjectScope::default(),
     };
     if selection.subject.is_some() && selection.prefix.is_some() {
@@ -344,36 +303,11 @@ fn selection(parameters: &QueryParameters) -> Result<QuestionSelection, RequestF
 
 fn filter(parameters: &QueryParameters) -> Result<ClaimFilter, RequestFault> {
     Ok(ClaimFilter {
-        agent: parameters.get(
-            "agent",
-            RefusalCode::BadHex,
-            describe::HEX_64,
-            AgentId::from_hex,
-        )?,
-        source_class: parameters.get(
-            "source_class",
-            RefusalCode::UnknownValue,
-            describe::CLASSES,
-            SourceClass::from_word,
-        )?,
-        lifecycle: parameters.get(
-            "lifecycle",
-            RefusalCode::UnknownValue,
-            describe::LIFECYCLES,
-            Lifecycle::from_word,
-        )?,
-        epoch: parameters.get(
-            "epoch",
-            RefusalCode::BadHex,
-            describe::HEX_64,
-            RecordId::from_hex,
-        )?,
-        source: parameters.get(
-            "source",
-            RefusalCode::BadHex,
-            describe::HEX_64,
-            RecordId::from_hex,
-        )?,
+        agent: parameters.value(declared::AGENT, AgentId::from_hex)?,
+        source_class: parameters.value(declared::SOURCE_CLASS, SourceClass::from_word)?,
+        lifecycle: parameters.value(declared::LIFECYCLE, Lifecycle::from_word)?,
+        epoch: parameters.value(declared::EPOCH, RecordId::from_hex)?,
+        source: parameters.value(declared::SOURCE, RecordId::from_hex)?,
         without: None,
     })
 }
@@ -383,32 +317,20 @@ fn near(
     parameters: &QueryParameters,
     similarity_default: u64,
 ) -> Result<Option<SimilarityQuery>, RequestFault> {
-    let vector = parameters.get(
-        "vector",
-        RefusalCode::OutOfRange,
-        describe::VECTOR,
-        |text| {
-            let elements: Option<Vec<f64>> = text
-                .split(',')
-                .map(|element| element.parse().ok())
-                .collect();
-            Vector::new(&elements?.into_iter().map(narrow).collect::<Vec<_>>()).ok()
-        },
-    )?;
-    let similarity = parameters.field("similarity", |text| {
+    let vector = parameters.value(declared::VECTOR, |text| {
+        let elements: Option<Vec<f64>> = text
+            .split(',')
+            .map(|element| element.parse().ok())
+            .collect();
+        Vector::new(&elements?.into_iter().map(narrow).collect::<Vec<_>>()).ok()
+    })?;
+    let similarity = parameters.field(declared::SIMILARITY, |text| {
         Confidence::new(text.parse().unwrap_or(f64::NAN))
     })?;
-    let hash = parameters.get(
-        "visual_hash",
-        RefusalCode::BadHex,
-        describe::HEX_16,
-        VisualHash::from_hex,
-    )?;
+    let hash = parameters.value(declared::VISUAL_HASH, VisualHash::from_hex)?;
     let within = |bits: &u32| *bits <= u64::BITS;
-    let bits_max = parameters.get("bits", RefusalCode::OutOfRange, describe::BITS, |text| {
-        text.parse().ok().filter(within)
-    })?;
-    let model = parameters.field("model", |text| ModelName::new(text))?;
+    let bits_max = parameters.value(declared::BITS, |text| text.parse().ok().filter(within))?;
+    let model = parameters.field(declared::MODEL, |text| ModelName::new(text))?;
     match (vector, hash) {
         (Some(_), Some(_)) => Err(refuse(
             RefusalCode::UnknownField,
@@ -453,16 +375,11 @@ fn narrow(element: f64) -> f64 {
 }
 
 fn follows_aliases(parameters: &QueryParameters) -> Result<bool, RequestFault> {
-    let follows = parameters.get(
-        "aliases",
-        RefusalCode::UnknownValue,
-        describe::ALIASES,
-        |word| match word {
-            "follow" => Some(true),
-            "ignore" => Some(false),
-            _ => None,
-        },
-    );
+    let follows = parameters.value(declared::ALIASES, |word| match word {
+        "follow" => Some(true),
+        "ignore" => Some(false),
+        _ => None,
+    });
     Ok(follows?.unwrap_or(false))
 }
 
@@ -501,7 +418,7 @@ fn limit_within(
             format!("a whole number from 1 to {max}"),
         ))
     };
-    let asked = match parameters.text("limit") {
+    let asked = match parameters.text(declared::LIMIT) {
         None => Some(default.min(max)),
         Some(digits) => place(digits),
     };

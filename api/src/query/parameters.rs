@@ -4,6 +4,7 @@
 //! space. Decoding is never lossy.
 
 use super::clock::{self, NOW, ZONE};
+use super::declared::{self, Parameter, TRUTH};
 use crate::problem::RequestFault;
 use dates::ReadDay;
 use model::{InputRefusal, RefusalCode};
@@ -58,16 +59,26 @@ impl QueryParameters {
     }
 
     /// Returns the decoded value of the query parameter `name`; `None` if it is absent.
-    pub(crate) fn text(&self, name: &str) -> Option<&str> {
+    pub(crate) fn text(&self, name: impl AsRef<str>) -> Option<&str> {
         self.0
             .iter()
-            .find(|(known, _)| known == name)
+            .find(|(known, _)| known == name.as_ref())
             .map(|(_, value)| value.as_str())
     }
 
     /// Returns the subject that the request is about, if it names one.
     pub(crate) fn subject(&self) -> Option<&str> {
-        self.text("subject").or_else(|| self.text("context"))
+        self.text(declared::SUBJECT)
+            .or_else(|| self.text(declared::CONTEXT))
+    }
+
+    /// Parses a declared parameter with `read`; `None` if it is absent.
+    pub(crate) fn value<T>(
+        &self,
+        parameter: Parameter,
+        read: impl FnOnce(&str) -> Option<T>,
+    ) -> Result<Option<T>, RequestFault> {
+        self.get(parameter.name, parameter.code, parameter.expected, read)
     }
 
     /// Parses a parameter with `read`; `None` if it is absent. An invalid value is refused with
@@ -88,10 +99,10 @@ impl QueryParameters {
     /// lists both readings.
     pub(crate) fn time<T>(
         &self,
-        name: &str,
-        expected: &'static str,
+        parameter: Parameter,
         read: impl FnOnce(&str) -> Option<T>,
     ) -> Result<Option<T>, RequestFault> {
+        let Parameter { name, expected, .. } = parameter;
         let refused = |text: &str| {
             let expected = match dates::day(text, None) {
                 Some(ReadDay::Either(one, other)) => {
@@ -99,7 +110,7 @@ impl QueryParameters {
                 }
                 Some(ReadDay::Day(_)) | None => Cow::Borrowed(expected),
             };
-            let refusal = InputRefusal::new(RefusalCode::OutOfRange, name.to_owned(), expected);
+            let refusal = InputRefusal::new(parameter.code, name, expected);
             RequestFault::Parameter(refusal)
         };
         let read = |text: String| read(&text).ok_or_else(|| refused(&text));
@@ -107,18 +118,19 @@ impl QueryParameters {
     }
 
     /// Parses a boolean parameter, which defaults to `false`.
-    pub(crate) fn is_wanted(&self, name: &str) -> Result<bool, RequestFault> {
+    pub(crate) fn is_wanted(&self, name: impl AsRef<str>) -> Result<bool, RequestFault> {
         let truth = |word: &str| word.parse().ok();
-        let wanted = self.get(name, RefusalCode::UnknownValue, "`true` or `false`", truth)?;
+        let wanted = self.get(name.as_ref(), RefusalCode::UnknownValue, TRUTH, truth)?;
         Ok(wanted.unwrap_or(false))
     }
 
     /// Parses a parameter with a validating constructor, and names the parameter in any refusal.
     pub(crate) fn field<T>(
         &self,
-        name: &str,
+        name: impl AsRef<str>,
         read: impl FnOnce(&str) -> Result<T, InputRefusal>,
     ) -> Result<Option<T>, RequestFault> {
+        let name = name.as_ref();
         let located = |refusal: InputRefusal| {
             RequestFault::Parameter(InputRefusal {
                 field: name.to_owned().into(),
@@ -130,9 +142,16 @@ impl QueryParameters {
             .transpose()
     }
 
+    /// Returns all parameters, sorted by name.
+    pub(crate) fn sorted(&self) -> Vec<(&str, &str)> {
+        let none: &[Parameter] = &[];
+        self.sorted_without(none)
+    }
+
     /// Returns all parameters except `names`, sorted so that their original order does not matter.
-    pub(crate) fn sorted_without(&self, names: &[&str]) -> Vec<(&str, &str)> {
-        let kept = self.0.iter().filter(|(name, _)| !names.contains(&&**name));
+    pub(crate) fn sorted_without(&self, names: &[impl AsRef<str>]) -> Vec<(&str, &str)> {
+        let is_kept = |name: &str| names.iter().all(|it| it.as_ref() != name);
+        let kept = self.0.iter().filter(|(name, _)| is_kept(name));
         let mut pairs: Vec<_> = kept
             .map(|(name, value)| (name.as_str(), value.as_str()))
             .collect();

@@ -1,9 +1,9 @@
 //! The parameters of the history of an answer, and of the changes between two times.
 
-use super::describe::{self, ChangesQuery, HistoryQuery, RulePreviewQuery};
+use super::describe::{ChangesQuery, HistoryQuery, RulePreviewQuery};
 use super::{
-    QueryCursor, QueryDigest, QueryParameters, filter, limit_within, must_name_a_time, named_lens,
-    plan, refuse, selection,
+    QueryCursor, QueryDigest, QueryParameters, declared, filter, limit_within, must_name_a_time,
+    named_lens, plan, refuse, selection,
 };
 use crate::database::QueryPlan;
 use crate::problem::RequestFault;
@@ -56,8 +56,8 @@ pub(crate) fn history(query: Option<&str>) -> Result<(Question, PastRequest), Re
 pub(crate) fn changes(query: Option<&str>) -> Result<ChangesRequest, RequestFault> {
     let mut common = common(QueryParameters::parse(query, ChangesQuery::NAMES)?, 100)?;
     let parameters = &common.parameters;
-    let from = parameters.time("from", describe::AS_OF, time::as_of)?;
-    let to = parameters.time("to", describe::AS_OF, time::as_of)?;
+    let from = parameters.time(declared::FROM, time::as_of)?;
+    let to = parameters.time(declared::TO, time::as_of)?;
     let source = filter(parameters)?.source;
     let only_claimed = only_claimed(parameters)? || source.is_some();
     if from.is_none() && source.is_none() {
@@ -89,12 +89,7 @@ pub(crate) fn rule_preview(query: Option<&str>) -> Result<ChangesRequest, Reques
 
 pub(super) fn only_claimed(parameters: &QueryParameters) -> Result<bool, RequestFault> {
     let is_claimed = |word: &str| (word == "claimed").then_some(());
-    let only = parameters.get(
-        "only",
-        RefusalCode::UnknownValue,
-        describe::ONLY,
-        is_claimed,
-    )?;
+    let only = parameters.value(declared::ONLY, is_claimed)?;
     Ok(only.is_some())
 }
 
@@ -106,9 +101,9 @@ fn common(parameters: QueryParameters, limit: usize) -> Result<PastRequest, Requ
     }
     let digest = QueryDigest::of(
         "past",
-        &parameters.sorted_without(&["limit", "names", "cursor"]),
+        &parameters.sorted_without(&[declared::LIMIT, declared::NAMES, declared::CURSOR]),
     );
-    let cursor = parameters.text("cursor");
+    let cursor = parameters.text(declared::CURSOR);
     let cursor = cursor.map(|text| QueryCursor::parse(text, &digest).ok_or(RequestFault::Cursor));
     let cursor = cursor.transpose()?;
     let limit = limit_within(&parameters, limit, 1_000)?;

@@ -1,9 +1,10 @@
 //! Redacts requests, written as `PATH?PARAMETERS`, for the audit log.
 //!
-//! A parameter's value is logged only if this file allows it. Any other text may be the value of a
-//! claim, and if that claim is erased, no node could tell which logged text to remove.
+//! A parameter's value is logged only if its declaration allows it. Any other text may be the value
+//! of a claim, and if that claim is erased, no node could tell which logged text to remove.
 
 use super::cursor::QueryCursor;
+use super::declared::{AuditRule, Parameter};
 use super::parameters::decoded;
 use api_types::admin::HIDDEN;
 use api_types::time;
@@ -38,40 +39,26 @@ pub fn without_words(request: &str) -> Cow<'_, str> {
     Cow::Owned(format!("{path}?{}", Vec::from_iter(pairs).join("&")))
 }
 
+/// The parameters that single routes declare for themselves, and whose values the audit log keeps.
+const ALSO_KEPT: [&str; 15] = [
+    "ack", "answer", "curator", "damaged", "dry_run", "effect", "follow", "format", "key",
+    "migrated", "now", "refused", "scope", "signed", "tz",
+];
+
 /// Whether the audit log may keep the value of a parameter.
 fn is_kept(path: &str, name: &str, value: &str) -> bool {
-    match name {
-        // Subjects, which an erasure finds and removes, and predicates.
-        "subject" | "prefix" | "context" | "predicate" | "columns" | "group" | "order" => true,
-        // The ids of agents and records, the names of keys, and the hashes of tables' names.
-        "agent" | "agents" | "among" | "author" | "curator" | "epoch" | "id" | "key" | "source"
-        | "table" => true,
-        // The name of a model. A `tail` is hidden, since no erasure could tell whom it names.
-        "model" => true,
-        // Times and durations.
-        "as_of" | "half_life" | "max_staleness" | "since" | "to" | "until" | "valid_at"
-        | "wait_ms" | "now" | "tz" => true,
-        // Numbers that tune a request.
-        "bits" | "claims" | "claims_from" | "dimensions" | "limit" | "questions" | "seed"
-        | "similarity" | "tolerance" => true,
-        // Words from a fixed list.
-        "ack" | "aliases" | "answer" | "by" | "compare" | "consistency" | "damaged" | "detail"
-        | "format" | "kind" | "lens" | "lifecycle" | "only" | "open" | "role" | "scope"
-        | "source_class" | "verdict" => true,
-        // Booleans.
-        "dated" | "dry_run" | "effect" | "follow" | "marks" | "migrated" | "names"
-        | "proposals" | "quarantined" | "ranked" | "raw" | "refused" | "signed" | "sources"
-        | "statements" | "values" | "wait" | "writable" => true,
-        // A stream may also begin at a cursor, which contains subjects.
-        "from" => {
+    match Parameter::named(name).map(|it| it.audit) {
+        None => ALSO_KEPT.contains(&name),
+        Some(AuditRule::Kept) => true,
+        Some(AuditRule::Hidden) => false,
+        Some(AuditRule::Replayed) => REPLAYED.contains(&path),
+        Some(AuditRule::Times) => {
             let clock = time::UserClock::new(time::UserZone::default(), 0);
             let is_time = |text: String| {
                 time::as_of(&text).is_some() || clock.moment(&text, time::TimeEdge::First).is_some()
             };
             value == "start" || decoded(value).is_some_and(is_time)
         }
-        "cursor" | "vector" | "visual_hash" => REPLAYED.contains(&path),
-        _ => false,
     }
 }
 

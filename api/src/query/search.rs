@@ -1,7 +1,7 @@
 //! The parameters of searches.
 
 use super::{
-    CountQuery, QueryDigest, QueryParameters, SearchCursor, SearchQuery, UnembeddedQuery, describe,
+    CountQuery, QueryDigest, QueryParameters, SearchCursor, SearchQuery, UnembeddedQuery, declared,
     follows_aliases, limit, named_lens, near, plan, refuse,
 };
 use crate::database::{CountPlan, QueryPlan, SearchPlan, UnembeddedPlan};
@@ -41,18 +41,24 @@ pub(crate) fn search(
 ) -> Result<SearchRequest, RequestFault> {
     let parameters = QueryParameters::parse(query, SearchQuery::NAMES)?;
     let lens = named_lens(&parameters)?;
-    let mut varying = vec!["lens", "limit", "names", "wait", "cursor"];
+    let mut varying = vec![
+        declared::LENS,
+        declared::LIMIT,
+        declared::NAMES,
+        declared::WAIT,
+        declared::CURSOR,
+    ];
     // A client embeds the words again for each page, and a model's last digits may vary.
-    if parameters.text("q").is_some() && parameters.text("model").is_some() {
-        varying.push("vector");
+    if parameters.text(declared::Q).is_some() && parameters.text(declared::MODEL).is_some() {
+        varying.push(declared::VECTOR);
     }
     let same_search = parameters.sorted_without(&varying);
     let digest = QueryDigest::of("search", &same_search);
-    let cursor = match parameters.text("cursor") {
+    let cursor = match parameters.text(declared::CURSOR) {
         Some(text) => Some(SearchCursor::parse(text, &digest).ok_or(RequestFault::Cursor)?),
         None => None,
     };
-    let limit = match parameters.text("limit") {
+    let limit = match parameters.text(declared::LIMIT) {
         None => FOUND_DEFAULT,
         Some(_) => limit(&parameters, settings)?,
     };
@@ -86,12 +92,7 @@ pub(crate) fn count(
     settings: &ApiSettings,
 ) -> Result<CountPlan, RequestFault> {
     let parameters = QueryParameters::parse(query, CountQuery::NAMES)?;
-    let field = parameters.get(
-        "by",
-        RefusalCode::UnknownValue,
-        describe::COUNTED,
-        CountedField::from_word,
-    )?;
+    let field = parameters.value(declared::BY, CountedField::from_word)?;
     if amounts(&parameters)?.is_some() {
         let expected = "a number without a unit: counting claims does not convert units";
         return Err(refuse(RefusalCode::UnknownValue, "min", expected));
@@ -100,7 +101,7 @@ pub(crate) fn count(
         search: claims(&parameters)?,
         field: match field.unwrap_or(CountedField::Predicate) {
             CountedField::Prefix(_) => {
-                let bytes = parameters.text("prefix").map_or(0, str::len);
+                let bytes = parameters.text(declared::PREFIX).map_or(0, str::len);
                 CountedField::Prefix(bytes.try_into().unwrap_or(u16::MAX))
             }
             field @ (CountedField::Subject
@@ -108,7 +109,10 @@ pub(crate) fn count(
             | CountedField::Agent
             | CountedField::Source) => field,
         },
-        after: parameters.text("after").unwrap_or_default().to_owned(),
+        after: parameters
+            .text(declared::AFTER)
+            .unwrap_or_default()
+            .to_owned(),
         limit: limit(&parameters, settings)?,
         waits: waits(&parameters)?,
     })
@@ -120,23 +124,18 @@ pub(crate) fn unembedded(
     settings: &ApiSettings,
 ) -> Result<(UnembeddedPlan, QueryDigest), RequestFault> {
     let parameters = QueryParameters::parse(query, UnembeddedQuery::NAMES)?;
-    let model = parameters.field("model", |text| ModelName::new(text))?;
+    let model = parameters.field(declared::MODEL, |text| ModelName::new(text))?;
     let missing = || refuse(RefusalCode::MissingField, "model", "the name of a model");
-    let same_list = parameters.sorted_without(&["limit", "cursor"]);
+    let same_list = parameters.sorted_without(&[declared::LIMIT, declared::CURSOR]);
     let digest = QueryDigest::of("unembedded", &same_list);
-    let cursor = match parameters.text("cursor") {
+    let cursor = match parameters.text(declared::CURSOR) {
         Some(text) => Some(SearchCursor::parse(text, &digest).ok_or(RequestFault::Cursor)?),
         None => None,
     };
     let plan = UnembeddedPlan {
         model: model.ok_or_else(missing)?,
-        dimensions: parameters.get(
-            "dimensions",
-            RefusalCode::OutOfRange,
-            "1 to 4096",
-            dimensions,
-        )?,
-        is_writable_only: parameters.is_wanted("writable")?,
+        dimensions: parameters.value(declared::DIMENSIONS, dimensions)?,
+        is_writable_only: parameters.is_wanted(declared::WRITABLE)?,
         waits: waits(&parameters)?,
         search: ClaimSearch {
             subjects: subjects(&parameters)?,
@@ -156,41 +155,26 @@ fn dimensions(text: &str) -> Option<u32> {
 }
 
 fn waits(parameters: &QueryParameters) -> Result<bool, RequestFault> {
-    Ok(parameters.text("wait").is_none() || parameters.is_wanted("wait")?)
+    Ok(parameters.text(declared::WAIT).is_none() || parameters.is_wanted(declared::WAIT)?)
 }
 
 /// Parses the conditions that claims must match.
 fn claims(parameters: &QueryParameters) -> Result<ClaimSearch, RequestFault> {
-    let words = parameters.text("q").unwrap_or_default();
+    let words = parameters.text(declared::Q).unwrap_or_default();
     if words.len() > ClaimSearch::WORDS_BYTES_MAX {
         return Err(refuse(RefusalCode::TooLarge, "q", "at most 1,024 bytes"));
     }
     let subjects = subjects(parameters)?;
-    let agent = parameters.get(
-        "agent",
-        RefusalCode::BadHex,
-        describe::HEX_64,
-        AgentId::from_hex,
-    )?;
-    let source = parameters.get(
-        "source",
-        RefusalCode::BadHex,
-        describe::HEX_64,
-        RecordId::from_hex,
-    )?;
-    let since = parameters.time("since", describe::MOMENT, time::moment)?;
+    let agent = parameters.value(declared::AGENT, AgentId::from_hex)?;
+    let source = parameters.value(declared::SOURCE, RecordId::from_hex)?;
+    let since = parameters.time(declared::SINCE, time::moment)?;
     let (numbers, dates) = range(parameters)?;
-    let ids = parameters.get(
-        "id",
-        RefusalCode::BadHex,
-        "4 to 64 lower-case hex digits",
-        ids,
-    )?;
+    let ids = parameters.value(declared::ID, ids)?;
     Ok(ClaimSearch {
         ids: Vec::from_iter(ids),
         words: words.to_owned(),
         subjects,
-        predicate: parameters.field("predicate", |text| Predicate::new(text))?,
+        predicate: parameters.field(declared::PREDICATE, |text| Predicate::new(text))?,
         agent,
         source,
         numbers,
@@ -204,8 +188,8 @@ fn claims(parameters: &QueryParameters) -> Result<ClaimSearch, RequestFault> {
 
 /// Parses `subject` or `prefix`; empty if neither is given.
 pub(super) fn subjects(parameters: &QueryParameters) -> Result<Vec<SubjectPart>, RequestFault> {
-    let subject = parameters.field("subject", |text| Subject::new(text))?;
-    let prefix = parameters.field("prefix", |text| Subject::new(text))?;
+    let subject = parameters.field(declared::SUBJECT, |text| Subject::new(text))?;
+    let prefix = parameters.field(declared::PREFIX, |text| Subject::new(text))?;
     if subject.is_some() && prefix.is_some() {
         let expected = "either `subject` or `prefix`";
         return Err(refuse(RefusalCode::UnknownField, "prefix", expected));
@@ -244,8 +228,8 @@ fn range(parameters: &QueryParameters) -> Result<Ranges, RequestFault> {
     if amounts(parameters)?.is_some() {
         return Ok((Some([f64::NEG_INFINITY, f64::INFINITY]), None));
     }
-    let end = |name| parameters.time(name, describe::RANGE_END, range_end);
-    Ok(match (end("min")?, end("max")?) {
+    let end = |parameter| parameters.time(parameter, range_end);
+    Ok(match (end(declared::MIN)?, end(declared::MAX)?) {
         (None, None) => (None, None),
         (Some(RangeEnd::Number(first)), None) => (Some([first, f64::INFINITY]), None),
         (None, Some(RangeEnd::Number(last))) => (Some([f64::NEG_INFINITY, last]), None),
@@ -266,14 +250,14 @@ fn range(parameters: &QueryParameters) -> Result<Ranges, RequestFault> {
 
 /// Parses `min` and `max` as a range of quantities; `None` if neither has a unit.
 fn amounts(parameters: &QueryParameters) -> Result<Option<AmountRange>, RequestFault> {
-    let texts = ["min", "max"]
+    let texts = [declared::MIN, declared::MAX]
         .into_iter()
         .filter_map(|name| parameters.text(name));
     let mut others = texts.filter(|text| range_end(text).is_none());
     let Some(Quantity { unit, .. }) = others.find_map(Quantity::parse) else {
         return Ok(None);
     };
-    let predicate = parameters.text("predicate").unwrap_or_default();
+    let predicate = parameters.text(declared::PREDICATE).unwrap_or_default();
     let end = |name| {
         let expected = "a number; `min` and `max` must have compatible units";
         parameters.get(
@@ -289,8 +273,8 @@ fn amounts(parameters: &QueryParameters) -> Result<Option<AmountRange>, RequestF
     };
     Ok(Some(AmountRange {
         ends: [
-            end("min")?.unwrap_or(f64::NEG_INFINITY),
-            end("max")?.unwrap_or(f64::INFINITY),
+            end(declared::MIN.name)?.unwrap_or(f64::NEG_INFINITY),
+            end(declared::MAX.name)?.unwrap_or(f64::INFINITY),
         ],
         unit: unit.to_owned(),
     }))

@@ -2,12 +2,11 @@
 
 use super::clock::{NOW, ZONE, names_day, user_clock};
 use super::cursor::{TABLE_VERSION, parsed, printed};
-use super::describe::HEX_64;
 use super::parameters::decoded;
 use super::past::only_claimed;
 use super::{
     ChangeCountQuery, DecisionsQuery, QueryDigest, QueryParameters, ReviewQuery, RowCountQuery,
-    StatementsQuery, TableFileQuery, TableQuery, describe, filter, limit_within, named_lens, plan,
+    StatementsQuery, TableFileQuery, TableQuery, declared, filter, limit_within, named_lens, plan,
     refuse, selection,
 };
 use crate::database::{ReviewPlan, TablePlan, TableProduct, ValidAt};
@@ -65,10 +64,10 @@ pub(crate) fn table(query: Option<String>, names: &[&str]) -> Result<TableReques
     }
     // A table needs `valid_at=now` for the behaviour that is a query's default.
     let is_now = parameters
-        .text("valid_at")
+        .text(declared::VALID_AT)
         .is_some_and(|it| it.eq_ignore_ascii_case("now"));
     // Without `now`, as in a change stream, a relative word follows the time of each read.
-    let moving = (parameters.text("valid_at"))
+    let moving = (parameters.text(declared::VALID_AT))
         .filter(|it| !is_now && time::is_relative(it) && parameters.text(NOW).is_none());
     let mut terms = plan(
         &parameters.without(if is_now || moving.is_some() {
@@ -81,13 +80,17 @@ pub(crate) fn table(query: Option<String>, names: &[&str]) -> Result<TableReques
     )?;
     terms.selection = selection(&parameters)?;
     // By default, a table follows aliases and includes all periods.
-    terms.selection.follow_aliases |= parameters.text("aliases").is_none();
+    terms.selection.follow_aliases |= parameters.text(declared::ALIASES).is_none();
     if matches!(terms.valid_at, ValidAt::AsOf | ValidAt::Any) && !is_now {
         terms.valid_at = ValidAt::Each;
     }
     let cursor =
         |text| parsed(TABLE_VERSION, text, &digest(&parameters)).ok_or(RequestFault::Cursor);
-    let (as_of, after) = parameters.text("cursor").map(cursor).transpose()?.unzip();
+    let (as_of, after) = parameters
+        .text(declared::CURSOR)
+        .map(cursor)
+        .transpose()?
+        .unzip();
     terms.as_of = as_of.or(terms.as_of);
     let columns = |name| {
         parameters
@@ -105,14 +108,16 @@ pub(crate) fn table(query: Option<String>, names: &[&str]) -> Result<TableReques
         product: TableProduct::Rows,
         columns: columns("columns")?,
         conditions: parameters
-            .field("where", parse_conditions)?
+            .field(declared::WHERE, parse_conditions)?
             .unwrap_or_default(),
-        order: parameters.field("order", parse_order)?.unwrap_or_default(),
+        order: parameters
+            .field(declared::ORDER, parse_order)?
+            .unwrap_or_default(),
         skips_sorting: false,
         counted_by: group.pop(),
         details: CellDetails {
-            marks: parameters.is_wanted("marks")?,
-            sources: parameters.is_wanted("sources")?,
+            marks: parameters.is_wanted(declared::MARKS)?,
+            sources: parameters.is_wanted(declared::SOURCES)?,
         },
         after,
         query: query.unwrap_or_default(),
@@ -148,8 +153,8 @@ pub(crate) fn statements(query: Option<String>) -> Result<TableRequest, RequestF
     let plan = &mut request.plan;
     plan.product = TableProduct::Statements {
         authors: listed_authors(&request.parameters)?,
-        has_values: request.parameters.is_wanted("values")?,
-        table: (request.parameters).get("table", RefusalCode::BadHex, HEX_64, model::hex::parse)?,
+        has_values: request.parameters.is_wanted(declared::VALUES)?,
+        table: (request.parameters).value(declared::TABLE, model::hex::parse)?,
     };
     plan.terms.lens = Some(Rule::None.into());
     plan.terms.selection.follow_aliases = false;
@@ -167,8 +172,7 @@ fn listed_authors(parameters: &QueryParameters) -> Result<Option<Vec<AgentId>>, 
             .collect::<Option<_>>()?;
         (keys.len() <= StatementList::AGENTS_MAX).then_some(keys)
     };
-    let expected = "up to 32 keys of 64 lower-case hex digits, separated by commas";
-    let mut authors = parameters.get("agents", RefusalCode::BadHex, expected, keys)?;
+    let mut authors = parameters.value(declared::AGENTS, keys)?;
     if let Some(agent) = filter(parameters)?.agent {
         authors.get_or_insert_default().push(agent);
     }
@@ -186,7 +190,7 @@ pub(crate) fn change_counts(query: Option<String>) -> Result<TableRequest, Reque
             "the earlier time to compare with",
         )
     };
-    let from = parameters.time("from", describe::AS_OF, time::as_of)?;
+    let from = parameters.time(declared::FROM, time::as_of)?;
     request.plan.product = TableProduct::ChangeCounts {
         from: from.ok_or_else(missing)?,
         only_claimed: only_claimed(parameters)?,
@@ -199,19 +203,13 @@ pub(crate) fn change_counts(query: Option<String>) -> Result<TableRequest, Reque
 pub(crate) fn review(query: Option<&str>) -> Result<(ReviewPlan, QueryParameters), RequestFault> {
     let parameters = QueryParameters::parse(query, ReviewQuery::NAMES)?;
     let count = |text: &str| text.parse().ok().filter(|count| *count <= QUESTIONS_MAX);
-    let out_of_range = RefusalCode::OutOfRange;
-    let questions = parameters.get(
-        "questions",
-        out_of_range,
-        "a whole number from 0 to 1000",
-        count,
-    )?;
-    let seed = parameters.get("seed", out_of_range, "a whole number", |it| it.parse().ok())?;
+    let questions = parameters.value(declared::QUESTIONS, count)?;
+    let seed = parameters.value(declared::SEED, |it| it.parse().ok())?;
     let plan = ReviewPlan {
         table: marked_table(query)?.plan,
         seed: seed.unwrap_or_default(),
         questions: questions.unwrap_or(QUESTIONS_DEFAULT),
-        proposes: parameters.is_wanted("proposals")?,
+        proposes: parameters.is_wanted(declared::PROPOSALS)?,
     };
     Ok((plan, parameters))
 }
@@ -261,6 +259,6 @@ pub fn relayed_table(query: String) -> Option<TablePlan> {
 fn digest(parameters: &QueryParameters) -> QueryDigest {
     QueryDigest::of(
         "table",
-        &parameters.sorted_without(&["limit", "consistency", "cursor"]),
+        &parameters.sorted_without(&[declared::LIMIT, declared::CONSISTENCY, declared::CURSOR]),
     )
 }

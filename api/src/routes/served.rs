@@ -183,7 +183,7 @@ impl NotedRequest {
             address: self.address,
             agent: self.agent.as_ref().map(name),
             key: None,
-            question: logged_query(route, &parameters.sorted_without(&[])),
+            question: logged_query(route, &parameters.sorted()),
             subject: subject.map(str::to_owned),
             lens: "",
             lens_version: None,
