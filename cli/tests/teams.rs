@@ -7,7 +7,7 @@ use api_types::json::envelope_json;
 use model::record::{Authors, Brief, MergeStart, OpaqueKind as _, Retraction, Subject};
 use model::{Home, RecordBody, RecordId, Timestamp, acceptance};
 use serde_json::Value;
-use signing::key_folder::NamedKey;
+use signing::key_folder::{KeyFolder, NamedKey};
 use std::process::Command;
 use stemedb_client::{NodeClient, NodeReply};
 
@@ -82,7 +82,16 @@ impl SharedNode {
     /// `subject`, if given.
     fn retract_under(&self, target: &str, subject: Option<&str>) -> NodeReply {
         let file = self.folder.path().join("agents-a/default.key");
-        let agent = NamedKey::read(&file).unwrap();
+        self.retract("a", NamedKey::read(&file).unwrap(), target, subject)
+    }
+
+    fn retract(
+        &self,
+        who: &str,
+        agent: NamedKey,
+        target: &str,
+        subject: Option<&str>,
+    ) -> NodeReply {
         let retraction = Retraction {
             authors: Authors::new(vec![agent.agent_id()]).unwrap(),
             timestamp: Timestamp::EPOCH,
@@ -93,7 +102,7 @@ impl SharedNode {
         let record = acceptance::sign(retraction.into(), &[agent.secret]).unwrap();
         let body = envelope_json(record.envelope());
         let reply = self
-            .client("a")
+            .client(who)
             .post("/v1/retract", &[], "application/json", &body);
         reply.unwrap()
     }
@@ -400,13 +409,19 @@ fn a_team_that_shares_a_source_cannot_take_back_the_table_of_the_other() {
         .unwrap();
     for words in [
         format!("retract {import} --key Supplier"),
-        format!("retract {source} --key Supplier"),
         format!("identity revoke {identity} {by_source}"),
     ] {
         let (succeeded, said) = node.run("ab", &words);
         assert!(!succeeded && said.contains("wider key"), "{words}: {said}");
         assert_eq!(price(), before, "{words}");
     }
+    let keys = KeyFolder::new(&node.folder.path().join("agents-ab"), true).stored();
+    let key = keys
+        .into_iter()
+        .find(|it| it.key.name == "Supplier")
+        .unwrap()
+        .key;
+    assert_eq!(node.retract("ab", key, source, None).status, 403);
     node.import("ab", "own.csv", 6);
     node.done("ab", "import --undo own-1");
     node.done("a", "import --undo prices-1");
