@@ -10,7 +10,12 @@ what it must print; without one it must print nothing. Ids, times and the width 
 differ.
 
 A block that needs more than the program, such as Docker, follows the line `<!-- run by STEP -->`,
-which names the step of `.ci/full` that runs its commands.
+which names the step of `.ci/full` that runs its commands. The step's trial gets them with
+
+    .ci/pages.py --blocks STEP PAGE WORDS...
+
+This prints each block and a null byte. It fails unless the page has one block for each of the
+WORDS, which contains them, in that order. So a trial notices a missing block, and a new one.
 
 The README's main command starts the demo, with the given program in place of `cargo run`. The demo
 keeps running behind the later blocks, and must have printed the lines that the README quotes, with
@@ -31,6 +36,7 @@ from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import cache, partial
+from itertools import zip_longest
 from pathlib import Path
 from urllib.parse import unquote
 
@@ -75,6 +81,8 @@ def main() -> None:
     arguments = sys.argv[1:]
     if arguments == ["--links"]:
         problems = list(broken_links())
+    elif arguments[:1] == ["--blocks"] and len(arguments) > 3:
+        problems = print_blocks(arguments[1], arguments[2], arguments[3:])
     elif not all(Path(page).is_file() for page in arguments):
         sys.exit(__doc__)
     else:
@@ -124,6 +132,22 @@ def check_examples(program: Path, page: str) -> list[str]:
         ]
     print(f"{page}: {len(examples) - len(problems)} of {len(examples)} examples as shown")
     return problems
+
+
+def print_blocks(step: str, page: str, expected: list[str]) -> list[str]:
+    """Prints the blocks that a step runs, or says how they differ from those that it expects."""
+    text = (ROOT / page).read_text(encoding="utf-8")
+    blocks = [block for block in EXAMPLE.finditer(text) if block["step"] == step]
+    for words, block in zip_longest(expected, blocks):
+        if block is None:
+            return [f"{page}: the step {step} lacks its block with `{words}`"]
+        where = place(page, text, block.start())
+        if words is None:
+            return [f"{where}: the step {step} does not run this block: add it to the trial"]
+        if words not in block["commands"]:
+            return [f"{where}: the step {step} expects its block with `{words}` here"]
+    print(*(block["commands"] for block in blocks), sep="\0", end="\0")
+    return []
 
 
 def steps_of_the_full_tier() -> list[str]:

@@ -18,3 +18,7 @@ services:
       - prometheus
       - --config.file=/etc/prometheus/prometheus.yml
       - --storage.tsdb.path=/prometheus
+
+  # Debian has no Grafana. Compose leaves out a service whose profile is not asked for.
+  grafana:
+    profiles: [grafana]

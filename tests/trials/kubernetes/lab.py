@@ -56,6 +56,11 @@ def helm(*words: object) -> str:
     return tool("helm", *words)
 
 
+def shell(commands: str) -> str:
+    """Runs commands in the root of the checkout, until one fails."""
+    return tool("bash", "-euo", "pipefail", "-c", commands)
+
+
 def apply(*objects: Json) -> None:
     listed = {"apiVersion": "v1", "kind": "List", "items": objects}
     kubectl("apply", "--filename", "-", stdin=json.dumps(listed))
@@ -102,13 +107,15 @@ def script(*words: str) -> None:
 
 
 def tool(name: str, *words: object, stdin: str | None = None) -> str:
-    """Runs kubectl or helm, which know of no other cluster than the lab."""
+    """Runs a program in whose environment kubectl and helm know of no cluster but the lab."""
     command = [name, *map(str, words)]
-    variables = {"PATH": f"{TOOLS}/bin", "HOME": f"{FOLDER}", "KUBECONFIG": f"{FOLDER}/kubeconfig"}
+    path = f"{TOOLS}/bin:{os.defpath}"
+    variables = {"PATH": path, "HOME": f"{FOLDER}", "KUBECONFIG": f"{FOLDER}/kubeconfig"}
     try:
         done = subprocess.run(
             command,
             input=stdin,
+            cwd=ROOT,
             env=variables,
             capture_output=True,
             text=True,

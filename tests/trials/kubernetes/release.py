@@ -104,9 +104,12 @@ class Release:
 
 
 def flags(values: Json, waits: bool = True) -> list[str]:
+    return [*value_flags(values), *(["--wait"] if waits else []), f"--timeout={WAIT_S_MAX}s"]
+
+
+def value_flags(values: Json) -> list[str]:
     """The flags of helm that set these values, whose keys may have dots."""
-    settings = [f"--set-json={key}={json.dumps(value)}" for key, value in values.items()]
-    return [*settings, *(["--wait"] if waits else []), f"--timeout={WAIT_S_MAX}s"]
+    return [f"--set-json={key}={json.dumps(value)}" for key, value in values.items()]
 
 
 def is_ready(pod: Json) -> bool:

@@ -1,6 +1,9 @@
 #!/usr/bin/env python3
 """Installs the Helm chart in a real Kubernetes, and scales, upgrades, breaks and restores it.
 
+It runs the blocks of commands in docs/guide/kubernetes.md. To the page's `helm install` it adds
+only values: smaller requests, so that five pods fit on two cores, and those that later steps check.
+
 A client writes through the Service all the while, and never retries. After each step every
 acknowledged claim is read back. Exits 1 if one is missing, except for the last seconds before the
 restore, or if a planned change fails a request; 2 if the trial could not run.
@@ -20,6 +23,7 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 import lab
+from guide import REPOSITORY, Guide
 from nodes import ROOT, Processes, Unheld, say  # it is in the folder above
 from release import CHART
 from steps import STEPS, Step, Trial
@@ -45,6 +49,7 @@ def main() -> None:
     )
     options = arguments.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # so that the lab is ended
+    guide = Guide()
     program = Path(os.environ.get("STEMEDB") or build()).absolute()
     say("starting Kubernetes")
     with (
@@ -53,7 +58,7 @@ def main() -> None:
         Processes(Path(work)) as processes,
     ):
         say("making the image, and signing claims")
-        trial = Trial(program, Path(work), Writer(program, processes), load_image(program))
+        trial = Trial(program, Path(work), guide, Writer(program, processes), load_image(program))
         try:
             faults = run_steps(trial, options.only)
         finally:
@@ -74,7 +79,8 @@ def load_image(program: Path) -> str:
     lines = (CHART / "Chart.yaml").read_text().splitlines()
     version = next(line.split()[1] for line in lines if line.startswith("appVersion:"))
     next_tag = f"{version}-{int(time.time())}"
-    lab.load_image(program, [f"docker.io/library/stemedb:{tag}" for tag in (version, next_tag)])
+    names = [f"{REPOSITORY}:{tag}" for tag in (version, next_tag)]
+    lab.load_image(program, [*names, f"docker.io/library/stemedb:{version}"])
     return next_tag
 
 

@@ -11,9 +11,19 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 import lab
+from guide import NAMESPACE, REPOSITORY, Guide
 from lab import Json
 from nodes import Unheld, run
-from release import ADMIN_PORT, CLIENT_PORT, NAME, WAIT_S_MAX, Release, status_of, wait_for
+from release import (
+    ADMIN_PORT,
+    CLIENT_PORT,
+    NAME,
+    WAIT_S_MAX,
+    Release,
+    status_of,
+    value_flags,
+    wait_for,
+)
 from writer import Writer
 
 ZONE = "zone-a"
@@ -29,9 +39,10 @@ class Trial:
 
     program: Path
     work: Path
+    guide: Guide
     writer: Writer
     next_tag: str  # a second name of the image, to upgrade to
-    release: Release = Release("trial")
+    release: Release = Release(NAMESPACE)
     faults: list[str] = field(default_factory=list)  # of the present step
 
     def expect(self, holds: bool, otherwise: str) -> None:
@@ -40,7 +51,7 @@ class Trial:
             self.faults.append(otherwise)
 
     def start_writing(self) -> None:
-        self.writer.start(self.release.address(), self.release.keys()["root.key"])
+        self.writer.start(self.release.address(), self.guide.access_key())
 
 
 def install(trial: Trial) -> str:
@@ -60,7 +71,6 @@ def install(trial: Trial) -> str:
 
 def test(trial: Trial) -> str:
     release = trial.release
-    release.helm("test", NAME, "--logs")
     key = release.keys()["metrics.key"]
     statuses = [
         status_of(release.address(), CLIENT_PORT, path, key) for path in ("/metrics", QUERY)
@@ -73,7 +83,11 @@ def test(trial: Trial) -> str:
 
 
 def grow(trial: Trial) -> str:
-    return scale(trial.release, 5)
+    with restarting_no_pod(trial.release):
+        trial.guide.follow("replicas=5")
+    members = len(trial.release.members())
+    require(members == 5, f"there are {members} members")
+    return f"{members} members"
 
 
 def shrink(trial: Trial) -> str:
@@ -105,7 +119,8 @@ def upgrade(trial: Trial) -> str:
     members = release.members().keys()
     release.upgrade({"image.tag": trial.next_tag})
     images = {pod["spec"]["containers"][0]["image"] for pod in release.pods().values()}
-    require(images == {f"stemedb:{trial.next_tag}"}, f"helm has returned, but pods run {images}")
+    image = f"{REPOSITORY}:{trial.next_tag}"
+    require(images == {image}, f"helm has returned, but pods run {images}")
     release.settle()
     require(release.keys() == keys, "the upgrade changed the keys")
     require(release.members().keys() == members, "the upgrade changed the members")
@@ -168,17 +183,20 @@ def pending(trial: Trial) -> str:
     return "the update waited for the pending pod"
 
 
-def lose_volume(trial: Trial) -> str:
+def replace_volume(trial: Trial, *flags: str) -> str:
     """The first pod, which must neither found a cluster nor use `restore.from` again."""
     release = trial.release
-    release.command("node", "ok-to-stop", "--wait")
     before = release.members().keys()
-    release.kubectl("delete", "persistentvolumeclaim", f"data-{NAME}-0", "--wait=false")
-    release.kubectl("delete", "pod", f"{NAME}-0", "--now")
+    trial.guide.follow("delete pod", *flags)
     release.settle()
     after = release.members().keys()
     require(len(before - after) == 1, f"the members were {[*before]}, and are {[*after]}")
     return "one member was replaced"
+
+
+def lose_volume(trial: Trial) -> str:
+    """The node gets no time to stop."""
+    return replace_volume(trial, "--now")
 
 
 def pause(trial: Trial) -> str:
@@ -266,8 +284,8 @@ class Step:
 
 
 STEPS = {
-    "install": Step(install, "helm install --wait"),
-    "test": Step(test, "helm test"),
+    "install": Step(install, "helm install --wait, and helm test"),
+    "test": Step(test, "the metrics key, the log and doctor"),
     "grow": Step(grow, "3 to 5 replicas"),
     "shrink": Step(shrink, "5 to 3 replicas"),
     "regrow": Step(regrow, "3 to 4, on a retained volume"),
@@ -278,7 +296,8 @@ STEPS = {
     "replace-volumes": Step(replace_volumes, "all volumes replaced by evictions"),
     "pause": Step(pause, "0 replicas, and back", may_fail_requests=True),
     "restore": Step(restore, "everything deleted, and restored", may_fail_requests=True),
-    "lose-volume": Step(lose_volume, "a pod deleted with its volume", may_fail_requests=True),
+    "replace-volume": Step(replace_volume, "a pod deleted with its volume"),
+    "lose-volume": Step(lose_volume, "a pod killed with its volume", may_fail_requests=True),
     "tls": Step(tls, "a second release with TLS"),
 }
 
@@ -297,7 +316,8 @@ def install_closed(trial: Trial, backup_key: str, address: str, more: Json) -> s
         "monitoring.dashboards.enabled": True,
     }
     with asking_without_key() as statuses:
-        release.install(SMALL | values | more)
+        trial.guide.follow("helm install", *value_flags(SMALL | values | more))
+    trial.guide.follow("set-context")
     told = ", ".join(f"{count} times {status}" for status, count in sorted(statuses.items()))
     trial.expect(401 in statuses and statuses.keys() <= {401, 503}, f"without a key: {told}")
     return f"without a key: {told}"
@@ -335,13 +355,20 @@ def evict_with_volume(trial: Trial, pod: str) -> None:
 
 
 def scale(release: Release, replicas: int) -> str:
+    with restarting_no_pod(release):
+        release.upgrade({"replicas": replicas})
+    return f"{replicas} members"
+
+
+@contextlib.contextmanager
+def restarting_no_pod(release: Release) -> Iterator[None]:
+    """Lets the cluster settle after scaling. The pods that remain must not have restarted."""
     before = incarnations(release)
-    release.upgrade({"replicas": replicas})
+    yield
     release.settle()
     after = incarnations(release)
     restarted = [name for name in before.keys() & after.keys() if before[name] != after[name]]
     require(not restarted, f"scaling restarted {restarted}")
-    return f"{replicas} members"
 
 
 def incarnations(release: Release) -> dict[str, str]:
