@@ -247,8 +247,8 @@ impl LocalStore {
         done.await.ok().ok_or_else(stopping)?
     }
 
-    /// Has a higher ceiling logged in the background if one is due, since the read time never passes
-    /// the ceiling. Returns whether the read time has already fallen behind the wall clock.
+    /// Has a higher ceiling logged in the background if one is due, since the read time never
+    /// passes the ceiling. Returns whether the read time has already fallen behind the wall clock.
     pub(crate) fn renew_read_time(&self) -> bool {
         let clock = &self.state.clock;
         let wall_ms = clock.wall_ms();

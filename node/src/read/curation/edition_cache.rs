@@ -1,18 +1,16 @@
 //! Caches each source's imports and editions, and reads only the new records when they grow.
 
+use crate::read::curation::derived::{Derived, DerivedValue};
 use crate::read::error::ContextError;
 use host::lock;
-use lru::LruCache;
 use model::editions::{EditionLineage, KnownEdition, KnownPart};
 use model::record::{Edition, Import, OpaqueKind as _, TableEdition};
 use model::{AgentId, RecordId, Stamp};
 use std::collections::BTreeMap;
-use std::collections::hash_map::DefaultHasher;
-use std::hash::BuildHasherDefault;
 use std::sync::{Arc, Mutex};
 use storage::log::LogPosition;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
-use storage::store::{ReadWatch, StoreReader};
+use storage::store::StoreReader;
 use storage::stored::StoredRecord;
 
 pub(crate) const ALL_EDITIONS: ReferenceAnchor = ReferenceAnchor::list(Edition::LIST.unwrap());
@@ -23,29 +21,19 @@ pub(crate) const ALL_TABLE_EDITIONS: ReferenceAnchor =
 /// Maximum total size of the cached records, without the indexes over them, of which a source has
 /// up to two. The most recent source's records are always kept.
 const KEPT_BYTES_MAX: usize = 128 << 20;
-/// The memory that a source takes besides its records.
-const SOURCE_BYTES: usize = 1 << 10;
 
-/// An LRU cache of editions by source. Its hasher is deterministic, for the simulation.
+/// A cache of editions, by the keys of their source.
 #[derive(Debug)]
-pub(crate) struct EditionCache(Mutex<CachedSources>);
-
-#[derive(Debug)]
-struct CachedSources {
-    sources: LruCache<AgentId, Arc<CachedSource>, BuildHasherDefault<DefaultHasher>>,
-    bytes: usize,
-}
+pub(crate) struct EditionCache(Derived<Vec<AgentId>, Arc<CachedSource>>);
 
 /// All imports and editions that the keys of one source have signed.
 #[derive(Debug)]
 pub(super) struct CachedSource {
-    keys: Vec<AgentId>,
     records: EditionRecords,
     /// The editions of all `records`.
     pub all: Arc<AuthorEditions>,
     /// When the last of the records was accepted.
     pub last_stamp: Stamp,
-    watch: Arc<ReadWatch>,
     /// The latest result of [`Self::only`]. Many reads in a row are as of the same earlier time.
     last_subset: Mutex<Option<EditionSubset>>,
 }
@@ -90,56 +78,35 @@ enum EditionBody {
 
 impl Default for EditionCache {
     fn default() -> Self {
-        Self(Mutex::new(CachedSources {
-            sources: LruCache::unbounded_with_hasher(BuildHasherDefault::default()),
-            bytes: 0,
-        }))
+        Self(Derived::new(KEPT_BYTES_MAX))
     }
 }
 
 impl EditionCache {
-    /// Returns the records that `keys` have signed for `source`, whenever they were accepted.
+    /// Returns the records that the `keys` of one source have signed, whenever they were accepted.
     pub(super) fn get(
         &self,
         reader: &StoreReader,
-        source: AgentId,
-        keys: Vec<AgentId>,
+        keys: &[AgentId],
     ) -> Result<Arc<CachedSource>, ContextError> {
-        let cached = lock(&self.0).sources.get(&source).cloned();
-        let cached = cached.filter(|it| it.keys == keys);
-        if let Some(current) = cached.as_ref().filter(|it| it.watch.is_current()) {
-            return Ok(Arc::clone(current));
-        }
-        let (reader, watch) = reader.watched();
-        let mut records = (cached.as_ref().map(|it| it.records.clone())).unwrap_or_default();
-        records.read_new(&reader, &keys)?;
-        // Check this last: the old watch covers earlier changes, and the new watch later ones.
-        if cached.is_some_and(|it| !it.watch.has_only_grown()) {
-            records = EditionRecords::default();
-            records.read_new(&reader, &keys)?;
-        }
-        let stamps = records.by_id.values().map(|it| it.received_at);
-        let read = Arc::new(CachedSource {
-            keys,
-            all: Arc::new(records.editions(|_, _| true)),
-            last_stamp: stamps.max().unwrap_or(Stamp::ZERO),
-            records,
-            watch,
-            last_subset: Mutex::default(),
-        });
-        lock(&self.0).keep(source, Arc::clone(&read));
-        Ok(read)
+        let update = |reader: &StoreReader, earlier: Option<&Arc<CachedSource>>| {
+            let mut records = earlier.map(|it| it.records.clone()).unwrap_or_default();
+            records.read_new(reader, keys)?;
+            let stamps = records.by_id.values().map(|it| it.received_at);
+            Ok(Arc::new(CachedSource {
+                all: Arc::new(records.editions(|_, _| true)),
+                last_stamp: stamps.max().unwrap_or(Stamp::ZERO),
+                records,
+                last_subset: Mutex::default(),
+            }))
+        };
+        self.0.get_or_update(reader, keys.to_vec(), update)
     }
 }
 
-impl CachedSources {
-    fn keep(&mut self, source: AgentId, read: Arc<CachedSource>) {
-        let bytes = |it: Arc<CachedSource>| SOURCE_BYTES + it.records.bytes;
-        self.bytes += bytes(Arc::clone(&read));
-        self.bytes -= self.sources.put(source, read).map_or(0, bytes);
-        while self.bytes > KEPT_BYTES_MAX && self.sources.len() > 1 {
-            self.bytes -= self.sources.pop_lru().map_or(0, |(_, it)| bytes(it));
-        }
+impl DerivedValue for Arc<CachedSource> {
+    fn bytes(&self) -> usize {
+        self.records.bytes
     }
 }
 

@@ -34,7 +34,7 @@ pub(crate) struct EditionView<'a> {
 /// Memoises edition look-ups for one page of answers, all as of the same time.
 #[derive(Debug, Default)]
 pub(crate) struct EditionLookup {
-    /// Whether the store has any record in each list.
+    /// Whether the store may have a record in each list.
     lists: BTreeMap<ReferenceAnchor, bool>,
     authors: BTreeMap<AgentId, Arc<AuthorEditions>>,
     /// The retraction in force of each import, edition and source, by that record and its author.
@@ -68,7 +68,7 @@ impl EditionLookup {
             }
             self.since = self.since.max(question.effects.since);
         }
-        if version.has(LensFeature::Confirmations) && self.has_any(view, ALL_EDITIONS)? {
+        if version.has(LensFeature::Confirmations) && self.may_have(view, ALL_EDITIONS)? {
             self.confirm(view, question, records)?;
         }
         Ok(())
@@ -108,7 +108,7 @@ impl EditionLookup {
         let keys = Vec::from_iter(view.standing.identities.keys(author));
         let admission = &view.standing.admission;
         let may_be_barred = keys.len() > 1 || admission.bar::<AgentId>(&keys, Stamp::MAX).is_some();
-        let cached = view.cache.get(view.reader, author, keys)?;
+        let cached = view.cache.get(view.reader, &keys)?;
         let editions = match may_be_barred || cached.last_stamp > view.as_of {
             true => cached.only(|signers, at| counts(view, signers, at)),
             false => Arc::clone(&cached.all),
@@ -159,7 +159,7 @@ impl EditionLookup {
         author: AgentId,
         source: RecordId,
     ) -> Result<bool, ContextError> {
-        if !self.has_any(view, ALL_EDITIONS)? && !self.has_any(view, ALL_TABLE_EDITIONS)? {
+        if !self.may_have(view, ALL_EDITIONS)? && !self.may_have(view, ALL_TABLE_EDITIONS)? {
             return Ok(false);
         }
         let editions = self.of(view, author)?;
@@ -179,14 +179,12 @@ impl EditionLookup {
         self.withdrawn.keys().copied()
     }
 
-    /// Whether the store has any import or edition of a table.
+    /// Whether the store may have an import or an edition of a table.
     fn has_tables(&mut self, view: EditionView<'_>) -> Result<bool, ContextError> {
-        // Both lists are read, since a new record in either must invalidate the reader's watches.
-        let has_imports = self.has_any(view, ALL_IMPORTS)?;
-        Ok(self.has_any(view, ALL_TABLE_EDITIONS)? || has_imports)
+        Ok(self.may_have(view, ALL_IMPORTS)? || self.may_have(view, ALL_TABLE_EDITIONS)?)
     }
 
-    fn has_any(
+    fn may_have(
         &mut self,
         view: EditionView<'_>,
         list: ReferenceAnchor,
@@ -194,7 +192,7 @@ impl EditionLookup {
         if let Some(known) = self.lists.get(&list) {
             return Ok(*known);
         }
-        let found = view.global.has_any(view.reader, list)?;
+        let found = view.global.may_have(view.reader, list)?;
         self.lists.insert(list, found);
         Ok(found)
     }

@@ -1,63 +1,72 @@
 //! Remembers the lookups in the global partition that nearly every answer repeats, such as its
 //! sources. Without that, they take a quarter of the time of a query that misses the answer cache.
 
+use crate::read::curation::derived::{Derived, DerivedValue};
+use crate::read::error::ContextError;
 use host::lock;
-use lru::LruCache;
 use model::{Home, RecordId, Stamp};
-use std::collections::hash_map::DefaultHasher;
-use std::hash::{BuildHasherDefault, Hash};
-use std::num::NonZeroUsize;
+use std::collections::BTreeSet;
 use std::sync::Mutex;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
-use storage::store::{GlobalMark, IdLookup, PostingsEnd, ReadError, StoreReader};
+use storage::store::{IdLookup, PostingsEnd, ReadError, StoreReader};
 use storage::stored::StoredRecord;
 
-/// Maximum number of results that are remembered for one kind of lookup.
-const RESULTS_MAX: NonZeroUsize = NonZeroUsize::new(1_024).expect("it is not zero");
-/// Maximum size of a remembered record.
-const RECORD_BYTES_MAX: usize = 4 << 10;
+/// The memory for the results of one kind of lookup.
+const RESULT_BYTES_MAX: usize = 4 << 20;
 
-/// The results of recent lookups. Each holds until the global partition changes.
-///
-/// A watched reader always reads the store, since its watch must learn what was read.
-#[derive(Debug, Default)]
+/// The results of recent lookups.
+#[derive(Debug)]
 pub(crate) struct GlobalMemo {
-    records: RecentResults<RecordId, StoredRecord>,
-    lists: RecentResults<ReferenceAnchor, bool>,
-    titles: RecentResults<ReferenceAnchor, bool>,
+    records: Derived<RecordId, Option<StoredRecord>>,
+    lists: Derived<ReferenceAnchor, bool>,
+    /// The lists that have had a record. Their further records do not concern every reader.
+    used_lists: Mutex<BTreeSet<ReferenceAnchor>>,
+    titles: Derived<ReferenceAnchor, bool>,
 }
 
-/// An LRU cache of one kind of lookup. Its hasher is deterministic, for the simulation.
-#[derive(Debug)]
-struct RecentResults<Key: Hash + Eq, Value>(
-    Mutex<LruCache<Key, (GlobalMark, Value), BuildHasherDefault<DefaultHasher>>>,
-);
+impl Default for GlobalMemo {
+    fn default() -> Self {
+        Self {
+            records: Derived::new(RESULT_BYTES_MAX),
+            lists: Derived::new(RESULT_BYTES_MAX),
+            used_lists: Mutex::default(),
+            titles: Derived::new(RESULT_BYTES_MAX),
+        }
+    }
+}
 
 impl GlobalMemo {
-    /// Looks up a record like [`StoreReader::get`].
-    pub(crate) fn record(&self, reader: &StoreReader, id: RecordId) -> Result<IdLookup, ReadError> {
-        if let Some(record) = self.records.get(reader, &id) {
-            return Ok(IdLookup::Found(record));
-        }
-        let mark = reader.global_mark();
-        let found = reader.get(&id)?;
-        if let IdLookup::Found(record) = &found
-            && record.home() == Home::GLOBAL
-            && record.archive().len() <= RECORD_BYTES_MAX
-        {
-            self.records.keep(id, mark, record.clone());
-        }
-        Ok(found)
+    /// Reads a record of the global partition. `None` if it is absent, erased or not global.
+    pub(crate) fn record(
+        &self,
+        reader: &StoreReader,
+        id: RecordId,
+    ) -> Result<Option<StoredRecord>, ContextError> {
+        let read = |reader: &StoreReader| match reader.get(&id)? {
+            IdLookup::Found(record) => Ok(Some(record).filter(|it| it.home() == Home::GLOBAL)),
+            IdLookup::Damaged(position) => Err(ContextError::Damaged(position.to_string())),
+            IdLookup::Erased(_) | IdLookup::Absent => Ok(None),
+        };
+        self.records.get_or_read(reader, id, read)
     }
 
-    /// Whether the store has any record in `list`, which must be that of a global kind of record.
-    pub(crate) fn has_any(
+    /// Whether the store may have a record in `list`, which must be that of a global kind of
+    /// record. If not, the lookups of that kind can be skipped.
+    pub(crate) fn may_have(
         &self,
         reader: &StoreReader,
         list: ReferenceAnchor,
     ) -> Result<bool, ReadError> {
-        let look_up = || reader.is_referred_to(list, ReferenceKind::Opaque);
-        self.lists.get_or(reader, list, look_up)
+        if reader.has_none(ReferenceKind::Opaque)? {
+            return Ok(false);
+        }
+        if lock(&self.used_lists).contains(&list) {
+            return Ok(true);
+        }
+        let read = |reader: &StoreReader| reader.is_referred_to(list, ReferenceKind::Opaque);
+        let is_used = self.lists.get_or_read(reader, list, read)?;
+        lock(&self.used_lists).extend(is_used.then_some(list));
+        Ok(is_used)
     }
 
     /// Whether several source records have this title, in force or not.
@@ -67,7 +76,7 @@ impl GlobalMemo {
         title: &str,
     ) -> Result<bool, ReadError> {
         let anchor = ReferenceAnchor::title(title);
-        self.titles.get_or(reader, anchor, || {
+        self.titles.get_or_read(reader, anchor, |reader| {
             let end = PostingsEnd::Newest;
             let found = reader.some_referring(anchor, ReferenceKind::Title, end, Stamp::MAX, 2)?;
             Ok(found.records.len() + found.damaged.len() > 1)
@@ -75,39 +84,14 @@ impl GlobalMemo {
     }
 }
 
-impl<Key: Hash + Eq, Value> Default for RecentResults<Key, Value> {
-    fn default() -> Self {
-        let hasher = BuildHasherDefault::default();
-        Self(Mutex::new(LruCache::with_hasher(RESULTS_MAX, hasher)))
+impl DerivedValue for bool {
+    fn bytes(&self) -> usize {
+        0
     }
 }
 
-impl<Key: Hash + Eq, Value: Clone> RecentResults<Key, Value> {
-    fn get(&self, reader: &StoreReader, key: &Key) -> Option<Value> {
-        if reader.is_watched() {
-            return None;
-        }
-        let (mark, value) = lock(&self.0).get(key)?.clone();
-        reader.is_global_unchanged(mark).then_some(value)
-    }
-
-    /// `mark` must be from before the lookup.
-    fn keep(&self, key: Key, mark: GlobalMark, value: Value) {
-        lock(&self.0).put(key, (mark, value));
-    }
-
-    fn get_or(
-        &self,
-        reader: &StoreReader,
-        key: Key,
-        look_up: impl FnOnce() -> Result<Value, ReadError>,
-    ) -> Result<Value, ReadError> {
-        if let Some(known) = self.get(reader, &key) {
-            return Ok(known);
-        }
-        let mark = reader.global_mark();
-        let value = look_up()?;
-        self.keep(key, mark, value.clone());
-        Ok(value)
+impl DerivedValue for Option<StoredRecord> {
+    fn bytes(&self) -> usize {
+        self.as_ref().map_or(0, |record| record.archive().len())
     }
 }

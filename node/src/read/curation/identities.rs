@@ -54,16 +54,12 @@ struct LinkedStanding {
 }
 
 impl IdentityCache {
-    /// Returns the result of calling `read` on the stored links. A new link invalidates the
-    /// reader's watches.
+    /// Returns the result of calling `read` on the stored links.
     pub(crate) fn links<Read>(
         &self,
         reader: &StoreReader,
         read: impl FnOnce(&mut StoredLinks) -> Read,
     ) -> Result<Read, ReadError> {
-        if reader.is_watched() {
-            reader.is_referred_to(ALL_LINKS, ReferenceKind::Opaque)?;
-        }
         // A store with only claims is spared the watch, which every write would have to check.
         if reader.has_none(ReferenceKind::Opaque)? {
             return Ok(read(&mut StoredLinks::default()));
@@ -72,6 +68,7 @@ impl IdentityCache {
         if !links.watch.as_ref().is_some_and(|it| it.is_current()) {
             *links = std::mem::take(&mut *links).caught_up(reader)?;
         }
+        links.watch.iter().for_each(|it| reader.depend_on(it));
         Ok(read(&mut links))
     }
 

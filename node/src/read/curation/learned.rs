@@ -8,38 +8,32 @@
 //! records. A typical look-up therefore reads no run and no part, however many runs exist.
 
 use crate::read::curation::curated::curation_withdrawals;
+use crate::read::curation::derived::{Derived, DerivedValue};
 use crate::read::error::ContextError;
 use host::lock;
-use lru::LruCache;
 use model::learning::ReliabilityModel;
 use model::lens::{AuthorStanding, LensFeature};
 use model::record::{LearnedPart, LearnedRun, OpaqueKind as _};
 use model::{AgentId, RecordId, Stamp};
 use std::cmp::Reverse;
-use std::collections::hash_map::DefaultHasher;
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::BuildHasherDefault;
-use std::num::NonZeroUsize;
 use std::sync::{Arc, Mutex};
 use storage::log::LogPosition;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
-use storage::store::{IdLookup, ReadWatch, StoreReader};
+use storage::store::{IdLookup, StoreReader};
 use storage::stored::StoredRecord;
 
 pub(crate) const ALL_RUNS: ReferenceAnchor = ReferenceAnchor::list(LearnedRun::LIST.unwrap());
-/// Maximum number of entries in each of the two caches: curators' runs, and models.
-const KEPT_MAX: NonZeroUsize = NonZeroUsize::new(1_024).expect("it is not zero");
-/// Maximum total encoded size of the cached models. The most recently used one is always kept.
-const MODEL_BYTES_MAX: usize = 64 << 20;
-
-/// An LRU cache with a deterministic hasher, as the simulation requires.
-type KeptValues<Key, T> = Mutex<LruCache<Key, Arc<T>, BuildHasherDefault<DefaultHasher>>>;
+/// The memory for each of the two caches: curators' runs, and models in their encoded size.
+const KEPT_BYTES_MAX: usize = 64 << 20;
+/// An estimate of the memory that a listed run takes.
+const RUN_BYTES: usize = 512;
 
 /// Caches learning runs and decoded models across queries.
 #[derive(Debug)]
 pub(crate) struct LearnedCache {
-    runs: KeptValues<AgentId, CuratorRuns>,
-    models: KeptValues<RecordId, LoadedModel>,
+    runs: Derived<AgentId, Arc<CuratorRuns>>,
+    models: Derived<RecordId, Arc<LoadedModel>>,
     /// Held while a model is decoded, so that queries do not all decode a new one at once.
     loading: Mutex<()>,
 }
@@ -82,7 +76,6 @@ struct CuratorRuns {
     by_prefix: BTreeMap<String, Vec<Arc<ListedRun>>>,
     /// The lengths of the prefixes in bytes.
     lengths: BTreeSet<usize>,
-    watch: Arc<ReadWatch>,
 }
 
 #[derive(Debug)]
@@ -91,12 +84,10 @@ struct LoadedModel {
     /// the parts do not decode.
     whole: Option<(Stamp, Arc<ReliabilityModel>)>,
     bytes: usize,
-    watch: Arc<ReadWatch>,
 }
 
 impl LearnedLookup {
-    /// Returns the run in force for a subject, if any. A record that could change the result
-    /// invalidates the reader's watches.
+    /// Returns the run in force for a subject, if any.
     pub(crate) fn in_force(
         &mut self,
         view: LearnedView<'_>,
@@ -178,9 +169,6 @@ impl LearnedView<'_> {
         if !withdrawn.records.is_empty() {
             return Ok(None);
         }
-        for part in &listed.run.parts {
-            self.reader.watch_record(part);
-        }
         let whole = self.cache.model_of(self.reader, listed)?.whole.clone();
         Ok(whole.and_then(|(since, model)| (since <= self.as_of).then_some(model)))
     }
@@ -189,8 +177,8 @@ impl LearnedView<'_> {
 impl Default for LearnedCache {
     fn default() -> Self {
         Self {
-            runs: Mutex::new(LruCache::with_hasher(KEPT_MAX, BuildHasherDefault::new())),
-            models: Mutex::new(LruCache::with_hasher(KEPT_MAX, BuildHasherDefault::new())),
+            runs: Derived::new(KEPT_BYTES_MAX),
+            models: Derived::new(KEPT_BYTES_MAX),
             loading: Mutex::default(),
         }
     }
@@ -202,13 +190,8 @@ impl LearnedCache {
         reader: &StoreReader,
         curator: &AgentId,
     ) -> Result<Arc<CuratorRuns>, ContextError> {
-        let kept = lock(&self.runs).get(curator).cloned();
-        if let Some(kept) = kept.filter(|kept| kept.watch.is_current()) {
-            return Ok(kept);
-        }
-        let runs = Arc::new(CuratorRuns::read(reader, curator)?);
-        lock(&self.runs).put(*curator, Arc::clone(&runs));
-        Ok(runs)
+        let read = |reader: &StoreReader| CuratorRuns::read(reader, curator).map(Arc::new);
+        self.runs.get_or_read(reader, *curator, read)
     }
 
     fn model_of(
@@ -216,25 +199,24 @@ impl LearnedCache {
         reader: &StoreReader,
         listed: &ListedRun,
     ) -> Result<Arc<LoadedModel>, ContextError> {
-        let kept = || {
-            let kept = lock(&self.models).get(&listed.id).cloned();
-            kept.filter(|kept| kept.watch.is_current())
-        };
-        if let Some(kept) = kept() {
+        if let Some(kept) = self.models.get(reader, &listed.id) {
             return Ok(kept);
         }
         let _turn = lock(&self.loading);
-        if let Some(kept) = kept() {
-            return Ok(kept);
-        }
-        let loaded = Arc::new(LoadedModel::read(reader, &listed.run)?);
-        let mut models = lock(&self.models);
-        models.put(listed.id, Arc::clone(&loaded));
-        let mut bytes: usize = models.iter().map(|(_, model)| model.bytes).sum();
-        while bytes > MODEL_BYTES_MAX && models.len() > 1 {
-            bytes -= models.pop_lru().map_or(0, |(_, model)| model.bytes);
-        }
-        Ok(loaded)
+        let read = |reader: &StoreReader| LoadedModel::read(reader, &listed.run).map(Arc::new);
+        self.models.get_or_read(reader, listed.id, read)
+    }
+}
+
+impl DerivedValue for Arc<CuratorRuns> {
+    fn bytes(&self) -> usize {
+        self.by_prefix.values().map(Vec::len).sum::<usize>() * RUN_BYTES
+    }
+}
+
+impl DerivedValue for Arc<LoadedModel> {
+    fn bytes(&self) -> usize {
+        self.bytes
     }
 }
 
@@ -249,7 +231,6 @@ impl ListedRun {
 
 impl CuratorRuns {
     fn read(reader: &StoreReader, curator: &AgentId) -> Result<Self, ContextError> {
-        let (reader, watch) = reader.watched();
         let mut by_prefix = BTreeMap::<String, Vec<_>>::new();
         let mut take = |record: StoredRecord| {
             if let Some(run) = record.view::<LearnedRun>() {
@@ -277,7 +258,6 @@ impl CuratorRuns {
         Ok(Self {
             lengths: by_prefix.keys().map(String::len).collect(),
             by_prefix,
-            watch,
         })
     }
 
@@ -296,11 +276,9 @@ impl CuratorRuns {
 
 impl LoadedModel {
     fn read(reader: &StoreReader, run: &LearnedRun) -> Result<Self, ContextError> {
-        let (reader, watch) = reader.watched();
         let mut loaded = Self {
             whole: None,
             bytes: 0,
-            watch,
         };
         let mut encoded = Vec::new();
         let mut since = Stamp::ZERO;

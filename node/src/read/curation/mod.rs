@@ -3,6 +3,7 @@
 pub(crate) mod aliases;
 pub(crate) mod curated;
 pub(crate) mod decisions;
+pub(crate) mod derived;
 mod edition_cache;
 pub(crate) mod editions;
 pub(crate) mod events;

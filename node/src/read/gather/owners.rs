@@ -75,7 +75,7 @@ impl ClaimGatherer {
         request: ScanRequest,
     ) -> Result<GatheredAnswers, ReadError> {
         if self.node.is_alone() {
-            return self.from_here(request).await;
+            return self.scan_single_node(request).await;
         }
         match (consistency, subject) {
             (Consistency::All, subject) => {
@@ -94,17 +94,19 @@ impl ClaimGatherer {
                 };
                 Box::pin(from_all(self, home, whole)).await
             }
-            (Consistency::One, None) => self.from_cover(request).await,
+            (Consistency::One, None) => self.scan_all_partitions(request).await,
             (Consistency::One, Some(subject)) if self.is_current() => {
-                let read = || self.from_one(Home::of(subject), request.clone());
+                let read = || self.scan_one_partition(Home::of(subject), request.clone());
                 self.falling_back_to_laggards(read).await
             }
-            (Consistency::One, Some(subject)) => self.from_one(Home::of(subject), request).await,
+            (Consistency::One, Some(subject)) => {
+                self.scan_one_partition(Home::of(subject), request).await
+            }
         }
     }
 
     /// Scans the local store of a single node, which holds all partitions.
-    async fn from_here(
+    async fn scan_single_node(
         self: &Arc<Self>,
         request: ScanRequest,
     ) -> Result<GatheredAnswers, ReadError> {
@@ -124,7 +126,7 @@ impl ClaimGatherer {
     }
 
     /// Scans one partition at one owner, hedging with the next owner if that one is slow.
-    async fn from_one(
+    async fn scan_one_partition(
         self: &Arc<Self>,
         home: Home,
         request: ScanRequest,
@@ -212,7 +214,10 @@ impl ClaimGatherer {
     }
 
     /// Scans all partitions, at a small set of owners that together hold them.
-    async fn from_cover(&self, request: ScanRequest) -> Result<GatheredAnswers, ReadError> {
+    async fn scan_all_partitions(
+        &self,
+        request: ScanRequest,
+    ) -> Result<GatheredAnswers, ReadError> {
         let epoch = self.node.epoch();
         let scan = |node, homes| self.scan_at(node, share_of(&request, homes));
         let answers = self.ask_owners(HomeSet::all(), scan).await?;

@@ -196,9 +196,9 @@ impl ReadView {
                 listed => return listed,
             }
         }
-        let page = match self.from_own_store(plan, QuestionSize::Any).await? {
+        let page = match self.answer_here(plan, QuestionSize::Any).await? {
             OwnAnswer::Page(page) => *page,
-            OwnAnswer::None | OwnAnswer::TooLarge => Box::pin(self.from_others(plan)).await?,
+            OwnAnswer::None | OwnAnswer::TooLarge => Box::pin(self.answer_elsewhere(plan)).await?,
         };
         if page.abridged.is_empty() || !plan.selection.is_one_question() {
             return Ok(page);
@@ -210,7 +210,7 @@ impl ReadView {
 
     /// Answers one page without the answer cache: from a relayed answer, or by gathering the
     /// claims.
-    async fn from_others(&self, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
+    async fn answer_elsewhere(&self, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
         if plan.selection.is_ranked() {
             return Box::pin(self.nearest(plan.clone())).await;
         }

@@ -33,7 +33,7 @@ impl ReadView {
             page = ask(FOUND_MAX).await?;
         }
         if page.answers.is_empty() {
-            Box::pin(must_have_length(&self.gatherer, &plan)).await?;
+            Box::pin(must_have_length(self, &plan)).await?;
         }
         page.answers
             .sort_by_cached_key(|answer| (Reverse(likeness(answer)), answer.question.clone()));

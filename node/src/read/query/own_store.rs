@@ -39,7 +39,7 @@ pub(super) enum OwnAnswer {
 impl ReadView {
     /// Answers a cacheable single-question query locally, if this node may answer for the
     /// partitions of all names of its subject.
-    pub(super) async fn from_own_store(
+    pub(super) async fn answer_here(
         &self,
         plan: &QueryPlan,
         size: QuestionSize,

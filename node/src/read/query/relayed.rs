@@ -127,7 +127,7 @@ impl ReadView {
         let bytes_max = ANSWER_BYTES_MAX / questions.len().max(1);
         let answer = |asked: RelayedQuestion| async move {
             let plan = QueryPlan::by_default(asked.question, asked.lens);
-            let answer = match self.from_own_store(&plan, size).await {
+            let answer = match self.answer_here(&plan, size).await {
                 Ok(OwnAnswer::Page(page)) if unread_part(&plan, &page).is_none() => {
                     to_wire(&page, asked.brief)
                 }

@@ -27,13 +27,13 @@ use model::lens::{
     StoredClaim, VoteCount, VotePoll,
 };
 use model::record::{Predicate, PredicateRule, SourceClass};
-use model::{AgentId, Home, Question, RecordId, Stamp, Timestamp};
+use model::{AgentId, Question, RecordId, Stamp, Timestamp};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::slice::from_ref;
 use std::sync::Arc;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
-use storage::store::{IdLookup, StoreReader};
+use storage::store::StoreReader;
 use storage::stored::StoredRecord;
 
 /// Loads and memoises sources, rules, trust and other context for one page of answers.
@@ -66,7 +66,7 @@ pub(crate) struct ClaimContext<'a> {
     editions: EditionLookup,
     /// Each source's latest edition of the table whose cells are being listed.
     heads: BTreeMap<AgentId, Option<EditionId>>,
-    /// True if gold standards need no look-up: the store has none, and the reader is not watched.
+    /// True if gold standards need no look-up.
     lacks_gold: bool,
     aliases: Option<&'a FollowedAliases>,
 }
@@ -96,8 +96,7 @@ impl<'a> ClaimContext<'a> {
             learned: LearnedLookup::default(),
             editions: EditionLookup::default(),
             heads: BTreeMap::new(),
-            lacks_gold: !reader.is_watched()
-                && matches!(reader.has_none(ReferenceKind::GoldStandard), Ok(true)),
+            lacks_gold: matches!(reader.has_none(ReferenceKind::GoldStandard), Ok(true)),
             aliases: None,
         }
     }
@@ -418,8 +417,7 @@ impl<'a> ClaimContext<'a> {
         if let Some(known) = self.definitions.get(predicate) {
             return Ok(known.clone());
         }
-        // A watch is to follow only this predicate's definitions.
-        if !self.reader.is_watched() && !self.caches.global.has_any(self.reader, ALL_DEFINITIONS)? {
+        if !self.caches.global.may_have(self.reader, ALL_DEFINITIONS)? {
             return Ok(undefined(predicate));
         }
         let aliases = self
@@ -534,12 +532,8 @@ impl<'a> ClaimContext<'a> {
     /// Reads a record of the global partition. `None` if it is absent or was accepted after
     /// `as_of`.
     fn global(&self, id: RecordId) -> Result<Option<StoredRecord>, ContextError> {
-        match self.caches.global.record(self.reader, id)? {
-            IdLookup::Found(record) => Ok(Some(record)
-                .filter(|record| record.home() == Home::GLOBAL && record.stamp() <= self.as_of)),
-            IdLookup::Damaged(position) => Err(ContextError::Damaged(position.to_string())),
-            IdLookup::Erased(_) | IdLookup::Absent => Ok(None),
-        }
+        let record = self.caches.global.record(self.reader, id)?;
+        Ok(record.filter(|record| record.stamp() <= self.as_of))
     }
 
     /// Returns the earliest global record by one of `authors` or a curator that refers to `to` by

@@ -163,7 +163,7 @@ impl StoreReader {
     ) -> Result<PostedRecords, ReadError> {
         let prefix = referring_to(&to, relation);
         self.note(&prefix);
-        if self.has_none(relation)? {
+        if self.holds_none(relation)? {
             return Ok(PostedRecords::default());
         }
         self.all(
@@ -208,7 +208,7 @@ impl StoreReader {
             next: from,
             ..VisitSummary::default()
         };
-        if self.has_none(relation)? {
+        if self.holds_none(relation)? {
             return Ok(visited);
         }
         let mut from = from;
@@ -260,7 +260,7 @@ impl StoreReader {
     ) -> Result<PostedRecords, ReadError> {
         let prefix = referring_to(&to, relation);
         self.note(&prefix);
-        if self.has_none(relation)? {
+        if self.holds_none(relation)? {
             return Ok(PostedRecords::default());
         }
         self.all(
@@ -287,7 +287,7 @@ impl StoreReader {
                 self.note(&referring_to(&to.by_agent(signer), relation));
             }
         }
-        if self.has_none(relation)? {
+        if self.holds_none(relation)? {
             return Ok(false);
         }
         let first = self.postings(
@@ -317,13 +317,17 @@ impl StoreReader {
     }
 
     /// Whether the store has no record of the kind that uses `relation`, so that lookups can be
-    /// skipped.
+    /// skipped. Never true under a watch, which must learn of lookups without a result too.
     ///
     /// # Errors
     ///
     /// Returns [`ReadError::Rebuilding`] during a rebuild, and [`ReadError::Closed`] if the store
     /// is closed.
     pub fn has_none(&self, relation: ReferenceKind) -> Result<bool, ReadError> {
+        Ok(!self.is_watched() && self.holds_none(relation)?)
+    }
+
+    fn holds_none(&self, relation: ReferenceKind) -> Result<bool, ReadError> {
         let counts_none = || self.counts().of(relation.kind()) == 0;
         if !counts_none() {
             return Ok(false);

@@ -57,13 +57,14 @@ impl StoreReader {
         (reader, watch)
     }
 
-    /// Adds a record to this reader's watches, as if it had been read.
-    pub fn watch_record(&self, id: &RecordId) {
-        self.note(&id.0);
+    /// Makes this reader's watches depend on all that `watch` covers, as if it had been read again.
+    /// The reads under `watch` must be over.
+    pub fn depend_on(&self, watch: &Arc<ReadWatch>) {
+        self.watches.iter().for_each(|own| own.inherit(watch));
     }
 
     /// Whether this reader has a watch, so that even lookups with no result must be tracked.
-    pub fn is_watched(&self) -> bool {
+    pub(crate) fn is_watched(&self) -> bool {
         !self.watches.is_empty()
     }
 

@@ -8,7 +8,7 @@ use super::state::SharedStore;
 use super::watch_list::{CHANGED, CURRENT, GROWN, PrefixHash};
 use std::mem;
 use std::sync::atomic::{AtomicU8, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Maximum prefixes per watch. A result that depends on more changes too often to be worth caching.
 const PREFIXES_MAX: usize = 16_384;
@@ -21,6 +21,8 @@ pub struct ReadWatch {
     shared: Arc<SharedStore>,
     state: Arc<AtomicU8>,
     prefixes: Mutex<Vec<PrefixHash>>,
+    /// The watches of the cached values that were used instead of reads.
+    inherited: Mutex<Vec<Arc<Self>>>,
     /// The index generation when the watch was created.
     index: u64,
 }
@@ -32,6 +34,7 @@ impl ReadWatch {
             shared,
             state: Arc::default(),
             prefixes: Mutex::default(),
+            inherited: Mutex::default(),
         }
     }
 
@@ -57,6 +60,21 @@ impl ReadWatch {
         }
     }
 
+    /// Makes this watch stale whenever `other` is.
+    pub(crate) fn inherit(&self, other: &Arc<Self>) {
+        let mut inherited = self.inherited();
+        let is_it = |known: &Self| std::ptr::eq(known, Arc::as_ptr(other));
+        if !is_it(self) && !inherited.iter().any(|known| is_it(known)) {
+            inherited.push(Arc::clone(other));
+        }
+    }
+
+    fn inherited(&self) -> MutexGuard<'_, Vec<Arc<Self>>> {
+        self.inherited
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// An estimate of the memory that the store uses for this watch.
     pub fn memory_bytes(&self) -> usize {
         let prefixes = self.prefixes.lock().unwrap_or_else(PoisonError::into_inner);
@@ -74,7 +92,9 @@ impl ReadWatch {
     }
 
     fn is_at_most(&self, state: u8) -> bool {
-        self.state.load(Ordering::Acquire) <= state && self.index == self.shared.generation()
+        self.state.load(Ordering::Acquire) <= state
+            && self.index == self.shared.generation()
+            && self.inherited().iter().all(|other| other.is_at_most(state))
     }
 }
 

@@ -11,6 +11,7 @@
 pub(crate) mod joined;
 
 use crate::read::curation::aliases::composed_name;
+use crate::read::curation::derived::SizedLru;
 use crate::read::error::{ContextError, to_client_error};
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
@@ -23,7 +24,6 @@ use api::database::{
 };
 use host::lock;
 use joined::{AliasBasis, JoinedNames};
-use lru::LruCache;
 use model::lens::{AuthorStanding, HalfLife, LensTerms};
 use model::{Question, Stamp, Timestamp};
 use proto::{ScanRequest, VoteForm};
@@ -82,17 +82,13 @@ pub(crate) enum CacheableAnswer {
     Nothing,
 }
 
-/// An LRU cache of answers, keyed by query plan and bounded by bytes. Its hasher is deterministic,
-/// for the simulation.
+/// An LRU cache of answers, keyed by query plan and bounded by bytes.
 #[derive(Debug)]
 pub(crate) struct AnswerCache(Mutex<CachedAnswer>);
 
 #[derive(Debug)]
 struct CachedAnswer {
-    views: LruCache<String, AnswerView, BuildHasherDefault<DefaultHasher>>,
-    /// The estimated memory of all cached answers.
-    bytes: usize,
-    bytes_max: usize,
+    views: SizedLru<String, AnswerView>,
     /// The size of the answer that was cached last, as a forecast for the next one.
     last_bytes: usize,
     /// How many small questions have missed the cache.
@@ -108,7 +104,6 @@ struct AnswerView {
     until: Option<Timestamp>,
     /// The aliases that the answer depends on, if its query follows aliases.
     aliases: Option<AliasBasis>,
-    bytes: usize,
 }
 
 impl AnswerView {
@@ -160,9 +155,7 @@ impl AnswerCache {
     /// Creates a cache that takes about `bytes_max` of memory when it is full.
     pub(crate) fn new(bytes_max: usize) -> Self {
         Self(Mutex::new(CachedAnswer {
-            views: LruCache::unbounded_with_hasher(BuildHasherDefault::default()),
-            bytes: 0,
-            bytes_max,
+            views: SizedLru::new(bytes_max),
             last_bytes: ANSWER_BYTES,
             misses: 0,
         }))
@@ -186,8 +179,7 @@ impl AnswerCache {
         if view.holds(standing, now) && view.aliases.as_ref().is_none_or(has_same_aliases) {
             return Some(Arc::clone(&view.answer));
         }
-        let gone = kept.views.pop(key);
-        kept.forget(gone);
+        kept.views.remove(key);
         None
     }
 
@@ -285,15 +277,15 @@ impl AnswerCache {
             && let Some((_, watch)) = watched
             && watch.is_current()
         {
+            let bytes = entry_bytes(key, &answer, &watch);
             let view = AnswerView {
-                bytes: entry_bytes(key, &answer, &watch),
                 answer: Arc::clone(&answer),
                 standing,
                 watch,
                 until: next_change(&answer.claims, time),
                 aliases: joined.map(|joined| AliasBasis::of(joined, &found)),
             };
-            self.lock().keep(key.clone(), view);
+            self.lock().keep(key.clone(), view, bytes);
         }
         Ok(CacheableAnswer::Whole(answer))
     }
@@ -303,29 +295,18 @@ impl CachedAnswer {
     /// Decides whether to cache the answer to the next small question.
     fn admits(&mut self) -> bool {
         self.misses += 1;
-        let has_room = self.bytes + self.last_bytes <= self.bytes_max;
+        let has_room = self.views.has_room(self.last_bytes);
         // Hash the counter, so that no repeating pattern of queries excludes one question for ever.
         let lot = BuildHasherDefault::<DefaultHasher>::default().hash_one(self.misses);
         has_room || lot.is_multiple_of(ADMITTED_ONE_IN)
     }
 
     /// Inserts an answer, evicting the least recently used ones as needed.
-    fn keep(&mut self, key: String, view: AnswerView) {
-        if view.bytes > self.bytes_max / LARGEST_SHARE {
-            return;
+    fn keep(&mut self, key: String, view: AnswerView, bytes: usize) {
+        if bytes <= self.views.size_max() / LARGEST_SHARE {
+            self.last_bytes = bytes;
+            self.views.put(key, view, bytes);
         }
-        self.bytes += view.bytes;
-        self.last_bytes = view.bytes;
-        let replaced = self.views.push(key, view);
-        self.forget(replaced.map(|(_, view)| view));
-        while self.bytes > self.bytes_max {
-            let oldest = self.views.pop_lru();
-            self.forget(oldest.map(|(_, view)| view));
-        }
-    }
-
-    fn forget(&mut self, view: Option<AnswerView>) {
-        self.bytes -= view.map_or(0, |view| view.bytes);
     }
 }
 

@@ -19,7 +19,9 @@ use proptest::prelude::*;
 use storage::disk::MemoryDisk;
 use storage::index::IndexEngine;
 use storage::log;
+use storage::store::IdLookup;
 use storage::store::{Store, StoreSettings, StoreSetup, StoreWriter};
+use storage::stored::StoredRecord;
 
 const SUBJECTS: [&str; 2] = ["a://one", "a://two"];
 const DAY_MS: i64 = 86_400_000;
@@ -388,7 +390,12 @@ proptest! {
             appender.append(record.into_iter().collect(), WALL_MS + number as u64).unwrap();
             for id in &ids {
                 let remembered = caches.global.record(&reader, *id).unwrap();
-                prop_assert_eq!(remembered, reader.get(id).unwrap());
+                let is_global = |it: &StoredRecord| it.home() == model::Home::GLOBAL;
+let stored = match reader.get(id).unwrap() {
+IdLookup::Found(record) => Some(record).filter(is_global),
+IdLookup::Absent | IdLookup::Erased(_) | IdLookup::Damaged(_) => None,
+};
+prop_assert_eq!(remembered, stored);
             }
             for (subject, lens) in SUBJECTS
                 .into_iter()
@@ -716,7 +723,7 @@ fn the_cache_holds_fewer_answers_the_larger_they_are() {
             make_small(&views, &reader, &number.to_string());
         }
         let kept = views.lock();
-        assert!(kept.bytes <= kept.bytes_max);
+        assert!(kept.views.has_room(0));
         kept.views.len()
     });
     assert!(short > 2 * long && long > 0, "{short} and {long}");
@@ -734,8 +741,8 @@ fn a_pass_over_other_questions_spares_the_cache_and_a_repeated_question_gets_in(
     };
     let name = |number: usize| format!("{number:08}");
     make_small(&views, &reader, &name(0));
-    let bytes_max = views.lock().bytes_max;
-    let size = bytes_max / views.lock().bytes;
+    let bytes_max = views.lock().views.size_max();
+    let size = bytes_max / views.lock().last_bytes;
     for number in 0..2 * size {
         make_small(&views, &reader, &name(number));
     }
