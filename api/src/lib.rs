@@ -14,6 +14,7 @@ mod query;
 mod routes;
 mod settings;
 
+pub use answer::{answer_text, ranking_weight, severity, shown_conflict};
 pub use database::{Database, HttpObservation};
 pub use places::SlotClient;
 pub use proxies::ProxyNetworks;

@@ -1,11 +1,7 @@
 //! Gathers the claims relevant to an act, from which [`model::acts`] drafts the act's records or
 //! computes the effect of a stored claim.
 
-use crate::read::error::ContextError;
 use crate::read::gather::page::{GatheredPage, gather_page};
-use crate::read::plan::{ALL_STATEMENTS, ANSWER_STATEMENTS, WantedClaims};
-use crate::read::resolve::lens_context::ClaimContext;
-use crate::read::scan::ScannedQuestion;
 use crate::read::view::ReadView;
 use api::database::{
     ActError, ActPlan, ActRound, Consistency, EffectPlan, QueryPlan, ReadError, ValidAt,
@@ -17,6 +13,10 @@ use model::acts::{
 use model::lens::{Rule, StoredClaim};
 use model::record::ArchivedStoredBody;
 use model::{Assertion, Question, RecordId, Stamp};
+use resolve::error::ContextError;
+use resolve::lens_context::ClaimContext;
+use resolve::plan::{ALL_STATEMENTS, ANSWER_STATEMENTS, WantedClaims};
+use resolve::scan::ScannedQuestion;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 

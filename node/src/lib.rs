@@ -41,7 +41,6 @@ mod status;
 mod store;
 mod table_feed;
 mod timed_disk;
-mod used_share;
 mod write;
 mod zone_metrics;
 

@@ -8,6 +8,8 @@ pub(crate) const COMMAND: &str = "cargo run -p proto --example generate";
 /// The file that is generated.
 pub(crate) const FILE: &str = "stemedb.node.v1.rs";
 
+const WITH_SERVICES: &str = r#"#[cfg(feature = "services")]"#;
+
 /// The folder of the committed generated code.
 pub(crate) fn committed() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("src/generated")
@@ -20,6 +22,8 @@ pub(crate) fn generate(folder: &Path) -> Result<(), Box<dyn Error>> {
         .map(|name| include.join(format!("stemedb/node/v1/{name}.proto")));
     let configured = tonic_prost_build::configure()
         .build_transport(false)
+        .client_mod_attribute(".", WITH_SERVICES)
+        .server_mod_attribute(".", WITH_SERVICES)
         .emit_rerun_if_changed(false)
         .out_dir(folder);
     let large = [

@@ -13,30 +13,28 @@ use model::lens::{LensConflict, LensOutcome};
 /// The maximum number of values that a contested question lists with their support.
 const SUPPORTED_VALUES_MAX: usize = 100;
 
-impl ResolvedQuestion {
-    /// Renders a conflict of the lens `skeptic` for clients.
-    pub fn shown_conflict(&self, conflict: &LensConflict) -> Conflict {
-        NumberedClaims::of(self, AnswerDetail::Brief).conflict(conflict)
-    }
+/// Renders a conflict of the lens `skeptic` for clients.
+pub fn shown_conflict(answer: &ResolvedQuestion, conflict: &LensConflict) -> Conflict {
+    NumberedClaims::of(answer, AnswerDetail::Brief).conflict(conflict)
+}
 
-    /// The `severity` of the skeptic's answer; 0 if no claims differ.
-    pub fn severity(&self) -> u64 {
-        let LensOutcome::Conflict(conflict) = &self.resolution.outcome else {
-            return 0;
-        };
-        let claims = NumberedClaims::of(self, AnswerDetail::Brief);
-        claims.severity(&claims.conflict(conflict)).unwrap_or(0)
-    }
+/// The `severity` of the skeptic's answer; 0 if no claims differ.
+pub fn severity(answer: &ResolvedQuestion) -> u64 {
+    let LensOutcome::Conflict(conflict) = &answer.resolution.outcome else {
+        return 0;
+    };
+    let claims = NumberedClaims::of(answer, AnswerDetail::Brief);
+    claims.severity(&claims.conflict(conflict)).unwrap_or(0)
+}
 
-    /// Like [`Self::severity`], but also under lens version 4, whose answers have none.
-    pub fn ranking_weight(&self) -> u64 {
-        match (&self.resolution.outcome, &self.resolution.summary) {
-            (LensOutcome::Conflict(conflict), None) => {
-                let shown = self.shown_conflict(conflict);
-                shown.known_kind().map_or(0, |kind| shown.weight(kind))
-            }
-            _ => self.severity(),
+/// Like [`severity`], but also under lens version 4, whose answers have none.
+pub fn ranking_weight(answer: &ResolvedQuestion) -> u64 {
+    match (&answer.resolution.outcome, &answer.resolution.summary) {
+        (LensOutcome::Conflict(conflict), None) => {
+            let shown = shown_conflict(answer, conflict);
+            shown.known_kind().map_or(0, |kind| shown.weight(kind))
         }
+        _ => severity(answer),
     }
 }
 

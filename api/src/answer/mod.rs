@@ -11,12 +11,13 @@ mod printed;
 mod values;
 
 pub(crate) use disputes::*;
+pub use disputes::{ranking_weight, severity, shown_conflict};
 pub(crate) use explain::traced_exclusion;
 pub(crate) use held::*;
 pub(crate) use past::*;
 pub(crate) use printed::{PrintedAnswer, into_pieces};
 
-use crate::database::{self, AnswerDetail, AnswerPage, ClaimWindow, QueryPlan};
+use crate::database::{self, AnswerDetail, AnswerPage, ClaimWindow, QueryPlan, ResolvedQuestion};
 use crate::query::{QueryCursor, QueryDigest};
 use api_types::answer::{
     Abridged, Answer, Candidates, Contested, Decided, Decimal, Excluded, Layered, Meta, MoreClaims,
@@ -91,14 +92,14 @@ fn named_in(answer: &str) -> Option<Lens> {
 /// Serialises an answer, shortening its lists to fit `bytes_max`, but not below one claim each.
 /// Returns the JSON and the window used.
 fn fitted(
-    question: &database::ResolvedQuestion,
+    question: &ResolvedQuestion,
     plan: &QueryPlan,
     bytes_max: usize,
 ) -> (Arc<RawValue>, ClaimWindow) {
     let detail = plan.detail;
-    let mut window = question.shown(plan.claims);
+    let mut window = shown_window(question, plan.claims);
     let mut text = match plan.claims {
-        ClaimWindow::ALL => question.text(detail),
+        ClaimWindow::ALL => answer_text(question, detail),
         // A partial answer is requested only once, so it is not cached.
         _ => print(&answer(question, detail, window)),
     };
@@ -111,32 +112,27 @@ fn fitted(
     (text, window)
 }
 
-impl database::ResolvedQuestion {
-    /// Returns the answer as JSON for clients. The JSON is cached after the first call.
-    pub fn text(&self, detail: AnswerDetail) -> Arc<RawValue> {
-        self.printed
-            .with(detail)
-            .get_or_make(|| print(&answer(self, detail, self.shown(ClaimWindow::ALL))))
-    }
+/// Returns an answer as JSON for clients. The JSON is cached after the first call.
+pub fn answer_text(question: &ResolvedQuestion, detail: AnswerDetail) -> Arc<RawValue> {
+    let window = shown_window(question, ClaimWindow::ALL);
+    let printed = question.printed.with(detail);
+    printed.get_or_make(|| print(&answer(question, detail, window)))
+}
 
-    /// Returns the window to show: `asked`, unless that is all of a very large answer.
-    fn shown(&self, asked: ClaimWindow) -> ClaimWindow {
-        if asked == ClaimWindow::ALL && self.claims.len() > LISTED_MAX {
-            ClaimWindow {
-                from: 0,
-                max: SHOWN_OF_LARGE,
-            }
-        } else {
-            asked
+/// Returns the window to show: `asked`, unless that is all of a very large answer.
+fn shown_window(question: &ResolvedQuestion, asked: ClaimWindow) -> ClaimWindow {
+    if asked == ClaimWindow::ALL && question.claims.len() > LISTED_MAX {
+        ClaimWindow {
+            from: 0,
+            max: SHOWN_OF_LARGE,
         }
+    } else {
+        asked
     }
 }
 
 /// Serialises an answer with its lists restricted to `window`.
-pub(crate) fn print_part(
-    question: &database::ResolvedQuestion,
-    window: ClaimWindow,
-) -> PrintedAnswer {
+pub(crate) fn print_part(question: &ResolvedQuestion, window: ClaimWindow) -> PrintedAnswer {
     print(&answer(question, AnswerDetail::Full, window))
 }
 
@@ -204,7 +200,7 @@ fn unanswered(damaged: database::DamagedQuestion) -> Unanswered {
 }
 
 /// Returns where an answer's lists continue after `window`; `None` if no claims follow.
-fn more(answer: &database::ResolvedQuestion, window: ClaimWindow) -> Option<MoreClaims> {
+fn more(answer: &ResolvedQuestion, window: ClaimWindow) -> Option<MoreClaims> {
     let resolution = &answer.resolution;
     let told = |length: usize| {
         if resolution.tells_statements {
@@ -252,11 +248,7 @@ fn more(answer: &database::ResolvedQuestion, window: ClaimWindow) -> Option<More
     })
 }
 
-fn answer(
-    answer: &database::ResolvedQuestion,
-    detail: AnswerDetail,
-    window: ClaimWindow,
-) -> Answer {
+fn answer(answer: &ResolvedQuestion, detail: AnswerDetail, window: ClaimWindow) -> Answer {
     let claims = NumberedClaims::of(answer, detail).within(window);
     let subject = answer.question.subject.to_string();
     let predicate = answer.question.predicate.to_string();
@@ -320,7 +312,7 @@ fn answer(
 }
 
 fn decided(
-    answer: &database::ResolvedQuestion,
+    answer: &ResolvedQuestion,
     decision: Option<&WinningClaim>,
     claims: NumberedClaims<'_>,
     excluded: Vec<Excluded>,

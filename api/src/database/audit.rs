@@ -1,12 +1,12 @@
 //! Types of the audit log, which records queries with their clients and answers, and other requests
 //! with their clients.
 
+use super::ResultDigest;
 use api_types::access::SubjectScope;
-use api_types::admin::{AuditedAnswer, HIDDEN, PrintedIds};
+use api_types::admin::AuditedAnswer;
 use axum::body::Bytes;
 use model::{RecordId, Stamp, Timestamp};
 use std::net::IpAddr;
-use std::sync::{Arc, OnceLock};
 
 /// A query that was just answered, for the audit log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,44 +39,6 @@ pub struct AskedQuestion {
     /// The digest that the audit log stores in place of `result`.
     pub digest: ResultDigest,
 }
-
-/// The digest of a result: computed for the first audit entry that is written, and shared by all
-/// requests that got the same result.
-#[derive(Clone, Debug, Default)]
-pub struct ResultDigest(Arc<OnceLock<DigestedResult>>);
-
-/// The hash and claim ids of a query result.
-#[derive(Clone, Debug)]
-pub struct DigestedResult {
-    /// The BLAKE3 hash of the result, in hex.
-    pub hash: String,
-    /// The ids of the claims in the result.
-    pub ids: PrintedIds,
-}
-
-impl ResultDigest {
-    /// The digest of a request whose answer is not logged.
-    pub(crate) fn withheld() -> Self {
-        Self(Arc::new(OnceLock::from(DigestedResult {
-            hash: HIDDEN.to_owned(),
-            ids: PrintedIds::of(&[]),
-        })))
-    }
-
-    /// The digest, computed now if no caller has done so yet.
-    pub fn get_or_reckon(&self, reckon: impl FnOnce() -> DigestedResult) -> &DigestedResult {
-        self.0.get_or_init(reckon)
-    }
-}
-
-/// All digests compare equal, because a digest is only a cache derived from its result.
-impl PartialEq for ResultDigest {
-    fn eq(&self, _: &Self) -> bool {
-        true
-    }
-}
-
-impl Eq for ResultDigest {}
 
 /// A request other than a query, for the audit log: a write, an export, a feed, a lookup by id, an
 /// operator's change, or a request that was denied access.

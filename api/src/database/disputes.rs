@@ -105,7 +105,7 @@ pub struct RankingPlan {
 /// The place of an answer in a ranking.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct AnswerRank {
-    /// The answer's [`ResolvedQuestion::ranking_weight`].
+    /// The answer's [`ranking_weight`](crate::ranking_weight).
     pub weight: Reverse<u64>,
     /// The question that it answers.
     pub question: Question,

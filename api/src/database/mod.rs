@@ -4,16 +4,11 @@
 //! boxed, so that handlers know a `dyn Database` and are compiled once.
 
 mod acts;
-mod aliases;
 mod audit;
 mod change;
-mod conflicts;
 mod disputes;
 mod feed;
 mod identities;
-mod imports;
-mod merges;
-mod read;
 mod review;
 mod roles;
 mod search;
@@ -26,23 +21,12 @@ mod trace;
 mod write;
 
 pub use acts::{ActError, ActPlan, ActRound, EffectPlan};
-pub use aliases::{AliasPlan, AliasedNames, CountingAlias};
-pub use audit::{
-    AskedQuestion, AuditPage, AuditPlan, AuditPosition, DigestedResult, ResultDigest, ServedRequest,
-};
+pub use audit::{AskedQuestion, AuditPage, AuditPlan, AuditPosition, ServedRequest};
 pub use change::{ChangeError, LoginError};
-pub use conflicts::{ConflictFilter, OpenConflicts, has_verdict, is_settled, needs_no_verdict};
 pub use disputes::*;
 pub use feed::{Feed, FeedError, FeedItem, FeedNotice, FeedPlan, FeedRecord, FeedStart};
 pub use identities::{IdentityPage, IdentityPlan, ListedIdentity, TitledSource};
-pub use imports::{ImportPlace, ImportsPlan, NextImportPlan};
-pub use merges::{LastMergeStart, MergeQuestion, StoredMerge};
-pub use read::{
-    AbridgedQuestion, AnswerDetail, AnswerPage, ClaimFilter, ClaimView, ClaimWindow, Consistency,
-    DamagedQuestion, DefinedPredicate, ExportPage, ExportPosition, ListedRule, PrintedAnswer,
-    QueryPlan, QuestionSelection, ReadError, RecordError, RelayedAnswer, ResolvedQuestion,
-    RulePlan, StoredEnvelope, UnlistedPast, ValidAt, VoteTarget, WholeList,
-};
+pub use plans::*;
 pub use review::{
     DecidedCell, DecisionPage, ProposedDefinition, ProposedRule, ReviewPlan, ReviewState,
 };

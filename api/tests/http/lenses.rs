@@ -398,7 +398,7 @@ fn a_brief_answer_counts_the_excluded_claims_that_it_leaves_out() {
             claims.collect(),
             &context,
         );
-        let text = page.answers[0].text(api::database::AnswerDetail::Brief);
+        let text = api::answer_text(&page.answers[0], api::database::AnswerDetail::Brief);
         let excluded = &serde_json::from_str::<Json>(text.get()).unwrap()["excluded"];
         (
             excluded.as_array().unwrap().len(),

@@ -7,6 +7,7 @@ pub mod outside;
 pub mod stop;
 pub mod text_input;
 pub mod units;
+pub mod used_share;
 
 mod error_chain;
 mod lock;

@@ -33,7 +33,7 @@ fn conflict_in(answer: &ResolvedQuestion, moment: Option<ValidTime>) -> Option<W
         return None;
     };
     let kind = summary.kind?;
-    let shown = answer.shown_conflict(conflict);
+    let shown = api::shown_conflict(answer, conflict);
     let (score, spread) = (shown.score.map_or(0.0, |it| it.get()), shown.spread());
     Some(WorstConflict {
         kind,

@@ -3,7 +3,6 @@
 use super::conflict::{about, is_listed};
 use super::ledger::Dispute;
 use super::{DisputeSurveys, IN_FLIGHT_MAX, SurveyDepth, SurveyReads};
-use crate::read::curation::aliases::FollowedAliases;
 use api::database::{
     AnsweredDispute, AuthorRole, AuthorsPlan, ContestedPage, ContestedPlan, ReadError,
     SurveyedAuthors, WorstConflict,
@@ -15,6 +14,7 @@ use model::Question;
 use model::comparison::ConflictKind;
 use model::lens::Rule;
 use model::search::QuestionScope;
+use resolve::curation::aliases::FollowedAliases;
 use std::cmp::Reverse;
 
 /// Maximum number of similar authors in an author's profile.

@@ -19,11 +19,11 @@ mod sides;
 pub(crate) use reads::SurveyReads;
 
 use crate::read::query::pages::PAGE_PERIODS;
-use crate::used_share::UsedShare;
 use api::database::{AnswerPage, QueryPlan, ReadError, ValidAt, WholeList};
 use api_types::access::SubjectScope;
 use api_types::answer::SurveyProgress;
 use futures_util::future::try_join_all;
+use host::used_share::UsedShare;
 use ledger::DisputeLedger;
 use model::lens::{LensSettings, Rule};
 use model::record::Subject;

@@ -214,7 +214,7 @@ impl Ranking {
         for periods in (page.answers).chunk_by(|one, next| one.question == next.question) {
             for (period, answer) in (0..).zip(self.listed(periods)) {
                 self.add(AnswerRank {
-                    weight: Reverse(answer.ranking_weight()),
+                    weight: Reverse(api::ranking_weight(answer)),
                     question: answer.question.clone(),
                     period,
                 });
@@ -242,7 +242,7 @@ impl Ranking {
             (answer.candidates()).any(|it| it.assertion.authors.as_slice().iter().any(is_named))
         }));
         // The latest period wins a tie.
-        let worst = own.iter().max_by_key(|it| it.ranking_weight());
+        let worst = own.iter().max_by_key(|it| api::ranking_weight(it));
         Vec::from_iter(worst.map(|worst| {
             Arc::new(ResolvedQuestion {
                 other_periods: own.len() - 1,

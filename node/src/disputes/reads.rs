@@ -1,13 +1,13 @@
 //! The reads that a survey makes on behalf of one request.
 
 use crate::erasure::mark::ErasureMark;
-use crate::read::curation::aliases::FollowedAliases;
 use crate::read::gather::ClaimGatherer;
 use crate::read::query::pages::{answer_page, whole_timelines};
 use crate::read::view::ReadView;
 use api::database::{AnswerPage, DatabaseReads, Feed, FeedPlan, FeedStart, QueryPlan, ReadError};
 use api_types::access::SubjectScope;
 use model::Stamp;
+use resolve::curation::aliases::FollowedAliases;
 use std::sync::Arc;
 use std::time::Duration;
 

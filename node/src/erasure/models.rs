@@ -6,10 +6,6 @@
 
 use crate::erasure::Erasures;
 use crate::erasure::records::not_ready;
-use crate::read::curation::aliases::refusals::DISTINCT_SUBJECTS;
-use crate::read::curation::editions::ALL_EDITIONS;
-use crate::read::curation::learned::ALL_RUNS;
-use crate::read::curation::rules::ALL_RULES;
 use crate::read::gather::lookup::find_record;
 use crate::read::view::ReadView;
 use api::database::{ClaimView, EraseError, QueryPlan, ValidAt};
@@ -21,6 +17,10 @@ use model::record::{
     Predicate, PredicateRule, Subject,
 };
 use model::{RecordBody, RecordId, Stamp};
+use resolve::curation::aliases::refusals::DISTINCT_SUBJECTS;
+use resolve::curation::editions::ALL_EDITIONS;
+use resolve::curation::learned::ALL_RUNS;
+use resolve::curation::rules::ALL_RULES;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use storage::log::LogPosition;

@@ -10,7 +10,6 @@
 use crate::erasure::Erasures;
 use crate::erasure::models::{ErasedClaims, ModelText, statement};
 use crate::erasure::records::{OPERATOR_TIMEOUT, not_ready};
-use crate::read::curation::aliases::composed_name;
 use crate::read::view::ReadView;
 use ::cluster::NodeId;
 use api::database::{EraseError, FeedRecord, ReadError, RecordSnapshot};
@@ -19,6 +18,7 @@ use api_types::admin::{SubjectErasure, SubjectErasureOrder, SubjectErasureStatus
 use futures_util::future::join_all;
 use model::record::{Embedding, Subject};
 use model::{Home, RecordBody, RecordId, Stamp};
+use resolve::curation::aliases::composed_name;
 use std::collections::BTreeSet;
 
 /// Maximum number of records that one request handles, and of names in a list it reports.

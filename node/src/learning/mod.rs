@@ -1,5 +1,5 @@
 //! Learns which authors to believe: feeds [`model::learning`] the questions of the cluster, and
-//! stores the result as records. [`crate::read::curation::learned`] finds them for queries.
+//! stores the result as records. [`resolve::curation::learned`] finds them for queries.
 
 mod observers;
 mod report;

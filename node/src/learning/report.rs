@@ -3,12 +3,12 @@
 
 use crate::learning::observers::FinishedLearning;
 use crate::learning::{LearningService, RunTerms};
-use crate::read::curation::learned::RunInForce;
 use crate::read::views::observation::ObservedTime;
 use api::database::{ChangeError, ReadError};
 use api_types::admin::{LearningReport, LearningStatus, ReportedAuthor};
 use model::RecordId;
 use model::lens::Millionths;
+use resolve::curation::learned::RunInForce;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;

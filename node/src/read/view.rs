@@ -4,12 +4,8 @@
 //! A view can only be opened on a node that may answer, so no read has to check that. It is meant
 //! for one request or one step: whatever lasts longer opens a new view for each step.
 
-use crate::read::curation::aliases::FollowedAliases;
-use crate::read::curation::aliases::set::AliasSet;
-use crate::read::error::to_client_error;
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::owners::older;
-use crate::read::scan::ReadCaches;
 use crate::replica::stable_time::CUTOFF_BACK_MS;
 use ::cluster::control::ControlState;
 use api::database::{AnswerPage, Consistency, ReadError};
@@ -17,6 +13,10 @@ use api_types::access::SubjectScope;
 use model::lens::AuthorStanding;
 use model::record::Subject;
 use model::{Home, Stamp};
+use resolve::curation::aliases::FollowedAliases;
+use resolve::curation::aliases::set::AliasSet;
+use resolve::error::to_client_error;
+use resolve::scan::ReadCaches;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -13,7 +13,6 @@ use crate::feed;
 use crate::read::gather::ask::fetch;
 use crate::read::gather::find::find_here;
 use crate::read::gather::tenure::{HomeLeft, HomeTenure};
-use crate::read::scan;
 use crate::read::view::ReadView;
 use crate::read::views::table::rows_for_another;
 use crate::replica::supply::synced;
@@ -30,6 +29,7 @@ use proto::{
     RowsReply, RowsRequest, ScanEnd, ScanPage, ScanPiece, ScanRequest, StoreReply, StoreRequest,
     SupplyReply, SupplyRequest, SyncReply, SyncRequest, TableReply, TableRequest,
 };
+use resolve::scan;
 use std::sync::Arc;
 use storage::store::ReadError;
 

@@ -7,7 +7,6 @@ pub(crate) mod blocking_pool;
 pub(crate) mod clock_watch;
 pub(crate) mod compaction;
 pub(crate) mod damaged;
-pub(crate) mod embeddings;
 pub(crate) mod local;
 pub(crate) mod loops;
 pub(crate) mod loss_watch;

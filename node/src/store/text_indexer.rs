@@ -3,12 +3,12 @@
 //! each commit creates a segment that is merged repeatedly. On a full disk it writes nothing, and
 //! searches use the last commit. A new index is built only if it fits above the disk's reserve.
 
-use crate::store::embeddings::has_embeddings;
 use crate::store::shortages::SpaceShortages;
 use crate::store::text_index::{IndexedClaims, TextIndex, TextIndexState};
 use crate::store::text_tail::{FollowingIndex, IndexFailure};
 use ::cluster::throttle::BackgroundWork;
 use host::clock::NodeClock;
+use resolve::embeddings::has_embeddings;
 use search::SearchError;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -346,12 +346,12 @@ fn remove_indexes(folder: &Path, kept: Option<&Path>) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::read::resolve::answer_cache::tests::{WALL_MS, WrittenChange, open, record};
     use host::clock::SystemClock;
     use model::lens::ClaimValue;
     use model::record::{Object, Predicate, Subject, Text};
     use model::table::ValueFingerprint;
     use model::{Record, RecordBody};
+    use resolve::fixture::{WALL_MS, WrittenChange, open, record};
     use search::ValueLookup;
     use storage::disk::MemoryDisk;
 

@@ -2,12 +2,12 @@
 //!
 //! Each commit stores the log position, so that a restart reads only newer records.
 
-use crate::store::embeddings::{embeddings_in_force, has_embeddings, read_embeddings};
 use crate::store::text_index::whole_id;
 use model::claim_text::searchable_notes;
 use model::near::own_model;
 use model::record::{ArchivedObject, Embedding};
 use model::{RecordId, Stamp};
+use resolve::embeddings::{embeddings_in_force, has_embeddings, read_embeddings};
 use search::{ClaimIndex, ClaimText, SearchError, SourceText, TextValue};
 use serde::{Deserialize, Serialize};
 use std::ops::ControlFlow;

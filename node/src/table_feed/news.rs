@@ -3,12 +3,12 @@
 use super::copy::TableCopy;
 use super::source::TableSource;
 use crate::feed::RecordReach;
-use crate::read::curation::aliases::FollowedAliases;
 use ::cluster::feed::cursor;
 use api::database::{Feed, FeedError, FeedItem, FeedNotice, FeedRecord, ReadError};
 use model::Stamp;
 use model::lens::AuthorStanding;
 use model::record::Subject;
+use resolve::curation::aliases::FollowedAliases;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;

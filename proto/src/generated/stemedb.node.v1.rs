@@ -277,6 +277,7 @@ impl RaftKind {
     }
 }
 /// Generated client implementations.
+#[cfg(feature = "services")]
 pub mod raft_client {
     #![allow(
         unused_variables,
@@ -380,6 +381,7 @@ pub mod raft_client {
     }
 }
 /// Generated server implementations.
+#[cfg(feature = "services")]
 pub mod raft_server {
     #![allow(
         unused_variables,
@@ -970,6 +972,7 @@ impl Reachable {
     }
 }
 /// Generated client implementations.
+#[cfg(feature = "services")]
 pub mod control_client {
     #![allow(
         unused_variables,
@@ -1164,6 +1167,7 @@ pub mod control_client {
     }
 }
 /// Generated server implementations.
+#[cfg(feature = "services")]
 pub mod control_server {
     #![allow(
         unused_variables,
@@ -2633,6 +2637,7 @@ impl Votes {
     }
 }
 /// Generated client implementations.
+#[cfg(feature = "services")]
 pub mod data_client {
     #![allow(
         unused_variables,
@@ -3044,6 +3049,7 @@ pub mod data_client {
     }
 }
 /// Generated server implementations.
+#[cfg(feature = "services")]
 pub mod data_server {
     #![allow(
         unused_variables,

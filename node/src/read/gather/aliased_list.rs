@@ -4,11 +4,9 @@
 //! another name are dropped, and each displayed subject gets the claims of all its names. The list
 //! is therefore sorted by displayed name, and a cursor needs only the last question.
 
-use crate::read::curation::aliases::{FollowedAliases, SubjectRows};
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::by_name::{NamedThing, ThingRequest, gather_by, read_names};
 use crate::read::gather::owners::GatheredAnswers;
-use crate::read::scan::{SCAN_BYTES_MAX, ScannedQuestion};
 use api::database::{QueryPlan, QuestionSelection, ReadError};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use model::record::{Predicate, Subject};
@@ -16,6 +14,8 @@ use model::search::SubjectPart;
 use model::{Question, QuestionSelector};
 use proto::limits::SCAN_QUESTIONS_MAX;
 use proto::{ScanRequest, ScanSelector, VoteForm};
+use resolve::curation::aliases::{FollowedAliases, SubjectRows};
+use resolve::scan::{SCAN_BYTES_MAX, ScannedQuestion};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

@@ -2,20 +2,20 @@
 //!
 //! The caller chooses the node and handles failures.
 
-use crate::read::error::to_client_error;
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::cover::OwnerReply;
 use crate::read::gather::owners::deadline_factor;
 use crate::read::gather::shares::{is_long, joined, share_of};
 use crate::read::gather::tenure::{HomeLeft, HomeTenure};
-use crate::read::scan::linked_authors::LinkedAuthors;
-use crate::read::scan::{self, ScanError, ScanLimits, ScanResult, ScannedQuestion, ScannedRecord};
 use ::cluster::NodeId;
 use api::database::ReadError;
 use futures_util::future::try_join_all;
 use model::{RecordId, Stamp};
 use node_transport::rpc::{CallError, ScanItem as Next, encoding};
 use proto::{FetchRequest, FoundState, ScanEnd, ScanRequest, ScanSelector};
+use resolve::error::to_client_error;
+use resolve::scan::linked_authors::LinkedAuthors;
+use resolve::scan::{self, ScanError, ScanLimits, ScanResult, ScannedQuestion, ScannedRecord};
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;

@@ -1,17 +1,18 @@
 //! Gathers the claims on one entity under all its subject and predicate names, and merges them
 //! under one name.
 
-use crate::read::curation::aliases::FollowedAliases;
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::merge::UnitedAnswers;
 use crate::read::gather::owners::GatheredAnswers;
-use crate::read::scan::ScannedQuestion;
 use ::cluster::control::TYPED_SINCE;
 use api::database::{Consistency, QueryPlan, ReadError};
 use model::record::{Predicate, Subject};
 use model::{Question, QuestionSelector};
 use proto::limits::{SCAN_PREDICATES_MAX, SCAN_SUBJECTS_MAX};
 use proto::{NamedQuestions, ScanRequest, ScanSelector, VoteForm};
+use resolve::curation::aliases::FollowedAliases;
+use resolve::plan::joinable_votes;
+use resolve::scan::ScannedQuestion;
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::{from_fn, repeat_n};
 use std::sync::Arc;
@@ -187,15 +188,6 @@ pub(crate) fn under_one_name(
         }
     }
     joined
-}
-
-/// Requests individual votes instead of tallies. With a tally per name, an agent that voted under
-/// two names would count twice.
-pub(crate) fn joinable_votes(votes: VoteForm) -> VoteForm {
-    match votes {
-        VoteForm::Counted => VoteForm::Whole,
-        VoteForm::None | VoteForm::Whole | VoteForm::Newest(_) => votes,
-    }
 }
 
 /// Accumulates the scans of one entity's names.

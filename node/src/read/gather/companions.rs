@@ -1,15 +1,15 @@
-//! Gathers the [companions](crate::read::scan::companions) of the questions of a page.
+//! Gathers the [companions](resolve::scan::companions) of the questions of a page.
 
 use crate::read::gather::owners::older;
 use crate::read::gather::page::{GatheredPage, gather_questions};
-use crate::read::plan::WantedClaims;
-use crate::read::scan::ScannedQuestion;
-use crate::read::scan::companions::{CompanionFinder, may_need_companions};
 use crate::read::view::ReadView;
 use api::database::{QueryPlan, ReadError};
 use futures_util::future::try_join_all;
 use model::Stamp;
 use model::record::PredicateRule;
+use resolve::plan::WantedClaims;
+use resolve::scan::ScannedQuestion;
+use resolve::scan::companions::{CompanionFinder, may_need_companions};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use storage::stored::StoredRecord;

@@ -1,22 +1,25 @@
 //! Searches the cluster's text indexes, splitting the partitions among a few owners.
 
-use crate::read::error::{to_client_error, to_search_error};
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::ask::AskError;
 use crate::read::gather::cover::OwnerReply;
 use crate::read::gather::tenure::HomeTenure;
-use crate::read::resolve::verdict::WithdrawnClaims;
-use crate::store::text_index::whole_id;
+use crate::store::text_index::{IndexedClaims, TextIndex, whole_id};
 use ::cluster::NodeId;
 use api::database::ReadError;
 use model::record::{Embedding, OpaqueKind as _};
-use model::search::FoundClaim;
+use model::search::{ClaimSearch, FoundClaim};
 use model::{Home, InputRefusal, RecordId, RefusalCode, Stamp};
 use node_transport::rpc::CallError;
-use proto::{FindReply, FindRequest, FindTask};
+use proto::{FindReply, FindRequest, FindTask, HomeSet};
+use resolve::error::to_client_error;
+use resolve::scan::similar::{IndexedVectors, VectorIndex};
+use resolve::verdict::WithdrawnClaims;
 use search::{ClaimLocator, SearchError, SearchScope, TailLookup, short_id};
 use std::cell::RefCell;
+use std::error::Error;
 use std::sync::Arc;
+use storage::log::LogPosition;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{self, PostingsEnd, StoreReader};
 use storage::stored::StoredRecord;
@@ -225,4 +228,43 @@ fn restamped_id(reader: &StoreReader, found: &FoundClaim) -> Option<RecordId> {
     let (claims, _) = newest.ok()?;
     let mut ids = claims.records.iter().map(StoredRecord::id);
     ids.find(|id| short_id(id) == found.rank.id)
+}
+
+/// Converts a text index error into an error for the client, logging unexpected ones in full.
+fn to_search_error(error: &SearchError) -> ReadError {
+    match error {
+        SearchError::TooManyVectors => ReadError::NotReady {
+            what: error.to_string(),
+        },
+        SearchError::Broken(_) => {
+            tracing::error!(error = error as &dyn Error, "a search failed");
+            ReadError::Fault
+        }
+    }
+}
+
+impl VectorIndex for TextIndex {
+    fn committed(&self) -> Option<Box<dyn IndexedVectors>> {
+        Some(Box::new(self.claims().ok()?))
+    }
+}
+
+impl IndexedVectors for IndexedClaims {
+    fn end(&self) -> LogPosition {
+        self.end
+    }
+
+    fn nearest(
+        &self,
+        search: &ClaimSearch,
+        homes: &HomeSet,
+        wanted: usize,
+    ) -> Result<Vec<FoundClaim>, ReadError> {
+        let scope = SearchScope {
+            homes: &|home| homes.contains(home),
+            is_withdrawn: &|_| false,
+        };
+        let found = self.finder.find((search, None), scope, wanted);
+        found.map_err(|error| to_search_error(&error))
+    }
 }

@@ -3,7 +3,6 @@
 //! A record is reported as absent only if every node that may own it, or hold a hint of it, has
 //! responded. A [current read](super::current) does without silent nodes, if it can.
 
-use crate::read::curation::judgements::subject_of;
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::ask::AskError;
 use ::cluster::NodeId;
@@ -15,6 +14,7 @@ use model::{Home, RecordBody, RecordId, Vote};
 use node_transport::rpc::encoding;
 use node_transport::traces::TraceParents;
 use proto::FoundState;
+use resolve::curation::judgements::subject_of;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use storage::store::IdLookup;

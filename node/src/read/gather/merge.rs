@@ -3,14 +3,14 @@
 //! This module makes no RPCs. For each id it keeps the smaller stamp and the bytewise smaller list
 //! of signatures, as every store does.
 
-use crate::read::scan::linked_authors::LinkedAuthors;
-use crate::read::scan::{ScanResult, ScannedQuestion, ScannedRecord};
 use ::cluster::NodeId;
 use ::cluster::anti_entropy::SetElement;
 use ::cluster::replication::read::all::repairs;
 use model::lens::VotePoll;
 use model::set::SetLeaf;
 use model::{Home, Question, RecordId, Stamp};
+use resolve::scan::linked_authors::LinkedAuthors;
+use resolve::scan::{ScanResult, ScannedQuestion, ScannedRecord};
 use std::collections::{BTreeMap, BTreeSet};
 use storage::reference::ReferenceAnchor;
 use storage::stored::StoredRecord;
@@ -272,9 +272,9 @@ fn leaf(record: &StoredRecord) -> SetLeaf {
 #[cfg(test)]
 mod tests {
     use crate::read::gather::merge::*;
-    use crate::read::resolve::answer_cache::tests::{WrittenChange, record};
     use model::record::{Predicate, Subject};
     use proptest::prelude::*;
+    use resolve::fixture::{WrittenChange, record};
     use storage::log;
 
     const OWNERS: [NodeId; 2] = [NodeId(1), NodeId(2)];

@@ -19,14 +19,15 @@ pub(crate) mod tenure;
 
 use crate::membership::LocalNode;
 use crate::read::query::QueryResources;
-use crate::read::scan::ReadCaches;
 use crate::replica::LocalReplica;
+use crate::store::text_index::TextIndex;
 use ::cluster::{Millis, NodeId};
 use api::database::ReadError;
 use catch_up::ClosedGaps;
 use current::CurrentRead;
 use model::Stamp;
 use own_writes::OwnWrites;
+use resolve::scan::ReadCaches;
 use shares::ScanCores;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -65,7 +66,7 @@ impl ClaimGatherer {
     /// Creates a gatherer with empty caches.
     pub(crate) fn new(node: Arc<LocalNode>, replica: Arc<LocalReplica>) -> Self {
         let caches = ReadCaches {
-            text: Some(Arc::clone(&node.store.text)),
+            text: Some(Arc::<TextIndex>::clone(&node.store.text)),
             ..ReadCaches::default()
         };
         let cores = node.store.blocking_pool.parallelism();

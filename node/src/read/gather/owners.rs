@@ -7,8 +7,8 @@ use crate::read::gather::all_owners::from_all;
 use crate::read::gather::ask::{AskError, ScanAnswer};
 use crate::read::gather::merge::{AnswerReach, NodeAnswer, UnitedAnswers, unite};
 use crate::read::gather::shares::share_of;
-use crate::read::plan::ALL_STATEMENTS;
-use crate::read::scan::ScannedQuestion;
+use resolve::plan::ALL_STATEMENTS;
+use resolve::scan::ScannedQuestion;
 
 use ::cluster::placement::PlacementTable;
 use ::cluster::replication::read::one::{Output, ReadOne, ReadOutcome, Settings};

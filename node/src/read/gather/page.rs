@@ -1,15 +1,9 @@
 //! Gathers the questions of one page under all their names, and determines the page's `as_of`.
 
-use crate::read::curation::aliases::FollowedAliases;
-use crate::read::curation::rules::may_have_rules;
 use crate::read::gather::aliased_list::{AliasedList, gather_again, gather_list};
 use crate::read::gather::by_name::{NamedThing, ThingRequest, gather_by};
 use crate::read::gather::companions::with_companions;
 use crate::read::gather::owners::{GatheredAnswers, older};
-use crate::read::past::needs_the_past;
-use crate::read::plan::{WantedClaims, may_pass_only_old_claims, recent_statements, request};
-use crate::read::scan::ScannedQuestion;
-use crate::read::scan::selection::{is_answered, is_selected};
 use crate::read::view::ReadView;
 use api::database::{AnswerPage, ConflictFilter, Consistency, QueryPlan, ReadError, ValidAt};
 use model::identities::Identities;
@@ -18,6 +12,12 @@ use model::record::{Subject, Validity};
 use model::search::SubjectPart;
 use model::{Question, Stamp};
 use proto::VoteForm;
+use resolve::curation::aliases::FollowedAliases;
+use resolve::curation::rules::may_have_rules;
+use resolve::past::needs_the_past;
+use resolve::plan::{WantedClaims, may_pass_only_old_claims, recent_statements, request};
+use resolve::scan::ScannedQuestion;
+use resolve::scan::selection::{is_answered, is_selected};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -4,8 +4,8 @@
 //! question, and results beyond the earliest stop are dropped. Each share therefore gets only a
 //! proportional part of the limit.
 
-use crate::read::scan::{ScanLimits, ScanResult};
 use proto::{HomeSet, ScanRequest};
+use resolve::scan::{ScanLimits, ScanResult};
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 

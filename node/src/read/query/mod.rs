@@ -1,21 +1,19 @@
 //! Executes query plans, using a cached answer or one relayed by an owner where possible.
 
+pub(crate) mod filling;
 pub(crate) mod hits;
 mod nearest;
 mod own_store;
 pub(crate) mod pages;
+#[cfg(test)]
+mod recent_tests;
 mod relayed;
 mod staleness;
 mod tails;
 
-use crate::read::curation::aliases::{FollowedAliases, composed_name};
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::page::gather_for_answers;
-use crate::read::plan::{UnreadPart, WantedClaims, votes};
-use crate::read::resolve::answer::resolve_page;
-use crate::read::resolve::answer_cache::{AnswerCache, QuestionSize};
-use crate::read::resolve::lens_context::ClaimContext;
-use crate::read::scan::companions::CompanionFinder;
+use crate::read::query::filling::resolve_page;
 use crate::read::view::ReadView;
 use crate::read::views::search::must_have_length;
 use ::cluster::timing::hedge_allowance;
@@ -26,6 +24,11 @@ use model::search::SubjectPart;
 use model::{Home, Question, RecordId, Stamp};
 use own_store::{OwnAnswer, ReadBatcher};
 use proto::VoteForm;
+use resolve::answer_cache::{AnswerCache, QuestionSize};
+use resolve::curation::aliases::{FollowedAliases, composed_name};
+use resolve::lens_context::ClaimContext;
+use resolve::plan::{UnreadPart, WantedClaims, votes};
+use resolve::scan::companions::CompanionFinder;
 use std::borrow::Cow;
 use std::num::NonZeroUsize;
 use std::pin::pin;

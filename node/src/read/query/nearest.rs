@@ -1,10 +1,10 @@
 //! Answers similarity queries: the questions with the nearest claims come first.
 
-use crate::read::plan::WantedClaims;
-use crate::read::scan::similar::FOUND_MAX;
 use crate::read::view::ReadView;
 use crate::read::views::search::must_have_length;
 use api::database::{AnswerPage, ClaimFilter, QueryPlan, ReadError, ResolvedQuestion};
+use resolve::plan::WantedClaims;
+use resolve::scan::similar::FOUND_MAX;
 
 use model::lens::Millionths;
 use std::cmp::Reverse;

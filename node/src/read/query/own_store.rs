@@ -6,15 +6,15 @@
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::owners::older;
 use crate::read::gather::tenure::HomeTenure;
-use crate::read::plan::request;
-use crate::read::resolve::answer_cache;
-use crate::read::resolve::answer_cache::joined::JoinedNames;
-use crate::read::resolve::answer_cache::{CacheableAnswer, QuestionSize, UncachedQuestion};
 use crate::read::view::ReadView;
 use api::database::{AnswerPage, QueryPlan, ReadError};
 use model::{Home, Stamp};
 use node_transport::batching::{OpenBatch, RequestBatcher};
 use proto::HomeSet;
+use resolve::answer_cache;
+use resolve::answer_cache::joined::JoinedNames;
+use resolve::answer_cache::{CacheableAnswer, QuestionSize, UncachedQuestion};
+use resolve::plan::request;
 use std::sync::Arc;
 use storage::store::StoreReader;
 

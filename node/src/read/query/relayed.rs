@@ -1,10 +1,8 @@
 //! Relayed answers: an owner resolves a question and sends only the answer, so the claims stay on
 //! that owner.
 
-use crate::read::curation::aliases::has_other_names;
 use crate::read::query::own_store::OwnAnswer;
 use crate::read::query::unread_part;
-use crate::read::resolve::answer_cache::QuestionSize;
 use crate::read::view::ReadView;
 use ::cluster::NodeId;
 use api::database::{
@@ -15,6 +13,8 @@ use model::lens::{LensFeature, Rule};
 use model::{Home, Question, Stamp};
 use proto::limits::{ANSWER_BYTES_MAX, ANSWER_IDS_MAX};
 use proto::{AnswerReply, AnswerRequest, Bytes, RelayOutcome, RelayedQuestion, WireAnswer};
+use resolve::answer_cache::QuestionSize;
+use resolve::curation::aliases::has_other_names;
 use serde_json::value::RawValue;
 
 impl ReadView {
@@ -157,7 +157,7 @@ fn to_wire(page: &AnswerPage, brief: bool) -> Option<WireAnswer> {
     let ids = answer.claims.iter().map(|claim| claim.id);
     Some(WireAnswer {
         cutoff_age_ms: page.freshness_ms?,
-        text: Bytes::copy_from_slice(answer.text(detail).get().as_bytes()),
+        text: Bytes::copy_from_slice(api::answer_text(answer, detail).get().as_bytes()),
         ids: ids.take(ANSWER_IDS_MAX).collect(),
         claims: answer.claims.len() as u64,
         as_of: page.as_of,

@@ -5,13 +5,13 @@
 
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::find::{find_everywhere, must_know};
-use crate::read::plan::behind;
 use crate::read::query::pages::of_one_part;
 use crate::read::view::ReadView;
 use api::database::{AnswerPage, Consistency, QueryPlan, ReadError};
 use model::search::{ClaimSearch, SubjectPart};
 use model::{Stamp, SubjectTail};
 use proto::{FindReply, FindRequest, FindTask, HomeSet};
+use resolve::plan::behind;
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 use std::sync::Arc;

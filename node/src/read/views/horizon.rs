@@ -6,12 +6,12 @@
 
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::page::gather_page;
-use crate::read::plan::WantedClaims;
 use crate::read::view::ReadView;
 use crate::replica::stable_time::CUTOFF_BACK_MS;
 use api::database::{QueryPlan, ReadError};
 use model::Stamp;
 use model::lens::Rule;
+use resolve::plan::WantedClaims;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,12 +1,12 @@
 //! Lists identities with their keys and names.
 
-use crate::read::curation::source_names::{NameView, TITLED_MAX};
-use crate::read::error::to_client_error;
 use crate::read::view::ReadView;
 use api::database::{IdentityPage, IdentityPlan, ListedIdentity, ReadError, TitledSource};
 use model::identities::KnownLink;
 use model::record::SourceClass;
 use model::{AgentId, Stamp, Timestamp};
+use resolve::curation::source_names::{NameView, TITLED_MAX};
+use resolve::error::to_client_error;
 use std::collections::BTreeMap;
 use storage::reference::ReferenceAnchor;
 use storage::store::{self, PostingsEnd};

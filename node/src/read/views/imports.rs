@@ -1,9 +1,5 @@
 //! Lists the history of imports, and tells an importer where a source's tables stand.
 
-use crate::read::curation::editions::{EditionLookup, EditionView};
-use crate::read::curation::imports::{EndingKind, ImportRegister, KnownShare};
-use crate::read::curation::tables::{SourceTable, tables_of};
-use crate::read::error::ContextError;
 use crate::read::view::ReadView;
 use ::cluster::control::LIFELONG_SINCE;
 use api::database::{ImportPlace, ImportsPlan, NextImportPlan, ReadError};
@@ -16,6 +12,11 @@ use model::identities::KeyState;
 use model::lens::LensFeature;
 use model::record::Subject;
 use model::{AgentId, RecordId, Stamp};
+use resolve::curation::GlobalView;
+use resolve::curation::editions::EditionLookup;
+use resolve::curation::imports::{EndingKind, ImportRegister, KnownShare};
+use resolve::curation::tables::{SourceTable, tables_of};
+use resolve::error::ContextError;
 use std::collections::BTreeSet;
 use std::ops::Bound;
 
@@ -29,10 +30,9 @@ pub(crate) async fn list_imports(
 ) -> Result<ImportList, ReadError> {
     let standing = view.standing(Stamp::MAX).await?;
     let read = view.read_store(move |reader, caches| {
-        let view = EditionView {
+        let view = GlobalView {
             reader,
-            cache: &caches.editions,
-            global: &caches.global,
+            caches,
             standing: &standing,
             as_of: Stamp::MAX,
         };
@@ -59,10 +59,9 @@ pub(crate) async fn next_import(
     let takes_editions = standing.has(LensFeature::TableEditions)
         && view.control.active_version() >= Some(LIFELONG_SINCE);
     let read = view.read_store(move |reader, caches| {
-        let view = EditionView {
+        let view = GlobalView {
             reader,
-            cache: &caches.editions,
-            global: &caches.global,
+            caches,
             standing: &standing,
             as_of: Stamp::MAX,
         };
@@ -115,7 +114,7 @@ fn table_head(table: &SourceTable, register: &ImportRegister) -> TableHead {
 /// The register, as one request may see it.
 struct VisibleImports<'a> {
     register: &'a ImportRegister,
-    view: EditionView<'a>,
+    view: GlobalView<'a>,
     within: &'a SubjectScope,
 }
 

@@ -1,11 +1,5 @@
 //! Derives the history of a merge from this node's copy of the global partition.
 
-use crate::read::curation::aliases::set::AliasSet;
-use crate::read::curation::curated::{said_by, upheld, whole};
-use crate::read::curation::editions::{ALL_TABLE_EDITIONS, EditionView};
-use crate::read::curation::merge_starts::StartView;
-use crate::read::curation::tables::tables_of;
-use crate::read::error::ContextError;
 use crate::read::view::ReadView;
 use api::database::{MergeQuestion, ReadError, StoredMerge, TablePlan};
 use api_types::access::SubjectScope;
@@ -15,6 +9,12 @@ use model::record::{
     Brief, MergeAliases, MergeRun, OpaqueTopic, Subject, TableEdition, merge_table,
 };
 use model::{AgentId, RecordId, Stamp};
+use resolve::curation::GlobalView;
+use resolve::curation::aliases::set::AliasSet;
+use resolve::curation::curated::{said_by, upheld, whole};
+use resolve::curation::editions::ALL_TABLE_EDITIONS;
+use resolve::curation::tables::tables_of;
+use resolve::error::ContextError;
 use std::collections::{BTreeMap, BTreeSet};
 use storage::log::LogPosition;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
@@ -31,10 +31,9 @@ pub(crate) async fn stored_merge(
     let aliases = view.aliases_within(&SubjectScope::Every, Stamp::MAX);
     let aliases = aliases.await?.set;
     let read = view.read_store(move |reader, caches| {
-        let view = EditionView {
+        let view = GlobalView {
             reader,
-            cache: &caches.editions,
-            global: &caches.global,
+            caches,
             standing: &standing,
             as_of: Stamp::MAX,
         };
@@ -44,14 +43,16 @@ pub(crate) async fn stored_merge(
         let with_rows = heads.iter().filter(|it| !it.1.lists.predicates.is_empty());
         let keys = |source: &AgentId| standing.identities.keys(*source).collect();
         let records = MergeRecords::read(reader, &standing, &question.prefix)?;
-        let starts = StartView {
+        let starts = GlobalView {
             reader,
-            cache: &caches.merge_starts,
+            caches,
             standing: &standing,
             as_of: Stamp::MAX,
         };
         Ok(StoredMerge {
-            last_start: starts.latest(|it| *it == question.prefix)?.pop(),
+            last_start: starts
+                .latest_merge_starts(|it| *it == question.prefix)?
+                .pop(),
             sources: with_rows.map(|(source, _)| keys(source)).collect(),
             editions,
             last_run: records.last_run(editions)?,
@@ -77,13 +78,13 @@ pub(crate) async fn unfinished_merges(
         merged.as_str().ends_with('/') && selection.meets_table(&[merged.clone()].into())
     };
     let read = view.read_store(move |reader, caches| {
-        let view = StartView {
+        let view = GlobalView {
             reader,
-            cache: &caches.merge_starts,
+            caches,
             standing: &standing,
             as_of,
         };
-        let starts = view.latest(is_read)?;
+        let starts = view.latest_merge_starts(is_read)?;
         Ok(starts.iter().filter(|it| it.is_unfinished).count() as u64)
     });
     read.await
@@ -91,7 +92,7 @@ pub(crate) async fn unfinished_merges(
 
 /// The latest standing edition of a table, for each source that has one.
 fn latest_editions(
-    view: EditionView<'_>,
+    view: GlobalView<'_>,
     table: &Brief,
 ) -> Result<BTreeMap<AgentId, TableEdition>, ContextError> {
     let mut sources = BTreeSet::new();

@@ -3,15 +3,9 @@
 //! A pass waits until its time is stable, so that a repeated run sees the same input. If the stable
 //! time stalls, the pass reads what the live owners have, and says so.
 
-use crate::read::curation::aliases::FollowedAliases;
-use crate::read::curation::learned::{LearnedLookup, LearnedView, RunInForce};
-use crate::read::error::ContextError;
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::aliased_list::{AliasedList, gather_list};
 use crate::read::gather::merge::UnitedAnswers;
-use crate::read::plan::request;
-use crate::read::resolve::lens_context::ClaimContext;
-use crate::read::scan::ScannedQuestion;
 use crate::read::view::ReadView;
 use crate::read::views::horizon::HorizonWatch;
 use api::database::{QueryPlan, ReadError};
@@ -21,6 +15,13 @@ use model::record::Subject;
 use model::timeline::{QuestionTimeline, TimelinePeriod, TimelineTerms};
 use model::{AgentId, Question, Stamp};
 use proto::ValidMoments;
+use resolve::curation::GlobalView;
+use resolve::curation::aliases::FollowedAliases;
+use resolve::curation::learned::{LearnedLookup, RunInForce};
+use resolve::error::ContextError;
+use resolve::lens_context::ClaimContext;
+use resolve::plan::request;
+use resolve::scan::ScannedQuestion;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -116,9 +117,9 @@ pub(crate) async fn run_in_force(
     let standing = ReadView::as_is(gatherer)?.rulings(as_of);
     let found = gatherer.read_store(move |reader, caches| {
         let standing = standing.on(&Vec::from_iter(prefix.as_ref().map(Subject::as_str)));
-        let view = LearnedView {
+        let view = GlobalView {
             reader,
-            cache: &caches.learned,
+            caches,
             standing: &standing,
             as_of,
         };

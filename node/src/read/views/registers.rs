@@ -1,10 +1,6 @@
 //! Lists the definitions of predicates, their rules, the aliases and the gold standards.
 
 use super::trace::stored;
-use crate::read::curation::aliases::refusals::refused_aliases;
-use crate::read::curation::curated::{said_by, upheld, whole};
-use crate::read::curation::predicates::definitions;
-use crate::read::curation::rules::{RuleLookup, RuleView};
 use crate::read::view::ReadView;
 use api::database::{
     AliasPlan, CountingAlias, DefinedPredicate, GoldPage, ListedRule, ReadError, RulePlan,
@@ -13,6 +9,10 @@ use api_types::access::SubjectScope;
 use model::lens::KnownRule;
 use model::record::Subject;
 use model::{AgentId, Stamp, SubjectPrefix};
+use resolve::curation::aliases::refusals::refused_aliases;
+use resolve::curation::curated::{said_by, upheld, whole};
+use resolve::curation::predicates::definitions;
+use resolve::curation::rules::{RuleLookup, RuleView};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use storage::reference::{ReferenceAnchor, ReferenceKind};

@@ -4,7 +4,6 @@
 //! are matched and weighted, and each owner ranks its claims with those weights. A claim thus has
 //! the same rank on any node, and the coordinator only merges.
 
-use crate::read::curation::aliases::SubjectRows;
 use crate::read::gather::find::{find_everywhere, must_know};
 use crate::read::view::ReadView;
 use api::database::{CountPage, CountPlan, QueryPlan, ReadError, SearchPage, SearchPlan};
@@ -13,6 +12,7 @@ use model::search::{ClaimSearch, FoundClaim, SearchStatistics, SubjectPart, Word
 use model::{Home, Stamp};
 use proto::limits::FOUND_MAX;
 use proto::{FindReply, FindRequest, FindTask, HomeSet};
+use resolve::curation::aliases::SubjectRows;
 use search::search_words;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,14 +3,7 @@
 //!
 //! Whether a claim or a retraction counts is the lens's verdict; this module only lists records.
 
-use crate::read::curation::curated::{retractions_in_force, said_by};
-use crate::read::curation::judgements::{as_retraction, is_global};
-use crate::read::error::to_client_error;
 use crate::read::gather::lookup::find_record;
-use crate::read::plan::request;
-use crate::read::resolve::lens_context::ClaimContext;
-use crate::read::resolve::verdict::{ClaimVerdict, plan_of};
-use crate::read::scan::VOTES_NEWEST;
 use crate::read::view::ReadView;
 use api::database::{
     HiddenAncestors, JudgingRecord, NamedEvidence, ReadError, RecordError, RecordTrace,
@@ -20,6 +13,13 @@ use model::lens::{AuthorStanding, RetractionRule};
 use model::record::{Retraction, Subject};
 use model::{AgentId, Assertion, CuratorSet, Home, Question, RecordBody, RecordId, Stamp};
 use proto::{ScanRequest, ValidMoments, VoteForm};
+use resolve::curation::curated::{retractions_in_force, said_by};
+use resolve::curation::judgements::{as_retraction, is_global};
+use resolve::error::to_client_error;
+use resolve::lens_context::ClaimContext;
+use resolve::plan::request;
+use resolve::scan::VOTES_NEWEST;
+use resolve::verdict::{ClaimVerdict, plan_of};
 use std::collections::{BTreeMap, BTreeSet};
 use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{IdLookup, PostingsEnd, StoreReader};

@@ -3,7 +3,6 @@
 use super::{NodeDatabase, SharedDatabase};
 use crate::disputes::SurveyReads;
 use crate::feed::{ClusterSnapshot, RelayKind, SnapshotPlan};
-use crate::read::error::to_client_error;
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::lookup::{find_record, find_source};
 use crate::read::query::hits::hit_page;
@@ -38,6 +37,7 @@ use model::acts::ClaimEffect;
 use model::record::{Source, Subject};
 use model::search::ClaimSearch;
 use model::{Question, RecordId, Stamp};
+use resolve::error::to_client_error;
 use std::ops::{ControlFlow, RangeInclusive};
 use std::sync::Arc;
 use storage::log::LogPosition;

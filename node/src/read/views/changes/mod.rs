@@ -3,7 +3,6 @@
 mod stretch;
 
 use crate::read::gather::lookup::find_record;
-use crate::read::plan::behind;
 use crate::read::view::ReadView;
 use crate::read::views::search::{count_claims, search};
 use api::database::{ChangesPage, ChangesPlan, CountPlan, ReadError, SearchPlan};
@@ -11,6 +10,7 @@ use futures_util::future::try_join_all;
 use model::record::Subject;
 use model::search::{ClaimSearch, CountedField, SubjectPart};
 use model::{RecordBody, Stamp};
+use resolve::plan::behind;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::ops::RangeInclusive;

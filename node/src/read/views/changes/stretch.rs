@@ -4,13 +4,8 @@
 //! that a query for that name gives.
 
 use super::BATCH;
-use crate::read::error::ContextError;
 use crate::read::gather::companions::with_companions;
 use crate::read::gather::page::{GatheredPage, gather_for_answers};
-use crate::read::plan::WantedClaims;
-use crate::read::resolve::lens_context::ClaimContext;
-use crate::read::resolve::question::LoadedQuestion;
-use crate::read::scan::{ReadCaches, ScannedQuestion};
 use crate::read::view::ReadView;
 use crate::read::views::table::count_differences;
 use api::database::{
@@ -26,6 +21,11 @@ use model::timeline::{
     QuestionTimeline, TimelinePeriod, TimelineTerms, changed_periods, changed_present,
 };
 use model::{Question, Stamp};
+use resolve::error::ContextError;
+use resolve::lens_context::ClaimContext;
+use resolve::plan::WantedClaims;
+use resolve::question::LoadedQuestion;
+use resolve::scan::{ReadCaches, ScannedQuestion};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use storage::store::StoreReader;

@@ -8,11 +8,11 @@ mod span;
 
 use crate::membership::LocalNode;
 use crate::read::gather::page::gather_page;
-use crate::read::plan::{ANSWER_STATEMENTS, WantedClaims};
 use crate::read::view::ReadView;
 use api::database::{HistoryPage, PastAnswer, QueryPlan, ReadError, hold_the_same};
 use model::timeline::StepCause;
 use model::{Question, Stamp};
+use resolve::plan::{ANSWER_STATEMENTS, WantedClaims};
 use span::{HistorySpan, SpanEnd};
 use std::ops::ControlFlow;
 use std::sync::Arc;

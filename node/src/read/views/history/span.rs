@@ -1,16 +1,16 @@
 //! The steps of one span of a history, each with its answer.
 
 use super::HistoryWalk;
-use crate::read::curation::events::ContextPast;
-use crate::read::error::to_client_error;
 use crate::read::gather::page::GatheredPage;
-use crate::read::resolve::lens_context::ClaimContext;
-use crate::read::resolve::question::LoadedQuestion;
-use crate::read::scan::ReadCaches;
 use api::database::{PastAnswer, QueryPlan, ReadError, ResolvedQuestion, ValidAt, hold_the_same};
 use model::lens::{HalfLife, StoredClaim};
 use model::timeline::{AcceptanceStep, HistoryEvents, RetractionTimes, StepCause};
 use model::{Question, Stamp};
+use resolve::curation::events::ContextPast;
+use resolve::error::to_client_error;
+use resolve::lens_context::ClaimContext;
+use resolve::question::LoadedQuestion;
+use resolve::scan::ReadCaches;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use storage::store::StoreReader;

@@ -1,9 +1,6 @@
 //! The cells of a table, and the claims behind them.
 
 use crate::read::gather::page::gather_for_answers;
-use crate::read::plan::WantedClaims;
-use crate::read::resolve::lens_context::ClaimContext;
-use crate::read::resolve::question::LoadedQuestion;
 use crate::read::view::ReadView;
 use api::database::{QueryPlan, ReadError, ValidAt};
 use api_types::answer::{ResolvedCell, ResolvedRow, ShownPeriod};
@@ -11,6 +8,9 @@ use futures_util::future::try_join_all;
 use model::Question;
 use model::record::{Predicate, Subject, Validity};
 use model::review::ReviewedQuestion;
+use resolve::lens_context::ClaimContext;
+use resolve::plan::WantedClaims;
+use resolve::question::LoadedQuestion;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

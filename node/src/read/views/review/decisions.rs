@@ -1,12 +1,12 @@
 //! Lists the cells that curators have decided, newest first. Each page scans the whole table.
 
 use super::cells::{CellObserver, DistinctCells, TableCell, observe_cells};
-use crate::read::curation::gold;
-use crate::read::resolve::lens_context::ClaimContext;
-use crate::read::resolve::question::LoadedQuestion;
 use crate::read::view::ReadView;
 use crate::read::views::table::TableWalk;
 use api::database::{DecidedCell, DecisionPage, QueryPlan, ReadError, TablePlan};
+use resolve::curation::gold;
+use resolve::lens_context::ClaimContext;
+use resolve::question::LoadedQuestion;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 

@@ -2,14 +2,15 @@
 //! may use.
 
 use super::cells::{CellObserver, TableCell, observe_cells};
-use crate::read::curation::learned::{LearnedLookup, LearnedView};
-use crate::read::error::to_client_error;
-use crate::read::resolve::lens_context::ClaimContext;
-use crate::read::resolve::question::LoadedQuestion;
 use crate::read::view::ReadView;
 use api::database::{ListedRule, QueryPlan, ReadError, TablePlan};
 use model::review::{JudgedAnswer, SAMPLE_META_KEY};
 use model::{RecordId, Stamp};
+use resolve::curation::GlobalView;
+use resolve::curation::learned::LearnedLookup;
+use resolve::error::to_client_error;
+use resolve::lens_context::ClaimContext;
+use resolve::question::LoadedQuestion;
 use std::collections::{BTreeMap, BTreeSet};
 use storage::store::IdLookup;
 
@@ -74,9 +75,9 @@ pub(super) async fn held_out(
             }
         }
         for subject in BTreeSet::from_iter(judged.iter().map(|it| it.cell.subject.as_str())) {
-            let view = LearnedView {
+            let view = GlobalView {
                 reader,
-                cache: &caches.learned,
+                caches,
                 standing: &standing.on(&[subject]),
                 as_of,
             };

@@ -3,9 +3,6 @@
 use super::cells::{CellObserver, TableCell, observe_cells};
 use super::census::CellCensus;
 use super::judgements::JudgedCell;
-use crate::read::curation::aliases::FollowedAliases;
-use crate::read::resolve::lens_context::ClaimContext;
-use crate::read::resolve::question::LoadedQuestion;
 use crate::read::view::ReadView;
 use crate::read::views::registers::list_predicates;
 use api::database::{ListedRule, ProposedDefinition, ProposedRule, QueryPlan, ReadError};
@@ -18,6 +15,9 @@ use model::record::{
 };
 use model::review::{SourceRecords, SourceVerdict, Stratum};
 use model::{AgentId, Stamp, SubjectPrefix, Timestamp};
+use resolve::curation::aliases::FollowedAliases;
+use resolve::lens_context::ClaimContext;
+use resolve::question::LoadedQuestion;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of open disputes read per predicate; `DISPUTES_MAX` limits the total.

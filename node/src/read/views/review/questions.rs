@@ -3,8 +3,6 @@
 use super::cells::{CellObserver, TableCell, observe_cells};
 use super::census::CellCensus;
 use super::judgements::{JudgedCell, sample_name};
-use crate::read::resolve::lens_context::ClaimContext;
-use crate::read::resolve::question::LoadedQuestion;
 use crate::read::view::ReadView;
 use crate::read::views::table::TableWalk;
 use api::database::{ReadError, TablePlan};
@@ -14,6 +12,8 @@ use model::comparison::unit_in_force;
 use model::lens::{Cardinality, StoredClaim};
 use model::record::{Subject, Validity};
 use model::review::{ReviewTally, Stratum, spread_over_predicates};
+use resolve::lens_context::ClaimContext;
+use resolve::question::LoadedQuestion;
 use std::collections::BTreeMap;
 
 /// A review stops picking random cells for a curator after skipping this many that cannot be

@@ -1,7 +1,5 @@
 //! Resolves one question into table cells, period by period, without decoding its claims.
 
-use crate::read::resolve::lens_context::ClaimContext;
-use crate::read::resolve::question::LoadedQuestion;
 use api::database::{TablePlan, ValidAt, has_verdict};
 use api_types::answer::{CellValue, ResolvedCell};
 use model::comparison::{Quantity, UNIT_META_KEY, unit_in_force};
@@ -15,6 +13,8 @@ use model::timeline::{
     HeldInPeriod, PERIOD_META_KEY, QuestionTimeline, TimelinePeriod, TimelineTerms,
 };
 use model::{AgentId, RecordId, Stamp};
+use resolve::lens_context::ClaimContext;
+use resolve::question::LoadedQuestion;
 use std::cell::LazyCell;
 use std::cmp::Ordering;
 use std::collections::BTreeSet;

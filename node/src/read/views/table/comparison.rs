@@ -1,9 +1,9 @@
 //! Counts the answers to a question that differ between two times.
 
-use crate::read::resolve::question::LoadedQuestion;
 use api_types::answer::ChangeCounts;
 use model::lens::{Resolution, WinnerSupport};
 use model::timeline::{QuestionTimeline, changed_periods};
+use resolve::question::LoadedQuestion;
 
 /// Counts a question's new, changed and removed answers. `earlier` is `None` if it had no claims
 /// then.

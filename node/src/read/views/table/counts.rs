@@ -2,7 +2,6 @@
 
 use super::mismatch::explain_no_rows;
 use super::walk::TableWalk;
-use crate::read::curation::aliases::FollowedAliases;
 use crate::read::view::ReadView;
 use api::database::{ReadError, TablePlan, TableReading};
 use api_types::answer::{RowCounts, RowGroup};
@@ -11,6 +10,7 @@ use model::lens::ClaimValue;
 use model::record::{Predicate, Subject};
 use model::table::CellView;
 use model::{InputRefusal, RefusalCode};
+use resolve::curation::aliases::FollowedAliases;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;

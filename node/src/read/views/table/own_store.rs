@@ -6,15 +6,9 @@ use super::budget::{SUBJECT_BYTES_MAX, memory_per_core, too_large};
 use super::rare_values::narrowed_stretch;
 use super::rows::{RowMaker, StretchError};
 use super::stretch::{TableStretch, TableTask};
-use crate::read::curation::aliases::FollowedAliases;
 use crate::read::gather::by_name::{joinable_votes, under_one_name};
 use crate::read::gather::owners::older;
 use crate::read::gather::tenure::HomeTenure;
-use crate::read::plan::{behind, request};
-use crate::read::scan::companions::CompanionFinder;
-use crate::read::scan::recent::RecentCheck;
-use crate::read::scan::sweep::ClaimSweep;
-use crate::read::scan::{ReadCaches, SCAN_BYTES_MAX, ScannedQuestion};
 use crate::read::view::ReadView;
 use api::database::{QueryPlan, ReadError, TableProduct};
 use api_types::access::SubjectScope;
@@ -25,6 +19,12 @@ use proto::limits::ANSWER_BYTES_MAX;
 use proto::{
     HomeSet, NamedQuestions, RowsReply, RowsRequest, ScanRequest, ScanSelector, ValidMoments,
 };
+use resolve::curation::aliases::FollowedAliases;
+use resolve::plan::{behind, request};
+use resolve::scan::companions::CompanionFinder;
+use resolve::scan::recent::RecentCheck;
+use resolve::scan::sweep::ClaimSweep;
+use resolve::scan::{ReadCaches, SCAN_BYTES_MAX, ScannedQuestion};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use storage::store::{ListedQuestion, ListingTerms, StoreReader};

@@ -6,12 +6,12 @@
 
 use super::own_store::stretch_of;
 use super::stretch::{TableStretch, TableTask};
-use crate::read::plan::{self, behind};
 use crate::read::view::ReadView;
 use api::database::{ReadError, TableProduct};
 use model::record::{Predicate, Subject};
 use model::{Home, QuestionSelector, Stamp};
 use proto::{RowsRequest, ScanSelector};
+use resolve::plan::{self, behind};
 use search::ValueLookup;
 use std::collections::BTreeSet;
 use std::sync::Arc;

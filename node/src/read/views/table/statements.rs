@@ -1,9 +1,6 @@
 //! Lists authors' latest statements on a subject, for comparison with a file or with other
 //! subjects.
 
-use crate::read::error::ContextError;
-use crate::read::resolve::lens_context::ClaimContext;
-use crate::read::resolve::question::LoadedQuestion;
 use crate::read::view::ReadView;
 use crate::read::views::search::count_claims;
 use api::database::{CountPlan, ReadError};
@@ -14,6 +11,9 @@ use model::lens::StoredClaim;
 use model::record::{Predicate, Subject};
 use model::search::{ClaimSearch, CountedField, SubjectPart};
 use model::{AgentId, Stamp, ValidTime};
+use resolve::error::ContextError;
+use resolve::lens_context::ClaimContext;
+use resolve::question::LoadedQuestion;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 

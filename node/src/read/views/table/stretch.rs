@@ -1,9 +1,5 @@
 //! The rows of consecutive subjects, and the terms under which they are resolved.
 
-use crate::read::curation::aliases::FollowedAliases;
-use crate::read::plan::{ALL_STATEMENTS, TABLE_STATEMENTS, UnreadPart, may_skip_the_past};
-use crate::read::scan::ReadCaches;
-use crate::read::scan::companions::CompanionFinder;
 use crate::read::view::ReadView;
 use api::database::{QueryPlan, ReadError, TableGap, TablePlan, TableProduct, ValidAt};
 use api_types::answer::{ChangeCounts, ListedStatement, ResolvedRow};
@@ -11,6 +7,10 @@ use model::Stamp;
 use model::lens::{AuthorStanding, LensFeature};
 use model::record::Predicate;
 use model::table::{CellView, TableColumn};
+use resolve::curation::aliases::FollowedAliases;
+use resolve::plan::{ALL_STATEMENTS, TABLE_STATEMENTS, UnreadPart, may_skip_the_past};
+use resolve::scan::ReadCaches;
+use resolve::scan::companions::CompanionFinder;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -7,7 +7,6 @@
 
 use super::stretch::{TableStretch, TableTask};
 use crate::read::gather::owners::GatheredAnswers;
-use crate::read::plan::behind;
 use crate::read::view::ReadView;
 use crate::read::views::changes::count_stretch;
 use api::database::{ChangesPlan, ReadError, TableProduct};
@@ -16,6 +15,7 @@ use model::AgentId;
 use model::lens::AuthorStanding;
 use model::record::Subject;
 use model::search::SubjectPart;
+use resolve::plan::behind;
 use std::sync::Arc;
 
 /// Whether the task counts changes that one read cannot show.

@@ -1,0 +1,316 @@
+//! Applies the sources' editions, from this node's copy of the global partition, to their claims.
+
+use super::decisions::is_decision;
+use crate::curation::GlobalView;
+use crate::curation::curated::withdrawals;
+pub(crate) use crate::curation::edition_cache::{
+    ALL_EDITIONS, ALL_IMPORTS, ALL_TABLE_EDITIONS, AuthorEditions, EditionCache,
+};
+use crate::error::ContextError;
+use model::basis::DecisionBasis;
+use model::editions::{
+    ConfirmableClaim, EditedQuestion, EditionEffects, EditionMark, KnownEdition, SourceClaim,
+    SourceEditions,
+};
+use model::lens::{AuthorStanding, LensFeature, StoredClaim};
+use model::record::{ArchivedAssertion, Subject};
+use model::{AgentId, RecordId, Stamp};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use storage::reference::ReferenceAnchor;
+use storage::stored::StoredRecord;
+
+/// Memoises edition look-ups for one page of answers, all as of the same time.
+#[derive(Debug, Default)]
+pub struct EditionLookup {
+    /// Whether the store may have a record in each list.
+    lists: BTreeMap<ReferenceAnchor, bool>,
+    authors: BTreeMap<AgentId, Arc<AuthorEditions>>,
+    /// The retraction in force of each import, edition and source, by that record and its author.
+    withdrawn: BTreeMap<(RecordId, AgentId), Option<RecordId>>,
+    /// The latest `since` of the effects of editions so far.
+    since: Stamp,
+}
+
+impl EditionLookup {
+    /// Applies the editions of their sources to the claims of `question`, whose records are among
+    /// `records` in the same order.
+    pub(crate) fn apply<'r>(
+        &mut self,
+        view: GlobalView<'_>,
+        question: &mut EditedQuestion<'_, '_>,
+        records: impl Iterator<Item = &'r StoredRecord> + Clone,
+    ) -> Result<(), ContextError> {
+        let version = view.standing.lenses.version;
+        let archives = || records.clone().filter_map(|it| Some(&it.assertion()?.body));
+        if version.has(LensFeature::TableEditions)
+            && (self.has_tables(view)? || archives().any(|it| EditionMark::of(it).is_some()))
+        {
+            let claims = question.claims.to_vec();
+            for (author, mut own) in by_source(view.standing, &claims, archives()) {
+                self.with(view, author, |editions| {
+                    if !editions.lineage.has_no_editions() || own.iter().any(SourceClaim::is_marked)
+                    {
+                        editions.apply(&mut own, question);
+                    }
+                })?;
+            }
+            self.since = self.since.max(question.effects.since);
+        }
+        if version.has(LensFeature::Confirmations) && self.may_have(view, ALL_EDITIONS)? {
+            self.confirm(view, question, records)?;
+        }
+        Ok(())
+    }
+
+    /// Calls `read` with the editions of `author`, and returns its result.
+    pub fn with<Read>(
+        &mut self,
+        view: GlobalView<'_>,
+        author: AgentId,
+        read: impl FnOnce(&mut SourceEditions<'_>) -> Read,
+    ) -> Result<Read, ContextError> {
+        let editions = self.of(view, author)?;
+        let mut failure = None;
+        let mut withdrawal = |import: RecordId, source: Option<RecordId>| {
+            [import].into_iter().chain(source).find_map(|id| {
+                let found = self.undone_by(view, author, id);
+                found.map_err(|error| failure = Some(error)).ok()?
+            })
+        };
+        let result = read(&mut SourceEditions {
+            lineage: &editions.lineage,
+            withdrawal: &mut withdrawal,
+        });
+        failure.map_or(Ok(result), Err)
+    }
+
+    /// Returns the editions of `author` that were accepted by then and are not barred.
+    pub fn of(
+        &mut self,
+        view: GlobalView<'_>,
+        author: AgentId,
+    ) -> Result<Arc<AuthorEditions>, ContextError> {
+        if let Some(known) = self.authors.get(&author) {
+            return Ok(Arc::clone(known));
+        }
+        let keys = Vec::from_iter(view.standing.identities.keys(author));
+        let admission = &view.standing.admission;
+        let may_be_barred = keys.len() > 1 || admission.bar::<AgentId>(&keys, Stamp::MAX).is_some();
+        let cached = view.caches.editions.get(view.reader, &keys)?;
+        let editions = match may_be_barred || cached.last_stamp > view.as_of {
+            true => cached.only(|signers, at| counts(view, signers, at)),
+            false => Arc::clone(&cached.all),
+        };
+        self.authors.insert(author, Arc::clone(&editions));
+        Ok(editions)
+    }
+
+    /// The retraction in force of an import, an edition or a source record by `author`, if any.
+    pub fn undone_by(
+        &mut self,
+        view: GlobalView<'_>,
+        author: AgentId,
+        record: RecordId,
+    ) -> Result<Option<RecordId>, ContextError> {
+        if let Some(known) = self.withdrawn.get(&(record, author)) {
+            return Ok(*known);
+        }
+        let found = withdrawals(view.reader, (record, &[author]), view.standing, view.as_of)?;
+        if let Some(position) = found.damaged.first() {
+            return Err(ContextError::Damaged(position.to_string()));
+        }
+        let by = found.records.iter().map(StoredRecord::id).min();
+        self.withdrawn.insert((record, author), by);
+        Ok(by)
+    }
+
+    /// The retraction in force of a record that concerns a whole table with these `prefixes`. A
+    /// curator of all of them may sign it too. `view` must not be narrowed to a subject.
+    pub fn table_undone_by(
+        view: GlobalView<'_>,
+        author: AgentId,
+        record: RecordId,
+        prefixes: &BTreeSet<Subject>,
+    ) -> Result<Option<RecordId>, ContextError> {
+        let prefixes = Vec::from_iter(prefixes.iter().map(Subject::as_str));
+        let view = GlobalView {
+            standing: &view.standing.on(&prefixes),
+            ..view
+        };
+        Self::default().undone_by(view, author, record)
+    }
+
+    /// Whether an edition by `author` gives `source` to claims that do not cite it themselves.
+    pub(crate) fn names_source(
+        &mut self,
+        view: GlobalView<'_>,
+        author: AgentId,
+        source: RecordId,
+    ) -> Result<bool, ContextError> {
+        if !self.may_have(view, ALL_EDITIONS)? && !self.may_have(view, ALL_TABLE_EDITIONS)? {
+            return Ok(false);
+        }
+        let editions = self.of(view, author)?;
+        let confirming = editions.confirming.iter().map(|it| it.edition.source_hash);
+        let mut named = confirming.chain(editions.lineage.editions().map(|it| it.source_hash));
+        Ok(named.any(|it| it == Some(source)))
+    }
+
+    /// The stamp from which the editions have had the effects that were applied so far, unless one
+    /// of the [`Self::consulted`] records was retracted or restored since.
+    pub fn since(&self) -> Stamp {
+        self.since
+    }
+
+    /// The records whose retractions were looked up so far, each with its author.
+    pub(crate) fn consulted(&self) -> impl Iterator<Item = (RecordId, AgentId)> {
+        self.withdrawn.keys().copied()
+    }
+
+    /// Whether the store may have an import or an edition of a table.
+    fn has_tables(&mut self, view: GlobalView<'_>) -> Result<bool, ContextError> {
+        Ok(self.may_have(view, ALL_IMPORTS)? || self.may_have(view, ALL_TABLE_EDITIONS)?)
+    }
+
+    fn may_have(
+        &mut self,
+        view: GlobalView<'_>,
+        list: ReferenceAnchor,
+    ) -> Result<bool, ContextError> {
+        if let Some(known) = self.lists.get(&list) {
+            return Ok(*known);
+        }
+        let found = view.caches.global.may_have(view.reader, list)?;
+        self.lists.insert(list, found);
+        Ok(found)
+    }
+
+    /// Applies the editions from before format version 4. Of two confirmations, the one with the
+    /// later date holds.
+    fn confirm<'r>(
+        &mut self,
+        view: GlobalView<'_>,
+        question: &mut EditedQuestion<'_, '_>,
+        records: impl Iterator<Item = &'r StoredRecord> + Clone,
+    ) -> Result<(), ContextError> {
+        let mut retractions = BTreeMap::<_, Vec<_>>::new();
+        for record in records.clone() {
+            if let Some(signed) = record.retraction() {
+                let target = RecordId::from(&signed.body.target);
+                retractions.entry(target).or_default().push(record);
+            }
+        }
+        let archives = records.filter_map(|record| Some(&record.assertion()?.body));
+        let mut alone = Vec::from_iter(question.claims.iter().zip(archives));
+        let excluded = &question.effects.excluded;
+        alone.retain(|(claim, _)| claim.authors.len() == 1 && !excluded.contains_key(&claim.id));
+        alone.sort_unstable_by_key(|(claim, _)| claim.authors);
+        for own in alone.chunk_by(|(one, _), (next, _)| one.authors == next.authors) {
+            let Some(author) = own.first().and_then(|(claim, _)| claim.authors.first()) else {
+                continue;
+            };
+            let author = AgentId::from(author);
+            let editions = self.of(view, author)?;
+            if editions.confirming.is_empty() {
+                continue;
+            }
+            let is_own = |it: &&&StoredRecord| {
+                (view.standing.identities).share::<AgentId, AgentId>(&it.agents(), &[author])
+            };
+            let taken_back = |id: RecordId| {
+                let own = retractions.get(&id)?.iter().filter(is_own);
+                own.map(|it| it.stamp()).min()
+            };
+            for claim in ConfirmableClaim::all(own.iter().copied(), taken_back) {
+                for known in claim.confirming(&editions.confirming) {
+                    if self.is_in_force(view, author, known)? {
+                        let found = known.confirmation();
+                        let holding = question.confirmations.entry(claim.id).or_insert(found);
+                        if found.date > holding.date {
+                            *holding = found;
+                        }
+                        break;
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether neither an edition nor the source that it names has been retracted.
+    fn is_in_force(
+        &mut self,
+        view: GlobalView<'_>,
+        author: AgentId,
+        known: &KnownEdition,
+    ) -> Result<bool, ContextError> {
+        for record in [known.id].into_iter().chain(known.edition.source_hash) {
+            if self.undone_by(view, author, record)?.is_some() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}
+
+/// Finds the claims that editions had excluded when each decision without a basis was accepted, so
+/// that a later pruning or undo counts as a change of its sources. Call it after
+/// [`EditionLookup::apply`], with the same arguments.
+pub(crate) fn note_exclusions_at_decisions<'r>(
+    view: GlobalView<'_>,
+    question: &mut EditedQuestion<'_, '_>,
+    records: impl Iterator<Item = &'r StoredRecord> + Clone,
+) -> Result<(), ContextError> {
+    if question.effects == EditionEffects::default() {
+        return Ok(());
+    }
+    let lacks_basis = |record: &&StoredRecord| {
+        let basis = || DecisionBasis::signed_in(&record.assertion()?.body);
+        is_decision(record, view.standing) && basis().is_none()
+    };
+    for decision in records.clone().filter(lacks_basis) {
+        let as_of = decision.stamp();
+        let mut claims = question.claims.to_vec();
+        claims.retain(|claim| claim.received_at <= as_of);
+        let mut earlier = EditedQuestion {
+            claims: &mut claims,
+            cardinality: question.cardinality,
+            effects: EditionEffects::default(),
+            confirmations: BTreeMap::new(),
+        };
+        let known = records.clone().filter(|record| record.stamp() <= as_of);
+        EditionLookup::default().apply(GlobalView { as_of, ..view }, &mut earlier, known)?;
+        (question.effects.excluded_at_decision).insert(decision.id(), earlier.effects.excluded);
+    }
+    Ok(())
+}
+
+/// Groups the claims that have one author by that author, and leaves out those that are barred.
+/// `archives` must parallel `claims`.
+pub(crate) fn by_source<'a>(
+    standing: &AuthorStanding,
+    claims: &[StoredClaim<'a>],
+    archives: impl Iterator<Item = &'a ArchivedAssertion>,
+) -> BTreeMap<AgentId, Vec<SourceClaim<'a>>> {
+    let mut by_source = BTreeMap::<AgentId, Vec<_>>::new();
+    for (at, (claim, archive)) in claims.iter().zip(archives).enumerate() {
+        if let [author] = claim.authors
+            && (standing.admission)
+                .bar(claim.signers(), claim.received_at)
+                .is_none()
+        {
+            let own = by_source.entry(author.into()).or_default();
+            own.push(SourceClaim::new(at, *claim, archive));
+        }
+    }
+    by_source
+}
+
+/// Whether a record that `signers` signed, and that was accepted `at` that time, counts.
+fn counts(view: GlobalView<'_>, signers: &[AgentId], at: Stamp) -> bool {
+    at <= view.as_of
+        && (view.standing.admission)
+            .bar::<AgentId>(signers, at)
+            .is_none()
+}

@@ -1,0 +1,89 @@
+//! Summarises the editions of a source by table, for its next import.
+
+use super::editions::EditionLookup;
+use crate::curation::GlobalView;
+use crate::error::ContextError;
+use api_types::answer::TableHead;
+use model::AgentId;
+use model::editions::{EditionId, SourceEditions};
+use model::record::{EditionLists, Subject, TableEdition};
+use std::collections::BTreeMap;
+
+/// A table that has an edition in force.
+#[derive(Debug)]
+pub struct SourceTable {
+    /// The latest edition in force. Its lists have only the predicates.
+    pub head: TableEdition,
+    /// The widest prefix of an edition in force that covers the first prefix of `head`.
+    pub widest: String,
+}
+
+/// The tables of `author`, the one with the latest edition first. `view` must not be narrowed to a
+/// subject.
+pub fn tables_of(view: GlobalView<'_>, author: AgentId) -> Result<Vec<SourceTable>, ContextError> {
+    let editions = EditionLookup::default().of(view, author)?;
+    let mut places = BTreeMap::<&str, usize>::new();
+    let mut tables = Vec::<SourceTable>::new();
+    for edition in editions.lineage.editions().rev() {
+        let place = places.get(edition.table.as_str());
+        let known = place.and_then(|place| tables.get_mut(*place));
+        let is_news = known.as_ref().is_none_or(|it| it.is_widened_by(edition));
+        if !is_news || is_withdrawn(view, author, edition)? {
+            continue;
+        }
+        if let Some(table) = known {
+            first_prefix(edition).clone_into(&mut table.widest);
+        } else {
+            places.insert(edition.table.as_str(), tables.len());
+            tables.push(SourceTable::of(edition));
+        }
+    }
+    Ok(tables)
+}
+
+/// The latest edition in force of the table whose name has this hash.
+pub(crate) fn head_of(editions: &mut SourceEditions<'_>, hash: [u8; 32]) -> Option<EditionId> {
+    let lineage = editions.lineage;
+    let mut names = lineage.editions().rev().map(|it| it.table.as_str());
+    editions.head(names.find(|name| TableHead::name_hash(name) == hash)?)
+}
+
+impl SourceTable {
+    fn of(edition: &TableEdition) -> Self {
+        let lists = EditionLists {
+            predicates: edition.lists.predicates.clone(),
+            ..EditionLists::default()
+        };
+        Self {
+            head: TableEdition {
+                lists,
+                ..edition.clone()
+            },
+            widest: first_prefix(edition).to_owned(),
+        }
+    }
+
+    fn is_widened_by(&self, edition: &TableEdition) -> bool {
+        let prefix = first_prefix(edition);
+        prefix.len() < self.widest.len() && self.widest.starts_with(prefix)
+    }
+}
+
+/// Whether the import of an edition, or the source that it names, is retracted for all its rows.
+fn is_withdrawn(
+    view: GlobalView<'_>,
+    author: AgentId,
+    edition: &TableEdition,
+) -> Result<bool, ContextError> {
+    for record in [edition.import].into_iter().chain(edition.source_hash) {
+        if EditionLookup::table_undone_by(view, author, record, &edition.prefixes)?.is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// The first prefix of an edition; empty if the edition covers all subjects.
+fn first_prefix(edition: &TableEdition) -> &str {
+    edition.prefixes.first().map_or("", Subject::as_str)
+}
