@@ -58,8 +58,8 @@ impl<Key: Hash + Eq, Value: DerivedValue> Derived<Key, Value> {
         Ok(self.keep(key, read(&reader)?, watch))
     }
 
-    /// Like [`Self::get_or_read`], but `update` also gets the earlier value if its records have only
-    /// grown, so that it can read just the new ones.
+    /// Like [`Self::get_or_read`], but `update` also gets the earlier value if its records have
+    /// only grown, so that it can read just the new ones.
     pub(crate) fn get_or_update<Error>(
         &self,
         reader: &StoreReader,
