@@ -1,7 +1,7 @@
 //! Judges by partitions whether the members' backups cover the whole cluster.
 //!
 //! Each node backs up only its own log, so a partition is covered while one of its readers makes
-//! backups. A cluster in which every node says that it makes none has no findings here.
+//! backups. A cluster in which no node is known to make any has no findings here.
 
 use super::{ClusterFacts, Code, Finding, MemberReport};
 use crate::id::NodeId;
@@ -36,31 +36,28 @@ pub fn backups_have_all_records(facts: ClusterFacts<'_>) -> bool {
 
 /// The findings on partitions and members without backups.
 pub(super) fn of_cluster(facts: ClusterFacts<'_>) -> Vec<Finding> {
-    let nodes_with = |backs_up: Option<bool>| {
-        let is_so = move |said: &MemberReport| said.backs_up == backs_up;
+    let nodes_with = |backs_up: bool| {
+        let is_so = move |said: &MemberReport| said.backs_up == Some(backs_up);
         let members = facts.members.iter();
         members.filter_map(move |(node, it)| it.said.as_ref().is_some_and(is_so).then_some(node))
     };
-    let names = |backs_up| Vec::from_iter(nodes_with(backs_up).map(ToString::to_string)).join(", ");
-    let has_backups = nodes_with(Some(true)).next().is_some();
+    if nodes_with(true).next().is_none() {
+        return Vec::new();
+    }
     let uncovered = homes_not_backed_up(facts).count();
     if uncovered == 0 {
         let note = |node: &NodeId| {
             let what = format!("node {node} makes no backups");
-            has_backups.then(|| Finding::new(Code::NodeWithoutBackups, Some(*node), what))
+            Finding::new(Code::NodeWithoutBackups, Some(*node), what)
         };
-        return nodes_with(Some(false)).filter_map(note).collect();
+        return nodes_with(false).map(note).collect();
     }
-    let gap = format!(
+    let without = Vec::from_iter(nodes_with(false).map(ToString::to_string));
+    let what = format!(
         "the backups are incomplete: no running owner backs up {uncovered} of {} partitions; \
          nodes without backups: {}",
         homes().count(),
-        names(Some(false))
+        without.join(", ")
     );
-    if has_backups {
-        return vec![Finding::new(Code::PartitionsNotBackedUp, None, gap)];
-    }
-    let unknown = names(None);
-    let what = format!("nodes of an earlier release ({unknown}) may make backups. If so, {gap}");
-    Vec::from_iter((!unknown.is_empty()).then(|| Finding::new(Code::BackupsUnknown, None, what)))
+    vec![Finding::new(Code::PartitionsNotBackedUp, None, what)]
 }

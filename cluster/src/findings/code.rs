@@ -379,11 +379,6 @@ codes! {
     NodeWithoutBackups: "node_without_backups", Cluster, Note,
         "everything; the other owners of its partitions back them up",
         "set `backup.address` on that node too: docs/guide/backups.md";
-    /// Only members of a release that does not report on backups may still make some.
-    BackupsUnknown: "backups_unknown", Cluster, Note,
-        "everything; a restore would lack records of these partitions",
-        "if the cluster is to have backups, set `backup.address` on every node: \
-         docs/guide/backups.md";
     /// The last root key to expire does so within two weeks.
     LastRootKeyExpires: "last_root_key_expires", Cluster, NeedsAttention,
         "everything; after the last root key expires, keys can be created only on a node's machine",

@@ -433,15 +433,6 @@ fn backups_are_judged_by_partitions() {
         [format!("{gap} {B}, {C}")]
     );
     assert_eq!(judged_with([on, on, off], Some(B)), [format!("{gap} {C}")]);
-    let doubt = gap.replace(
-        "partitions_not_backed_up:",
-        &format!("backups_unknown: nodes of an earlier release ({A}) may make backups. If so,"),
-    );
-    assert_eq!(
-        judged_with([None, off, off], None),
-        [format!("{doubt} {B}, {C}")]
-    );
-    assert!(judged_with([None, None, off], None).is_empty());
 }
 
 #[test]
