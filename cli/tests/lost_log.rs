@@ -311,4 +311,11 @@ fn an_older_copy_of_a_members_folder_shortens_no_export_and_reports_no_loss() {
     }
     let accepted = cluster.done(0, &["node", "repair", "--accept-loss"]);
     assert!(!accepted.contains("lost at least"), "{accepted}");
+
+    // Some partitions now have no other owner. A read must fail rather than omit their records.
+    cluster.terminate(1);
+    for read in [&["show", "table"], &["search", "thing"]] {
+        let output = cluster.command(0, read);
+        assert!(!output.status.success(), "{read:?}: {output:?}");
+    }
 }

@@ -38,6 +38,13 @@ use storage::store::ReadError;
 pub(crate) struct PeerService(pub(crate) NodeServices);
 
 impl PeerService {
+    /// Refuses a read of this node's records if they may be those of an older copy of its disk. The
+    /// caller would take a record that is missing here for one that does not exist.
+    fn must_be_in_service(&self) -> Result<(), CallRefusal> {
+        let trouble = self.0.node.out_of_service();
+        trouble.map_or(Ok(()), |why| Err(CallRefusal::Refused(why)))
+    }
+
     /// Opens a view in which this node answers for another.
     fn view(&self) -> Result<ReadView, CallRefusal> {
         ReadView::as_is(&self.0.gatherer).map_err(|error| CallRefusal::Refused(error.to_string()))
@@ -199,6 +206,7 @@ impl RpcService for PeerService {
         _: CallingNode,
         request: FetchRequest,
     ) -> Result<FetchReply, CallRefusal> {
+        self.must_be_in_service()?;
         let store = &self.0.node.store;
         let is_swept = request.is_swept;
         let is_purged = match request.purge {
@@ -242,6 +250,7 @@ impl RpcService for PeerService {
 
     async fn find(&self, _: CallingNode, request: FindRequest) -> Result<FindReply, CallRefusal> {
         self.0.node.store.state.note_request();
+        self.must_be_in_service()?;
         let found = find_here(&self.0.gatherer, request).await;
         found.map_err(|error| CallRefusal::Refused(error.to_string()))
     }
@@ -259,6 +268,7 @@ impl RpcService for PeerService {
         mut pages: PageSink<ScanPage>,
     ) -> Result<(), CallRefusal> {
         self.0.node.store.state.note_request();
+        self.must_be_in_service()?;
         let tenure = HomeTenure::begin(&self.0.node, request.homes);
         let cutoff_age_ms = self.0.replica.cutoff_age_ms(&request.homes);
         let stable_at = self.0.replica.stable_at(&request.homes);
@@ -327,10 +337,7 @@ impl RpcService for PeerService {
         request: FollowRequest,
         pages: PageSink<FollowPage>,
     ) -> Result<(), CallRefusal> {
-        // An older copy of a member's disk would give an export or an erasure too few records.
-        if let Some(why) = self.0.node.out_of_service() {
-            return Err(CallRefusal::Refused(why));
-        }
+        self.must_be_in_service()?;
         feed::send_changes(&self.0, request, pages)
             .await
             .map_err(|over| CallRefusal::Refused(over.to_string()))
