@@ -444,6 +444,44 @@ fn a_pin_has_the_access_keys_of_the_cluster_that_was_restored_from_it() {
 }
 
 #[test]
+fn a_restart_does_not_postpone_a_backup() {
+    let site = BackupSite::new();
+    let server = site.serve(&[]);
+    write(&server.url, 0..3);
+    server.terminate();
+    let _server = site.serve(&[]);
+    until("the first backup is made", || {
+        let (code, said) = site.verify();
+        (code == 0).then_some(()).ok_or(said)
+    });
+    assert_eq!(site.restore("restored", &[]).0, 0);
+    assert_eq!(site.claims_in("restored"), [0, 1, 2]);
+}
+
+#[test]
+fn a_pin_among_several_clusters_is_removed_only_by_naming_its_cluster() {
+    let site = BackupSite::new();
+    let server = site.serve(&[]);
+    write(&server.url, 0..3);
+    done(&server, &["backup"]);
+    assert_eq!(site.run(&["backup", "pin", "keep", "--from"]).0, 0);
+    server.terminate();
+    assert_eq!(site.restore("later", &[]).0, 0);
+    let address = site.path("backups");
+    let later = NodeServer::start(site.path("later").as_ref(), &["--backup-address", &address]);
+    done(&later, &["backup"]);
+
+    let (code, said) = site.run(&["backup", "unpin", "keep", "--from"]);
+    let (_, rest) = said.split_once("--cluster ").unwrap();
+    let id = rest.split_whitespace().next().unwrap();
+    assert_eq!(code, 3, "{said}");
+    let (code, said) = site.restore("earlier", &["--cluster", id]);
+    assert!(code == 0 && said.contains("erasures and revoked"), "{said}");
+    let named = ["backup", "unpin", "keep", "--cluster", id, "--from"];
+    assert_eq!(site.run(&named).0, 0);
+}
+
+#[test]
 fn a_data_folder_that_went_back_in_time_reports_what_its_backup_counted() {
     let site = BackupSite::new();
     let server = site.serve(&[]);
@@ -500,6 +538,17 @@ fn a_restore_has_what_was_damaged_after_its_backup_and_counts_what_was_damaged_b
     let report: Value = serde_json::from_str(said.lines().next().unwrap()).unwrap();
     assert_eq!((code, &report["gaps"][0]), (4, &gap.into()), "{said}");
     assert_eq!(site.claims_in("short"), [0, 1, 2, 3, 4, 6, 7, 8, 9, 10, 12]);
+    let restored = NodeServer::start(site.path("short").as_ref(), &[]);
+    until("the restored node remembers its gap", || {
+        let (_, status) = get(
+            &client(),
+            &format!("{}/v1/admin/status", restored.admin_url),
+        );
+        status
+            .contains("restore_incomplete")
+            .then_some(())
+            .ok_or(status)
+    });
 }
 
 /// Stores five claims under format version 3 and twelve more under version 4, and erases the first.

@@ -104,7 +104,14 @@ impl StoredBackups {
                 let pinned = location.pin(&pin.name, pin.cluster.as_deref(), at.map(Stamp::ms));
                 let (pinned, point) = pinned.map_err(node_failure)?;
                 let missing = point.partitions_not_backed_up;
-                Ok(show_pin("pinned", &pinned, missing, console)?)
+                show_pin("pinned", &pinned, missing, console)?;
+                if at.is_none() {
+                    console.note(
+                        "the pin has a node's latest writes once that node has made its next \
+                         backup; `stemedb backup` makes one now",
+                    );
+                }
+                Ok(())
             }
             Self::Unpin(pin) => {
                 let location = pin.location.open()?;

@@ -117,7 +117,7 @@ codes! {
          leave this node",
         "start the nodes that are down; otherwise import a backup and run `stemedb node repair \
          --accept-loss`: docs/runbooks/restore-from-backup.md";
-        /// The node was restored by a setting, from backups that were incomplete.
+        /// The node was restored from backups that were incomplete.
     RestoreIncomplete: "restore_incomplete", Log, NeedsAttention,
         "reads and writes; answers may lack records without saying so",
         "import the missing records if you can, then delete the file `restore-gaps` in the node's \

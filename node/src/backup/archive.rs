@@ -113,6 +113,8 @@ struct BackupTask {
     backup_at: Duration,
     check_at: Duration,
     tidy_at: Duration,
+    /// Whether the node had no records at its start.
+    began_empty: bool,
     has_pins: bool,
     erase_in_pins_at: Duration,
     /// How many records the node had erased when it last removed them from pinned backups.
@@ -128,6 +130,7 @@ pub(crate) async fn run(backups: NodeBackups, mut orders: mpsc::Receiver<BackupO
         backup_at: now + backups.terms.every,
         check_at: now + RETRY_AFTER,
         tidy_at: now,
+        began_empty: backups.local.reader().counts().records() == 0,
         has_pins: false,
         erase_in_pins_at: now,
         erased_in_pins: 0,
@@ -279,7 +282,13 @@ impl BackupTask {
         let writer = match &mut self.writer {
             Some(writer) if is_check_due => writer.check().await.map(|()| writer)?,
             Some(writer) => writer,
-            none => none.insert(backups.open().await?),
+            none => {
+                let writer = none.insert(backups.open().await?);
+                self.backup_at = self
+                    .backup_at
+                    .min(now + backups.time_until_due(writer, self.began_empty));
+                writer
+            }
         };
         if is_check_due {
             self.check_at = backups.world.clock.monotonic() + writer.check_every();
@@ -360,6 +369,18 @@ impl NodeBackups {
         let writer = BackupWriter::open(repository, setup, &extents).await?;
         self.local.damaged().expect(writer.tallies());
         Ok(writer)
+    }
+
+    /// How long after a start the next backup is due. A restart must not postpone it.
+    fn time_until_due(&self, writer: &BackupWriter, began_empty: bool) -> Duration {
+        let Some(taken_at_ms) = writer.newest_at_ms() else {
+            return match began_empty {
+                true => self.terms.every,
+                false => Duration::ZERO,
+            };
+        };
+        let age_ms = self.world.clock.wall_ms().saturating_sub(taken_at_ms);
+        (self.terms.every).saturating_sub(Duration::from_millis(age_ms))
     }
 
     /// Captures the node's current contents, including every record that it has acknowledged.

@@ -226,6 +226,11 @@ impl BackupWriter {
         Ok(())
     }
 
+    /// When the newest backup began, if there is one.
+    pub(super) fn newest_at_ms(&self) -> Option<u64> {
+        Some(self.newest.as_ref()?.head.taken_at_ms)
+    }
+
     /// The record counts in the newest backup, unless a copy of this node may have made it.
     pub(super) fn tallies(&self) -> Vec<RecordTally> {
         let own = self.newest.iter().filter(|newest| !newest.head.is_shared);

@@ -1,5 +1,6 @@
 //! The commands that work on backups themselves, and need no node: verify, list, pin and unpin.
 
+use crate::backup::fetch::find_all;
 use crate::backup::points::{self, PinError, RestorePoint};
 use crate::backup::verify::{VerifyReport, verify};
 use crate::backup::{BackupKeys, BackupPin, BackupRepository, RepositoryError};
@@ -90,10 +91,20 @@ impl BackupLocation {
     ///
     /// # Errors
     ///
-    /// [`NodeFailure::Refused`] unless exactly one pin has that name.
+    /// [`NodeFailure::Refused`] unless exactly one pin has that name, or if the location has
+    /// backups of another cluster too and `cluster` is not given.
     pub fn unpin(&self, name: &str, cluster: Option<&str>) -> Result<BackupPin, NodeFailure> {
         self.runtime.block_on(async {
             let pin = points::find_pin(&self.repository, name, cluster).await?;
+            let found = find_all(&self.repository).await.map_err(unreadable)?;
+            let mut clusters = found.iter().filter_map(|it| it.head.cluster.as_ref());
+            if cluster.is_none() && clusters.any(|id| *id != pin.cluster) {
+                return Err(NodeFailure::Refused(format!(
+                    "this location holds backups of several clusters: to remove the pin {name}, \
+                     confirm its cluster with --cluster {}",
+                    pin.cluster
+                )));
+            }
             self.repository.remove_pin(&pin).await.map_err(unreadable)?;
             Ok(pin)
         })

@@ -22,7 +22,7 @@ use crate::backup::reading::{BackupReading, read_backups};
 use crate::backup::survey::SegmentUse;
 use crate::backup::{ControlCopy, RepositoryError};
 use crate::cluster_key::ClusterKeyFile;
-use crate::data_folder::FETCHED_BACKUPS;
+use crate::data_folder::{FETCHED_BACKUPS, RESTORE_GAPS};
 use crate::failure::NodeFailure;
 use crate::founding_file;
 use crate::metrics::NodeMetrics;
@@ -142,6 +142,11 @@ fn restore_if(
         .map_err(|error| cannot(&error))?;
     if downloads.exists() {
         std::fs::remove_dir_all(&downloads).map_err(|error| cannot(&error))?;
+    }
+    if !report.gaps.is_empty() {
+        // The node reports this file as a finding, since an exit code is soon forgotten.
+        let gaps = report.gaps.join("; ") + "\n";
+        std::fs::write(folder.join(RESTORE_GAPS), gaps).map_err(|error| cannot(&error))?;
     }
     keep_founder(disk, folder, &restoration.identity).map_err(|error| cannot(&error))?;
     Ok(report)
@@ -315,7 +320,13 @@ impl<'a> NodeRestoration<'a> {
     ) -> Result<RestoreReport, NodeFailure> {
         let mut store = self.open_store(&fetched.selection.chosen.control)?;
         let until = fetched.selection.until.unwrap_or(Stamp::MAX);
-        let mut union = RestoredUnion::new(self.world, &mut store, &fetched.reading, until);
+        let mut union = RestoredUnion::new(
+            self.world,
+            self.settings,
+            &mut store,
+            &fetched.reading,
+            until,
+        );
         let united = union.unite(&fetched.segments, &fetched.ordered, progress);
         united.map_err(|error| cannot(error.as_ref()))?;
         let unusable = union.unusable;
@@ -356,7 +367,7 @@ impl FetchedBackups {
             chosen,
             further,
             until,
-            predecessor,
+            warning,
         } = &self.selection;
         let later = (further.later.iter()).filter(|_| further.later_use == SegmentUse::Records);
         let readable = later.filter(|backup| backup.problem.is_none());
@@ -371,7 +382,7 @@ impl FetchedBackups {
         let cluster = chosen.control.cluster.as_ref();
         let entries = chosen.control.entries.keys();
         let keys = entries.filter(|name| name.starts_with(client_keys::ENTRIES));
-        let left_out = self.reading.left_out.iter().chain(predecessor).cloned();
+        let left_out = self.reading.left_out.iter().chain(warning).cloned();
         RestoreReport {
             gaps: self.reading.gaps.iter().map(ToString::to_string).collect(),
             backups: times.into_iter().collect(),

@@ -19,8 +19,8 @@ pub(super) struct RestoreSelection {
     pub(super) chosen: ChosenBackups,
     pub(super) further: FurtherBackups,
     pub(super) until: Option<Stamp>,
-    /// Names an earlier cluster that the operator may have meant.
-    pub(super) predecessor: Option<String>,
+    /// Names an earlier or a later cluster whose backups were not read.
+    pub(super) warning: Option<String>,
 }
 
 /// Selects the backups that match the options. `found` has the newest backup of each node.
@@ -39,7 +39,8 @@ pub(super) async fn select(
     let chosen = choice::choose(found, cluster).map_err(NodeFailure::Refused)?;
     let is_ambiguous = order.until.is_some() && cluster.is_none();
     Ok(RestoreSelection {
-        predecessor: describe_predecessor(&chosen, found).filter(|_| is_ambiguous),
+        warning: describe_successor(&chosen, found)
+            .or_else(|| describe_predecessor(&chosen, found).filter(|_| is_ambiguous)),
         chosen,
         further: FurtherBackups::of_newest(),
         until: order.until,
@@ -73,7 +74,7 @@ async fn select_pinned(
             ..FurtherBackups::of_newest()
         },
         until: Some(Stamp::end_of_ms(pin.at_ms)),
-        predecessor: None,
+        warning: None,
     })
 }
 
@@ -90,6 +91,17 @@ fn take_access_keys(chosen: &mut ChosenBackups, successors: &[FoundBackup]) {
         entries.extend(keys.filter(|(name, _)| is_key(name)));
         chosen.control_at_ms = latest.control_at_ms;
     }
+}
+
+/// Warns if another cluster has replaced `chosen`. Its erasures are not applied, since it may have
+/// been a test, and naming the earlier cluster is then the only way to get those records back.
+fn describe_successor(chosen: &ChosenBackups, found: &[FoundBackup]) -> Option<String> {
+    let successors = choice::successors(chosen, found);
+    let id = successors.iter().find_map(|it| it.head.cluster.as_ref())?;
+    Some(format!(
+        "cluster {id} has since replaced this one. Its erasures and revoked access keys do not \
+         apply here: repeat them before clients reach the new node"
+    ))
 }
 
 /// Says which cluster `chosen` was restored from, if that one has backups here too.
@@ -130,6 +142,6 @@ async fn select_named(
         chosen: choice::accept(named, found).map_err(NodeFailure::Refused)?,
         further,
         until: order.until,
-        predecessor: None,
+        warning: None,
     })
 }

@@ -5,7 +5,6 @@
 
 use super::{RestoreOrder, restore_if};
 use crate::backup::choice::{ChosenBackups, FoundBackup};
-use crate::data_folder::RESTORE_GAPS;
 use crate::failure::NodeFailure;
 use crate::settings::Settings;
 use model::Stamp;
@@ -32,9 +31,6 @@ pub(in crate::serve) fn restore(settings: &Settings) -> Result<(), NodeFailure> 
     if !report.gaps.is_empty() {
         let gaps = report.gaps.join("; ");
         tracing::error!("the restore is incomplete: {gaps}");
-        // Nobody sees an exit code here, so the node reports this file as a finding.
-        std::fs::write(settings.data_dir.join(RESTORE_GAPS), gaps + "\n")
-            .map_err(|error| NodeFailure::of("cannot note what the restore lacks", &error))?;
     }
     (report.left_out.iter()).for_each(|sentence| tracing::warn!("{sentence}"));
     tracing::info!(

@@ -7,11 +7,14 @@ use super::RestoreFault;
 use super::download::DownloadedSegment;
 use crate::backup::reading::BackupReading;
 use crate::erasure::subject::subjects_of;
+use crate::settings::Settings;
 use model::acceptance::{KeyCache, accept_batch_with};
 use model::canonical::signatures_digest;
 use model::{Envelope, ErasedRecord, Record, RecordId, Stamp, StoreRole};
 use node_world::World;
+use std::sync::Arc;
 use storage::log::{Frame, RecordFrame, SEGMENT_BYTES_LIMIT, frames_in_copy};
+use storage::space::{DiskReserve, DiskWork, estimate_index_bytes};
 use storage::store::{IdLookup, IncomingRecord, MergeOutcome, RecordSource, StoreWriter};
 use storage::stored::StoredRecord;
 
@@ -21,6 +24,7 @@ const PAGE: usize = 1_024;
 /// Copies the records of several logs to one store.
 pub(super) struct RestoredUnion<'a> {
     world: &'a World,
+    settings: &'a Settings,
     store: &'a mut StoreWriter,
     reading: &'a BackupReading,
     /// Records stamped after this time are not restored.
@@ -35,12 +39,14 @@ pub(super) struct RestoredUnion<'a> {
 impl<'a> RestoredUnion<'a> {
     pub(super) fn new(
         world: &'a World,
+        settings: &'a Settings,
         store: &'a mut StoreWriter,
         reading: &'a BackupReading,
         until: Stamp,
     ) -> Self {
         Self {
             world,
+            settings,
             store,
             reading,
             until,
@@ -153,6 +159,13 @@ impl<'a> RestoredUnion<'a> {
 
     /// Verifies the queued records, and stores them.
     fn merge(&mut self) -> Result<(), RestoreFault> {
+        // The first check knew only the number of records, and long subjects need a larger index.
+        let disk = Arc::clone(&self.world.disk);
+        let reserve = DiskReserve::new(disk, self.settings.disk_free_bytes_min);
+        let page_bytes = estimate_index_bytes(self.page.len() as u64);
+        for folder in [self.settings.wal_folder(), self.settings.db_folder()] {
+            reserve.check(DiskWork::Restore, &folder, page_bytes)?;
+        }
         let (stamps, envelopes): (Vec<_>, Vec<_>) = self.page.drain(..).unzip();
         let accepted = accept_batch_with(envelopes, &mut self.keys);
         self.unusable += accepted.iter().filter(|it| it.is_err()).count() as u64;
