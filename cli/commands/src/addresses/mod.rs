@@ -106,7 +106,7 @@ impl AddressPair<'_> {
                     let refusal = format!("{doubt}. Nothing was done{remedy}");
                     return Err(CommandFailure::Failed(refusal));
                 }
-                if admin_origin != AddressOrigin::Flag {
+                if admin_origin != AddressOrigin::Flag || !purpose.only_inspects {
                     warn(&doubt);
                 }
             }

@@ -119,7 +119,7 @@ impl EraseCommand {
         let mut answer = match is_preview || self.no_wait {
             true => ask()?,
             false => {
-                ErasureAnswer::read(until_done(ask, || shortages(client), console)?, is_subject)?
+                ErasureAnswer::read(until_done(ask, || obstacles(client), console)?, is_subject)?
             }
         };
         let history = leftovers::history_files(target, &subjects);
@@ -293,7 +293,7 @@ fn until_done(
         if pause == PAUSE_MAX && shown_obstacles.is_empty() {
             shown_obstacles = obstacles();
         }
-        if !answer.report.in_files_of.is_empty() {
+        if !(answer.report.in_files_of.is_empty() && answer.report.in_backups_of.is_empty()) {
             left.extend(shown_obstacles.iter().cloned());
         }
         if left != reported {
@@ -324,17 +324,22 @@ fn until_done(
     Ok(answer.json)
 }
 
-/// A line for each shortage of disk space that holds up the work of a node. The erasure goes on if
+/// A line for each node that lacks disk space, or cannot write its backups. The erasure goes on if
 /// the status cannot be read.
-fn shortages(admin: &NodeClient) -> Vec<String> {
+fn obstacles(admin: &NodeClient) -> Vec<String> {
     let status = get::<StatusReport>(admin, "/v1/admin/status");
     let findings = status.ok().and_then(|it| it.findings).unwrap_or_default();
-    let lacking = findings.iter().filter(|it| it.code == "space_lacking");
+    let is_obstacle =
+        |it: &&ReportedFinding| ["space_lacking", "backup_failed"].contains(&it.code.as_str());
     let line = |it: &ReportedFinding| {
         let node = it.node_id.as_ref()?;
         Some(harmless(&format!("node {node}: {}", it.what)))
     };
-    lacking.filter_map(line).collect()
+    findings
+        .iter()
+        .filter(is_obstacle)
+        .filter_map(line)
+        .collect()
 }
 
 fn show_preview(
