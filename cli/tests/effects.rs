@@ -152,7 +152,7 @@ fn import(node: &NodeFolder) -> String {
 fn only_its_source_takes_back_the_undo_of_an_import() {
     let node = node_with_keys();
     let hints = import(&node);
-    let with_url = format!("stemedb import --undo a-1 --url {}\n", node.node.url);
+    let with_url = format!("its database: --url {}\n", node.node.url);
     assert!(hints.contains("stemedb imports undo a-1\n") && hints.contains(&with_url));
     node.run("import --undo a-1");
     let answer = || node.json("query p://x height")["result"]["answers"][0].clone();
@@ -308,4 +308,114 @@ fn a_claim_says_that_it_ends_a_decision_or_replaces_dated_claims_and_the_advice_
         "replaces your dated claims",
     );
     assert_eq!(winner("geo://b city --valid-at 2019-06-01"), "Rome");
+}
+
+/// Runs a command that must be refused, and expects `text` in its message.
+#[track_caller]
+fn refuses(node: &NodeFolder, line: &str, text: &str) {
+    let output = node.output(line);
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(
+        !output.status.success() && said.contains(text),
+        "{line}: {output:?}"
+    );
+}
+
+/// Links a new key to `owner`. Returns the flags that sign with it, and its id.
+fn linked_to(node: &NodeFolder, owner: &str) -> (String, String) {
+    let key_of = |name: &str| {
+        let shown = node.json(&format!("identity show {name}"));
+        shown["agent_id"].as_str().unwrap().to_owned()
+    };
+    let name = format!("second --key-dir of-{owner}");
+    node.run(&format!(
+        "identity join {name} --identity {}",
+        key_of(owner)
+    ));
+    let key = key_of(&name);
+    node.run(&format!("identity link {key} --key {owner}"));
+    (format!("--key {name}"), key)
+}
+
+#[test]
+fn a_revoked_or_blocked_key_is_told_that_it_changes_nothing() {
+    let node = node_with_keys();
+    let own = id(&node, "assert a://1 p v --key ann");
+    let other = id(&node, "assert a://1 p w --key bob");
+    let (second, key) = linked_to(&node, "ann");
+    let vote = |claim: &str| format!("record add vote {claim} 1 {second}");
+    says(&node, &vote(&own), &["without effect", "its own claim"]);
+    node.run(&format!("identity revoke {key} --key ann"));
+    for line in [vote(&other), format!("retract {own} {second}")] {
+        says(&node, &line, &["without effect", "is revoked"]);
+    }
+    refuses(
+        &node,
+        &format!("record value forget a://1 {second}"),
+        "is revoked",
+    );
+    node.run("agent block bob");
+    refuses(&node, "retract a://1 p --key bob", "agent unblock");
+}
+
+#[test]
+fn only_a_curator_in_office_is_told_that_a_decision_ends() {
+    let node = node_with_keys();
+    let decided = node.json("decide hr://1 p D --reason so --key tom");
+    let decision = decided["ids"][0].as_str().unwrap();
+    let (second, _) = linked_to(&node, "tom");
+    says(
+        &node,
+        &format!("retract {decision} {second}"),
+        &["no curator itself"],
+    );
+    refuses(
+        &node,
+        &format!("retract hr://1 p {second}"),
+        "no curator itself",
+    );
+    let stated = node.run(&format!("assert hr://1 p F {second}"));
+    assert!(!stated.contains("ends your decision"), "{stated}");
+    let own = id(&node, &format!("assert hr://2 p own {second}"));
+    refuses(
+        &node,
+        &format!("record quarantine add {own} --key tom"),
+        "your own claim",
+    );
+    let elsewhere = id(&node, "assert geo://1 p v --key ann");
+    let line = format!("record quarantine add {elsewhere} --key tom");
+    refuses(&node, &line, "each old and new prefix");
+    node.run("agent curator remove tom");
+    refuses(&node, "retract hr://1 p D --key tom", "you have retired");
+}
+
+#[test]
+fn an_effect_names_no_change_that_did_not_happen() {
+    let node = node_with_keys();
+    let claim = id(&node, "assert a://1 p v --key ann");
+    let retraction = id(&node, &format!("retract {claim} --key ann"));
+    let in_vain = id(&node, &format!("retract {retraction} --key cat"));
+    says(
+        &node,
+        &format!("retract {in_vain} --key cat"),
+        &["nothing to take back"],
+    );
+    node.run("predicate set p --lens recency --key cat");
+    let backdated = "predicate set p --lens consensus --timestamp 2020-01-01 --key cat";
+    says(
+        &node,
+        backdated,
+        &["without effect", "the newer definition"],
+    );
+    node.run("assert a://2 p v --key ann");
+    says(&node, "gold add a://3 p G --key cat", &["has no claim yet"]);
+}
+
+#[test]
+fn revoking_the_last_active_key_says_that_the_retired_ones_return() {
+    let node = node_with_keys();
+    let (_, key) = linked_to(&node, "ann");
+    node.run(&format!("identity succeed {key} --key cat"));
+    let warned = node.warns(&format!("identity revoke {key} --key cat"));
+    assert!(warned.contains("become active again"), "{warned}");
 }

@@ -54,7 +54,9 @@ export async function correct(question, like) {
       return acting((it) => it[verb](question.subject, predicate, valueOf({ object }), terms));
     });
   });
-  if (receipt) toast("Signed and stored. ", receipt.answer?.explanation);
+  const excluded = receipt?.answer?.excluded?.find(({ claim }) => claim.id === receipt.id);
+  if (excluded) toast("Stored, but it does not count. ", excluded.explanation);
+  else if (receipt) toast("Signed and stored. ", receipt.answer?.explanation);
   return Boolean(receipt);
 }
 

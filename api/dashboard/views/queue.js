@@ -218,8 +218,8 @@ export class Queue {
     if (open.length <= ROWS_AHEAD) this.onNearEnd();
     const undo = this.#undo = async () => {
       this.#undo = undefined;
-      const { retract } = await import("../signing/records.js");
-      for (const id of ids) await retract(id, subject, "undone");
+      const records = await import("../signing/records.js");
+      await records.undo(ids.map((id) => ({ id, subject })), "undone");
       this.#entries = this.#entries.filter((other) => other !== next);
       if (next) next.element.remove();
       this.#setSettled(entry.dispute, false);

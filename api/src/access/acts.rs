@@ -5,9 +5,10 @@ use super::guard::GuardedDatabase;
 use crate::database::{ActError, ActPlan, ActRound, EffectPlan, ReadError};
 use crate::problem::RequestFault;
 use api_types::acts::ActOrder;
-use model::acts::{ActKind, ClaimEffect};
+use model::acts::{ActDraft, ActKind, ClaimEffect};
+use model::lens::DECISION_META_KEY;
 use model::record::Subject;
-use model::{Question, RecordId};
+use model::{AgentId, Question, RecordId};
 
 impl GuardedDatabase<'_> {
     /// Calls [`crate::database::DatabaseReads::draft`] with the key's rights. A `say` act needs
@@ -48,7 +49,39 @@ impl GuardedDatabase<'_> {
         for drafted in &round.draft.retractions {
             self.must_write_on(&drafted.target.subject)?;
         }
+        if !act.kind.states()
+            && let Some(why) = Box::pin(self.why_void(act.agent, &round.draft)).await?
+        {
+            return Err(RequestFault::Conflict(format!(
+                "nothing is retracted: {why}"
+            )));
+        }
         Ok(round)
+    }
+
+    /// Explains why the drafted retractions would not count if `agent` signed them.
+    async fn why_void(
+        self,
+        agent: AgentId,
+        draft: &ActDraft,
+    ) -> Result<Option<String>, RequestFault> {
+        if draft.retractions.is_empty() {
+            return Ok(None);
+        }
+        if let Some(why) = self.why_barred(&[agent]).await {
+            return Ok(Some(why));
+        }
+        let own_keys = self.linked_keys(agent).await?;
+        let curators = self.curators();
+        let targets = draft.retractions.iter().map(|it| &it.target);
+        let mut decisions = targets.filter(|it| it.meta.get(DECISION_META_KEY).is_some());
+        Ok(decisions.find_map(|decision| {
+            let why = curators.why_out_of_office(&[agent], &own_keys, &decision.clone().into())?;
+            Some(format!(
+                "your claim on {} is a decision, and {why}",
+                decision.predicate
+            ))
+        }))
     }
 
     /// Calls [`crate::database::DatabaseReads::claim_effect`] if the key may read the question.

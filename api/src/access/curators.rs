@@ -13,6 +13,7 @@ use crate::problem::RequestFault;
 use api_types::access::SubjectScope;
 use api_types::admin::{LearningMode, LearningOrder};
 use api_types::answer::AgentLimit;
+use model::identities::KeyState;
 use model::lens::{AuthorStanding, ExclusionReason};
 use model::record::{Import, Subject};
 use model::{AgentId, Envelope, Question, RecordBody, RecordId, Stamp};
@@ -39,9 +40,27 @@ impl CuratorReaches {
         self.when(agents, Stamp::ZERO).next().is_some() && self.of(agents).next().is_none()
     }
 
+    /// Explains why `signers` cannot take back a `record` that a curator of their own identity has
+    /// signed, such as a decision. `own_keys` are all keys of that identity.
+    pub(crate) fn why_out_of_office(
+        &self,
+        signers: &[AgentId],
+        own_keys: &[AgentId],
+        record: &RecordBody,
+    ) -> Option<&'static str> {
+        if self.have_retired_from(signers, record) {
+            return Some("you have retired as a curator, so a curator in office must do this");
+        }
+        let ever_curated = |keys| self.when(keys, Stamp::ZERO).any(|it| it.takes(record));
+        (ever_curated(own_keys) && !ever_curated(signers)).then_some(
+            "your signing key is linked to a curator's, but is no curator itself. Sign with a \
+             curator's key (`--key`)",
+        )
+    }
+
     /// Whether one of `agents` has retired from the subjects of `record`, and none is in office
     /// there. Such an agent may still curate other subjects.
-    pub(crate) fn have_retired_from(&self, agents: &[AgentId], record: &RecordBody) -> bool {
+    fn have_retired_from(&self, agents: &[AgentId], record: &RecordBody) -> bool {
         let curated_at = |time| self.when(agents, time).any(|reach| reach.takes(record));
         self.have_retired(agents)
             || (record.subjects() != [None, None]
@@ -71,7 +90,17 @@ impl GuardedDatabase<'_> {
 
     /// Returns why records that these agents sign together now would not count, or `None` if they
     /// would.
-    pub(crate) fn why_barred(self, agents: &[AgentId]) -> Option<String> {
+    pub(crate) async fn why_barred(self, agents: &[AgentId]) -> Option<String> {
+        for agent in agents {
+            let linked = self.database.identities(IdentityPlan::of_key(*agent)).await;
+            let mut keys = (linked.iter().flat_map(|it| &it.identities)).flat_map(|it| &it.keys);
+            if keys.any(|it| *it == (*agent, KeyState::Revoked)) {
+                return Some(format!(
+                    "the signing key is revoked. Sign with another key of the source, which \
+                     `stemedb identity whois {agent}` shows"
+                ));
+            }
+        }
         let standing = self.database.standing();
         agents.iter().find_map(|agent| {
             let bar = standing.admission.bar::<AgentId>(&[*agent], Stamp::MAX)?;
@@ -91,7 +120,7 @@ impl GuardedDatabase<'_> {
     /// Returns the limit on the claims that `key` signs now; `None` if there is none, or if it
     /// cannot be read.
     pub(crate) async fn limit_of(self, key: AgentId) -> Option<AgentLimit> {
-        if let Some(why) = self.why_barred(&[key]) {
+        if let Some(why) = self.why_barred(&[key]).await {
             return Some(AgentLimit {
                 tier: None,
                 explanation: format!("Its claims have no effect: {why}."),

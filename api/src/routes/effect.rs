@@ -4,13 +4,13 @@
 //! Finding the effect costs a read of the record's target, so it is reported only on request.
 
 use super::App;
-use super::rule_reach::{is_unclaimed, why_idle};
+use super::rule_reach::{first_question_with, is_unclaimed, why_idle};
 use crate::access::GuardedDatabase;
 use crate::database::{IdentityPlan, JudgingRecord, ListedRule, RecordTrace, SubmitError};
 use crate::problem::RequestFault;
 use api_types::access::SubjectScope;
 use api_types::answer::{ReplacedClaim, WriteEffect};
-use model::acts::ClaimEffect;
+use model::acts::{ClaimEffect, OwnClaim, OwnClaims};
 use model::canonical::{canonical_bytes, id_of};
 use model::identities::KeyState;
 use model::lens::{DECISION_META_KEY, ExclusionReason};
@@ -33,7 +33,8 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
         envelope.body(),
         RecordBody::Vote(_) | RecordBody::Retraction(_)
     );
-    if is_judgement && let Some(why) = app.database().ok()?.why_barred(authors) {
+    let barred = Box::pin(app.database().ok()?.why_barred(authors)).await;
+    if is_judgement && let Some(why) = barred {
         return Some(WriteEffect::none(why));
     }
     if is_judgement && !app.database().ok()?.may_read(envelope.body()) {
@@ -46,11 +47,14 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
                 predicate: claim.predicate.clone(),
             };
             let database = app.database().ok()?;
-            let found = database.claim_effect(id, question).await.ok()?;
+            let mut found = database.claim_effect(id, question).await.ok()?;
+            if let Some(found) = &mut found {
+                Box::pin(spare_decisions(database, authors, &mut found.replaced)).await;
+            }
             let is_decision = claim.meta.get(DECISION_META_KEY).is_some();
             let mut effect = WriteEffect {
                 by_curator: is_decision.then(|| is_curated(database, envelope.body())),
-                ..of_claim(database, claim, found)
+                ..of_claim(claim, found, barred)
             };
             if effect.counts {
                 if effect.by_curator == Some(false) {
@@ -69,7 +73,12 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
                 .database()
                 .ok()?
                 .record(vote.target, Some(vote.subject.clone()));
-            of_vote(vote, target.await.map(|target| target.envelope))
+            let target = target.await.map(|target| target.envelope);
+            let mut voters = Vec::new();
+            for voter in authors {
+                voters.push(Box::pin(keys_of(app.database().ok()?, &[*voter])).await?);
+            }
+            of_vote(vote, &voters, target)
         }
         RecordBody::Retraction(retraction) => {
             let traced = app
@@ -135,15 +144,20 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
         | RecordBody::GoldStandard(_)
         | RecordBody::Outcome(_)
         | RecordBody::Opaque(_) => {
+            if let Some(why) = barred {
+                return Some(WriteEffect::none(why));
+            }
             let database = app.database().ok()?;
             let mut effect = of_curated(database, envelope.body())?;
             if effect.counts
-                && let Some(predicate) = described_predicate(envelope.body())
-                && is_unclaimed(database, &predicate).await
+                && let Some(why) = why_outdated(database, envelope.body()).await
             {
-                effect.explanation += &format!(
-                    " But no claim has the predicate {predicate} yet. Check the spelling."
-                );
+                return Some(WriteEffect::none(why));
+            }
+            if effect.counts
+                && let Some(note) = unclaimed(database, envelope.body()).await
+            {
+                effect.explanation += &format!(" But {note}. Check the spelling.");
             }
             let Some(rule) = PredicateRule::of(envelope.body()).filter(|_| effect.counts) else {
                 return Some(effect);
@@ -167,12 +181,57 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
     }
 }
 
-/// The predicate of a definition or a gold standard.
-fn described_predicate(body: &RecordBody) -> Option<Predicate> {
-    if let RecordBody::GoldStandard(gold) = body {
-        return Some(gold.predicate.clone());
+/// Removes the decisions that `signers` cannot end from the claims that their claim replaces.
+async fn spare_decisions(
+    database: GuardedDatabase<'_>,
+    signers: &[AgentId],
+    replaced: &mut OwnClaims,
+) {
+    let is_decision = |it: &OwnClaim| it.claim.meta.get(DECISION_META_KEY).is_some();
+    if !replaced.listed.iter().any(is_decision) {
+        return;
     }
-    Some(body.view::<PredicateDefinition>()?.predicate)
+    let own_keys = keys_of(database, signers).await.unwrap_or_default();
+    let curators = database.curators();
+    let stays = |it: &mut OwnClaim| {
+        let record = it.claim.clone().into();
+        is_decision(it) && (curators.why_out_of_office(signers, &own_keys, &record)).is_some()
+    };
+    replaced.count -= replaced.listed.extract_if(.., stays).count();
+}
+
+/// Explains that a newer definition of a predicate is in force, if `body` is an older one.
+async fn why_outdated(database: GuardedDatabase<'_>, body: &RecordBody) -> Option<String> {
+    let own = body.view::<PredicateDefinition>()?;
+    let reach = database.curators().of(body.authors().as_slice()).next();
+    let defined = database.predicates(reach).await.ok()?;
+    let newer = defined.iter().find(|it| {
+        it.definition.predicate == own.predicate && it.definition.timestamp > own.timestamp
+    })?;
+    Some(format!(
+        "the newer definition {:.8} replaces it. Sign yours again with the present time",
+        newer.id.to_string()
+    ))
+}
+
+/// Says that there is no claim to which a definition or a gold standard could apply.
+async fn unclaimed(database: GuardedDatabase<'_>, body: &RecordBody) -> Option<String> {
+    let predicate = if let RecordBody::GoldStandard(gold) = body {
+        gold.predicate.clone()
+    } else {
+        body.view::<PredicateDefinition>()?.predicate
+    };
+    if is_unclaimed(database, &predicate).await {
+        return Some(format!("no claim has the predicate {predicate} yet"));
+    }
+    let [Some(subject), _] = body.subjects() else {
+        return None;
+    };
+    let mut plan = first_question_with(&predicate).unrelayed();
+    plan.selection.subject = Some(subject.clone());
+    let page = Box::pin(database.query(plan)).await.ok()?;
+    (database.may_read(body) && page.answers.is_empty() && !page.may_be_incomplete)
+        .then(|| "its question has no claim yet, and so no answer".to_owned())
 }
 
 /// Derives the effect of a key link from the state of its key. `None` for an undoing, whose effect
@@ -309,9 +368,6 @@ fn confined_to(database: GuardedDatabase<'_>, signers: &[AgentId]) -> Option<Str
 /// Returns the effect of a record whose kind counts only if a curator signed it.
 fn of_curated(database: GuardedDatabase<'_>, body: &RecordBody) -> Option<WriteEffect> {
     let signers = body.authors().as_slice();
-    if let Some(why) = database.why_barred(signers) {
-        return Some(WriteEffect::none(why));
-    }
     if is_predicate_alias(body) && confined_to(database, signers).is_some() {
         return Some(WriteEffect::none(
             "an alias of a predicate counts only if a curator of all subjects signs it. Sign \
@@ -389,6 +445,12 @@ async fn why_final(
 ) -> Option<String> {
     let retracted = &target.record.envelope;
     if let RecordBody::Retraction(first) = retracted.body() {
+        let is_earlier =
+            |body: &RecordBody| matches!(body, RecordBody::Retraction(it) if **it == *earlier);
+        let mut in_force = target.retractions.iter().filter(|it| it.counts);
+        if !in_force.any(|it| is_earlier(it.record.envelope.body())) {
+            return Some("its target has no effect, so there is nothing to take back".to_owned());
+        }
         return Some(format!(
             "its target restored the record {}, and cannot be retracted. Retract that record again",
             first.target
@@ -449,12 +511,12 @@ fn of_retraction(
     }
     let is_own_claim = is_by_author
         && (target.assertion()).is_some_and(|claim| claim.meta.get(DECISION_META_KEY).is_none());
-    if !is_own_claim && database.curators().have_retired_from(signers, target) {
-        return Some(WriteEffect::none(
-            "you have retired as a curator, so a curator in office must do this",
-        ));
+    let curators = database.curators();
+    let own_keys = if is_by_author { own_keys } else { signers };
+    if !is_own_claim && let Some(why) = curators.why_out_of_office(signers, own_keys, target) {
+        return Some(WriteEffect::none(why));
     }
-    let is_entitled = is_by_author || database.curators().of(signers).any(|it| it.takes(target));
+    let is_entitled = is_by_author || curators.of(signers).any(|it| it.takes(target));
     if is_entitled && target.assertion().is_some() {
         return (!ours.is_empty())
             .then(|| WriteEffect::none("this retraction was itself retracted. Sign a new one"));
@@ -490,13 +552,18 @@ fn unknown_target(fault: &RequestFault) -> Option<WriteEffect> {
     }
 }
 
-fn of_vote(vote: &Vote, target: Result<Envelope, RequestFault>) -> Option<WriteEffect> {
+/// The effect of a vote. `voters` has all keys of each voter's identity.
+fn of_vote(
+    vote: &Vote,
+    voters: &[Vec<AgentId>],
+    target: Result<Envelope, RequestFault>,
+) -> Option<WriteEffect> {
     let target = match target {
         Err(error) => return unknown_target(&error),
         Ok(target) => target,
     };
     let authors = target.body().authors().as_slice();
-    let voters = vote.authors.as_slice();
+    let is_author = |keys: &Vec<AgentId>| keys.iter().any(|key| authors.contains(key));
     let Some(claim) = target.body().assertion() else {
         return Some(WriteEffect::none("the vote's target is not a claim"));
     };
@@ -505,7 +572,7 @@ fn of_vote(vote: &Vote, target: Result<Envelope, RequestFault>) -> Option<WriteE
             "the vote's subject differs from the claim's, which is {}",
             claim.subject
         ))
-    } else if voters.iter().all(|voter| authors.contains(voter)) {
+    } else if voters.iter().all(is_author) {
         WriteEffect::none(
             "a source cannot vote on its own claim. State the claim again with another \
              confidence, or retract it",
@@ -518,12 +585,8 @@ fn of_vote(vote: &Vote, target: Result<Envelope, RequestFault>) -> Option<WriteE
     })
 }
 
-/// The effect of a claim, in words.
-fn of_claim(
-    database: GuardedDatabase<'_>,
-    claim: &Assertion,
-    effect: Option<ClaimEffect>,
-) -> WriteEffect {
+/// The effect of a claim, in words. `barred` says why its signers' records do not count now.
+fn of_claim(claim: &Assertion, effect: Option<ClaimEffect>, barred: Option<String>) -> WriteEffect {
     let Some(effect) = effect else {
         return WriteEffect::none(OUTDATED);
     };
@@ -543,7 +606,6 @@ fn of_claim(
             format!("{value} no longer holds, according to your claim.")
         }
         (Some(reason), _) => {
-            let barred = database.why_barred(claim.authors.as_slice());
             return WriteEffect::none(barred.as_deref().unwrap_or(why_excluded(reason)));
         }
         (None, []) if effect.is_beside_others => {

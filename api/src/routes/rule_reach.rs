@@ -62,7 +62,7 @@ pub(super) async fn is_unclaimed(database: GuardedDatabase<'_>, predicate: &Pred
     page.is_ok_and(|it| it.answers.is_empty() && it.next.is_none() && !it.may_be_incomplete)
 }
 
-fn first_question_with(predicate: &Predicate) -> QueryPlan {
+pub(super) fn first_question_with(predicate: &Predicate) -> QueryPlan {
     let mut plan = QueryPlan {
         limit: NonZeroUsize::MIN,
         valid_at: ValidAt::Any,

@@ -70,7 +70,8 @@ impl RecordName {
                 CommandFailure::Failed("cannot parse the node's response".to_owned())
             }),
             [] => Err(CommandFailure::Refused(format!(
-                "no claim in force matches the id prefix {begin}"
+                "no claim in force matches the id prefix {begin}. Any other record needs its whole \
+                 id: `stemedb query --json` shows that of a retraction as `retracted_by`"
             ))),
             several => {
                 let several: Vec<_> = several.iter().map(|id| short(id)).collect();

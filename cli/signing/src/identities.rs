@@ -65,6 +65,18 @@ pub fn identity_of(client: &NodeClient, key: AgentId) -> Result<AgentId, Command
     Ok(own.and_then(|it| AgentId::from_hex(&it.id)).unwrap_or(key))
 }
 
+/// All keys of the identity for which `key` signs, in hex.
+pub fn keys_of(client: &NodeClient, key: AgentId) -> Result<Vec<String>, CommandFailure> {
+    let mut keys = vec![key.to_string()];
+    if let IdentityLookup::Found(found) = look_up(client, None, Some(key))? {
+        let linked = with_key(&found.identities, key)
+            .into_iter()
+            .flat_map(|it| &it.keys);
+        keys.extend(linked.map(|it| it.key.clone()));
+    }
+    Ok(keys)
+}
+
 /// Finds the identity that has `key`.
 pub fn with_key(identities: &[ShownIdentity], key: AgentId) -> Option<&ShownIdentity> {
     let key = key.to_string();

@@ -99,7 +99,7 @@ pub fn no_curator(consequence: &str, key: &NamedKey) -> CommandFailure {
     let agent = key.agent_id();
     CommandFailure::Refused(format!(
         "{consequence}: this key is not a curator of that subject. Sign with a curator's key \
-         (--key), or ask an operator to run `stemedb agent curator add {agent}`; --prefix there \
-         limits the role to some subjects"
+         (--key), or ask an operator to run `stemedb agent curator add {agent}`. To limit the \
+         role, add a --prefix for each prefix, also for those that the key curates already"
     ))
 }

@@ -30,6 +30,8 @@ pub(super) struct ImportedSubjects {
 pub(super) struct ChangedAnswers {
     /// The time since which changes were counted.
     since: String,
+    /// The address of the database, as a word of a command.
+    url: String,
     counts: ChangeCounts,
     /// True if the counts may be incomplete, for example after a timeout or a node failure.
     is_partial: bool,
@@ -86,6 +88,7 @@ impl ImportedSubjects {
                     });
                 };
                 let so_far = changed.get_or_insert_with(|| ChangedAnswers {
+                    url: terminal::text::shell_word(client.url()),
                     since: since.clone(),
                     counts: ChangeCounts::default(),
                     is_partial: false,
@@ -135,7 +138,7 @@ impl ChangedAnswers {
     }
 
     fn changes(&self) -> String {
-        let since = &self.since;
+        let Self { since, url, .. } = self;
         let ChangeCounts {
             new, changed, gone, ..
         } = self.counts;
@@ -151,6 +154,6 @@ impl ChangedAnswers {
                 grouped(gone),
             ),
         };
-        format!("{line}; `stemedb show changes --from {since}` lists them")
+        format!("{line}; `stemedb show changes --from {since} --url {url}` lists them")
     }
 }

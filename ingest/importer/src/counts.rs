@@ -137,7 +137,9 @@ impl SourceCounts {
     /// Renders a table of the sources, most claims first; `None` if there are no sources.
     pub(super) fn table(&self, console: &CommandConsole<'_>) -> Option<String> {
         let sources = self.largest_first();
-        let mut table = console.table(&["source", "tier", "claims"]);
+        let mut table = console.table(&[]);
+        // The table goes to standard error, where escape sequences are printed as text.
+        table.set_header(["source", "tier", "claims"]);
         for (_, source) in sources.iter().take(SOURCES_SHOWN) {
             let classes: Vec<_> = source.classes.iter().copied().collect();
             let cells = [

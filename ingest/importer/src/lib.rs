@@ -447,13 +447,14 @@ impl ImportCommand {
         if let Some(name) = undo.filter(|_| has_notes) {
             // The URL keeps a pasted command away from another database.
             let url = shell_word(client.url());
-            let command = format!("stemedb import --undo {name} --url {url}");
             if console.progress {
-                tell(format_args!("to undo it: {command}"));
+                tell(format_args!(
+                    "to undo it: stemedb import --undo {name} --url {url}"
+                ));
             } else {
-                // Scripts parse the name at the end of this line.
+                // Scripts take the name from the end of the only line that says "undo".
                 tell(format_args!("to undo it: stemedb imports undo {name}"));
-                tell(format_args!("or, with its database named: {command}"));
+                tell(format_args!("its database: --url {url}"));
             }
         }
         result?;

@@ -96,6 +96,7 @@ impl LinkCommand {
             } => linker(new)?.succeed(*replaces, *leaked)?,
             Self::Revoke(ended) => {
                 let linker = linker(ended)?;
+                linker.warn_of_returning_keys();
                 linker.end(linker.key, KeyChange::Revoke)?
             }
             Self::Unlink(linked) => linker(linked)?.unlink()?,
@@ -255,6 +256,22 @@ impl<'a> KeyLinker<'a> {
             (Some(old), true) => self.end(old, KeyChange::Revoke),
             (Some(old), false) => self.end(old, KeyChange::Retire),
             (None, _) => Ok(self.key),
+        }
+    }
+
+    /// Warns if revoking the key leaves only retired keys, which then become active again.
+    fn warn_of_returning_keys(&self) {
+        let others = self
+            .members
+            .keys
+            .iter()
+            .filter(|it| it.key != self.key.to_string());
+        let has = |state: KeyState| others.clone().any(|it| it.state == state.as_str());
+        if has(KeyState::Retired) && !has(KeyState::Active) {
+            terminal::console::warn(
+                "this is the source's last active key, so its retired keys become active again. \
+                 They retire once you admit a new key with `stemedb identity link`",
+            );
         }
     }
 

@@ -76,24 +76,25 @@ impl Curator<'_> {
             signed_line(body.for_format(self.format)?, self.key)
         };
         let (_, line) = sign().map_err(|refusal| refused(&refusal))?;
+        let mut explanation = String::new();
         for attempt in 0..LOOKS {
             let receipt: Receipt = understood(self.post(&line)?.taken()?)?;
-            let counts = receipt.effect.map(|effect| effect.counts);
+            let Some(effect) = receipt.effect.filter(|effect| !effect.counts) else {
+                return Ok(());
+            };
+            explanation = effect.explanation;
             // "No effect" can also mean that an owner does not have the claim yet, or that it was
             // erased.
             let claim = format!("/v1/records/{}", mark.claim);
-            let is_gone = || Ok::<_, CommandFailure>(self.client.get(&claim, &[])?.status == 410);
-            if counts != Some(false) || is_gone()? {
+            if self.client.get(&claim, &[])?.status == 410 {
                 return Ok(());
             }
             if attempt + 1 < LOOKS {
                 std::thread::park_timeout(WAIT);
             }
         }
-        let agent = self.key.agent_id();
-        Err(CommandFailure::Refused(format!(
-            "the change was recorded without effect, since {agent} is not a curator of this \
-             subject: `stemedb agent curator add {agent} --prefix PREFIX` grants that role"
+        Err(CommandFailure::Refused(terminal::text::harmless(
+            &explanation,
         )))
     }
 

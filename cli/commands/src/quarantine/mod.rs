@@ -11,6 +11,7 @@ use api_types::json::parse_envelope;
 use mark::{Curator, Mark};
 use model::{RecordBody, RecordId, Timestamp};
 use serde_json::{Value, json};
+use signing::identities::keys_of;
 use signing::key_folder::KeyFolder;
 use signing::options::{SigningOptions, subject_of};
 use std::path::Path;
@@ -189,8 +190,9 @@ fn set_aside(claim: &ReviewedClaim<'_>) -> Result<(), CommandFailure> {
         .get(&format!("/v1/records/{id}"), &subject)?;
     let record = record.taken()?;
     let authors = record.get("authors").and_then(Value::as_array);
-    let signer = claim.curator.key.agent_id().to_string();
-    if authors.into_iter().flatten().any(|one| *one == *signer) {
+    let own_keys = keys_of(claim.curator.client, claim.curator.key.agent_id())?;
+    let is_own = |author: &Value| own_keys.iter().any(|key| author == key);
+    if authors.into_iter().flatten().any(is_own) {
         return Err(CommandFailure::Refused(format!(
             "{id} is your own claim, which only another curator can set aside: name that key with \
              --key, or retract the claim with `stemedb retract {id}`"

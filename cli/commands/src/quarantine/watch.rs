@@ -8,6 +8,7 @@ use super::mark::{Curator, Mark, RETRIES};
 use super::rules::{ContentRules, FedClaim, OddClaim};
 use model::{RecordId, Timestamp};
 use serde_json::{Value, json};
+use signing::identities::keys_of;
 use signing::options::SigningOptions;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -68,7 +69,8 @@ impl WatchCommand {
             key,
             format,
         });
-        let signer = key.as_ref().map(|key| key.agent_id().to_string());
+        let own_keys = key.as_ref().map(|key| keys_of(client, key.agent_id()));
+        let own_keys = own_keys.transpose()?.unwrap_or_default();
         let month = console.now.ms().saturating_sub(DAYS_DEFAULT * DAY_MS);
         let since = self.since.map_or(month, Timestamp::ms);
         let from = || format!("{since}.0");
@@ -106,7 +108,7 @@ impl WatchCommand {
             let copy = rules.take_overtaken().map(|copy| (copy, OddClaim::Copy));
             for (claim, odd) in copy.into_iter().chain(odd.map(|odd| (claim, odd))) {
                 // Skip the signer's own claims: an author's mark would retract the claim instead.
-                let is_own = signer.as_ref().is_some_and(|id| claim.authors.contains(id));
+                let is_own = own_keys.iter().any(|key| claim.authors.contains(key));
                 if is_own || marked.contains(&claim.id) {
                     continue;
                 }
