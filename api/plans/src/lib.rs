@@ -7,16 +7,17 @@ mod digest;
 mod imports;
 mod merges;
 mod read;
+mod selection;
 
 pub use aliases::{AliasPlan, AliasedNames, CountingAlias};
 pub use conflicts::{ConflictFilter, OpenConflicts, has_verdict, is_settled, needs_no_verdict};
 pub use digest::{DigestedResult, ResultDigest};
 pub use imports::{ImportPlace, ImportsPlan, NextImportPlan};
 pub use merges::{LastMergeStart, MergeQuestion, StoredMerge};
-pub use read::PrintedForm;
 pub use read::{
     AbridgedQuestion, AnswerDetail, AnswerPage, ClaimFilter, ClaimView, ClaimWindow, Consistency,
     DamagedQuestion, DefinedPredicate, ExportPage, ExportPosition, ListedRule, PrintedAnswer,
-    QueryPlan, QuestionSelection, ReadError, RecordError, RelayedAnswer, ResolvedQuestion,
-    RulePlan, StoredEnvelope, UnlistedPast, ValidAt, VoteTarget, WholeList,
+    PrintedForm, QueryPlan, ReadError, RecordError, RelayedAnswer, ResolvedQuestion, RulePlan,
+    StoredEnvelope, UnlistedPast, ValidAt, VoteTarget,
 };
+pub use selection::{QuestionSelection, WholeList};

@@ -1,83 +1,18 @@
 //! Types of reads: requests, answers and errors.
 
-use super::{ConflictFilter, ResultDigest};
+use super::{QuestionSelection, ResultDigest};
 use api_types::access::SubjectScope;
 use api_types::answer::ShownConfirmation;
 use model::lens::{
     ClaimValue, HalfLife, KnownRule, Lens, LensSettings, LensTerms, Millionths,
     RequestedComparison, Resolution, Rule,
 };
-use model::near::SimilarityQuery;
-use model::record::{
-    Assertion, Lifecycle, ModelName, Predicate, PredicateDefinition, SourceClass, Subject, Validity,
-};
-use model::search::SubjectPart;
-use model::{AgentId, Envelope, Question, RecordId, Stamp, SubjectTail, ValidTime};
+use model::record::{Assertion, Lifecycle, PredicateDefinition, SourceClass, Subject, Validity};
+use model::{AgentId, Envelope, Question, RecordId, Stamp, ValidTime};
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::sync::{Arc, OnceLock};
-
-/// Selects the questions of a query. They must match every field that is set; the default selects
-/// all questions.
-#[derive(Clone, Debug, PartialEq, Default)]
-pub struct QuestionSelection {
-    /// The exact subject. Never set together with `prefix`.
-    pub subject: Option<Subject>,
-    /// A byte prefix of the subject.
-    pub prefix: Option<Subject>,
-    /// The last path segments of the subject. Never set together with `near`.
-    pub tail: Option<SubjectTail>,
-    /// Selects only questions with this predicate.
-    pub predicate: Option<Predicate>,
-    /// Only claims similar to this vector or image. The search may miss some matches.
-    pub near: Option<SimilarityQuery>,
-    /// Whether claims under other names of a subject or a predicate count as claims on it.
-    pub follow_aliases: bool,
-    /// The whole list that this selection is one part of, if aliases are followed. An entity with
-    /// names in several parts is shown in only one.
-    pub part_of: Option<WholeList>,
-    /// Only questions with a claim that a curator has quarantined.
-    pub quarantined: bool,
-    /// Only questions whose conflict matches this filter.
-    pub conflicts: Option<ConflictFilter>,
-    /// Further restricts the selection to the subjects in this scope.
-    pub within: SubjectScope,
-}
-
-impl QuestionSelection {
-    /// Whether the selection names both a subject and a predicate.
-    pub fn is_one_question(&self) -> bool {
-        self.subject.is_some() && self.predicate.is_some()
-    }
-
-    /// Whether questions are ordered by similarity rather than by name.
-    pub fn is_ranked(&self) -> bool {
-        self.near.is_some() && self.subject.is_none()
-    }
-
-    /// The model of the selection's vector, if it names one.
-    pub fn model(&self) -> Option<&ModelName> {
-        self.near.as_ref()?.model()
-    }
-
-    /// Narrows the selection to one subject or prefix of the list.
-    pub fn narrow(&mut self, part: SubjectPart) {
-        let prefix = self.prefix.take();
-        self.part_of = self.follow_aliases.then_some(WholeList { prefix });
-        match part {
-            SubjectPart::One(subject) => self.subject = Some(subject),
-            SubjectPart::Beginning(prefix) => self.prefix = Some(prefix),
-        }
-    }
-}
-
-/// The full range of a listing of questions that is split into several queries.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct WholeList {
-    /// The byte prefix shared by the list's subjects.
-    pub prefix: Option<Subject>,
-}
 
 /// Selects the candidate claims, which must match every field that is set. Other claims are listed
 /// neither as candidates nor as excluded, but can still supersede claims. A question with no

@@ -4,9 +4,7 @@ use super::{ClaimFilter, DatabaseFuture, QuestionSelection, ReadError};
 use crate::places::SlotClient;
 use api_types::answer::TableChanges;
 use api_types::json::write_envelope;
-use model::record::{Embedding, KeyLink, Subject, TableEdition};
 use model::{Envelope, RecordBody, RecordId, Stamp};
-use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
@@ -166,75 +164,5 @@ impl FeedPlan {
             && epoch.is_none_or(|wanted| belongs == Some(wanted))
             && source.is_none_or(|wanted| rests_on == Some(wanted))
             && (self.selection.is_about(body) || self.selection.may_rest_on(body))
-    }
-}
-
-impl QuestionSelection {
-    /// Whether a record is of a kind that has no subject, and yet decides which claims count on
-    /// whole subjects.
-    pub(crate) fn may_rest_on(&self, body: &RecordBody) -> bool {
-        let is_global_retraction =
-            matches!(body, RecordBody::Retraction(retraction) if retraction.subject().is_none());
-        self.predicate.is_none()
-            && self.near.is_none()
-            && (is_global_retraction || body.is_of_an_import() || KeyLink::of(body).is_some())
-    }
-
-    /// Whether a table with these prefixes may have a selected subject. No prefix stands for all
-    /// subjects.
-    pub fn meets_table(&self, prefixes: &BTreeSet<Subject>) -> bool {
-        let any = |is_met: &dyn Fn(&str) -> bool| {
-            prefixes.is_empty() || prefixes.iter().any(|it| is_met(it.as_str()))
-        };
-        let covers =
-            |subject: &Subject| any(&|it| TableEdition::prefix_covers(it, subject.as_str()));
-        let meets = |prefix: &Subject| covers(prefix) || any(&|it| it.starts_with(prefix.as_str()));
-        self.subject.as_ref().is_none_or(covers)
-            && self.prefix.as_ref().is_none_or(meets)
-            && self.within.meets_table(prefixes)
-    }
-
-    /// Whether a record is about the selected subjects and predicate.
-    pub(crate) fn is_about(&self, body: &RecordBody) -> bool {
-        let Self {
-            subject,
-            prefix,
-            predicate,
-            near,
-            follow_aliases: _,
-            tail: _,
-            part_of: _,
-            quarantined: _,
-            conflicts: _,
-            within,
-        } = self;
-        let embedded = body.view::<Embedding>().map(|it| it.subject);
-        let (subjects, property): ([Option<&Subject>; 2], _) = match body {
-            RecordBody::Assertion(claim) => ([Some(&claim.subject), None], Some(&claim.predicate)),
-            RecordBody::GoldStandard(gold) => ([Some(&gold.subject), None], Some(&gold.predicate)),
-            RecordBody::Vote(vote) => ([Some(&vote.subject), None], None),
-            RecordBody::Retraction(retraction) => ([retraction.subject(), None], None),
-            RecordBody::Alias(alias) => ([Some(alias.pair.from()), Some(alias.pair.to())], None),
-            RecordBody::Source(_) | RecordBody::Epoch(_) | RecordBody::Outcome(_) => {
-                ([None, None], None)
-            }
-            RecordBody::Opaque(_) => ([embedded.as_ref(), None], None),
-        };
-        let any = |is_meant: &dyn Fn(&Subject) -> bool| {
-            subjects.iter().flatten().any(|subject| is_meant(subject))
-        };
-        within.lists(body)
-            && near
-                .as_ref()
-                .is_none_or(|near| body.assertion().is_some_and(|claim| near.fits_body(claim)))
-            && subject
-                .as_ref()
-                .is_none_or(|wanted| any(&|subject| subject == wanted))
-            && prefix
-                .as_ref()
-                .is_none_or(|prefix| any(&|subject| subject.as_str().starts_with(prefix.as_str())))
-            && predicate
-                .as_ref()
-                .is_none_or(|wanted| property == Some(wanted))
     }
 }

@@ -6,28 +6,19 @@
     clippy::indexing_slicing
 )]
 
-use crate::answer_cache::*;
-use crate::curation::curated::CuratedOutcomes;
-use crate::plan::request;
-use crate::scan::vote_counts::VoteCounts;
 use ed25519_dalek::SigningKey;
-use model::lens::{ExclusionReason, Lens, LensOutcome, RankedClaim, Rule};
 use model::record::{
     Authors, Brief, Confidence, Content, Epoch, EpochSuccession, Lifecycle, Meta, Object, Outcome,
     Predicate, Retraction, Source, SourceClass, Subject, Supersession, Text, Validity, Vector,
     Weight,
 };
 use model::set::SetKey;
-use model::{
-    AgentId, Assertion, Question, Record, RecordBody, RecordId, Stamp, Timestamp, Vote, acceptance,
-};
-use proptest::prelude::*;
+use model::{AgentId, Assertion, Record, RecordBody, RecordId, Timestamp, Vote, acceptance};
+use std::sync::Arc;
 use storage::disk::MemoryDisk;
 use storage::index::IndexEngine;
 use storage::log;
-use storage::store::IdLookup;
-use storage::store::{Store, StoreSettings, StoreSetup, StoreWriter};
-use storage::stored::StoredRecord;
+use storage::store::{Store, StoreReader, StoreSettings, StoreSetup, StoreWriter};
 
 pub const SUBJECTS: [&str; 2] = ["a://one", "a://two"];
 pub const DAY_MS: i64 = 86_400_000;

@@ -254,7 +254,7 @@ impl<'a> ClaimContext<'a> {
     fn rules(&mut self, question: &Question) -> Result<QuestionRules, ContextError> {
         let view = RuleView {
             reader: self.reader,
-            cache: &self.caches.rules,
+            caches: self.caches,
             standing: &self.ruled,
             aliases: self.aliases,
             trial: self.trial,

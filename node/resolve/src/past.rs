@@ -72,7 +72,7 @@ pub(super) fn unlisted(
 
 /// Whether an answer may depend on replaced claims, although each owner found the recent ones
 /// sufficient. `standing` must be narrowed to the question's subject.
-pub(super) fn needs_the_past(found: &ScannedQuestion, standing: &AuthorStanding) -> bool {
+pub fn needs_the_past(found: &ScannedQuestion, standing: &AuthorStanding) -> bool {
     let mut all = std::iter::once(found).chain(&found.companions);
     standing.has(LensFeature::RecentClaims)
         && (joint_choice_needs_the_past(found) || all.any(|it| joins_need_the_past(it, standing)))

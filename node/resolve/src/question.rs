@@ -30,6 +30,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use storage::stored::StoredRecord;
 
 /// The claims on a question as of a time, and their context.
+#[expect(missing_debug_implementations, reason = "it holds a closure")]
 pub struct LoadedQuestion<'a> {
     /// The claims, in the order of their records.
     pub claims: Vec<StoredClaim<'a>>,

@@ -50,6 +50,7 @@ impl ClaimContext<'_> {
 }
 
 /// Tells which claims of the local store are [withdrawn](ExclusionReason::is_withdrawal).
+#[derive(Debug)]
 pub struct WithdrawnClaims<'a> {
     reader: &'a StoreReader,
     caches: &'a ReadCaches,

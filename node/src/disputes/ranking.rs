@@ -214,7 +214,7 @@ impl Ranking {
         for periods in (page.answers).chunk_by(|one, next| one.question == next.question) {
             for (period, answer) in (0..).zip(self.listed(periods)) {
                 self.add(AnswerRank {
-                    weight: Reverse(api::ranking_weight(answer)),
+                    weight: Reverse(api::ranking_weight(&answer)),
                     question: answer.question.clone(),
                     period,
                 });

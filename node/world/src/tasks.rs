@@ -129,7 +129,7 @@ async fn a_task_that_panics_or_returns_has_ended_and_one_that_is_aborted_has_not
 /// Files that may spawn unmonitored tasks, each with its reason: the work ends by itself, or a
 /// caller waits for it.
 #[cfg(test)]
-const UNWATCHED: [(&str, &str); 21] = [
+const UNWATCHED: [(&str, &str); 22] = [
     ("transport/src/accept.rs", "a connection"),
     ("src/access/openness.rs", "a call"),
     (
@@ -158,6 +158,10 @@ const UNWATCHED: [(&str, &str); 21] = [
     (
         "raft/src/runtime.rs",
         "tasks of openraft, which tells when it ends",
+    ),
+    (
+        "src/store/local.rs",
+        "one ceiling of the clock, which the next read asks for again",
     ),
     ("src/feed", "a subscription: its reader is told of its end"),
     ("transport/src/rpc/admission.rs", "a call"),

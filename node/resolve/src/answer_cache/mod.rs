@@ -316,7 +316,7 @@ impl CachedAnswer {
 /// Returns the cache key for a plan. `None` if it is not cacheable: it covers several questions, a
 /// past time, or uses options that are rarely repeated. If the plan follows aliases, the key must
 /// be [extended](JoinedNames::extend_key).
-pub(crate) fn key(plan: &QueryPlan) -> Option<String> {
+pub fn key(plan: &QueryPlan) -> Option<String> {
     let QueryPlan {
         selection,
         filter,

@@ -2,26 +2,16 @@
 
 use crate::answer_cache::*;
 use crate::curation::curated::CuratedOutcomes;
-use crate::fixture::*;
+use crate::fixture::{key, *};
 use crate::plan::request;
 use crate::scan::vote_counts::VoteCounts;
-use ed25519_dalek::SigningKey;
 use model::lens::{ExclusionReason, Lens, LensOutcome, RankedClaim, Rule};
-use model::record::{
-    Authors, Brief, Confidence, Content, Epoch, EpochSuccession, Lifecycle, Meta, Object, Outcome,
-    Predicate, Retraction, Source, SourceClass, Subject, Supersession, Text, Validity, Vector,
-    Weight,
-};
-use model::set::SetKey;
+use model::record::{Authors, Predicate, Source, Subject, Validity};
 use model::{
-    AgentId, Assertion, Question, Record, RecordBody, RecordId, Stamp, Timestamp, Vote, acceptance,
+    AgentId, Assertion, Question, Record, RecordBody, RecordId, Stamp, Timestamp, acceptance,
 };
 use proptest::prelude::*;
-use storage::disk::MemoryDisk;
-use storage::index::IndexEngine;
-use storage::log;
 use storage::store::IdLookup;
-use storage::store::{Store, StoreSettings, StoreSetup, StoreWriter};
 use storage::stored::StoredRecord;
 
 fn written() -> impl Strategy<Value = WrittenChange> {

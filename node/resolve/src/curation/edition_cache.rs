@@ -49,9 +49,10 @@ struct EditionSubset {
 
 /// One source's editions, ready to be applied to its claims.
 #[derive(Debug)]
-pub(crate) struct AuthorEditions {
+pub struct AuthorEditions {
     /// The editions from before format version 4, in order of acceptance.
     pub confirming: Vec<Arc<KnownEdition>>,
+    /// All editions, with the order in which they follow each other.
     pub lineage: EditionLineage,
 }
 

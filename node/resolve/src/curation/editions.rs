@@ -3,9 +3,8 @@
 use super::decisions::is_decision;
 use crate::curation::GlobalView;
 use crate::curation::curated::withdrawals;
-pub(crate) use crate::curation::edition_cache::{
-    ALL_EDITIONS, ALL_IMPORTS, ALL_TABLE_EDITIONS, AuthorEditions, EditionCache,
-};
+pub use crate::curation::edition_cache::{ALL_EDITIONS, ALL_TABLE_EDITIONS, AuthorEditions};
+pub(crate) use crate::curation::edition_cache::{ALL_IMPORTS, EditionCache};
 use crate::error::ContextError;
 use model::basis::DecisionBasis;
 use model::editions::{

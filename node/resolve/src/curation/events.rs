@@ -24,7 +24,7 @@ use storage::stored::StoredRecord;
 const RECORDS_MAX: usize = 500_000;
 
 /// Looks up past changes to a question's context, up to `as_of`.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub struct ContextPast<'a> {
     /// The store.
     pub reader: &'a StoreReader,

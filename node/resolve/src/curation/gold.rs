@@ -55,7 +55,7 @@ fn intact(said: PostedRecords) -> Result<Vec<StoredRecord>, ContextError> {
 }
 
 /// Converts a gold standard to a claim, for an answer in which no other claim states its value.
-pub(crate) fn as_claim(gold: &KnownGold) -> Option<ClaimView> {
+pub fn as_claim(gold: &KnownGold) -> Option<ClaimView> {
     let standard = gold.standard.clone();
     Some(ClaimView {
         confirmed: None,

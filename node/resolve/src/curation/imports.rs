@@ -78,14 +78,22 @@ pub struct ImportEnding {
 /// The details of an [`ImportEnding`].
 #[derive(Debug)]
 pub enum EndingKind {
-    /// A table edition. `signed` counts the claims of the whole edition.
+    /// A table edition.
     Edition {
+        /// The name of the table.
         table: String,
+        /// The edition that this one replaces.
         follows: Option<EditionId>,
+        /// The number of claims in the whole edition.
         signed: u64,
     },
-    /// A list of imported records. `records` counts those of this part.
-    List { records: u64, has_editions: bool },
+    /// A list of imported records.
+    List {
+        /// The number of records in this part.
+        records: u64,
+        /// Whether the import also stored editions.
+        has_editions: bool,
+    },
 }
 
 impl Default for ImportCache {

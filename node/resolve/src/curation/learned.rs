@@ -13,7 +13,7 @@ use crate::derived::{Derived, DerivedValue};
 use crate::error::ContextError;
 use host::lock;
 use model::learning::ReliabilityModel;
-use model::lens::{AuthorStanding, LensFeature};
+use model::lens::LensFeature;
 use model::record::{LearnedPart, LearnedRun, OpaqueKind as _};
 use model::{AgentId, RecordId, Stamp};
 use std::cmp::Reverse;
@@ -45,6 +45,7 @@ pub(crate) struct LearnedCache {
 pub struct RunInForce {
     /// The record of the run.
     pub listed: Arc<ListedRun>,
+    /// The model that the run learned.
     pub model: Arc<ReliabilityModel>,
 }
 

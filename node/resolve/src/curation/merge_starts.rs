@@ -4,13 +4,11 @@ use crate::curation::GlobalView;
 use crate::curation::curated::curation_withdrawals;
 use crate::curation::signer_cache::{ParsedList, SignerCache};
 use crate::error::ContextError;
-use model::lens::AuthorStanding;
 use model::record::{MergeStart, OpaqueKind as _, Subject};
 use model::{AgentId, RecordId, Stamp, Timestamp};
 use plans::LastMergeStart;
 use std::collections::BTreeMap;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
-use storage::store::StoreReader;
 use storage::stored::StoredRecord;
 
 const ALL_STARTS: ReferenceAnchor = ReferenceAnchor::list(MergeStart::LIST.unwrap());

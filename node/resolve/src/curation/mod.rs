@@ -7,7 +7,7 @@ mod edition_cache;
 pub mod editions;
 pub mod events;
 pub(crate) mod global_memo;
-pub(crate) mod gold;
+pub mod gold;
 pub mod identities;
 pub mod imports;
 pub mod judgements;

@@ -5,6 +5,7 @@ use crate::curation::curated::curation_withdrawals;
 use crate::curation::predicates::{Rank, rank};
 use crate::curation::signer_cache::{ParsedList, SignerCache};
 use crate::error::ContextError;
+use crate::scan::ReadCaches;
 use model::lens::{AuthorStanding, KnownRule, LensFeature};
 use model::record::{OpaqueKind as _, Predicate, PredicateRule, RuleTerms, Subject};
 use model::{AgentId, Question, Stamp};
@@ -39,12 +40,12 @@ struct SignedRule {
 }
 
 /// The store, cache and point in time used to look up rules.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub struct RuleView<'a> {
     /// The store.
     pub reader: &'a StoreReader,
-    /// The cache of the rules in the store.
-    pub cache: &'a RuleCache,
+    /// The caches that belong to the store.
+    pub caches: &'a ReadCaches,
     /// The cluster-wide standing of authors, not narrowed to any subject.
     pub standing: &'a AuthorStanding,
     /// The aliases to follow, if any.
@@ -169,7 +170,7 @@ impl RuleLookup {
                 && (view.reader).is_referred_to(ALL_RULES, ReferenceKind::Opaque)?
             {
                 for curator in view.standing.all_curators() {
-                    all.push(view.cache.get(view.reader, *curator, view.as_of)?);
+                    all.push(view.caches.rules.get(view.reader, *curator, view.as_of)?);
                 }
             }
             all.retain(|rules| !rules.by_predicate.is_empty());

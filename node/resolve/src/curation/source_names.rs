@@ -14,7 +14,7 @@ use storage::stored::StoredRecord;
 pub const TITLED_MAX: usize = 1_000;
 
 /// The store, standing and point in time used to look up names. The standing must have identities.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub struct NameView<'a> {
     /// The store.
     pub reader: &'a StoreReader,

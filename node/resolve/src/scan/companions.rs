@@ -15,6 +15,7 @@ use plans::QueryPlan;
 use storage::store::StoreReader;
 
 /// Finds the questions that must be resolved together, under the rules in force at one time.
+#[derive(Debug)]
 pub struct CompanionFinder<'a> {
     view: RuleView<'a>,
     rules: RuleLookup,
@@ -37,7 +38,7 @@ impl<'a> CompanionFinder<'a> {
     ) -> Self {
         let view = RuleView {
             reader,
-            cache: &caches.rules,
+            caches,
             standing,
             aliases: None,
             trial: &[],

@@ -136,8 +136,7 @@ pub struct ReadCaches {
     pub(crate) global: GlobalMemo,
     /// The register of imports.
     pub imports: ImportCache,
-    /// Each curator's rules.
-    pub rules: RuleCache,
+    pub(crate) rules: RuleCache,
     pub(crate) merge_starts: StartCache,
     /// The key links, and the identities that they make.
     pub identities: IdentityCache,

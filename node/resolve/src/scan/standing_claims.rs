@@ -17,6 +17,7 @@ use storage::store::{Coverage, IdLookup, ReadError, StoreReader};
 use storage::stored::StoredRecord;
 
 /// Checks claims for anything that could exclude them from an answer.
+#[derive(Debug)]
 pub(crate) struct StandingClaims<'a> {
     reader: &'a StoreReader,
     pub(super) standing: Cow<'a, AuthorStanding>,

@@ -25,7 +25,7 @@ const LISTED_CLAIMS: usize = 2_048;
 const PRELOADED_CLAIMS_MAX: usize = 1_000;
 
 /// A scan request, with the store and caches to run it against.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub struct ClaimSweep<'a> {
     /// The store.
     pub reader: &'a StoreReader,

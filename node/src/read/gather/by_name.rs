@@ -9,7 +9,7 @@ use api::database::{Consistency, QueryPlan, ReadError};
 use model::record::{Predicate, Subject};
 use model::{Question, QuestionSelector};
 use proto::limits::{SCAN_PREDICATES_MAX, SCAN_SUBJECTS_MAX};
-use proto::{NamedQuestions, ScanRequest, ScanSelector, VoteForm};
+use proto::{NamedQuestions, ScanRequest, ScanSelector};
 use resolve::curation::aliases::FollowedAliases;
 use resolve::plan::joinable_votes;
 use resolve::scan::ScannedQuestion;

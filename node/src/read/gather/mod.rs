@@ -65,10 +65,8 @@ pub(crate) struct ClaimGatherer {
 impl ClaimGatherer {
     /// Creates a gatherer with empty caches.
     pub(crate) fn new(node: Arc<LocalNode>, replica: Arc<LocalReplica>) -> Self {
-        let caches = ReadCaches {
-            text: Some(Arc::<TextIndex>::clone(&node.store.text)),
-            ..ReadCaches::default()
-        };
+        let mut caches = ReadCaches::default();
+        caches.text = Some(Arc::<TextIndex>::clone(&node.store.text));
         let cores = node.store.blocking_pool.parallelism();
         Self {
             all_cores: ScanCores::new(cores),

@@ -1,13 +1,15 @@
 //! Compares reads of recent statements with reads of every claim, on generated histories.
 
-use super::*;
 use api::database::{
     AnswerDetail, ClaimFilter, ConflictFilter, Consistency, QueryPlan, ResolvedQuestion, ValidAt,
 };
 use api_types::answer::TableHead;
 use ed25519_dalek::SigningKey;
+use model::editions::EditionId;
 use model::editions::{ClaimRole, ContentDigest, EDITION_META_KEY, EditionMark};
+use model::lens::AuthorStanding;
 use model::lens::{DECISION_META_KEY, LensVersion, Rule};
+use model::record::Predicate;
 use model::record::{
     Authors, Brief, ClaimMarks, Confidence, EditionDating, EditionLists, Import, KeptCells,
     KeyChange, KeyLink, Lifecycle, Meta, Object, OpaqueKind, PrunedCells, Retraction, SourceClass,
@@ -15,19 +17,25 @@ use model::record::{
 };
 use model::review::SAMPLE_META_KEY;
 use model::timeline::PERIOD_META_KEY;
+use model::{AgentId, Question, Stamp, Timestamp};
 use model::{Assertion, RecordBody, RecordId, ValidTime, Vote, acceptance};
 use proptest::prelude::*;
 use proto::ScanRequest;
 use resolve::curation::GlobalView;
+use resolve::curation::editions::EditionLookup;
 use resolve::fixture::{WALL_MS, agent, open};
 use resolve::lens_context::ClaimContext;
 use resolve::plan::{ANSWER_STATEMENTS, TABLE_STATEMENTS, recent_statements, request};
 use resolve::question::LoadedQuestion;
+use resolve::scan::ReadCaches;
 use resolve::scan::sweep::ClaimSweep;
 use resolve::scan::{SCAN_BYTES_MAX, ScannedQuestion, claims};
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::sync::Arc;
+use storage::store::StoreReader;
 use storage::store::StoreWriter;
+use storage::stored::StoredRecord;
 
 /// The key 0 imports, the key 1 may join its identity, and the key 2 only asserts.
 const CURATOR: u8 = 3;
@@ -179,8 +187,7 @@ fn reads_as_of_one_earlier_time_share_the_editions_of_that_time() {
     let editions = [0, 0, 1, 2, 0].map(|at| {
         let view = GlobalView {
             reader: &history.reader,
-            cache: &history.caches.editions,
-            global: &history.caches.global,
+            caches: &history.caches,
             standing: &history.standing,
             as_of: times[at],
         };
@@ -222,14 +229,13 @@ impl QuestionHistory {
             ..AuthorStanding::default()
         };
         standing.lenses.version = LensVersion::V7;
+        let mut caches = ReadCaches::default();
+        caches.spare_claims = usize::from(oddness % 3);
         Self {
             writer,
             reader,
             standing: Arc::new(standing),
-            caches: ReadCaches {
-                spare_claims: usize::from(oddness % 3),
-                ..ReadCaches::default()
-            },
+            caches,
             dice: (blake3::Hasher::new().update(&seed.to_le_bytes())).finalize_xof(),
             oddness,
             day: 0,

@@ -184,9 +184,8 @@ impl<'a> MergeRecords<'a> {
         for record in self.in_force(|record| record.view::<MergeAliases>().is_some())? {
             // As for the alias itself, a curator of its two subjects suffices.
             let has_prefix = self.is_curated(&record, &[self.prefix.as_str()]);
-            let counts = |id: &RecordId| match in_force.subjects.get(id) {
-                Some(link) => {
-                    let names = [link.from.as_str(), link.to.as_str()];
+            let counts = |id: &RecordId| match in_force.subjects_of(id) {
+                Some(names) => {
                     let is_below = |name: &&str| name.starts_with(self.prefix.as_str());
                     names.iter().all(is_below) && (has_prefix || self.is_curated(&record, &names))
                 }

@@ -43,7 +43,7 @@ pub(crate) async fn list_rules(
     let read = view.read_store(move |reader, caches| {
         let view = RuleView {
             reader,
-            cache: &caches.rules,
+            caches,
             standing: &standing,
             aliases: Some(&aliases),
             trial: &[],

@@ -87,7 +87,7 @@ impl FollowedAliases {
 
     /// Whether no alias is in force, in any scope.
     pub fn is_empty(&self) -> bool {
-        self.set.len() == 0
+        self.set.is_empty()
     }
 
     /// Maps every name of each entity that `claims` reference to that entity's smallest name. Uses

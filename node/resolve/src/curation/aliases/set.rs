@@ -9,7 +9,7 @@ use api_types::ALIASES_MAX;
 use host::lock;
 use model::lens::AuthorStanding;
 use model::record::{OpaqueKind as _, Predicate, PredicateAlias, Subject};
-use model::{SharedMap, Stamp};
+use model::{RecordId, SharedMap, Stamp};
 use plans::{AliasPlan, AliasedNames, CountingAlias, ReadError};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -57,6 +57,17 @@ impl AliasSet {
     /// The number of aliases of subjects and of predicates.
     pub fn len(&self) -> usize {
         self.subjects.len() + self.predicate_graph.len()
+    }
+
+    /// Whether no alias is in force.
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// Returns the two subjects that the alias `id` joins, if it is in force.
+    pub fn subjects_of(&self, id: &RecordId) -> Option<[&str; 2]> {
+        let link = self.subjects.get(id)?;
+        Some([link.from.as_str(), link.to.as_str()])
     }
 
     /// Lists one page of the aliases, in id order.

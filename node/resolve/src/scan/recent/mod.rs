@@ -34,6 +34,7 @@ use votes::may_have_ended_votes;
 const LISTED_LIMITS: (usize, u64) = (1_000, 256 << 10);
 
 /// Checks whether the newest statements on questions suffice for answers as of one time.
+#[derive(Debug)]
 pub struct RecentCheck<'a> {
     reader: &'a StoreReader,
     caches: &'a ReadCaches,

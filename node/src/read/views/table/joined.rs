@@ -4,7 +4,7 @@
 use super::budget::{STRETCH_MEMORY_FULL, memory_per_core};
 use super::rows::{RowMaker, StretchError};
 use super::stretch::{TableStretch, TableTask};
-use crate::read::gather::by_name::{NamedThing, joinable_votes, read_names, under_one_name};
+use crate::read::gather::by_name::{NamedThing, read_names, under_one_name};
 use crate::read::gather::owners::GatheredAnswers;
 use crate::read::view::ReadView;
 use api::database::{Consistency, ReadError};
@@ -13,6 +13,7 @@ use model::Question;
 use model::record::{Predicate, Subject};
 use model::search::SubjectPart;
 use proto::{ScanRequest, ValidMoments};
+use resolve::plan::joinable_votes;
 use resolve::plan::request;
 use resolve::scan::companions::CompanionFinder;
 use resolve::scan::{ReadCaches, SCAN_BYTES_MAX, ScannedQuestion};

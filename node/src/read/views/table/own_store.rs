@@ -6,7 +6,7 @@ use super::budget::{SUBJECT_BYTES_MAX, memory_per_core, too_large};
 use super::rare_values::narrowed_stretch;
 use super::rows::{RowMaker, StretchError};
 use super::stretch::{TableStretch, TableTask};
-use crate::read::gather::by_name::{joinable_votes, under_one_name};
+use crate::read::gather::by_name::under_one_name;
 use crate::read::gather::owners::older;
 use crate::read::gather::tenure::HomeTenure;
 use crate::read::view::ReadView;
@@ -20,6 +20,7 @@ use proto::{
     HomeSet, NamedQuestions, RowsReply, RowsRequest, ScanRequest, ScanSelector, ValidMoments,
 };
 use resolve::curation::aliases::FollowedAliases;
+use resolve::plan::joinable_votes;
 use resolve::plan::{behind, request};
 use resolve::scan::companions::CompanionFinder;
 use resolve::scan::recent::RecentCheck;
