@@ -1,8 +1,10 @@
 //! The curators whose work counts: those in office, and those who have retired.
 
 use crate::id::AgentId;
-use crate::shared_map::{MapEntries, SharedMap};
+use crate::shared_map::SharedMap;
 use crate::time::Stamp;
+use imbl::ordmap::Iter;
+use imbl::shared_ptr::DefaultSharedPtr;
 use std::iter::Map;
 
 /// Curators, each with the last stamp at which a record counts as a curator's.
@@ -13,7 +15,7 @@ use std::iter::Map;
 pub struct CuratorSet(SharedMap<AgentId, Stamp>);
 
 type CuratorIds<'a> =
-    Map<MapEntries<'a, AgentId, Stamp>, fn((&'a AgentId, &'a Stamp)) -> &'a AgentId>;
+    Map<Iter<'a, AgentId, Stamp, DefaultSharedPtr>, fn((&'a AgentId, &'a Stamp)) -> &'a AgentId>;
 
 impl CuratorSet {
     /// The end of a term that has not ended.

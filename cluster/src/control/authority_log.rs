@@ -75,7 +75,7 @@ impl<'a> PastRulings<'a> {
 
     /// Iterates over the rulings that follow the first `count`.
     pub fn after(self, count: usize) -> impl Iterator<Item = &'a TimedRuling> + Clone {
-        let rest = (self.all.into_iter()).flat_map(move |all| all.iter_from(&count));
+        let rest = (self.all.into_iter()).flat_map(move |all| all.range(count..));
         let rest = rest.take(self.count.saturating_sub(count));
         rest.map(|(_, ruled)| ruled)
     }

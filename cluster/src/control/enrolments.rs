@@ -53,7 +53,7 @@ impl Enrolments {
 
     /// The agents that a family has enrolled.
     pub fn agents_of(&self, family: KeyFamily) -> impl Iterator<Item = AgentId> {
-        let rest = self.by_family.iter_from(&(family, AgentId([0; 32])));
+        let rest = self.by_family.range((family, AgentId([0; 32]))..);
         rest.map_while(move |(other, agent)| (*other == family).then_some(*agent))
     }
 

@@ -144,7 +144,7 @@ impl GrantReader {
         let (name, [0, ..]) = piece.0.split_at(NUMBER_AT) else {
             return None;
         };
-        let ids = self.pieces.iter_from(&piece).copied();
+        let ids = self.pieces.range(piece..).copied();
         let ids: Vec<_> = ids.take_while(|id| id.0.starts_with(name)).collect();
         let text: Vec<_> = ids
             .iter()

@@ -48,7 +48,8 @@ impl ClaimAppraisal {
             .map(|source| source.class);
         // An identity's grant covers all its keys, but a key cannot shed a limit of its own.
         let linked = claim.linked_signers.into_iter().flatten();
-        let own_limits = linked.filter_map(|key| context.standing.tiers.get(&key.into()).copied());
+        let own_limits =
+            linked.filter_map(|key| context.standing.tiers.get(&AgentId::from(key)).copied());
         let granted_tier = authors()
             .filter_map(|author| context.standing.granted(&author))
             .chain(own_limits)

@@ -228,7 +228,8 @@ impl AuthorStanding {
 
     /// All curators, including those who have retired or are limited to prefixes.
     pub fn all_curators(&self) -> impl Iterator<Item = &AgentId> + Clone {
-        self.curators.iter().chain(self.prefix_curators.keys())
+        let confined = self.prefix_curators.iter().map(|(agent, _)| agent);
+        self.curators.iter().chain(confined)
     }
 
     /// Whether a record that was accepted at `received_at` may retract or supersede another: one of

@@ -2,7 +2,8 @@
 //!
 //! The graph does no I/O, and serves both subjects and predicates.
 
-use model::{RecordId, SharedMap, Stamp, SubjectPrefix};
+use model::shared_map::members_past;
+use model::{RecordId, SharedSet, Stamp, SubjectPrefix};
 use std::cmp::{Ordering, Reverse};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Display;
@@ -42,8 +43,8 @@ pub(crate) type SeenNames<'a, Name> = &'a dyn Fn(&Name) -> bool;
 /// graph share all that they have in common.
 #[derive(Clone, Debug)]
 pub(crate) struct NameGraph<Name: Ord> {
-    by_id: SharedMap<LinkById<Name>, ()>,
-    ends: SharedMap<LinkEnd<Name>, ()>,
+    by_id: SharedSet<LinkById<Name>>,
+    ends: SharedSet<LinkEnd<Name>>,
 }
 
 /// An alias in force: `to` is the preferred name of `from`.
@@ -134,8 +135,8 @@ ordered_by_key!(LinkById, LinkEnd);
 impl<Name: Ord> Default for NameGraph<Name> {
     fn default() -> Self {
         Self {
-            by_id: SharedMap::default(),
-            ends: SharedMap::default(),
+            by_id: SharedSet::default(),
+            ends: SharedSet::default(),
         }
     }
 }
@@ -148,14 +149,14 @@ impl<Name: Ord + Clone + Display> NameGraph<Name> {
 
     /// Returns the alias with this id.
     pub(crate) fn get(&self, id: &RecordId) -> Option<&Arc<NameLink<Name>>> {
-        let (LinkById(link), ()) = self.by_id.iter_past(|it| it.key() < id).next()?;
+        let LinkById(link) = members_past(&self.by_id, |it| it.key() < id).next()?;
         (link.id == *id).then_some(link)
     }
 
     /// Iterates in id order over the aliases after `id`, or over all for `None`.
     pub(crate) fn after(&self, id: Option<RecordId>) -> impl Iterator<Item = &NameLink<Name>> {
-        let links = self.by_id.iter_past(|it| Some(*it.key()) <= id);
-        links.map(|(LinkById(link), ())| &**link)
+        let links = members_past(&self.by_id, |it| Some(*it.key()) <= id);
+        links.map(|LinkById(link)| &**link)
     }
 
     /// Adds an alias, or replaces the alias with its id. Returns whether the id is new.
@@ -166,9 +167,9 @@ impl<Name: Ord + Clone + Display> NameGraph<Name> {
             None => true,
         };
         for end in LinkEnd::both(&link) {
-            self.ends.insert(end, ());
+            self.ends.insert(end);
         }
-        self.by_id.insert(LinkById(link), ());
+        self.by_id.insert(LinkById(link));
         is_new
     }
 
@@ -190,10 +191,9 @@ impl<Name: Ord + Clone + Display> NameGraph<Name> {
         wanted: impl Fn(&Name) -> bool + 'a,
         is_seen: SeenNames<'a, Name>,
     ) -> impl Iterator<Item = &'a Name> {
-        let ends = self.ends.iter_past(|end| Some(end.name()) < first);
+        let ends = members_past(&self.ends, |end| Some(end.name()) < first);
         let mut previous = None;
-        ends.map(|(end, ())| end)
-            .take_while(move |end| wanted(end.name()))
+        ends.take_while(move |end| wanted(end.name()))
             .filter(move |end| is_seen(end.name()) && is_seen(end.other()))
             .map(LinkEnd::name)
             .filter(move |name| previous.replace(*name) != Some(*name))
@@ -302,8 +302,8 @@ impl<Name: Ord + Clone + Display> NameGraph<Name> {
 
     /// The aliases of a name, in the order of their other names.
     fn ends_at<'a>(&'a self, name: &'a Name) -> impl Iterator<Item = &'a LinkEnd<Name>> {
-        let ends = self.ends.iter_past(|end| end.name() < name);
-        (ends.map(|(end, ())| end)).take_while(move |end| end.name() == name)
+        let ends = members_past(&self.ends, |end| end.name() < name);
+        ends.take_while(move |end| end.name() == name)
     }
 
     /// The newest alias between a name and each other name, which decides the preference.

@@ -11,7 +11,6 @@ use crate::read::view::ReadView;
 use crate::read::views::changes::count_stretch;
 use api::database::{ChangesPlan, ReadError, TableProduct};
 use api_types::answer::ChangeCounts;
-use model::AgentId;
 use model::lens::AuthorStanding;
 use model::record::Subject;
 use model::search::SubjectPart;
@@ -92,7 +91,7 @@ fn has_lost_rights(earlier: &AuthorStanding, later: &AuthorStanding) -> bool {
     });
     let (before, now) = (&earlier.admission, &later.admission);
     let is_expelled = || {
-        let mut admitted = before.admitted.iter_from(&AgentId([0; 32]));
+        let mut admitted = before.admitted.iter();
         !before.is_closed || admitted.any(|agent| !now.admitted.contains(agent))
     };
     let is_barred = before.decisions != now.decisions
