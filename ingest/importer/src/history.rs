@@ -1,6 +1,6 @@
 //! `stemedb import --history`: lists the imports of a database.
 
-use crate::journals::{PastImport, unreadable};
+use crate::compat::journals::{PastImport, unreadable};
 use api_types::answer::{ImportShare, ListedImport};
 use model::Timestamp;
 use serde::Serialize;

@@ -9,15 +9,14 @@ pub mod bulk;
 mod cell_summary;
 mod changed_answers;
 pub mod claim;
+mod compat;
 mod counts;
 mod download;
 mod edition;
-mod format_3;
 mod guesses;
 mod history;
 mod identity;
 pub mod input;
-mod journals;
 mod known_claims;
 mod merging;
 mod places;
@@ -39,15 +38,15 @@ pub mod units;
 
 pub use action::ImportAction;
 use changed_answers::{ChangedAnswers, ImportedSubjects, cluster_time};
+use compat::format_3::Corrections;
+use compat::journals::ImportJournal;
+pub use compat::journals::journals;
 use counts::{RefusalKinds, SharedQuestions, SourceCounts};
 pub use edition::PruneScope;
 use edition::{DroppedSummary, EditionOptions, FileEdition};
-use format_3::Corrections;
 use host::stop::StopRequest;
 pub use identity::IdentityChoice;
 use input::ImportInput;
-use journals::ImportJournal;
-pub use journals::journals;
 pub use merging::{MappedRow, MergeScope, RowSubjects, SourceImport, SourceTables, TableDraft};
 use model::Timestamp;
 use model::editions::ContentDigest;
@@ -349,7 +348,7 @@ impl ImportCommand {
         let mut shares = ImportShares::new(client, name, inputs.digest, console.now)?;
         let has_journals = || !journals(keys).is_ok_and(|paths| paths.is_empty());
         if shares.takes_editions && !self.dry_run && has_journals() {
-            journals::migrate(client, keys);
+            compat::journals::migrate(client, keys);
             // A moved journal may have the name that the node has just offered.
             shares = ImportShares::new(client, name, inputs.digest, console.now)?;
         }

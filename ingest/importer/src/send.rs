@@ -3,7 +3,7 @@
 //! Lines that fail temporarily are retried with backoff. That is always safe, since the same claim
 //! is the same record. The import fails once [`RETRIES`] allows no further attempt.
 
-use super::journals::{ImportJournal, OwnRecord};
+use super::compat::journals::{ImportJournal, OwnRecord};
 use super::report::{ImportReport, RefusedLine};
 use super::{BATCH_BYTES_MAX, BATCH_LINES_MAX, lock};
 use api_types::ERASED_SUBJECT_CODE;

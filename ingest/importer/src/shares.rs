@@ -5,7 +5,6 @@
 
 use super::ImportCommand;
 use super::identity::SourceKey;
-use super::journals::name_stem;
 use super::places::ImportFile;
 use api_types::answer::{LatestImport, NextImport, TableHead};
 use model::editions::{ContentDigest, EditionId};
@@ -19,6 +18,9 @@ use std::path::Path;
 use std::sync::Arc;
 use stemedb_client::{ClientError, NodeClient};
 use terminal::failure::CommandFailure;
+
+/// Maximum characters of the file name used in an import's name.
+const NAME_CHARS_MAX: usize = 40;
 
 /// The shares of all sources that an import has met, by identity.
 #[derive(Debug)]
@@ -248,6 +250,18 @@ pub(crate) fn input_digest(command: &ImportCommand, files: &[ImportFile]) -> Opt
         .first_chunk()
         .copied()
         .map(ContentDigest)
+}
+
+/// The name of an import of `file`, without its number.
+pub(crate) fn name_stem(file: &Path) -> String {
+    let name = file.file_name().unwrap_or_default().to_string_lossy();
+    let letters = name.split('.').next().unwrap_or_default().chars();
+    let letters = letters.filter(|letter| letter.is_alphanumeric() || "-_".contains(*letter));
+    let stem: String = letters.take(NAME_CHARS_MAX).collect();
+    match stem.trim_matches('-') {
+        "" => "import".to_owned(),
+        stem => stem.to_owned(),
+    }
 }
 
 /// Asks the node about the next import. A key without any right to records learns nothing, and the

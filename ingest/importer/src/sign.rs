@@ -3,9 +3,9 @@
 
 use super::changed_answers::ImportedSubjects;
 use super::claim::{self, ImportLine};
+use super::compat::format_3::Corrections;
 use super::counts::{SharedQuestions, SourceCounts};
 use super::edition::FileEdition;
-use super::format_3::Corrections;
 use super::identity::{IdentityChoice, SourceKey, source_key};
 use super::send::{ImportedClaim, SendPayload};
 use super::shares::ImportShares;

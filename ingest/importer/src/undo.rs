@@ -4,8 +4,8 @@
 //! edition keeps stay.
 
 use crate::access_rights::AccessRights;
+use crate::compat::journals::{MigratedUndo, OwnShare, migrate, undo_from_journal};
 use crate::history::list_imports;
-use crate::journals::{MigratedUndo, OwnShare, migrate, undo_from_journal};
 use crate::report::ImportReport;
 use crate::send::{BatchSender, SendItem, SendPayload};
 use crate::{BATCH_LINES_MAX, lock};

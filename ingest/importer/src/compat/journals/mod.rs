@@ -16,24 +16,8 @@ pub(crate) use migration::migrate;
 pub(crate) use undo::undo_from_journal;
 
 use std::io;
-use std::path::Path;
 use terminal::failure::CommandFailure;
 use terminal::text::harmless;
-
-/// Maximum characters of the file name used in an import's name.
-const NAME_CHARS_MAX: usize = 40;
-
-/// The name of an import of `file`, without its number.
-pub(crate) fn name_stem(file: &Path) -> String {
-    let name = file.file_name().unwrap_or_default().to_string_lossy();
-    let letters = name.split('.').next().unwrap_or_default().chars();
-    let letters = letters.filter(|letter| letter.is_alphanumeric() || "-_".contains(*letter));
-    let stem: String = letters.take(NAME_CHARS_MAX).collect();
-    match stem.trim_matches('-') {
-        "" => "import".to_owned(),
-        stem => stem.to_owned(),
-    }
-}
 
 /// The failure to read or write a journal.
 pub(crate) fn unreadable(error: &io::Error) -> CommandFailure {

@@ -4,7 +4,7 @@
 //! the node, every new record that the import signed, and finally whether it was undone. The file
 //! is created with the first such record. A torn line counts as never written.
 
-use super::name_stem;
+use crate::shares::name_stem;
 use model::record::Subject;
 use model::{AgentId, RecordId, Timestamp};
 use serde_json::Value;

@@ -4,12 +4,12 @@
 //! claims that its file replaces or drops, and moves a date by a millisecond where a claim that the
 //! source had retracted must come back. Where the date cannot move, the claim gets `added`.
 
-use super::edition::ChangedCell;
 use super::journals::OwnRecord;
-use super::known_claims::{ClaimState, KnownClaim};
-use super::send::{OwnRecords, SendPayload};
-use super::shares::ImportShares;
-use super::temporary::{damaged_temporary_file, no_temporary_file};
+use crate::edition::ChangedCell;
+use crate::known_claims::{ClaimState, KnownClaim};
+use crate::send::{OwnRecords, SendPayload};
+use crate::shares::ImportShares;
+use crate::temporary::{damaged_temporary_file, no_temporary_file};
 use model::canonical::{canonical_bytes, id_of};
 use model::editions::{ClaimArchive, SAME_DATE_MS, cell_of};
 use model::lens::ADDED_META_KEY;
@@ -28,7 +28,7 @@ const REASON: &str = "its source no longer lists it";
 
 /// The timestamps and retractions that make a file replace its sources' earlier claims.
 #[derive(Debug, Default)]
-pub(super) struct Corrections {
+pub(crate) struct Corrections {
     /// The cells whose claims get another timestamp than the file gives them.
     timestamps: BTreeMap<(AgentId, CellKey), Timestamp>,
     /// The dates that move in the other cells, such as those with a series of dated claims.
@@ -45,7 +45,7 @@ pub(super) struct Corrections {
 
 impl Corrections {
     /// Plans the corrections for one cell. With `add`, the file's claims join the stored ones.
-    pub(super) fn plan(
+    pub(crate) fn plan(
         &mut self,
         changed: &ChangedCell<'_>,
         add: bool,
@@ -99,7 +99,7 @@ impl Corrections {
 
     /// Says how many claims an edition would have confirmed without storing them again, and how to
     /// get editions. `None` if there are no such claims.
-    pub(super) fn cost_warning(&self, client: &NodeClient) -> Option<String> {
+    pub(crate) fn cost_warning(&self, client: &NodeClient) -> Option<String> {
         (self.repeated > 0).then(|| {
             format!(
                 "format version 4 is not active, so the new date means storing {} again; to \
@@ -112,7 +112,7 @@ impl Corrections {
     }
 
     /// Gives a claim of a known source its planned timestamp, and remembers it.
-    pub(super) fn apply(
+    pub(crate) fn apply(
         &mut self,
         agent: AgentId,
         claim: &mut Assertion,
@@ -140,7 +140,7 @@ impl Corrections {
 
     /// Retracts the replaced claims and, with `prunes`, the dropped ones. Returns whether there
     /// were any.
-    pub(super) fn retract(
+    pub(crate) fn retract(
         self,
         shares: &ImportShares,
         prunes: bool,
