@@ -456,3 +456,30 @@ fn an_unfinished_merge_holds_up_only_the_files_of_its_own_team() {
     };
     assert!(has_file("ab") && !has_file("a"));
 }
+
+#[test]
+fn a_team_exports_its_own_retraction_of_an_alias_and_not_that_of_a_stranger() {
+    let node = SharedNode::start();
+    for team in ["a", "ab"] {
+        let curator = node.id(team, "keygen");
+        node.done(
+            "root",
+            &format!("agent curator add {curator} --prefix hr://{team}"),
+        );
+    }
+    node.done(
+        "root",
+        "key create copier --read hr://a --export --out copier.key",
+    );
+    let alias = node.id("a", "record add alias hr://a/x hr://a/y");
+    for (team, is_exported) in [("ab", false), ("a", true)] {
+        let file = node
+            .folder
+            .path()
+            .join(format!("agents-{team}/default.key"));
+        let stored = node.retract(team, NamedKey::read(&file).unwrap(), &alias, None);
+        assert!(stored.is_success(), "{team}");
+        let export = node.get("copier", "/v1/records");
+        assert_eq!(export.contains("\"retraction\""), is_exported, "{export}");
+    }
+}

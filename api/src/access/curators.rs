@@ -27,7 +27,7 @@ const WIDER_TABLE: &str = "the record would change an imported table with subjec
 
 /// The subjects that each curator may curate.
 #[derive(Debug)]
-pub(crate) struct CuratorReaches(Arc<AuthorStanding>);
+pub(crate) struct CuratorReaches(pub(super) Arc<AuthorStanding>);
 
 impl CuratorReaches {
     /// Returns the scope of each curator in office among `agents`.
@@ -70,7 +70,11 @@ impl CuratorReaches {
 
     /// Returns the scope of each of the `signers` in which a record that was accepted at
     /// `received_at` counts as a curator's.
-    fn when(&self, signers: &[AgentId], received_at: Stamp) -> impl Iterator<Item = SubjectScope> {
+    pub(super) fn when(
+        &self,
+        signers: &[AgentId],
+        received_at: Stamp,
+    ) -> impl Iterator<Item = SubjectScope> {
         signers.iter().filter_map(move |agent| {
             if self.0.curators.term_end(agent) >= Some(received_at) {
                 return Some(SubjectScope::Every);

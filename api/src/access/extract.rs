@@ -3,6 +3,7 @@
 //! Claims alone do not make a copy: imports, editions and key links decide which of them count, and
 //! have no subject. A feed and an export send those by the same rule.
 
+use super::curators::CuratorReaches;
 use crate::database::{
     ClaimFilter, Database, DatabaseFuture, Feed, FeedItem, FeedRecord, ImportsPlan, QueryPlan,
     QuestionSelection, ReadError, RecordError, ValidAt,
@@ -11,7 +12,7 @@ use api_types::access::SubjectScope;
 use model::canonical::{canonical_bytes, id_of};
 use model::lens::Rule;
 use model::record::{Edition, Import, ImportedRecords, KeyLink, Subject, TableEdition};
-use model::{AgentId, Home, RecordBody, RecordId};
+use model::{AgentId, Home, RecordBody, RecordId, Stamp};
 use std::collections::BTreeSet;
 use std::fmt;
 use std::num::NonZeroUsize;
@@ -68,6 +69,7 @@ impl Extract {
         if let Some(link) = KeyLink::of(body) {
             return Ok(self.may_show(link.identity).await? || self.may_show(link.key).await?);
         }
+        let signers = body.authors().as_slice();
         let retracted = retracted_by(self.database.as_ref(), body).await?;
         let body = retracted.as_ref().unwrap_or(body);
         let within = &self.selection.within;
@@ -80,7 +82,8 @@ impl Extract {
         } else if let Some(list) = body.view::<ImportedRecords>() {
             return Ok(within.lists(body) && self.selection.meets_table(&list.prefixes));
         } else {
-            return Ok(body.home() == Home::GLOBAL && self.selection.is_about(body));
+            let is_selected = body.home() == Home::GLOBAL && self.selection.is_about(body);
+            return Ok(is_selected && self.may_judge(signers, body));
         };
         match body.authors().as_slice() {
             _ if !self.selection.meets_table(&prefixes) => Ok(false),
@@ -88,6 +91,15 @@ impl Extract {
             [source] => self.may_show(*source).await,
             _ => Ok(false),
         }
+    }
+
+    /// Whether a retraction of a curator's `record` by `signers` may count on the key's subjects.
+    /// Anybody can store one that does not.
+    fn may_judge(&self, signers: &[AgentId], record: &RecordBody) -> bool {
+        let curators = CuratorReaches(self.database.standing());
+        let mut reaches = curators.when(signers, Stamp::ZERO);
+        (signers.iter()).any(|it| record.authors().as_slice().contains(it))
+            || reaches.any(|it| it.takes(record) || self.selection.within.includes(&it))
     }
 
     /// The prefixes of an import's edition; none, which stands for all subjects, if it has no
