@@ -14,8 +14,12 @@ use api_types::access::{
     SubjectScope, TokenIssuer,
 };
 use api_types::admin::*;
-use api_types::answer::{ChangeCounts, ConflictCounts, RowCounts, SurveyProgress};
+use api_types::answer::{
+    ChangeCounts, ConflictCounts, ImportList, NextImport, RowCounts, SurveyProgress,
+};
+use api_types::write_tokens::JoinedTokens;
 use model::acceptance::accept;
+use model::acts::ClaimEffect;
 use model::canonical::canonical_bytes;
 use model::lens::Lens;
 use model::record::{OpaqueKind as _, PredicateDefinition, Source, Subject};
@@ -558,6 +562,59 @@ impl DatabaseReads for FakeDatabase {
                 damaged: 0,
             })
         })
+    }
+
+    fn after_writes(&self, _tokens: &JoinedTokens) -> Option<Arc<dyn Database>> {
+        None
+    }
+
+    fn current(&self, _tokens: &JoinedTokens) -> Option<Arc<dyn Database>> {
+        None
+    }
+
+    fn may_miss_writes(&self) -> bool {
+        false
+    }
+
+    fn claim_effect(
+        &self,
+        _plan: EffectPlan,
+    ) -> DatabaseFuture<'_, Result<Option<ClaimEffect>, ReadError>> {
+        Box::pin(async { Err(ReadError::Fault) })
+    }
+
+    fn aliases(
+        &self,
+        _plan: AliasPlan,
+    ) -> DatabaseFuture<'_, Result<Vec<CountingAlias>, ReadError>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
+    fn merge(&self, _: MergeQuestion) -> DatabaseFuture<'_, Result<StoredMerge, ReadError>> {
+        Box::pin(async { Ok(StoredMerge::default()) })
+    }
+
+    fn imports(&self, _plan: ImportsPlan) -> DatabaseFuture<'_, Result<ImportList, ReadError>> {
+        Box::pin(async { Ok(ImportList::default()) })
+    }
+
+    fn next_import(
+        &self,
+        _plan: NextImportPlan,
+    ) -> DatabaseFuture<'_, Result<NextImport, ReadError>> {
+        Box::pin(async { Ok(NextImport::default()) })
+    }
+
+    fn identities(
+        &self,
+        _plan: IdentityPlan,
+    ) -> DatabaseFuture<'_, Result<IdentityPage, ReadError>> {
+        Box::pin(async { Ok(IdentityPage::default()) })
+    }
+
+    fn export_cluster(&self) -> DatabaseFuture<'_, Result<ClusterExport, ReadError>> {
+        let what = "export: this node cannot export its cluster".to_owned();
+        Box::pin(async { Err(ReadError::NotReady { what }) })
     }
 }
 

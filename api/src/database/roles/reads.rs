@@ -21,59 +21,45 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 /// Answers queries, and finds records.
+///
+/// No method has a default, so that the test that all reads agree does not compile without it.
 pub trait DatabaseReads: Send + Sync {
     /// Returns a view for one request whose reads either include the writes of these tokens or
     /// fail, unless [`DatabaseReads::may_miss_writes`]. `None` if reads already include all writes.
-    fn after_writes(&self, _tokens: &JoinedTokens) -> Option<Arc<dyn Database>> {
-        None
-    }
+    fn after_writes(&self, tokens: &JoinedTokens) -> Option<Arc<dyn Database>>;
 
     /// Returns a view for one request whose reads either include every write that was acknowledged
     /// before, or fail. The tokens cover writes that asked for fewer copies than usual. `None` if
     /// reads already include all writes.
-    fn current(&self, _tokens: &JoinedTokens) -> Option<Arc<dyn Database>> {
-        None
-    }
+    fn current(&self, tokens: &JoinedTokens) -> Option<Arc<dyn Database>>;
 
     /// Whether an answer from this view may lack a write whose token was passed to `after_writes`.
-    fn may_miss_writes(&self) -> bool {
-        false
-    }
+    fn may_miss_writes(&self) -> bool;
 
     /// Answers a query: one page of questions, in ascending order of (subject, predicate), each
     /// resolved.
     fn query(&self, plan: QueryPlan) -> DatabaseFuture<'_, Result<AnswerPage, ReadError>>;
 
     /// One page of the resolved table.
-    fn table(&self, _plan: TablePlan) -> DatabaseFuture<'_, Result<TablePage, ReadError>> {
-        Box::pin(async { Err(ReadError::Fault) })
-    }
+    fn table(&self, plan: TablePlan) -> DatabaseFuture<'_, Result<TablePage, ReadError>>;
 
     /// Counts the rows of the resolved table.
     fn count_rows(
         &self,
-        _plan: TablePlan,
-    ) -> DatabaseFuture<'_, Result<(RowCounts, TableReading), ReadError>> {
-        Box::pin(async { Err(ReadError::Fault) })
-    }
+        plan: TablePlan,
+    ) -> DatabaseFuture<'_, Result<(RowCounts, TableReading), ReadError>>;
 
     /// Draws questions from the resolved table for review, and summarises those already judged.
-    fn review(&self, _plan: ReviewPlan) -> DatabaseFuture<'_, Result<ReviewState, ReadError>> {
-        Box::pin(async { Err(ReadError::Fault) })
-    }
+    fn review(&self, plan: ReviewPlan) -> DatabaseFuture<'_, Result<ReviewState, ReadError>>;
 
     /// The cells of the resolved table that curators have decided.
-    fn decisions(&self, _plan: TablePlan) -> DatabaseFuture<'_, Result<DecisionPage, ReadError>> {
-        Box::pin(async { Err(ReadError::Fault) })
-    }
+    fn decisions(&self, plan: TablePlan) -> DatabaseFuture<'_, Result<DecisionPage, ReadError>>;
 
     /// Subscribes to the changes of the resolved table.
     fn follow_table(
         &self,
-        _plan: TableFeedPlan,
-    ) -> DatabaseFuture<'_, Result<Box<dyn Feed>, FeedError>> {
-        Box::pin(async { Err(ReadError::Fault.into()) })
-    }
+        plan: TableFeedPlan,
+    ) -> DatabaseFuture<'_, Result<Box<dyn Feed>, FeedError>>;
 
     /// Returns one page of the history of `question`, which must be the question that `plan`
     /// selects.
@@ -99,10 +85,8 @@ pub trait DatabaseReads: Send + Sync {
     /// Lists the claims that have no vector of a model.
     fn unembedded(
         &self,
-        _plan: UnembeddedPlan,
-    ) -> DatabaseFuture<'_, Result<UnembeddedPage, ReadError>> {
-        Box::pin(async { Err(ReadError::Fault) })
-    }
+        plan: UnembeddedPlan,
+    ) -> DatabaseFuture<'_, Result<UnembeddedPage, ReadError>>;
 
     /// Returns the time range of the matching claims that cite a source, starting just before the
     /// first. `None` if there are none.
@@ -131,18 +115,14 @@ pub trait DatabaseReads: Send + Sync {
     ) -> DatabaseFuture<'_, Result<SurveyedAuthors, ReadError>>;
 
     /// Drafts the records of an act from the existing claims. Stores nothing.
-    fn draft(&self, _plan: ActPlan) -> DatabaseFuture<'_, Result<ActRound, ActError>> {
-        Box::pin(async { Err(ReadError::Fault.into()) })
-    }
+    fn draft(&self, plan: ActPlan) -> DatabaseFuture<'_, Result<ActRound, ActError>>;
 
     /// Returns the effect of a stored claim on its answer; `None` if newer claims have pushed it
     /// beyond the read limit.
     fn claim_effect(
         &self,
-        _plan: EffectPlan,
-    ) -> DatabaseFuture<'_, Result<Option<ClaimEffect>, ReadError>> {
-        Box::pin(async { Err(ReadError::Fault) })
-    }
+        plan: EffectPlan,
+    ) -> DatabaseFuture<'_, Result<Option<ClaimEffect>, ReadError>>;
 
     /// Counts claims grouped by a field, in byte order of the group names.
     fn count_claims(&self, plan: CountPlan) -> DatabaseFuture<'_, Result<CountPage, ReadError>>;
@@ -183,38 +163,24 @@ pub trait DatabaseReads: Send + Sync {
     fn rules(&self, plan: RulePlan) -> DatabaseFuture<'_, Result<Vec<ListedRule>, ReadError>>;
 
     /// Returns a page of the aliases in force, sorted by id.
-    fn aliases(
-        &self,
-        _plan: AliasPlan,
-    ) -> DatabaseFuture<'_, Result<Vec<CountingAlias>, ReadError>> {
-        Box::pin(async { Ok(Vec::new()) })
-    }
+    fn aliases(&self, plan: AliasPlan)
+    -> DatabaseFuture<'_, Result<Vec<CountingAlias>, ReadError>>;
 
     /// Returns the state in which earlier runs have left a merge.
-    fn merge(&self, _: MergeQuestion) -> DatabaseFuture<'_, Result<StoredMerge, ReadError>> {
-        Box::pin(async { Ok(StoredMerge::default()) })
-    }
+    fn merge(&self, question: MergeQuestion) -> DatabaseFuture<'_, Result<StoredMerge, ReadError>>;
 
     /// Returns a page of the history of imports.
-    fn imports(&self, _plan: ImportsPlan) -> DatabaseFuture<'_, Result<ImportList, ReadError>> {
-        Box::pin(async { Ok(ImportList::default()) })
-    }
+    fn imports(&self, plan: ImportsPlan) -> DatabaseFuture<'_, Result<ImportList, ReadError>>;
 
     /// Returns the facts that a source's next import needs.
     fn next_import(
         &self,
-        _plan: NextImportPlan,
-    ) -> DatabaseFuture<'_, Result<NextImport, ReadError>> {
-        Box::pin(async { Ok(NextImport::default()) })
-    }
+        plan: NextImportPlan,
+    ) -> DatabaseFuture<'_, Result<NextImport, ReadError>>;
 
     /// Looks up identities by name or by key, in this node's own copy of the global partition.
-    fn identities(
-        &self,
-        _plan: IdentityPlan,
-    ) -> DatabaseFuture<'_, Result<IdentityPage, ReadError>> {
-        Box::pin(async { Ok(IdentityPage::default()) })
-    }
+    fn identities(&self, plan: IdentityPlan)
+    -> DatabaseFuture<'_, Result<IdentityPage, ReadError>>;
 
     /// Subscribes to the records accepted anywhere in the cluster. Every record accepted after this
     /// returns will be delivered.
@@ -229,8 +195,5 @@ pub trait DatabaseReads: Send + Sync {
     ) -> DatabaseFuture<'_, Result<ExportPage, ReadError>>;
 
     /// Opens an export of the whole cluster. Fails unless it will have every acknowledged record.
-    fn export_cluster(&self) -> DatabaseFuture<'_, Result<ClusterExport, ReadError>> {
-        let what = "export: this node cannot export its cluster".to_owned();
-        Box::pin(async { Err(ReadError::NotReady { what }) })
-    }
+    fn export_cluster(&self) -> DatabaseFuture<'_, Result<ClusterExport, ReadError>>;
 }

@@ -42,7 +42,6 @@ use std::ops::{ControlFlow, RangeInclusive};
 use std::sync::Arc;
 use storage::log::LogPosition;
 
-#[deny(clippy::missing_trait_methods)]
 impl DatabaseReads for SharedDatabase {
     fn after_writes(&self, tokens: &JoinedTokens) -> Option<Arc<dyn Database>> {
         let gatherer = self.gatherer().after_writes(tokens);
