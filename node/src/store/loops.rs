@@ -16,6 +16,7 @@ use crate::store::writer::StoreWriterTask;
 use model::AgentId;
 use node_world::{BlockingLoop, BlockingWorkers, World};
 use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 use storage::store::{OpenReport, StoreWriter};
 use tokio::sync::{Semaphore, mpsc, watch};
@@ -116,7 +117,7 @@ pub(crate) fn start_loops(
         stamper,
         state: Arc::clone(state),
         text: Arc::new(TextIndex::new(
-            settings.search_enabled && has_indexer(workers),
+            settings.search_enabled && text_index_folder(settings, world).is_some(),
         )),
     };
     Ok((loops, local))
@@ -129,15 +130,15 @@ pub(crate) fn start_text_index(
     local: &LocalStore,
     stop: watch::Receiver<bool>,
 ) -> Result<Option<BlockingLoop>, io::Error> {
-    let folder = settings.data_dir.join(TEXT_INDEX_FOLDER);
-    if !has_indexer(&world.workers) {
+    let Some(folder) = text_index_folder(settings, world) else {
         local.text.note_no_files();
         return Ok(None);
-    }
+    };
     let worker = TextIndexWorker {
         index: Arc::clone(&local.text),
         reader: local.reader.clone(),
         clock: Arc::clone(&world.clock),
+        has_own_thread: has_threads(world),
         folder,
         data_dir: settings.data_dir.clone(),
         reserve: local.reader.reserve().clone(),
@@ -150,9 +151,14 @@ pub(crate) fn start_text_index(
     world.workers.start("text-index", work, panicked).map(Some)
 }
 
-/// Whether the text indexer can run. The simulation cannot control its library's own threads.
-fn has_indexer(workers: &BlockingWorkers) -> bool {
-    matches!(workers, BlockingWorkers::Threads)
+/// The folder of the text index; `None` for a simulated node that was given none.
+fn text_index_folder(settings: &Settings, world: &World) -> Option<PathBuf> {
+    let usual = has_threads(world).then(|| settings.data_dir.join(TEXT_INDEX_FOLDER));
+    world.text_index_folder.clone().or(usual)
+}
+
+fn has_threads(world: &World) -> bool {
+    matches!(world.workers, BlockingWorkers::Threads)
 }
 
 /// Starts a loop of the node. If the loop panics, the node stops: otherwise it would go on taking

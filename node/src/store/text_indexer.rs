@@ -46,6 +46,8 @@ pub(crate) struct TextIndexWorker {
     pub(crate) index: Arc<TextIndex>,
     pub(crate) reader: StoreReader,
     pub(crate) clock: Arc<dyn NodeClock>,
+    /// False in a simulation, where all tasks share one thread and so its priority.
+    pub(crate) has_own_thread: bool,
     /// The folder with a numbered subfolder for each index. No other task writes to it.
     pub(crate) folder: PathBuf,
     /// The parent of `folder`, which exists before any index does.
@@ -79,6 +81,7 @@ impl TextIndexWorker {
     pub(crate) async fn work(mut self) {
         // Priorities are per thread only on Linux; elsewhere this would slow the whole node.
         if cfg!(target_os = "linux")
+            && self.has_own_thread
             && let Err(error) = rustix::process::setpriority_process(None, NICENESS)
         {
             tracing::debug!(%error, "cannot lower the priority of the text index thread");
@@ -368,6 +371,7 @@ mod tests {
     fn worker(reader: StoreReader, folder: &Path, disk: &MemoryDisk) -> TextIndexWorker {
         disk.make_dirs(Path::new("/data")).unwrap();
         TextIndexWorker {
+            has_own_thread: true,
             index: Arc::new(TextIndex::new(true)),
             reader,
             clock: Arc::new(SystemClock::start()),

@@ -23,6 +23,7 @@ pub use workers::{BlockingLoop, BlockingWorkers, BrokenWork, DiskPace};
 use ::cluster::control::VersionRange;
 use host::clock::{NodeClock, SystemClock};
 use object_store::ObjectStore;
+use std::path::PathBuf;
 use std::sync::Arc;
 use storage::disk::{Disk, StdDisk};
 use storage::index::IndexEngine;
@@ -50,6 +51,9 @@ pub struct World {
     /// Stands in for the store at every backup address, if set. A simulation uses this to keep its
     /// backups in memory.
     pub bucket: Option<Arc<dyn ObjectStore>>,
+    /// Overrides the folder of the text index, if set. Its library uses the real disk and threads
+    /// of its own, so a simulated node has a text index only if it is given such a folder.
+    pub text_index_folder: Option<PathBuf>,
     /// The format and protocol versions that the node supports: those of this build, unless it is
     /// emulating another.
     pub speaks: VersionRange,
@@ -68,6 +72,7 @@ impl World {
             tasks: NodeTasks::default(),
             engine: None,
             bucket: None,
+            text_index_folder: None,
             speaks: VersionRange::SHIPPED,
         }
     }

@@ -24,6 +24,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use storage::disk::DiskCrash;
+use tempfile::TempDir;
 
 impl SimCluster {
     /// Creates a cluster with stopped nodes and idle clients. `shape` and `chance` fully determine
@@ -52,6 +53,7 @@ impl SimCluster {
             let mut environment = HostEnvironment::new(&chance);
             environment.bucket = Arc::clone(&bucket);
             if number < shape.nodes {
+                environment.text_index = shape.has_text_index.then(text_index_folder);
                 let settings = settings(shape, number, &addresses);
                 let begins_alone = shape.nodes > 1 && shape.founders() == 1 && number == 0;
                 let host = SimHost::new(
@@ -166,6 +168,11 @@ fn separate_zones(sim: &turmoil::Sim<'_>, shape: ClusterShape, addresses: &[IpAd
             sim.set_link_max_message_latency(*from, *to, one_way + one_way / 5);
         }
     }
+}
+
+#[expect(clippy::expect_used, reason = "the run cannot begin without it")]
+fn text_index_folder() -> Arc<TempDir> {
+    Arc::new(TempDir::new().expect("a temporary folder"))
 }
 
 fn names(nodes: usize, clients: usize) -> Vec<String> {

@@ -31,6 +31,8 @@ pub struct ClusterShape {
     /// Simulated time per step: 1 ms, or more for scenarios that span hours. With longer steps,
     /// scheduling delays a packet by up to one step, and nodes cannot be stalled.
     pub step: Duration,
+    /// Whether the nodes have text indexes, which costs real files and threads.
+    pub has_text_index: bool,
     /// Changes the settings of the node with that number.
     pub settings: fn(&mut Settings, usize),
 }
@@ -48,6 +50,7 @@ impl Default for ClusterShape {
             latency_max: Duration::from_millis(2),
             zone_round_trip: Duration::ZERO,
             step: STEP,
+            has_text_index: false,
             settings: |_, _| {},
         }
     }

@@ -26,6 +26,7 @@ use std::io;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use storage::index::IndexEngine;
+use tempfile::TempDir;
 
 /// The simulated machine that a node runs on, including its disk and clocks.
 #[derive(Clone, Debug)]
@@ -40,6 +41,8 @@ pub struct HostEnvironment {
     pub traffic: HostTraffic,
     /// The bucket that the host reaches at every backup address.
     pub bucket: Arc<InMemory>,
+    /// The real folder of the host's text index, if it has one. No disk fault reaches it.
+    pub text_index: Option<Arc<TempDir>>,
     /// Parent of the random streams of the host's processes.
     chance: SimRng,
 }
@@ -54,6 +57,7 @@ impl HostEnvironment {
             network_faults: NetworkFaults::new(chance.branch("weather", 0)),
             traffic: HostTraffic::default(),
             bucket: Arc::default(),
+            text_index: None,
             chance: chance.branch("entropy", 0),
         }
     }
@@ -83,6 +87,7 @@ impl HostEnvironment {
             tasks: NodeTasks::default(),
             engine: Some(IndexEngine::Memory),
             bucket: Some(self.bucket.clone()),
+            text_index_folder: self.text_index.as_ref().map(|it| it.path().join("search")),
             speaks,
         }
     }
