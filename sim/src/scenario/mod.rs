@@ -38,6 +38,7 @@ mod elections;
 mod erased_while_an_owner_is_away;
 mod every_change_crossed;
 mod every_copy_is_lost;
+mod every_read;
 mod every_repair_crossed;
 mod everything_within_two_seconds;
 mod failing_fsync;
@@ -149,6 +150,8 @@ pub const ALL: &[Scenario] = &[
     erased_while_an_owner_is_away::SCENARIO,
     every_change_crossed::SCENARIO,
     every_copy_is_lost::SCENARIO,
+    every_read::WHILE_HOMES_MOVE,
+    every_read::WHILE_NODES_FAIL,
     every_repair_crossed::SCENARIO,
     everything_within_two_seconds::SCENARIO,
     failing_fsync::SCENARIO,
