@@ -331,8 +331,22 @@ impl SimRun {
         node: usize,
         request: HttpRequest,
     ) -> Result<Result<HttpAnswer, NoAnswer>, RunFailure> {
-        let mut answers = self.ask_all(vec![(node, request)])?;
-        Ok(answers.pop().unwrap_or(Err(NoAnswer)))
+        self.ask_within(node, request, QUESTION_DEADLINE)
+    }
+
+    /// Like [`SimRun::ask`], for a response that may take up to `deadline`.
+    ///
+    /// # Errors
+    ///
+    /// If the run fails while waiting, like [`SimRun::ask`].
+    pub fn ask_within(
+        &mut self,
+        node: usize,
+        request: HttpRequest,
+        deadline: Duration,
+    ) -> Result<Result<HttpAnswer, NoAnswer>, RunFailure> {
+        let asked = self.cluster.put(node, request, deadline);
+        Ok(self.answers(&[asked])?.pop().unwrap_or(Err(NoAnswer)))
     }
 
     /// Sends requests concurrently, and returns the responses in the same order.

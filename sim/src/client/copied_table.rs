@@ -20,7 +20,7 @@ pub struct CopiedTable {
 
 impl CopiedTable {
     /// Applies one line of the change feed: a reset or a batch of changes. Ignores other lines.
-    pub(super) fn apply(&mut self, line: &Value) {
+    pub fn apply(&mut self, line: &Value) {
         if line.get("reset").is_some() {
             self.rows.clear();
         }
