@@ -5,5 +5,6 @@
 
 pub(crate) mod gather;
 pub(crate) mod query;
+mod resources;
 pub(crate) mod view;
 pub(crate) mod views;

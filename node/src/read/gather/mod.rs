@@ -18,7 +18,7 @@ mod shares;
 pub(crate) mod tenure;
 
 use crate::membership::LocalNode;
-use crate::read::query::QueryResources;
+use crate::read::resources::QueryResources;
 use crate::replica::LocalReplica;
 use crate::store::text_index::TextIndex;
 use ::cluster::{Millis, NodeId};

@@ -22,9 +22,9 @@ use api_types::access::SubjectScope;
 use model::lens::Rule;
 use model::search::SubjectPart;
 use model::{Home, Question, RecordId, Stamp};
-use own_store::{OwnAnswer, ReadBatcher};
+use own_store::OwnAnswer;
 use proto::VoteForm;
-use resolve::answer_cache::{AnswerCache, QuestionSize};
+use resolve::answer_cache::QuestionSize;
 use resolve::curation::aliases::{FollowedAliases, composed_name};
 use resolve::lens_context::ClaimContext;
 use resolve::plan::{UnreadPart, WantedClaims, votes};
@@ -33,7 +33,6 @@ use std::borrow::Cow;
 use std::num::NonZeroUsize;
 use std::pin::pin;
 use std::sync::Arc;
-use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 /// Number of questions gathered per batch when a query filters by conflict.
@@ -46,25 +45,6 @@ const SIFTINGS_MAX: usize = 16;
 const HEDGE_LATENCIES: u32 = 4;
 /// Upper bound on the wait before hedging a relayed answer, as a multiple of `read.hedge_ms`.
 const HEDGE_STRETCH_MAX: u32 = 10;
-
-/// The cache and the limits that all queries of a node share.
-#[derive(Debug)]
-pub(crate) struct QueryResources {
-    answers: AnswerCache,
-    small_questions: Arc<ReadBatcher>,
-    /// Allows only one very large question to be read at a time, to bound memory use.
-    large_questions: Semaphore,
-}
-
-impl QueryResources {
-    pub(crate) fn new(answer_cache_bytes: usize) -> Self {
-        Self {
-            answers: AnswerCache::new(answer_cache_bytes),
-            small_questions: Arc::default(),
-            large_questions: Semaphore::new(1),
-        }
-    }
-}
 
 impl ReadView {
     /// Answers one page of a query.

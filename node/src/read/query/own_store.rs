@@ -6,10 +6,11 @@
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::owners::older;
 use crate::read::gather::tenure::HomeTenure;
+use crate::read::resources::ReadResult;
 use crate::read::view::ReadView;
 use api::database::{AnswerPage, QueryPlan, ReadError};
 use model::{Home, Stamp};
-use node_transport::batching::{OpenBatch, RequestBatcher};
+use node_transport::batching::OpenBatch;
 use proto::HomeSet;
 use resolve::answer_cache;
 use resolve::answer_cache::joined::JoinedNames;
@@ -17,14 +18,6 @@ use resolve::answer_cache::{CacheableAnswer, QuestionSize, UncachedQuestion};
 use resolve::plan::request;
 use std::sync::Arc;
 use storage::store::StoreReader;
-
-/// Maximum number of questions in one batch: about a millisecond of work.
-const BATCH_QUESTIONS_MAX: usize = 16;
-
-/// Batches the small questions that are waiting for the read pool.
-pub(super) type ReadBatcher =
-    RequestBatcher<Arc<UncachedQuestion>, ReadResult, BATCH_QUESTIONS_MAX>;
-type ReadResult = Result<CacheableAnswer, ReadError>;
 
 /// The result of trying to answer a question from the local store.
 pub(super) enum OwnAnswer {
