@@ -1,7 +1,7 @@
 //! Gathers the claims relevant to an act, from which [`model::acts`] drafts the act's records or
 //! computes the effect of a stored claim.
 
-use crate::read::gather::page::{GatheredPage, gather_page};
+use crate::read::page::{GatheredPage, gather_page};
 use crate::read::view::ReadView;
 use api::database::{
     ActError, ActPlan, ActRound, Consistency, EffectPlan, QueryPlan, ReadError, ValidAt,

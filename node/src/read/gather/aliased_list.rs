@@ -207,7 +207,7 @@ async fn read_ahead(
 
 /// Takes questions that were found out of name order, removes duplicates under aliases, and gathers
 /// the claims under all their names.
-pub(super) async fn gather_again(
+pub(crate) async fn gather_again(
     gatherer: &Arc<ClaimGatherer>,
     list: &mut AliasedList,
     found: Vec<ScannedQuestion>,

@@ -33,7 +33,7 @@ pub(crate) struct NamedThing {
 
 /// The parameters for gathering the claims on one entity.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct ThingRequest<'a> {
+pub(crate) struct ThingRequest<'a> {
     pub(super) aliases: &'a FollowedAliases,
     /// If set, only this predicate is read, and the answer uses this name for it.
     pub(super) predicate: Option<&'a Predicate>,
@@ -43,7 +43,7 @@ pub(super) struct ThingRequest<'a> {
 }
 
 impl<'a> ThingRequest<'a> {
-    pub(super) fn of(
+    pub(crate) fn of(
         plan: &'a QueryPlan,
         aliases: &'a FollowedAliases,
         scan: &'a ScanRequest,
@@ -59,7 +59,7 @@ impl<'a> ThingRequest<'a> {
 
 /// Gathers the next questions on one entity, merged under its displayed name and each predicate's
 /// preferred name.
-pub(super) async fn gather_by(
+pub(crate) async fn gather_by(
     gatherer: &Arc<ClaimGatherer>,
     thing: NamedThing,
     wanted: ThingRequest<'_>,

@@ -5,7 +5,6 @@ mod all_owners;
 pub(crate) mod ask;
 pub(crate) mod by_name;
 mod catch_up;
-pub(crate) mod companions;
 pub(crate) mod cover;
 mod current;
 pub(crate) mod find;
@@ -13,7 +12,6 @@ pub(crate) mod lookup;
 pub(crate) mod merge;
 mod own_writes;
 pub(crate) mod owners;
-pub(crate) mod page;
 mod shares;
 pub(crate) mod tenure;
 

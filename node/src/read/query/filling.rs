@@ -1,6 +1,6 @@
 //! Builds the `result` of a query from the records on its questions, whichever nodes sent them.
 
-use crate::read::gather::page::GatheredPage;
+use crate::read::page::GatheredPage;
 use api::database::{
     AbridgedQuestion, AnswerPage, ConflictFilter, DamagedQuestion, OpenConflicts, QueryPlan,
     ReadError, ResolvedQuestion, ValidAt,

@@ -12,7 +12,7 @@ mod staleness;
 mod tails;
 
 use crate::read::gather::ClaimGatherer;
-use crate::read::gather::page::gather_for_answers;
+use crate::read::page::gather_for_answers;
 use crate::read::query::filling::resolve_page;
 use crate::read::view::ReadView;
 use crate::read::views::search::must_have_length;
@@ -32,7 +32,6 @@ use resolve::scan::companions::CompanionFinder;
 use std::borrow::Cow;
 use std::num::NonZeroUsize;
 use std::pin::pin;
-use std::sync::Arc;
 use tokio::time::timeout;
 
 /// Number of questions gathered per batch when a query filters by conflict.

@@ -5,7 +5,7 @@
 //! or below it. A provisional time is never reported as stable.
 
 use crate::read::gather::ClaimGatherer;
-use crate::read::gather::page::gather_page;
+use crate::read::page::gather_page;
 use crate::read::view::ReadView;
 use crate::replica::stable_time::CUTOFF_BACK_MS;
 use api::database::{QueryPlan, ReadError};

@@ -4,8 +4,8 @@
 //! that a query for that name gives.
 
 use super::BATCH;
-use crate::read::gather::companions::with_companions;
-use crate::read::gather::page::{GatheredPage, gather_for_answers};
+use crate::read::page::companions::with_companions;
+use crate::read::page::{GatheredPage, gather_for_answers};
 use crate::read::view::ReadView;
 use crate::read::views::table::count_differences;
 use api::database::{

@@ -7,7 +7,7 @@
 mod span;
 
 use crate::membership::LocalNode;
-use crate::read::gather::page::gather_page;
+use crate::read::page::gather_page;
 use crate::read::view::ReadView;
 use api::database::{HistoryPage, PastAnswer, QueryPlan, ReadError, hold_the_same};
 use model::timeline::StepCause;

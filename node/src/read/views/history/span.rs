@@ -1,7 +1,7 @@
 //! The steps of one span of a history, each with its answer.
 
 use super::HistoryWalk;
-use crate::read::gather::page::GatheredPage;
+use crate::read::page::GatheredPage;
 use api::database::{PastAnswer, QueryPlan, ReadError, ResolvedQuestion, ValidAt, hold_the_same};
 use model::lens::{HalfLife, StoredClaim};
 use model::timeline::{AcceptanceStep, HistoryEvents, RetractionTimes, StepCause};

@@ -1,6 +1,6 @@
 //! The cells of a table, and the claims behind them.
 
-use crate::read::gather::page::gather_for_answers;
+use crate::read::page::gather_for_answers;
 use crate::read::view::ReadView;
 use api::database::{QueryPlan, ReadError, ValidAt};
 use api_types::answer::{ResolvedCell, ResolvedRow, ShownPeriod};

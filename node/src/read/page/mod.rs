@@ -1,9 +1,11 @@
 //! Gathers the questions of one page under all their names, and determines the page's `as_of`.
 
+pub(crate) mod companions;
+
 use crate::read::gather::aliased_list::{AliasedList, gather_again, gather_list};
 use crate::read::gather::by_name::{NamedThing, ThingRequest, gather_by};
-use crate::read::gather::companions::with_companions;
 use crate::read::gather::owners::{GatheredAnswers, older};
+use crate::read::page::companions::with_companions;
 use crate::read::view::ReadView;
 use api::database::{AnswerPage, ConflictFilter, Consistency, QueryPlan, ReadError, ValidAt};
 use model::identities::Identities;

@@ -1,7 +1,7 @@
 //! Gathers the [companions](resolve::scan::companions) of the questions of a page.
 
 use crate::read::gather::owners::older;
-use crate::read::gather::page::{GatheredPage, gather_questions};
+use crate::read::page::{GatheredPage, gather_questions};
 use crate::read::view::ReadView;
 use api::database::{QueryPlan, ReadError};
 use futures_util::future::try_join_all;
