@@ -15,7 +15,6 @@ mod trespass;
 pub(super) use claims::{PREDICATES, WORDS};
 pub(super) use rulings::opening_rulings;
 pub(super) use script::{Order, Script};
-pub(super) use trespass::TRESPASS_REASON;
 
 use acts::Act;
 use model::RecordKind;

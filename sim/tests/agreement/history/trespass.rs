@@ -8,7 +8,7 @@ use sim::client::SigningAuthor;
 use sim::world::EPOCH_MS;
 
 /// The reason in each of the other team's retractions.
-pub(crate) const TRESPASS_REASON: &str = "not ours";
+const TRESPASS_REASON: &str = "not ours";
 
 /// Their curator retracts each of our records in the global partition. Our finished imports are
 /// undone with their source's own key, as if both teams signed for that source.
