@@ -1,6 +1,6 @@
 //! Types for searching claims by words and fields, and for counting them.
 
-use super::AnswerPage;
+use super::{AnswerPage, ResolvedQuestion};
 use api_types::access::SubjectScope;
 use api_types::answer::UnembeddedClaim;
 use model::comparison::AmountRange;
@@ -9,6 +9,7 @@ use model::record::ModelName;
 use model::search::{ClaimSearch, CountedField, FoundClaim, SearchRank, SearchWeights};
 use model::{RecordId, Stamp};
 use std::num::NonZeroUsize;
+use std::sync::Arc;
 
 /// A request to search claims.
 #[derive(Clone, Debug, PartialEq)]
@@ -70,6 +71,8 @@ pub struct AnsweredMatch {
     pub likeness: Option<Millionths>,
     /// A page holding the question's single answer.
     pub page: AnswerPage,
+    /// The answer that holds now, if `page` has that of another period.
+    pub present: Option<Arc<ResolvedQuestion>>,
 }
 
 /// A request to count claims, grouped by a field.

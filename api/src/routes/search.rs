@@ -6,7 +6,7 @@ use super::read::parameters_in_body;
 use super::served::Requester;
 use super::{App, DescribedRoutes};
 use crate::answer::{self, PrintedAnswer};
-use crate::database::{AnsweredMatch, HitPage, QueryPlan};
+use crate::database::{AnswerPage, AnsweredMatch, HitPage, QueryPlan};
 use crate::problem::RequestFault;
 use crate::query::{
     self, CountQuery, QueryDigest, SearchBody, SearchCursor, SearchQuery, SearchRequest,
@@ -121,7 +121,8 @@ async fn found(app: &App, who: Requester, query: Option<&str>) -> Result<Respons
     let answers: Vec<_> = result
         .hits
         .iter()
-        .map(|hit| Arc::clone(&hit.answer))
+        .flat_map(|hit| [&hit.answer].into_iter().chain(&hit.present))
+        .map(Arc::clone)
         .collect();
     let meta = SearchMeta {
         lens: lens.as_str().into(),
@@ -143,7 +144,12 @@ fn shown_hit(
     terms: &QueryPlan,
     digest: QueryDigest,
 ) -> Option<SearchHit<PrintedAnswer>> {
-    let printed = answer::render(terms, || digest, hit.page, app.settings.answer_bytes_max);
+    let render = |page| answer::render(terms, || digest, page, app.settings.answer_bytes_max);
+    let present = hit.present.map(|present| AnswerPage {
+        answers: vec![present],
+        ..hit.page.clone()
+    });
+    let printed = render(hit.page);
     Some(SearchHit {
         score: Decimal((f64::from(hit.best.rank.score()) * 1e3).round() / 1e3),
         all_words: hit.best.rank.is_whole,
@@ -156,6 +162,7 @@ fn shown_hit(
             .first()
             .map(|more| more.claims_from),
         answer: printed.result.answers.into_iter().next()?,
+        present: present.and_then(|page| render(page).result.answers.into_iter().next()),
     })
 }
 

@@ -332,6 +332,7 @@ impl DatabaseReads for FakeDatabase {
             shown: found.rank.id,
             likeness: None,
             page: self.page.lock().unwrap().clone().unwrap().unwrap(),
+            present: None,
         };
         let hits = self.found.lock().unwrap().iter().map(hit).collect();
         let first = SearchPage {

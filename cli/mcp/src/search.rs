@@ -137,7 +137,8 @@ impl FoundLines {
 }
 
 impl FoundLine {
-    /// Formats a hit's answer, adding the matching claim if it was overruled.
+    /// Formats a hit's answer, adding the matching claim if it was overruled, and the present
+    /// value if the hit is in another period.
     fn of(reply: AgentReply<'_>, hit: &SearchHit) -> Self {
         let answer = &hit.answer;
         // The mark goes first, so that it survives truncation.
@@ -148,6 +149,10 @@ impl FoundLine {
         if !overruled.is_empty() && !answer.decided().is_some_and(is_tie) {
             text.push_str("; the match is overruled: ");
             text.push_str(&reply.mention(&overruled));
+        }
+        if let Some(present) = &hit.present {
+            text.push_str("; now: ");
+            text.push_str(&reply.brief(present));
         }
         Self {
             text,

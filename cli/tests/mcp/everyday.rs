@@ -178,6 +178,29 @@ fn the_hint_for_a_replaced_open_period_brings_the_past_back() {
 }
 
 #[test]
+fn a_search_that_finds_an_ended_value_also_shows_the_present_one() {
+    let node = MemoryNode::start();
+    let ann = node.agent("ann");
+    for (value, period) in [("Acme Company", "2015-2018"), ("Helio", "since 2019")] {
+        let fact =
+            json!({"subject": "ada", "property": "employer", "value": value, "period": period});
+        ann.says("remember", fact, "Stored");
+    }
+    let search = |words: &str| ann.call(&[], "search", &json!({"words": words}));
+    let found = search("company employer ada");
+    let (ended, present) = found.split_once("; now: ").expect(&found);
+    assert!(
+        ended.contains("Acme") && present.contains("Helio"),
+        "{found}"
+    );
+    let found = search("employer ada");
+    assert!(
+        found.contains("Helio") && !found.contains("now:"),
+        "{found}"
+    );
+}
+
+#[test]
 fn an_undated_claim_is_not_listed_as_a_period() {
     let node = MemoryNode::start();
     let ann = node.agent("ann");

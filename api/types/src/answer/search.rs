@@ -43,6 +43,10 @@ pub struct SearchHit<A = Answer> {
     /// The question with its answer, as `GET /v1/query` gives it.
     #[schema(value_type = Answer)]
     pub answer: A,
+    /// With `valid_at=each`, the answer that holds now, if the words match another period better.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Answer>, nullable = false)]
+    pub present: Option<A>,
     /// If the answer lists only its strongest claims: the `claims_from` with which a query gets
     /// more.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -156,10 +156,12 @@ impl PageRequest<'_> {
             return Ok(None);
         };
         let mut shown = best.rank.id;
+        let mut present = None;
         if question.valid_at == ValidAt::Each && answers.len() > 1 {
             let period;
             (shown, period) = self.period_to_show(&best, &answers, page.as_of).await?;
             page.answers = Vec::from_iter(period.cloned());
+            present = holding_at(&answers, page.as_of).filter(|it| Some(it) != period);
         }
         let claim = answers
             .iter()
@@ -182,6 +184,7 @@ impl PageRequest<'_> {
             shown,
             likeness: similarity,
             page,
+            present,
         }))
     }
 
@@ -273,4 +276,12 @@ impl PageRequest<'_> {
         }
         Ok(best.into_iter().max_by_key(|found| found.rank))
     }
+}
+
+/// Returns the answer for the period that contains `now`, if a claim counts in it.
+fn holding_at(periods: &[Arc<ResolvedQuestion>], now: Stamp) -> Option<Arc<ResolvedQuestion>> {
+    let now = now.into();
+    let nearest = periods.iter().max_by_key(|it| nearness(it.period, now))?;
+    let holds = nearest.period.is_none_or(|it| it.contains(now));
+    (holds && nearest.candidates().next().is_some()).then(|| Arc::clone(nearest))
 }
