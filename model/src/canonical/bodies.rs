@@ -186,7 +186,7 @@ fn meta<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>, out: &mut Vec<u8>) 
     object.close();
 }
 
-pub(crate) fn hex_array(items: &[impl AsRef<[u8]>], out: &mut Vec<u8>) {
+fn hex_array(items: &[impl AsRef<[u8]>], out: &mut Vec<u8>) {
     array(items.iter(), out, |item, out| {
         hex_string(item.as_ref(), out)
     });

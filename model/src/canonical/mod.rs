@@ -1,20 +1,19 @@
 //! Canonical bytes: the unique serialisation of a body, from which its id and signatures derive.
 //!
 //! RFC 8785 (JSON Canonicalization Scheme) of the body, written straight from the typed body or
-//! from its archive; no JSON value is ever built, and nothing here parses a body. Both forms pass
+//! from its archive; no JSON value is built for that. Both forms pass
 //! through one writer, so a stored record can be hashed again in place. Sources: RFC 8785;
 //! ECMA-262, section 6.1.6.1.20, for numbers.
 
 mod bodies;
 mod json;
+mod members;
 mod number;
-mod read;
 
 pub use bodies::{CanonicalBody, write_cell};
-pub(crate) use bodies::{hex_array, integer};
-pub(crate) use json::{JsonObject, array, string};
+pub(crate) use members::kind_of;
+pub use members::{MemberReader, MemberWriter};
 pub use number::{number_literal, write_number};
-pub(crate) use read::CanonicalReader;
 
 use crate::id::{RecordId, Signature};
 use crate::record::{BODY_BYTES_MAX, RecordBody, SOURCE_BYTES_MAX};

@@ -7,7 +7,7 @@ use crate::comparison::{ConflictKind, Quantity, ValueGroups, comparison_key};
 use crate::id::RecordId;
 use crate::identities::Identities;
 use crate::prefix::SubjectPrefix;
-use crate::record::{Brief, PredicateRule, Subject};
+use crate::record::{Brief, OpaqueKind as _, PredicateRule, Subject};
 use std::collections::BTreeMap;
 
 /// A curator's rule for a predicate, with its synonyms indexed for lookup.

@@ -3,8 +3,8 @@
 //! It changes no answer. It keeps the two from being proposed as aliases again.
 
 use super::field::{Authors, Predicate, Subject};
-use super::name_pair::NamePairFields;
-use super::{OpaqueBody, OpaqueKind, OpaqueTopic};
+use super::opaque_kind::members;
+use super::{OpaqueKind, OpaqueTopic};
 use crate::time::Timestamp;
 
 /// A statement that two names, in either order, refer to different things. Not signed.
@@ -32,32 +32,15 @@ impl OpaqueKind for DistinctSubjects {
     const SINCE: u16 = 1;
     const LIST: Option<u8> = Some(8);
 
-    fn into_opaque(self) -> OpaqueBody {
-        let fields = NamePairFields {
-            authors: self.authors,
-            timestamp: self.timestamp,
-            from: self.from.as_str().to_owned(),
-            to: self.to.as_str().to_owned(),
-        };
-        fields.into_opaque(Self::KIND)
-    }
+    members!(timestamp, from, to);
 
-    fn from_canonical(canonical: &[u8]) -> Option<Self> {
-        let fields = NamePairFields::from_canonical(canonical, Self::KIND)?;
-        Some(Self {
-            authors: fields.authors,
-            timestamp: fields.timestamp,
-            from: Subject::new(fields.from).ok()?,
-            to: Subject::new(fields.to).ok()?,
-        })
+    fn is_well_formed(&self) -> bool {
+        self.from != self.to
     }
 
     /// An empty topic. A topic cannot hold two subjects, so access checks read the record itself.
     fn topic(self) -> OpaqueTopic {
-        OpaqueTopic {
-            subject: None,
-            predicate: None,
-        }
+        OpaqueTopic::NONE
     }
 }
 
@@ -66,32 +49,15 @@ impl OpaqueKind for DistinctPredicates {
     const SINCE: u16 = 1;
     const LIST: Option<u8> = Some(9);
 
-    fn into_opaque(self) -> OpaqueBody {
-        let fields = NamePairFields {
-            authors: self.authors,
-            timestamp: self.timestamp,
-            from: self.from.as_str().to_owned(),
-            to: self.to.as_str().to_owned(),
-        };
-        fields.into_opaque(Self::KIND)
-    }
+    members!(timestamp, from, to);
 
-    fn from_canonical(canonical: &[u8]) -> Option<Self> {
-        let fields = NamePairFields::from_canonical(canonical, Self::KIND)?;
-        Some(Self {
-            authors: fields.authors,
-            timestamp: fields.timestamp,
-            from: Predicate::new(fields.from).ok()?,
-            to: Predicate::new(fields.to).ok()?,
-        })
+    fn is_well_formed(&self) -> bool {
+        self.from != self.to
     }
 
     /// An empty topic: like a predicate alias, the record is indexed under neither predicate.
     fn topic(self) -> OpaqueTopic {
-        OpaqueTopic {
-            subject: None,
-            predicate: None,
-        }
+        OpaqueTopic::NONE
     }
 }
 

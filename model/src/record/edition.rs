@@ -4,10 +4,9 @@
 //! implements its effect.
 
 use super::field::{Authors, Predicate, Subject};
-use super::{BODY_VERSION, OpaqueBody, OpaqueKind, OpaqueTopic};
-use crate::canonical::{CanonicalReader, JsonObject, array, hex_array, integer, string};
-use crate::home::Home;
-use crate::id::{AgentId, RecordId};
+use super::opaque_kind::members;
+use super::{OpaqueKind, OpaqueTopic};
+use crate::id::RecordId;
 use crate::legacy::TYPED_SINCE;
 use crate::time::Timestamp;
 use std::collections::BTreeSet;
@@ -88,41 +87,6 @@ impl Edition {
             && self.periods.contains(cell.period)
             && (self.except.is_empty() || !self.except.contains(&cell.key()))
     }
-
-    /// Whether the edition's fields are within their limits.
-    pub fn is_well_formed(&self) -> bool {
-        let is_separated = |prefix: &Subject| prefix.as_str().ends_with(Self::SEPARATORS);
-        !self.predicates.is_empty()
-            && !self.periods.is_empty()
-            && self.except.len() <= Self::EXCEPTIONS_MAX
-            && self.prefix.as_ref().is_none_or(is_separated)
-    }
-
-    fn canonical(&self) -> Vec<u8> {
-        let mut out = Vec::with_capacity(512);
-        let mut body = JsonObject::open(&mut out);
-        hex_array(self.authors.as_slice(), body.key("authors"));
-        integer(self.date.ms(), body.key("date"));
-        if !self.except.is_empty() {
-            let keys = Vec::from_iter(self.except.iter().map(|key| key.0));
-            hex_array(&keys, body.key("except"));
-        }
-        string(Self::KIND, body.key("kind"));
-        let periods = self.periods.iter().map(String::as_str);
-        array(periods, body.key("periods"), string);
-        let predicates = self.predicates.iter().map(Predicate::as_str);
-        array(predicates, body.key("predicates"), string);
-        if let Some(prefix) = &self.prefix {
-            string(prefix.as_str(), body.key("prefix"));
-        }
-        if let Some(source) = self.source_hash {
-            string(&source.to_string(), body.key("source_hash"));
-        }
-        integer(self.timestamp.ms(), body.key("timestamp"));
-        integer(BODY_VERSION, body.key("v"));
-        body.close();
-        out
-    }
 }
 
 impl OpaqueKind for Edition {
@@ -130,44 +94,23 @@ impl OpaqueKind for Edition {
     const SINCE: u16 = TYPED_SINCE;
     const LIST: Option<u8> = Some(6);
 
-    fn into_opaque(self) -> OpaqueBody {
-        OpaqueBody {
-            home: Home::GLOBAL,
-            canonical: self.canonical(),
-            authors: self.authors,
-        }
-    }
+    members!(
+        timestamp,
+        date,
+        source_hash,
+        prefix,
+        predicates,
+        periods,
+        except
+    );
 
-    fn from_canonical(canonical: &[u8]) -> Option<Self> {
-        let mut reader = CanonicalReader::new(canonical);
-        let authors = reader.strings("authors")?;
-        let authors = authors.iter().map(|author| AgentId::from_hex(author));
-        let authors = Authors::new(authors.collect::<Option<_>>()?).ok()?;
-        let date = Timestamp::from_ms(reader.integer("date")?)?;
-        let except = reader.strings("except").unwrap_or_default();
-        let except = except.iter().map(|key| CellKey::from_hex(key));
-        let except = except.collect::<Option<_>>()?;
-        if reader.string("kind")? != Self::KIND {
-            return None;
-        }
-        let periods = reader.strings("periods")?.into_iter().collect();
-        let predicates = reader.strings("predicates")?.into_iter();
-        let predicates = predicates.map(|name| Predicate::new(name).ok());
-        let edition = Self {
-            authors,
-            date,
-            except,
-            periods,
-            predicates: predicates.collect::<Option<_>>()?,
-            prefix: (reader.optional_string("prefix")?.map(Subject::new))
-                .transpose()
-                .ok()?,
-            source_hash: (reader.optional_string("source_hash")?)
-                .and_then(|hex| RecordId::from_hex(&hex)),
-            timestamp: Timestamp::from_ms(reader.integer("timestamp")?)?,
-        };
-        // Reject non-canonical input, which re-encodes to different bytes.
-        (edition.is_well_formed() && edition.canonical() == canonical).then_some(edition)
+    /// Whether the edition's fields are within their limits.
+    fn is_well_formed(&self) -> bool {
+        let is_separated = |prefix: &Subject| prefix.as_str().ends_with(Self::SEPARATORS);
+        !self.predicates.is_empty()
+            && !self.periods.is_empty()
+            && self.except.len() <= Self::EXCEPTIONS_MAX
+            && self.prefix.as_ref().is_none_or(is_separated)
     }
 
     /// Uses the edition's subject prefix for access checks, so an access key must cover all of its
@@ -188,7 +131,7 @@ fn an_edition_reads_back_from_its_one_spelling() {
         period: "",
     };
     let edition = Edition {
-        authors: Authors::new(vec![AgentId([10; 32])]).unwrap(),
+        authors: Authors::new(vec![crate::AgentId([10; 32])]).unwrap(),
         timestamp: Timestamp::from_ms(17).unwrap(),
         date: Timestamp::from_ms(9).unwrap(),
         source_hash: Some(RecordId([11; 32])),

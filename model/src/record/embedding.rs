@@ -1,11 +1,8 @@
 //! A vector that is added to a claim after the claim was signed. No lens reads it.
 
 use super::field::{Authors, ModelName, Subject, Vector};
-use super::import::read_authors;
-use super::{BODY_VERSION, OpaqueBody, OpaqueKind, OpaqueTopic};
-use crate::canonical::{
-    CanonicalReader, JsonObject, array, hex_array, integer, string, write_number,
-};
+use super::opaque_kind::members;
+use super::{OpaqueKind, OpaqueTopic};
 use crate::home::Home;
 use crate::id::RecordId;
 use crate::time::Timestamp;
@@ -30,60 +27,16 @@ pub struct Embedding {
     pub vector: Vector,
 }
 
-impl Embedding {
-    fn canonical(&self) -> Vec<u8> {
-        let mut out = Vec::with_capacity(2_048);
-        let mut body = JsonObject::open(&mut out);
-        hex_array(self.authors.as_slice(), body.key("authors"));
-        string(Self::KIND, body.key("kind"));
-        string(self.model.as_str(), body.key("model"));
-        string(self.subject.as_str(), body.key("subject"));
-        string(&self.target.to_string(), body.key("target"));
-        integer(self.timestamp.ms(), body.key("timestamp"));
-        integer(BODY_VERSION, body.key("v"));
-        let elements = self.vector.elements().map(f64::from);
-        array(elements, body.key("vector"), write_number);
-        body.close();
-        out
-    }
-}
-
 impl OpaqueKind for Embedding {
     const KIND: &str = "embedding";
     const SINCE: u16 = 4;
     // Embeddings are indexed by their claims instead.
     const LIST: Option<u8> = None;
 
-    fn into_opaque(self) -> OpaqueBody {
-        OpaqueBody {
-            home: Home::of(&self.subject),
-            canonical: self.canonical(),
-            authors: self.authors,
-        }
-    }
+    members!(timestamp, subject, target, model, vector);
 
-    fn from_canonical(canonical: &[u8]) -> Option<Self> {
-        let mut reader = CanonicalReader::new(canonical);
-        let authors = read_authors(&mut reader)?;
-        if reader.string("kind")? != Self::KIND {
-            return None;
-        }
-        let model = ModelName::new(reader.string("model")?).ok()?;
-        let subject = Subject::new(reader.string("subject")?).ok()?;
-        let target = RecordId::from_hex(&reader.string("target")?)?;
-        let timestamp = Timestamp::from_ms(reader.integer("timestamp")?)?;
-        reader.integer("v")?;
-        let vector = Vector::new(&reader.numbers("vector")?).ok()?;
-        let embedding = Self {
-            authors,
-            timestamp,
-            subject,
-            target,
-            model,
-            vector,
-        };
-        // Reject non-canonical input, which re-encodes to different bytes.
-        (embedding.canonical() == canonical).then_some(embedding)
+    fn home(&self) -> Home {
+        Home::of(&self.subject)
     }
 
     fn topic(self) -> OpaqueTopic {

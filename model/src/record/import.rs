@@ -1,11 +1,9 @@
 //! The record with which a source begins an import. Retracting it undoes the import.
 
 use super::field::{Authors, Brief};
-use super::{BODY_VERSION, OpaqueBody, OpaqueKind, OpaqueTopic};
-use crate::canonical::{CanonicalReader, JsonObject, hex_array, integer, string};
+use super::opaque_kind::members;
+use super::{OpaqueKind, OpaqueTopic};
 use crate::editions::ContentDigest;
-use crate::home::Home;
-use crate::id::AgentId;
 use crate::time::Timestamp;
 
 /// One source's share of an import. Not signed.
@@ -30,68 +28,28 @@ pub struct Import {
     pub input: Option<ContentDigest>,
 }
 
-impl Import {
-    fn canonical(&self) -> Vec<u8> {
-        let mut out = Vec::with_capacity(256);
-        let mut body = JsonObject::open(&mut out);
-        hex_array(self.authors.as_slice(), body.key("authors"));
-        string(self.file.as_str(), body.key("file"));
-        if let Some(input) = self.input {
-            string(&input.to_string(), body.key("input"));
-        }
-        string(Self::KIND, body.key("kind"));
-        string(self.name.as_str(), body.key("name"));
-        integer(self.sequence, body.key("sequence"));
-        integer(self.timestamp.ms(), body.key("timestamp"));
-        integer(BODY_VERSION, body.key("v"));
-        body.close();
-        out
-    }
-}
-
 impl OpaqueKind for Import {
     const KIND: &str = "import";
     const SINCE: u16 = 4;
     const LIST: Option<u8> = Some(20);
 
-    fn into_opaque(self) -> OpaqueBody {
-        OpaqueBody {
-            home: Home::GLOBAL,
-            canonical: self.canonical(),
-            authors: self.authors,
-        }
-    }
-
-    fn from_canonical(canonical: &[u8]) -> Option<Self> {
-        let mut reader = CanonicalReader::new(canonical);
-        let authors = read_authors(&mut reader)?;
-        let file = Brief::new(reader.string("file")?).ok()?;
-        let input = reader.optional("input", ContentDigest::from_hex)?;
-        if reader.string("kind")? != Self::KIND {
-            return None;
-        }
-        let import = Self {
-            authors,
-            file,
-            input,
-            name: Brief::new(reader.string("name")?).ok()?,
-            sequence: reader.integer("sequence")?,
-            timestamp: Timestamp::from_ms(reader.integer("timestamp")?)?,
-        };
-        // Reject non-canonical input, which re-encodes to different bytes.
-        (import.canonical() == canonical).then_some(import)
-    }
+    members!(timestamp, sequence, name, file, input);
 
     fn topic(self) -> OpaqueTopic {
-        OpaqueTopic {
-            subject: None,
-            predicate: None,
-        }
+        OpaqueTopic::NONE
     }
 }
 
-/// Reads the member `authors`, which must come next.
-pub(super) fn read_authors(reader: &mut CanonicalReader<'_>) -> Option<Authors> {
-    let authors = reader.set("authors", AgentId::from_hex)?;
-    Authors::new(Vec::from_iter(authors)).ok()
+#[test]
+fn a_number_beyond_those_of_json_is_refused() {
+    let import = |sequence: u64| {
+        let author = "01".repeat(32);
+        let text = format!(
+            "{{\"authors\":[\"{author}\"],\"file\":\"\\\"kind\\\":\\\"x\",\"kind\":\"import\",\
+             \"name\":\"\",\"sequence\":{sequence},\"timestamp\":5,\"v\":1}}"
+        );
+        Import::from_canonical(text.as_bytes()).map(|it| it.sequence)
+    };
+    assert_eq!(import((1 << 53) - 1), Some((1 << 53) - 1));
+    assert_eq!(import(1 << 53), None);
 }

@@ -3,9 +3,8 @@
 //! One link alone proves nothing: [`crate::identities`] decides which links are in force.
 
 use super::field::Authors;
-use super::{BODY_VERSION, OpaqueBody, OpaqueKind, OpaqueTopic, RecordBody};
-use crate::canonical::{CanonicalReader, JsonObject, hex_array, integer, string};
-use crate::home::Home;
+use super::{OpaqueKind, OpaqueTopic, RecordBody};
+use crate::canonical::{MemberReader, MemberWriter};
 use crate::id::{AgentId, RecordId};
 use crate::refusal::{InputRefusal, RefusalCode};
 use crate::time::Timestamp;
@@ -98,23 +97,6 @@ impl KeyLink {
         }
         Ok(self)
     }
-
-    fn canonical(&self) -> Vec<u8> {
-        let mut out = Vec::with_capacity(384);
-        let mut body = JsonObject::open(&mut out);
-        hex_array(self.authors.as_slice(), body.key("authors"));
-        string(self.change.as_str(), body.key("change"));
-        string(&self.identity.to_string(), body.key("identity"));
-        string(&self.key.to_string(), body.key("key"));
-        string(Self::KIND, body.key("kind"));
-        if let KeyChange::Undo(link) = self.change {
-            string(&link.to_string(), body.key("link"));
-        }
-        integer(self.timestamp.ms(), body.key("timestamp"));
-        integer(BODY_VERSION, body.key("v"));
-        body.close();
-        out
-    }
 }
 
 impl OpaqueKind for KeyLink {
@@ -122,41 +104,34 @@ impl OpaqueKind for KeyLink {
     const SINCE: u16 = 4;
     const LIST: Option<u8> = Some(25);
 
-    fn into_opaque(self) -> OpaqueBody {
-        OpaqueBody {
-            home: Home::GLOBAL,
-            canonical: self.canonical(),
-            authors: self.authors,
+    fn authors(&self) -> &Authors {
+        &self.authors
+    }
+
+    fn write(&self, members: &mut MemberWriter) {
+        members.put("timestamp", &self.timestamp);
+        members.put("identity", &self.identity);
+        members.put("key", &self.key);
+        members.put_word("change", self.change.as_str());
+        if let KeyChange::Undo(link) = &self.change {
+            members.put("link", link);
         }
     }
 
-    fn from_canonical(canonical: &[u8]) -> Option<Self> {
-        let mut reader = CanonicalReader::new(canonical);
-        let authors = reader.strings("authors")?;
-        let change = reader.string("change")?;
-        let identity = AgentId::from_hex(&reader.string("identity")?)?;
-        let key = AgentId::from_hex(&reader.string("key")?)?;
-        reader.string("kind").filter(|kind| kind == Self::KIND)?;
-        let undone = reader.optional_string("link")?;
-        let undone = undone.and_then(|id| RecordId::from_hex(&id));
-        let authors = authors.iter().map(|author| AgentId::from_hex(author));
+    fn read(members: &MemberReader) -> Option<Self> {
         let link = Self {
-            authors: Authors::new(authors.collect::<Option<_>>()?).ok()?,
-            timestamp: Timestamp::from_ms(reader.integer("timestamp")?)?,
-            identity,
-            key,
-            change: KeyChange::new(&change, undone).ok()?,
+            authors: members.get("authors")?,
+            timestamp: members.get("timestamp")?,
+            identity: members.get("identity")?,
+            key: members.get("key")?,
+            change: KeyChange::new(members.word("change"), members.get("link")?).ok()?,
         };
-        // Reject non-canonical input, which re-encodes to different bytes.
-        (link.checked().ok()).filter(|link| link.canonical() == canonical)
+        link.checked().ok()
     }
 
     /// An empty topic, because a link applies on all subjects.
     fn topic(self) -> OpaqueTopic {
-        OpaqueTopic {
-            subject: None,
-            predicate: None,
-        }
+        OpaqueTopic::NONE
     }
 }
 

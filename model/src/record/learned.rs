@@ -4,17 +4,11 @@
 //! same signer are one record.
 
 use super::field::{Authors, Brief, Subject};
-use super::{BODY_VERSION, OpaqueBody, OpaqueKind, OpaqueTopic};
-use crate::canonical::{CanonicalReader, JsonObject, hex_array, integer, string};
+use super::opaque_kind::members;
+use super::{OpaqueKind, OpaqueTopic};
 use crate::hex;
-use crate::home::Home;
-use crate::id::{AgentId, RecordId};
+use crate::id::RecordId;
 use crate::time::{Stamp, Timestamp};
-
-const ABOUT_ALL: OpaqueTopic = OpaqueTopic {
-    subject: None,
-    predicate: None,
-};
 
 /// A piece of an encoded [`crate::learning::ReliabilityModel`]. Not signed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,20 +56,6 @@ impl LearnedPart {
     pub fn data_from_hex(text: &str) -> Option<Vec<u8>> {
         hex::parse_all(text).filter(|data| (1..=Self::BYTES_MAX).contains(&data.len()))
     }
-
-    fn canonical(&self) -> Vec<u8> {
-        let mut out = Vec::with_capacity(2 * self.data.len() + 256);
-        let mut body = JsonObject::open(&mut out);
-        hex_array(self.authors.as_slice(), body.key("authors"));
-        let data = body.key("data");
-        data.push(b'"');
-        hex::push(&self.data, data);
-        data.push(b'"');
-        string(Self::KIND, body.key("kind"));
-        integer(BODY_VERSION, body.key("v"));
-        body.close();
-        out
-    }
 }
 
 impl OpaqueKind for LearnedPart {
@@ -83,25 +63,14 @@ impl OpaqueKind for LearnedPart {
     const SINCE: u16 = 1;
     const LIST: Option<u8> = None;
 
-    fn into_opaque(self) -> OpaqueBody {
-        OpaqueBody {
-            home: Home::GLOBAL,
-            canonical: self.canonical(),
-            authors: self.authors,
-        }
-    }
+    members!(data);
 
-    fn from_canonical(canonical: &[u8]) -> Option<Self> {
-        let mut reader = CanonicalReader::new(canonical);
-        let part = Self {
-            authors: authors(&mut reader)?,
-            data: Self::data_from_hex(&reader.string("data")?)?,
-        };
-        (part.canonical() == canonical).then_some(part)
+    fn is_well_formed(&self) -> bool {
+        (1..=Self::BYTES_MAX).contains(&self.data.len())
     }
 
     fn topic(self) -> OpaqueTopic {
-        ABOUT_ALL
+        OpaqueTopic::NONE
     }
 }
 
@@ -113,28 +82,6 @@ impl LearnedRun {
     pub fn beginning(&self) -> &str {
         self.prefix.as_ref().map_or("", Subject::as_str)
     }
-
-    fn canonical(&self) -> Vec<u8> {
-        let mut out = Vec::with_capacity(512);
-        let mut body = JsonObject::open(&mut out);
-        string(&self.as_of.to_string(), body.key("as_of"));
-        hex_array(self.authors.as_slice(), body.key("authors"));
-        integer(self.claims, body.key("claims"));
-        integer(self.gold_questions, body.key("gold_questions"));
-        string(Self::KIND, body.key("kind"));
-        integer(self.memory_bytes_max, body.key("memory_bytes_max"));
-        string(self.method.as_str(), body.key("method"));
-        hex_array(&self.parts, body.key("parts"));
-        if let Some(prefix) = &self.prefix {
-            string(prefix.as_str(), body.key("prefix"));
-        }
-        integer(self.questions, body.key("questions"));
-        integer(self.sampled_one_in, body.key("sampled_one_in"));
-        integer(self.timestamp.ms(), body.key("timestamp"));
-        integer(BODY_VERSION, body.key("v"));
-        body.close();
-        out
-    }
 }
 
 impl OpaqueKind for LearnedRun {
@@ -142,64 +89,32 @@ impl OpaqueKind for LearnedRun {
     const SINCE: u16 = 1;
     const LIST: Option<u8> = Some(4);
 
-    fn into_opaque(self) -> OpaqueBody {
-        OpaqueBody {
-            home: Home::GLOBAL,
-            canonical: self.canonical(),
-            authors: self.authors,
-        }
-    }
+    members!(
+        timestamp,
+        method,
+        as_of,
+        prefix,
+        memory_bytes_max,
+        sampled_one_in,
+        questions,
+        claims,
+        gold_questions,
+        parts
+    );
 
-    fn from_canonical(canonical: &[u8]) -> Option<Self> {
-        let mut reader = CanonicalReader::new(canonical);
-        let as_of = reader.string("as_of")?.parse().ok()?;
-        let authors = authors(&mut reader)?;
-        let claims = count(&mut reader, "claims")?;
-        let gold_questions = count(&mut reader, "gold_questions")?;
-        if reader.string("kind")? != Self::KIND {
-            return None;
-        }
-        let memory_bytes_max = count(&mut reader, "memory_bytes_max")?;
-        let method = Brief::new(reader.string("method")?).ok()?;
-        let parts = reader.strings("parts")?;
-        let parts = parts.iter().map(|id| RecordId::from_hex(id));
-        let parts = parts.collect::<Option<Vec<_>>>()?;
-        let prefix = reader.optional_string("prefix")?.map(Subject::new);
-        let run = Self {
-            authors,
-            method,
-            as_of,
-            prefix: prefix.transpose().ok()?,
-            memory_bytes_max,
-            claims,
-            gold_questions,
-            parts,
-            questions: count(&mut reader, "questions")?,
-            sampled_one_in: count(&mut reader, "sampled_one_in")?,
-            timestamp: Timestamp::from_ms(reader.integer("timestamp")?)?,
-        };
-        // Reject non-canonical input, which re-encodes to different bytes.
-        (run.parts.len() <= Self::PARTS_MAX && run.canonical() == canonical).then_some(run)
+    fn is_well_formed(&self) -> bool {
+        (1..=Self::PARTS_MAX).contains(&self.parts.len())
     }
 
     fn topic(self) -> OpaqueTopic {
-        ABOUT_ALL
+        OpaqueTopic::NONE
     }
-}
-
-fn authors(reader: &mut CanonicalReader<'_>) -> Option<Authors> {
-    let authors = reader.strings("authors")?;
-    let authors = authors.iter().map(|author| AgentId::from_hex(author));
-    Authors::new(authors.collect::<Option<_>>()?).ok()
-}
-
-fn count(reader: &mut CanonicalReader<'_>, key: &str) -> Option<u64> {
-    reader.integer(key).filter(|it| *it < Timestamp::LIMIT)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::id::AgentId;
     use crate::record::BODY_BYTES_MAX;
 
     fn signers() -> Authors {

@@ -4,11 +4,9 @@
 //! them. They change no answer. A result is erased along with any subject that it names.
 
 use super::field::{Authors, Brief, Predicate, Subject};
-use super::import::read_authors;
-use super::{BODY_VERSION, OpaqueBody, OpaqueKind, OpaqueTopic};
-use crate::canonical::{CanonicalReader, JsonObject, array, hex_array, integer, string};
+use super::opaque_kind::members;
+use super::{OpaqueKind, OpaqueTopic};
 use crate::editions::ContentDigest;
-use crate::home::Home;
 use crate::id::RecordId;
 use crate::time::Timestamp;
 use std::collections::BTreeSet;
@@ -83,45 +81,12 @@ pub fn merge_table(prefix: &Subject) -> Brief {
     Brief::new(prefix.as_str()).unwrap_or_else(|_| unreachable!("both have the same size limit"))
 }
 
-impl MergeStart {
-    fn canonical(&self) -> Vec<u8> {
-        let mut out = Vec::with_capacity(256);
-        let mut body = JsonObject::open(&mut out);
-        hex_array(self.authors.as_slice(), body.key("authors"));
-        string(Self::KIND, body.key("kind"));
-        string(self.prefix.as_str(), body.key("prefix"));
-        integer(self.timestamp.ms(), body.key("timestamp"));
-        integer(BODY_VERSION, body.key("v"));
-        body.close();
-        out
-    }
-}
-
 impl OpaqueKind for MergeStart {
     const KIND: &str = "merge_start";
     const SINCE: u16 = MERGES_SINCE;
     const LIST: Option<u8> = Some(26);
 
-    fn into_opaque(self) -> OpaqueBody {
-        OpaqueBody {
-            home: Home::GLOBAL,
-            canonical: self.canonical(),
-            authors: self.authors,
-        }
-    }
-
-    fn from_canonical(canonical: &[u8]) -> Option<Self> {
-        let mut reader = CanonicalReader::new(canonical);
-        let authors = read_authors(&mut reader)?;
-        reader.string("kind").filter(|kind| kind == Self::KIND)?;
-        let start = Self {
-            authors,
-            prefix: Subject::new(reader.string("prefix")?).ok()?,
-            timestamp: Timestamp::from_ms(reader.integer("timestamp")?)?,
-        };
-        // Reject non-canonical input, which re-encodes to different bytes.
-        (start.canonical() == canonical).then_some(start)
-    }
+    members!(timestamp, prefix);
 
     fn topic(self) -> OpaqueTopic {
         topic_of(self.prefix)
@@ -131,20 +96,6 @@ impl OpaqueKind for MergeStart {
 impl MergeAliases {
     /// Maximum number of aliases in one record. A merge signs as many records as it needs.
     pub const ALIASES_MAX: usize = 1024;
-
-    fn canonical(&self) -> Vec<u8> {
-        let mut out = Vec::with_capacity(256);
-        let mut body = JsonObject::open(&mut out);
-        let ids = Vec::from_iter(self.aliases.iter().map(|id| id.0));
-        hex_array(&ids, body.key("aliases"));
-        hex_array(self.authors.as_slice(), body.key("authors"));
-        string(Self::KIND, body.key("kind"));
-        string(self.prefix.as_str(), body.key("prefix"));
-        integer(self.timestamp.ms(), body.key("timestamp"));
-        integer(BODY_VERSION, body.key("v"));
-        body.close();
-        out
-    }
 }
 
 impl OpaqueKind for MergeAliases {
@@ -152,69 +103,14 @@ impl OpaqueKind for MergeAliases {
     const SINCE: u16 = MERGES_SINCE;
     const LIST: Option<u8> = Some(23);
 
-    fn into_opaque(self) -> OpaqueBody {
-        OpaqueBody {
-            home: Home::GLOBAL,
-            canonical: self.canonical(),
-            authors: self.authors,
-        }
-    }
+    members!(timestamp, prefix, aliases);
 
-    fn from_canonical(canonical: &[u8]) -> Option<Self> {
-        let mut reader = CanonicalReader::new(canonical);
-        let aliases = reader.set("aliases", RecordId::from_hex)?;
-        let authors = read_authors(&mut reader)?;
-        if reader.string("kind")? != Self::KIND {
-            return None;
-        }
-        let listed = Self {
-            authors,
-            aliases,
-            prefix: Subject::new(reader.string("prefix")?).ok()?,
-            timestamp: Timestamp::from_ms(reader.integer("timestamp")?)?,
-        };
-        // Reject non-canonical input, which re-encodes to different bytes.
-        let fits = (1..=Self::ALIASES_MAX).contains(&listed.aliases.len());
-        (fits && listed.canonical() == canonical).then_some(listed)
+    fn is_well_formed(&self) -> bool {
+        (1..=Self::ALIASES_MAX).contains(&self.aliases.len())
     }
 
     fn topic(self) -> OpaqueTopic {
         topic_of(self.prefix)
-    }
-}
-
-impl MergeRun {
-    fn canonical(&self) -> Vec<u8> {
-        let mut out = Vec::with_capacity(512);
-        let mut body = JsonObject::open(&mut out);
-        hex_array(self.authors.as_slice(), body.key("authors"));
-        string(&self.basis.to_string(), body.key("basis"));
-        integer(self.claim_time.ms(), body.key("claim_time"));
-        if !self.columns.is_empty() {
-            array(
-                self.columns.iter().map(Predicate::as_str),
-                body.key("columns"),
-                string,
-            );
-        }
-        integer(self.doubtful, body.key("doubtful"));
-        string(&self.editions.to_string(), body.key("editions"));
-        if let Some(fingerprint) = self.fingerprint {
-            string(&fingerprint.to_string(), body.key("fingerprint"));
-        }
-        array(self.joined.iter().copied(), body.key("joined"), integer);
-        integer(self.keyed, body.key("keyed"));
-        string(Self::KIND, body.key("kind"));
-        if !self.pairs.is_empty() {
-            array(self.pairs.iter(), body.key("pairs"), |pair, out| {
-                array(pair.iter().map(Subject::as_str), out, string);
-            });
-        }
-        string(self.prefix.as_str(), body.key("prefix"));
-        integer(self.timestamp.ms(), body.key("timestamp"));
-        integer(BODY_VERSION, body.key("v"));
-        body.close();
-        out
     }
 }
 
@@ -223,52 +119,27 @@ impl OpaqueKind for MergeRun {
     const SINCE: u16 = MERGES_SINCE;
     const LIST: Option<u8> = Some(24);
 
-    fn into_opaque(self) -> OpaqueBody {
-        OpaqueBody {
-            home: Home::GLOBAL,
-            canonical: self.canonical(),
-            authors: self.authors,
-        }
-    }
+    members!(
+        timestamp,
+        prefix,
+        editions,
+        fingerprint,
+        claim_time,
+        basis,
+        joined,
+        keyed,
+        doubtful,
+        pairs,
+        columns
+    );
 
-    fn from_canonical(canonical: &[u8]) -> Option<Self> {
-        let mut reader = CanonicalReader::new(canonical);
-        // The fields are read in the order of the canonical bytes.
-        let run = Self {
-            authors: read_authors(&mut reader)?,
-            basis: ContentDigest::from_hex(&reader.string("basis")?)?,
-            claim_time: Timestamp::from_ms(reader.integer("claim_time")?)?,
-            columns: {
-                let names = reader.strings("columns").unwrap_or_default().into_iter();
-                names
-                    .map(|it| Predicate::new(it).ok())
-                    .collect::<Option<_>>()?
-            },
-            doubtful: reader.integer("doubtful")?,
-            editions: ContentDigest::from_hex(&reader.string("editions")?)?,
-            fingerprint: reader.optional("fingerprint", ContentDigest::from_hex)?,
-            joined: reader.integers("joined")?,
-            keyed: reader.integer("keyed")?,
-            pairs: {
-                reader.string("kind").filter(|kind| kind == Self::KIND)?;
-                let pairs = reader.string_lists("pairs").unwrap_or_default().into_iter();
-                pairs.map(pair_of).collect::<Option<_>>()?
-            },
-            prefix: Subject::new(reader.string("prefix")?).ok()?,
-            timestamp: Timestamp::from_ms(reader.integer("timestamp")?)?,
-        };
-        // Reject non-canonical input, which re-encodes to different bytes.
-        (run.canonical() == canonical).then_some(run)
+    fn is_well_formed(&self) -> bool {
+        !self.joined.is_empty()
     }
 
     fn topic(self) -> OpaqueTopic {
         topic_of(self.prefix)
     }
-}
-
-fn pair_of(names: Vec<String>) -> Option<[Subject; 2]> {
-    let [from, to] = <[String; 2]>::try_from(names).ok()?.map(Subject::new);
-    Some([from.ok()?, to.ok()?])
 }
 
 /// An access key must cover the merge's prefix to read or write its records.

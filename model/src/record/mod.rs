@@ -24,7 +24,6 @@ mod kind;
 mod learned;
 mod marks;
 mod merge;
-mod name_pair;
 mod opaque_kind;
 mod outcome;
 mod predicate_alias;

@@ -3,8 +3,8 @@
 //! It is stored and sent as an [`OpaqueBody`], which every release keeps and forwards.
 
 use super::field::{Authors, Predicate};
-use super::name_pair::NamePairFields;
-use super::{OpaqueBody, OpaqueKind, OpaqueTopic};
+use super::opaque_kind::members;
+use super::{OpaqueKind, OpaqueTopic};
 use crate::time::Timestamp;
 
 /// An alias of a predicate. Not signed.
@@ -28,33 +28,16 @@ impl OpaqueKind for PredicateAlias {
     const SINCE: u16 = 1;
     const LIST: Option<u8> = Some(5);
 
-    fn into_opaque(self) -> OpaqueBody {
-        let fields = NamePairFields {
-            authors: self.authors,
-            timestamp: self.timestamp,
-            from: self.from.as_str().to_owned(),
-            to: self.to.as_str().to_owned(),
-        };
-        fields.into_opaque(Self::KIND)
-    }
+    members!(timestamp, from, to);
 
-    fn from_canonical(canonical: &[u8]) -> Option<Self> {
-        let fields = NamePairFields::from_canonical(canonical, Self::KIND)?;
-        Some(Self {
-            authors: fields.authors,
-            timestamp: fields.timestamp,
-            from: Predicate::new(fields.from).ok()?,
-            to: Predicate::new(fields.to).ok()?,
-        })
+    fn is_well_formed(&self) -> bool {
+        self.from != self.to
     }
 
     /// An empty topic. Aliases are read as one list, and must not crowd out the definitions that
     /// are indexed under a predicate.
     fn topic(self) -> OpaqueTopic {
-        OpaqueTopic {
-            subject: None,
-            predicate: None,
-        }
+        OpaqueTopic::NONE
     }
 }
 

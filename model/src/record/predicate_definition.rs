@@ -5,12 +5,10 @@
 //! no format of its own, and nodes of an earlier release may be in the cluster.
 
 use super::field::{Authors, Brief, Predicate};
-use super::{BODY_VERSION, OpaqueBody, OpaqueKind, OpaqueTopic};
-use crate::canonical::{CanonicalReader, JsonObject, hex_array, integer, string};
-use crate::comparison::{Tolerance, ValueComparison};
-use crate::home::Home;
-use crate::id::AgentId;
-use crate::lens::{Cardinality, Lens, PredicatePolicy};
+use super::{OpaqueKind, OpaqueTopic};
+use crate::canonical::{MemberReader, MemberWriter};
+use crate::comparison::ValueComparison;
+use crate::lens::{Cardinality, PredicatePolicy};
 use crate::time::Timestamp;
 
 /// The types that a value may have.
@@ -74,58 +72,50 @@ impl OpaqueKind for PredicateDefinition {
     const SINCE: u16 = 1;
     const LIST: Option<u8> = Some(1);
 
-    fn into_opaque(self) -> OpaqueBody {
-        let canonical = self.canonical();
-        OpaqueBody {
-            home: Home::GLOBAL,
-            authors: self.authors,
-            canonical,
+    fn authors(&self) -> &Authors {
+        &self.authors
+    }
+
+    fn write(&self, members: &mut MemberWriter) {
+        let policy = &self.policy;
+        members.put("timestamp", &self.timestamp);
+        members.put("predicate", &self.predicate);
+        members.put("cardinality", &self.cardinality);
+        members.put("type", &self.object_type);
+        members.put_word("description", self.description.as_str());
+        members.put_word("unit", self.unit.as_str());
+        members.put("lens", &policy.lens);
+        members.put("tolerance", &policy.comparison.tolerance);
+        if policy.comparison.exact {
+            members.put_word("compare", "exact");
+        }
+        if policy.takes_median {
+            members.put_word("aggregate", "median");
         }
     }
 
-    fn from_canonical(canonical: &[u8]) -> Option<Self> {
-        let mut reader = CanonicalReader::new(canonical);
-        let takes_median = reader.optional_string("aggregate")?.is_some();
-        let authors = reader.strings("authors")?;
-        let authors = authors.iter().map(|author| AgentId::from_hex(author));
-        let authors = Authors::new(authors.collect::<Option<_>>()?).ok()?;
-        let cardinality = Cardinality::from_word(&reader.string("cardinality")?)?;
-        let exact = reader.optional_string("compare")?.is_some();
-        let description = reader.optional_string("description")?.unwrap_or_default();
-        if reader.string("kind")? != Self::KIND {
-            return None;
-        }
-        let lens = match reader.optional_string("lens")? {
-            Some(word) => Some(Lens::from_word(&word).filter(|lens| lens.rule.picks_winner())?),
-            None => None,
-        };
-        let predicate = Predicate::new(reader.string("predicate")?).ok()?;
-        let timestamp = Timestamp::from_ms(reader.integer("timestamp")?)?;
-        let tolerance = match reader.optional_string("tolerance")? {
-            Some(word) => Some(Tolerance::from_word(&word)?),
-            None => None,
-        };
-        let object_type = match reader.optional_string("type")? {
-            Some(word) => Some(ObjectType::from_word(&word)?),
-            None => None,
-        };
-        let unit = reader.optional_string("unit")?.unwrap_or_default();
-        let definition = Self {
-            authors,
-            timestamp,
-            predicate,
-            cardinality,
-            description: Brief::new(description).ok()?,
-            object_type,
-            unit: Brief::new(unit).ok()?,
+    fn read(members: &MemberReader) -> Option<Self> {
+        Some(Self {
+            authors: members.get("authors")?,
+            timestamp: members.get("timestamp")?,
+            predicate: members.get("predicate")?,
+            cardinality: members.get("cardinality")?,
+            object_type: members.get("type")?,
+            description: Brief::new(members.word("description")).ok()?,
+            unit: Brief::new(members.word("unit")).ok()?,
             policy: PredicatePolicy {
-                lens,
-                comparison: ValueComparison { exact, tolerance },
-                takes_median,
+                lens: members.get("lens")?,
+                comparison: ValueComparison {
+                    exact: members.word("compare") == "exact",
+                    tolerance: members.get("tolerance")?,
+                },
+                takes_median: members.word("aggregate") == "median",
             },
-        };
-        // Reject non-canonical input, which re-encodes to different bytes.
-        (definition.canonical() == canonical).then_some(definition)
+        })
+    }
+
+    fn is_well_formed(&self) -> bool {
+        self.policy.lens.is_none_or(|lens| lens.rule.picks_winner())
     }
 
     fn topic(self) -> OpaqueTopic {
@@ -136,45 +126,12 @@ impl OpaqueKind for PredicateDefinition {
     }
 }
 
-impl PredicateDefinition {
-    fn canonical(&self) -> Vec<u8> {
-        let mut out = Vec::with_capacity(512);
-        let mut body = JsonObject::open(&mut out);
-        if self.policy.takes_median {
-            string("median", body.key("aggregate"));
-        }
-        hex_array(self.authors.as_slice(), body.key("authors"));
-        string(self.cardinality.as_str(), body.key("cardinality"));
-        if self.policy.comparison.exact {
-            string("exact", body.key("compare"));
-        }
-        if !self.description.as_str().is_empty() {
-            string(self.description.as_str(), body.key("description"));
-        }
-        string(Self::KIND, body.key("kind"));
-        if let Some(lens) = self.policy.lens {
-            string(lens.as_str(), body.key("lens"));
-        }
-        string(self.predicate.as_str(), body.key("predicate"));
-        integer(self.timestamp.ms(), body.key("timestamp"));
-        if let Some(tolerance) = self.policy.comparison.tolerance {
-            string(&tolerance.to_string(), body.key("tolerance"));
-        }
-        if let Some(object_type) = self.object_type {
-            string(object_type.as_str(), body.key("type"));
-        }
-        if !self.unit.as_str().is_empty() {
-            string(self.unit.as_str(), body.key("unit"));
-        }
-        integer(BODY_VERSION, body.key("v"));
-        body.close();
-        out
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::comparison::Tolerance;
+    use crate::id::AgentId;
+    use crate::lens::Lens;
     use proptest::prelude::*;
 
     fn definitions() -> impl Strategy<Value = PredicateDefinition> {

@@ -5,10 +5,9 @@
 //! predicate's definition, because a predicate may have one rule per prefix.
 
 use super::field::{Authors, Brief, Predicate, Subject};
-use super::{BODY_VERSION, OpaqueBody, OpaqueKind, OpaqueTopic, RecordBody};
-use crate::canonical::{CanonicalReader, JsonObject, array, hex_array, integer, string};
+use super::{OpaqueKind, OpaqueTopic, RecordBody};
+use crate::canonical::{MemberReader, MemberWriter};
 use crate::comparison::comparison_key;
-use crate::home::Home;
 use crate::id::AgentId;
 use crate::legacy::TYPED_SINCE;
 use crate::lens::ClaimValue;
@@ -145,49 +144,37 @@ impl OpaqueKind for PredicateRule {
     const SINCE: u16 = TYPED_SINCE;
     const LIST: Option<u8> = Some(7);
 
-    fn into_opaque(self) -> OpaqueBody {
-        OpaqueBody {
-            home: Home::GLOBAL,
-            canonical: self.canonical(),
-            authors: self.authors,
+    fn authors(&self) -> &Authors {
+        &self.authors
+    }
+
+    fn write(&self, members: &mut MemberWriter) {
+        members.put("timestamp", &self.timestamp);
+        members.put("predicate", &self.predicate);
+        members.put("prefix", &self.prefix);
+        members.put("sources", &self.terms.sources);
+        members.put("fallback", &self.terms.fallback);
+        members.put("synonyms", &self.terms.synonyms);
+        members.put("together", &self.terms.together);
+        if self.terms.is_strict {
+            members.put_word("order", "strict");
         }
     }
 
-    fn from_canonical(canonical: &[u8]) -> Option<Self> {
-        let ids = |texts: Vec<String>| {
-            let ids = texts.iter().map(|text| AgentId::from_hex(text));
-            ids.collect::<Option<Vec<_>>>()
-        };
-        let mut reader = CanonicalReader::new(canonical);
-        let authors = Authors::new(ids(reader.strings("authors")?)?).ok()?;
-        let fallback = reader.optional_string("fallback")?;
-        if reader.string("kind")? != Self::KIND {
-            return None;
-        }
-        let is_strict = reader.optional_string("order")?.is_some();
-        let predicate = Predicate::new(reader.string("predicate")?).ok()?;
-        let prefix = reader.optional_string("prefix")?.map(Subject::new);
-        let sources = ids(reader.strings("sources").unwrap_or_default())?;
-        let synonyms = reader.string_lists("synonyms").unwrap_or_default();
-        let briefs = |set: Vec<String>| set.into_iter().map(|text| Brief::new(text).ok()).collect();
-        let timestamp = Timestamp::from_ms(reader.integer("timestamp")?)?;
-        let together = reader.strings("together").unwrap_or_default();
-        let together = together.into_iter().map(|name| Predicate::new(name).ok());
-        let rule = Self {
-            authors,
-            timestamp,
-            predicate,
-            prefix: prefix.transpose().ok()?,
+    fn read(members: &MemberReader) -> Option<Self> {
+        Some(Self {
+            authors: members.get("authors")?,
+            timestamp: members.get("timestamp")?,
+            predicate: members.get("predicate")?,
+            prefix: members.get("prefix")?,
             terms: RuleTerms {
-                sources,
-                fallback: fallback.and_then(|word| RuleFallback::from_word(&word)),
-                is_strict,
-                synonyms: synonyms.into_iter().map(briefs).collect::<Option<_>>()?,
-                together: together.collect::<Option<_>>()?,
+                sources: members.get("sources")?,
+                fallback: members.get("fallback")?,
+                synonyms: members.get("synonyms")?,
+                together: members.get("together")?,
+                is_strict: members.word("order") == "strict",
             },
-        };
-        // Reject non-canonical input, which re-encodes to different bytes.
-        (rule.canonical() == canonical).then_some(rule)
+        })
     }
 
     fn topic(self) -> OpaqueTopic {
@@ -223,41 +210,6 @@ impl PredicateRule {
     /// The rule's own predicate, followed by those in `together`.
     pub fn predicates(&self) -> impl Iterator<Item = &Predicate> + Clone {
         std::iter::once(&self.predicate).chain(&self.terms.together)
-    }
-
-    /// The bytes that are signed.
-    pub(crate) fn canonical(&self) -> Vec<u8> {
-        let terms = &self.terms;
-        let mut out = Vec::with_capacity(512);
-        let mut body = JsonObject::open(&mut out);
-        hex_array(self.authors.as_slice(), body.key("authors"));
-        if let Some(fallback) = terms.fallback {
-            string(fallback.as_str(), body.key("fallback"));
-        }
-        string(Self::KIND, body.key("kind"));
-        if terms.is_strict {
-            string("strict", body.key("order"));
-        }
-        string(self.predicate.as_str(), body.key("predicate"));
-        if let Some(prefix) = &self.prefix {
-            string(prefix.as_str(), body.key("prefix"));
-        }
-        if !terms.sources.is_empty() {
-            hex_array(&terms.sources, body.key("sources"));
-        }
-        if !terms.synonyms.is_empty() {
-            array(terms.synonyms.iter(), body.key("synonyms"), |set, out| {
-                array(set.iter().map(Brief::as_str), out, string);
-            });
-        }
-        integer(self.timestamp.ms(), body.key("timestamp"));
-        if !terms.together.is_empty() {
-            let names = terms.together.iter().map(Predicate::as_str);
-            array(names, body.key("together"), string);
-        }
-        integer(BODY_VERSION, body.key("v"));
-        body.close();
-        out
     }
 }
 

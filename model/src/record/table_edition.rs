@@ -4,11 +4,9 @@
 
 use super::edition::{CellKey, Edition};
 use super::field::{Authors, Brief, Predicate, Subject};
-use super::import::read_authors;
-use super::{BODY_VERSION, Import, OpaqueBody, OpaqueKind, OpaqueTopic};
-use crate::canonical::{CanonicalReader, JsonObject, array, hex_array, integer, string};
+use super::{Import, OpaqueKind, OpaqueTopic};
+use crate::canonical::{MemberReader, MemberWriter};
 use crate::editions::{ContentDigest, EditionId};
-use crate::home::Home;
 use crate::id::RecordId;
 use crate::prefix::SubjectPrefix;
 use crate::time::Timestamp;
@@ -142,9 +140,73 @@ impl TableEdition {
             || self.pruning != PrunedCells::Listed
             || has_periods
     }
+}
+
+impl OpaqueKind for TableEdition {
+    const KIND: &str = "table_edition";
+    const SINCE: u16 = Import::SINCE;
+    const LIST: Option<u8> = Some(21);
+
+    fn authors(&self) -> &Authors {
+        &self.authors
+    }
+
+    fn write(&self, members: &mut MemberWriter) {
+        members.put("timestamp", &self.timestamp);
+        members.put("import", &self.import);
+        members.put("sequence", &self.sequence);
+        members.put("table", &self.table);
+        members.put("follows", &self.follows);
+        members.put("prefixes", &self.prefixes);
+        members.put("source_hash", &self.source_hash);
+        members.put("adopts_until", &self.adopts_until);
+        members.put("keeping", &self.keeping);
+        members.put("pruning", &self.pruning);
+        members.put("contents", &self.contents);
+        members.put("signed", &self.signed);
+        members.put("earliest", &self.earliest);
+        members.put("part", &self.part);
+        members.put("part_count", &self.parts);
+        members.put_word("dating", self.dating.as_str());
+        members.put("date", &self.dating.date());
+        members.put("predicates", &self.lists.predicates);
+        members.put("periods", &self.lists.periods);
+        members.put("kept", &self.lists.kept);
+        members.put("lacking", &self.lists.lacking);
+        members.put("ended", &self.lists.ended);
+    }
+
+    fn read(members: &MemberReader) -> Option<Self> {
+        Some(Self {
+            authors: members.get("authors")?,
+            timestamp: members.get("timestamp")?,
+            import: members.get("import")?,
+            sequence: members.get("sequence")?,
+            table: members.get("table")?,
+            follows: members.get("follows")?,
+            prefixes: members.get("prefixes")?,
+            source_hash: members.get("source_hash")?,
+            adopts_until: members.get("adopts_until")?,
+            keeping: members.get("keeping")?,
+            pruning: members.get("pruning")?,
+            contents: members.get("contents")?,
+            signed: members.get("signed")?,
+            earliest: members.get("earliest")?,
+            part: members.get("part")?,
+            parts: members.get("part_count")?,
+            dating: EditionDating::from_word(members.word("dating"), members.get("date")?)?,
+            lists: EditionLists {
+                predicates: members.get("predicates")?,
+                periods: members.get("periods")?,
+                kept: members.get("kept")?,
+                lacking: members.get("lacking")?,
+                ended: members.get("ended")?,
+            },
+        })
+    }
 
     /// Whether the edition's fields are within their limits.
-    pub fn is_well_formed(&self) -> bool {
+    fn is_well_formed(&self) -> bool {
         (1..=self.parts).contains(&self.part)
             && self.parts <= Self::PARTS_MAX
             && self.prefixes.len() <= Self::PREFIXES_MAX
@@ -153,115 +215,9 @@ impl TableEdition {
             && self.follows.is_none_or(|it| it.sequence < self.sequence)
     }
 
-    fn canonical(&self) -> Vec<u8> {
-        let lists = &self.lists;
-        let mut out = Vec::with_capacity(512);
-        let mut body = JsonObject::open(&mut out);
-        write_time(&mut body, "adopts_until", self.adopts_until);
-        hex_array(self.authors.as_slice(), body.key("authors"));
-        string(&self.contents.to_string(), body.key("contents"));
-        write_time(&mut body, "date", self.dating.date());
-        string(self.dating.as_str(), body.key("dating"));
-        write_time(&mut body, "earliest", self.earliest);
-        write_cells(&mut body, "ended", &lists.ended);
-        if let Some(follows) = self.follows {
-            string(&follows.to_string(), body.key("follows"));
-        }
-        string(&self.import.to_string(), body.key("import"));
-        string(self.keeping.as_str(), body.key("keeping"));
-        write_cells(&mut body, "kept", &lists.kept);
-        string(Self::KIND, body.key("kind"));
-        write_cells(&mut body, "lacking", &lists.lacking);
-        integer(self.part, body.key("part"));
-        integer(self.parts, body.key("part_count"));
-        write_names(&mut body, "periods", &lists.periods, String::as_str);
-        write_names(
-            &mut body,
-            "predicates",
-            &lists.predicates,
-            Predicate::as_str,
-        );
-        write_names(&mut body, "prefixes", &self.prefixes, Subject::as_str);
-        string(self.pruning.as_str(), body.key("pruning"));
-        integer(self.sequence, body.key("sequence"));
-        integer(self.signed, body.key("signed"));
-        if let Some(source) = self.source_hash {
-            string(&source.to_string(), body.key("source_hash"));
-        }
-        string(self.table.as_str(), body.key("table"));
-        integer(self.timestamp.ms(), body.key("timestamp"));
-        integer(BODY_VERSION, body.key("v"));
-        body.close();
-        out
-    }
-}
-
-impl OpaqueKind for TableEdition {
-    const KIND: &str = "table_edition";
-    const SINCE: u16 = Import::SINCE;
-    const LIST: Option<u8> = Some(21);
-
-    fn into_opaque(self) -> OpaqueBody {
-        OpaqueBody {
-            home: Home::GLOBAL,
-            canonical: self.canonical(),
-            authors: self.authors,
-        }
-    }
-
-    fn from_canonical(canonical: &[u8]) -> Option<Self> {
-        let mut reader = CanonicalReader::new(canonical);
-        let adopts_until = reader.integer("adopts_until").and_then(Timestamp::from_ms);
-        let authors = read_authors(&mut reader)?;
-        let contents = ContentDigest::from_hex(&reader.string("contents")?)?;
-        let date = reader.integer("date").and_then(Timestamp::from_ms);
-        let dating = EditionDating::from_word(&reader.string("dating")?, date)?;
-        let earliest = reader.integer("earliest").and_then(Timestamp::from_ms);
-        let ended = reader.set("ended", CellKey::from_hex)?;
-        let follows = reader.optional("follows", EditionId::parse)?;
-        let import = RecordId::from_hex(&reader.string("import")?)?;
-        let keeping = KeptCells::from_word(&reader.string("keeping")?)?;
-        let kept = reader.set("kept", CellKey::from_hex)?;
-        if reader.string("kind")? != Self::KIND {
-            return None;
-        }
-        let lacking = reader.set("lacking", CellKey::from_hex)?;
-        let edition = Self {
-            authors,
-            import,
-            follows,
-            dating,
-            adopts_until,
-            keeping,
-            contents,
-            earliest,
-            part: reader.integer("part")?,
-            parts: reader.integer("part_count")?,
-            lists: EditionLists {
-                periods: reader.set("periods", |name| Some(name.to_owned()))?,
-                predicates: reader.set("predicates", |name| Predicate::new(name).ok())?,
-                kept,
-                lacking,
-                ended,
-            },
-            prefixes: reader.set("prefixes", |prefix| Subject::new(prefix).ok())?,
-            pruning: PrunedCells::from_word(&reader.string("pruning")?)?,
-            sequence: reader.integer("sequence")?,
-            signed: reader.integer("signed")?,
-            source_hash: reader.optional("source_hash", RecordId::from_hex)?,
-            table: Brief::new(reader.string("table")?).ok()?,
-            timestamp: Timestamp::from_ms(reader.integer("timestamp")?)?,
-        };
-        // Reject non-canonical input, which re-encodes to different bytes.
-        (edition.is_well_formed() && edition.canonical() == canonical).then_some(edition)
-    }
-
     /// An edition may have several prefixes, so access checks read them from the edition itself.
     fn topic(self) -> OpaqueTopic {
-        OpaqueTopic {
-            subject: None,
-            predicate: None,
-        }
+        OpaqueTopic::NONE
     }
 }
 
@@ -320,30 +276,5 @@ impl PrunedCells {
     pub fn from_word(word: &str) -> Option<Self> {
         let all = [Self::Listed, Self::Scope, Self::Prefixes];
         all.into_iter().find(|it| it.as_str() == word)
-    }
-}
-
-/// Writes a set of names, unless it is empty.
-pub(super) fn write_names<Name>(
-    body: &mut JsonObject<'_>,
-    key: &str,
-    names: &BTreeSet<Name>,
-    text: fn(&Name) -> &str,
-) {
-    if !names.is_empty() {
-        array(names.iter().map(text), body.key(key), string);
-    }
-}
-
-fn write_cells(body: &mut JsonObject<'_>, key: &str, cells: &BTreeSet<CellKey>) {
-    if !cells.is_empty() {
-        let cells = Vec::from_iter(cells.iter().map(|cell| cell.0));
-        hex_array(&cells, body.key(key));
-    }
-}
-
-fn write_time(body: &mut JsonObject<'_>, key: &str, time: Option<Timestamp>) {
-    if let Some(time) = time {
-        integer(time.ms(), body.key(key));
     }
 }

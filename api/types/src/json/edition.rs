@@ -5,7 +5,7 @@ use super::fields::{
 };
 use super::path::JsonPath;
 use super::reader::JsonReader;
-use model::record::{Authors, CellKey, Edition, Predicate, Subject};
+use model::record::{Authors, CellKey, Edition, OpaqueKind as _, Predicate, Subject};
 use model::{InputRefusal, RecordId, RecordKind, RefusalCode, Timestamp};
 use std::collections::BTreeSet;
 

@@ -9,7 +9,7 @@ use super::reader::JsonReader;
 use model::editions::{ContentDigest, EditionId};
 use model::record::{
     Authors, Brief, CellKey, EditionDating, EditionLists, Import, ImportedRecords, KeptCells,
-    PrunedCells, Subject, TableEdition,
+    OpaqueKind as _, PrunedCells, Subject, TableEdition,
 };
 use model::{InputRefusal, RecordId, RecordKind, RefusalCode, Timestamp};
 use std::collections::BTreeSet;
