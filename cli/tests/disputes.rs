@@ -222,6 +222,15 @@ fn disputes_are_sorted_counted_and_kept_current_at_every_node_and_for_each_key()
 }
 
 #[test]
+fn an_empty_ranking_says_how_fresh_it_is() {
+    let cluster = AliasCluster::start();
+    let terms = "ranked=true&open=questions&valid_at=each&aliases=follow&consistency=all";
+    let page = get(&cluster.0.clients[0], "/v1/skeptic", terms);
+    assert_eq!(page["result"]["answers"], json!([]));
+    assert!(page["meta"]["freshness_ms"].is_u64(), "{page}");
+}
+
+#[test]
 fn a_source_that_arrives_after_its_claims_changes_who_wins() {
     let cluster = AliasCluster::start();
     for number in [1, 2] {

@@ -70,7 +70,7 @@ impl DisputeSurveys {
         match self.take_kept(&ranking) {
             Some(kept) => ranking = kept,
             None => match Box::pin(self.survey_into(reads, &mut ranking)).await? {
-                SurveyedRanks::Later => return ranking.unfinished(reads),
+                SurveyedRanks::Later => return ranking.unfinished(reads).await,
                 SurveyedRanks::All | SurveyedRanks::None => {}
             },
         }
@@ -81,7 +81,7 @@ impl DisputeSurveys {
             }
         }
         let page = match ranking.unread {
-            Some(_) => ranking.unfinished(reads)?,
+            Some(_) => ranking.unfinished(reads).await?,
             None => Box::pin(ranking.next_page(reads, plan.terms.limit.get())).await?,
         };
         if page.next.is_some() && (ranking.unread.is_some() || !ranking.ranks.is_empty()) {
@@ -261,8 +261,8 @@ impl Ranking {
     }
 
     /// An empty page, whose cursor continues the work.
-    fn unfinished(&self, reads: SurveyReads<'_>) -> Result<RankedPage, ReadError> {
-        let mut page = reads.present()?;
+    async fn unfinished(&self, reads: SurveyReads<'_>) -> Result<RankedPage, ReadError> {
+        let mut page = reads.page_without_answers(&self.plan.terms).await?;
         let next = (self.plan.from.clone()).unwrap_or(RankingPlace {
             as_of: page.as_of,
             after: None,
@@ -281,7 +281,7 @@ impl Ranking {
         reads: SurveyReads<'_>,
         limit: usize,
     ) -> Result<RankedPage, ReadError> {
-        let RankedPage { page: empty, .. } = self.unfinished(reads)?;
+        let RankedPage { page: empty, .. } = self.unfinished(reads).await?;
         let as_of = empty.as_of;
         let best = self.ranks.iter().take(limit);
         let best = Vec::from_iter(best.map(|rank| self.answer(reads, rank.clone(), as_of)));
@@ -305,7 +305,7 @@ impl Ranking {
             names: Vec::new(),
             damaged: std::mem::take(&mut self.damaged),
             abridged: std::mem::take(&mut self.abridged),
-            ..pages.into_iter().reduce(AnswerPage::and).unwrap_or(empty)
+            ..pages.into_iter().fold(empty, AnswerPage::and)
         };
         let has_more = self.is_cut || !self.ranks.is_empty();
         Ok(RankedPage {

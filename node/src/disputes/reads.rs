@@ -8,6 +8,7 @@ use api::database::{AnswerPage, DatabaseReads, Feed, FeedPlan, FeedStart, QueryP
 use api_types::access::SubjectScope;
 use model::Stamp;
 use resolve::curation::aliases::FollowedAliases;
+use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -57,6 +58,26 @@ impl SurveyReads<'_> {
     pub(super) fn present(self) -> Result<AnswerPage, ReadError> {
         let view = self.view()?;
         Ok(view.empty_page(view.now()))
+    }
+
+    /// Returns a page without answers that says how fresh and complete the selection of `plan` is.
+    pub(super) async fn page_without_answers(
+        self,
+        plan: &QueryPlan,
+    ) -> Result<AnswerPage, ReadError> {
+        let mut first = QueryPlan {
+            limit: NonZeroUsize::MIN,
+            ..plan.clone()
+        };
+        first.selection.conflicts = None;
+        Ok(AnswerPage {
+            answers: Vec::new(),
+            next: None,
+            next_period: None,
+            damaged: Vec::new(),
+            abridged: Vec::new(),
+            ..self.query(first).await?
+        })
     }
 
     pub(super) fn basis(self) -> SurveyBasis {
