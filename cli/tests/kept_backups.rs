@@ -367,6 +367,14 @@ fn a_pin_lacks_what_was_erased_in_the_cluster_that_was_restored_from_it() {
     done(&successor, &["backup"]);
     assert_eq!(site.restore("again", &["--pin", "kept"]).0, 0);
     assert_eq!(site.claims_in("again"), [0, 2]);
+
+    successor.terminate();
+    fs::remove_dir_all(site.path("node")).unwrap();
+    let (_, said) = site.restore("node", &["--pin", "kept"]);
+    assert!(!said.contains("have both replaced"), "{said}");
+    done(&site.serve(&[]), &["backup"]);
+    let (_, said) = site.restore("third", &["--pin", "kept"]);
+    assert!(said.contains("have both replaced this one"), "{said}");
 }
 
 /// Pins six claims, then replaces the node by one that is restored to the time of the first three.

@@ -62,7 +62,7 @@ async fn select_pinned(
     // The access keys are those of the newest backup that can be read.
     let all = choice::accept([pinned.clone(), later.clone()].concat(), found);
     let mut all = all.map_err(NodeFailure::Refused)?;
-    take_access_keys(&mut all, &successors);
+    let warning = take_access_keys(&mut all, &successors);
     Ok(RestoreSelection {
         chosen: ChosenBackups {
             backups: pinned,
@@ -74,23 +74,30 @@ async fn select_pinned(
             ..FurtherBackups::of_newest()
         },
         until: Some(Stamp::end_of_ms(pin.at_ms)),
-        warning: None,
+        warning,
     })
 }
 
 /// Replaces the access keys with those of the latest cluster among the `successors`, if there is
-/// one. It may have revoked some.
-fn take_access_keys(chosen: &mut ChosenBackups, successors: &[FoundBackup]) {
-    let clusters = choice::all_clusters(successors).into_iter();
-    let readable = clusters.filter(|it| it.control.cluster.is_some());
-    if let Some(latest) = readable.max_by_key(|it| it.control_at_ms) {
-        let is_key = |name: &String| name.starts_with(client_keys::ENTRIES);
-        let keys = latest.control.entries.into_iter();
-        let entries = &mut chosen.control.entries;
-        entries.retain(|name, _| !is_key(name));
-        entries.extend(keys.filter(|(name, _)| is_key(name)));
-        chosen.control_at_ms = latest.control_at_ms;
-    }
+/// one. It may have revoked some. Returns a warning if the latest does not descend from all others.
+fn take_access_keys(chosen: &mut ChosenBackups, successors: &[FoundBackup]) -> Option<String> {
+    let mut clusters = choice::all_clusters(successors);
+    clusters.retain(|it| it.control.cluster.is_some());
+    clusters.sort_by_key(|it| it.control_at_ms);
+    let latest = clusters.pop()?;
+    let is_key = |name: &String| name.starts_with(client_keys::ENTRIES);
+    let keys = latest.control.entries.into_iter();
+    let entries = &mut chosen.control.entries;
+    entries.retain(|name, _| !is_key(name));
+    entries.extend(keys.filter(|(name, _)| is_key(name)));
+    chosen.control_at_ms = latest.control_at_ms;
+    let ancestors = &latest.control.ancestors;
+    clusters.retain(|other| ancestors.iter().all(|it| it.cluster != other.cluster));
+    let (latest, other) = (latest.cluster?, clusters.pop()?.cluster?);
+    Some(format!(
+        "clusters {other} and {latest} have both replaced this one. The access keys are those of \
+         {latest}: revoke again what only {other} has revoked"
+    ))
 }
 
 /// Warns if another cluster has replaced `chosen`. Its erasures are not applied, since it may have
