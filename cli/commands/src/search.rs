@@ -159,7 +159,8 @@ impl SearchCommand {
             .hits
             .iter()
             .filter_map(|hit| hit.answer.period()?.validity());
-        let has_periods = periods.any(|period| !period.contains(console.now.into()));
+        let has_periods = periods.any(|period| !period.contains(console.now.into()))
+            || result.hits.iter().any(|hit| hit.present.is_some());
         warn_of_loss(console, meta.may_be_incomplete)?;
         if result.hits.is_empty() && meta.cursor.is_some() {
             console.line("The claims that match best no longer count.")?;
