@@ -231,6 +231,33 @@ fn an_empty_ranking_says_how_fresh_it_is() {
 }
 
 #[test]
+fn the_pages_of_a_prefix_list_each_dispute_once_whatever_its_preferred_name() {
+    let cluster = AliasCluster::start();
+    let subjects = [0, 1, 2].map(|number| format!("m://{number}"));
+    for subject in &subjects {
+        let preferred = same(subject, &format!("z{subject}"));
+        let claims = [says(1, subject, "is", "a"), says(2, subject, "is", "b")];
+        cluster.store(&[claims.as_slice(), &[preferred]].concat());
+    }
+    let clients = &cluster.0.clients;
+    surveyed(&clients[0], "/v1/contested", "");
+    let terms = "ranked=true&open=questions&valid_at=each&aliases=follow&prefix=m://";
+    let first = get(&clients[0], "/v1/skeptic", &format!("{terms}&limit=1"));
+    let cursor = first["meta"]["cursor"].as_str().unwrap();
+    let rest = get(
+        &clients[1],
+        "/v1/skeptic",
+        &format!("{terms}&cursor={cursor}"),
+    );
+    let answers = [&first, &rest].map(|page| page["result"]["answers"].as_array().unwrap());
+    let listed = answers
+        .into_iter()
+        .flatten()
+        .map(|it| it["subject"].clone());
+    assert_eq!(Vec::from_iter(listed), subjects);
+}
+
+#[test]
 fn a_source_that_arrives_after_its_claims_changes_who_wins() {
     let cluster = AliasCluster::start();
     for number in [1, 2] {

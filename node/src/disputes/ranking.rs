@@ -133,19 +133,25 @@ impl DisputeSurveys {
                 false => SurveyedRanks::None,
             });
         }
+        let listed = locked.ledger.disputes().filter(|(question, dispute)| {
+            is_listed(&dispute.conflict, wanted.kind) && is_in(&scope, &aliases, question)
+        });
+        let listed = Vec::from_iter(listed);
+        // A scan, which may serve the next page, ranks a question under its name in the scope.
+        if listed.iter().any(|(question, _)| !scope.contains(question)) {
+            return Ok(SurveyedRanks::None);
+        }
         ranking.unread = None;
         ranking.plan.from = Some(RankingPlace {
             as_of: reads.present()?.as_of,
             after: None,
         });
-        for (question, dispute) in locked.ledger.disputes() {
-            if is_listed(&dispute.conflict, wanted.kind) && is_in(&scope, &aliases, question) {
-                ranking.add(AnswerRank {
-                    weight: Reverse(dispute.conflict.weight),
-                    question: question.clone(),
-                    period: 0,
-                });
-            }
+        for (question, dispute) in listed {
+            ranking.add(AnswerRank {
+                weight: Reverse(dispute.conflict.weight),
+                question: question.clone(),
+                period: 0,
+            });
         }
         Ok(SurveyedRanks::All)
     }
