@@ -22,8 +22,12 @@ const USUAL_SUBJECT_BYTES: u64 = 16;
 
 /// Estimates the size of the index of so many records, if their subjects are short.
 pub fn estimate_index_bytes(records: u64) -> u64 {
-    let each = INDEX_BYTES_PER_RECORD + INDEX_BYTES_PER_SUBJECT_BYTE * USUAL_SUBJECT_BYTES;
-    records.saturating_mul(each)
+    records.saturating_mul(index_bytes_of_record(USUAL_SUBJECT_BYTES))
+}
+
+/// Estimates what a record whose subject has this length adds to the index.
+pub fn index_bytes_of_record(subject_bytes: u64) -> u64 {
+    INDEX_BYTES_PER_RECORD + INDEX_BYTES_PER_SUBJECT_BYTE * subject_bytes
 }
 
 /// The space that must stay free on a node's disks. Clones know of each other's loans.

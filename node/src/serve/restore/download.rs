@@ -12,8 +12,10 @@ use std::sync::Arc;
 use storage::disk::Disk;
 use storage::space::{DiskReserve, DiskWork, SpaceShortage, estimate_index_bytes};
 
-/// The space that a node takes besides its records: its control log, and an empty index.
-const EMPTY_NODE_BYTES: u64 = 4 << 20;
+/// The space that a new node's control log takes.
+const CONTROL_BYTES: u64 = 1 << 20;
+/// The space that an index takes without any records.
+const EMPTY_INDEX_BYTES: u64 = 3 << 20;
 
 /// The folder with the fetched segments.
 pub(super) struct SegmentDownload<'a> {
@@ -56,10 +58,11 @@ impl<'a> SegmentDownload<'a> {
         let copies = chosen.backups.len().clamp(1, copies) as u64;
         let bytes: u64 = chosen.backups.iter().map(|backup| backup.bytes).sum();
         let records: u64 = chosen.backups.iter().map(|it| it.head.records).sum();
+        let index_bytes = EMPTY_INDEX_BYTES + estimate_index_bytes(records / copies);
         let needs = [
-            (settings.data_dir.clone(), bytes + EMPTY_NODE_BYTES),
+            (settings.data_dir.clone(), bytes + CONTROL_BYTES),
             (settings.wal_folder(), bytes / copies),
-            (settings.db_folder(), estimate_index_bytes(records / copies)),
+            (settings.db_folder(), index_bytes),
         ];
         // Folders on disks of the same size are taken to share one disk.
         let mut by_disk = BTreeMap::<u64, (&Path, u64)>::new();

@@ -14,7 +14,7 @@ use model::{Envelope, ErasedRecord, Record, RecordId, Stamp, StoreRole};
 use node_world::World;
 use std::sync::Arc;
 use storage::log::{Frame, RecordFrame, SEGMENT_BYTES_LIMIT, frames_in_copy};
-use storage::space::{DiskReserve, DiskWork, estimate_index_bytes};
+use storage::space::{DiskReserve, DiskWork, index_bytes_of_record};
 use storage::store::{IdLookup, IncomingRecord, MergeOutcome, RecordSource, StoreWriter};
 use storage::stored::StoredRecord;
 
@@ -162,7 +162,11 @@ impl<'a> RestoredUnion<'a> {
         // The first check knew only the number of records, and long subjects need a larger index.
         let disk = Arc::clone(&self.world.disk);
         let reserve = DiskReserve::new(disk, self.settings.disk_free_bytes_min);
-        let page_bytes = estimate_index_bytes(self.page.len() as u64);
+        let index_bytes = |(_, envelope): &(Stamp, Envelope)| {
+            let [subject, _] = envelope.body().subjects();
+            index_bytes_of_record(subject.map_or(0, |it| it.as_str().len() as u64))
+        };
+        let page_bytes = self.page.iter().map(index_bytes).sum();
         for folder in [self.settings.wal_folder(), self.settings.db_folder()] {
             reserve.check(DiskWork::Restore, &folder, page_bytes)?;
         }
