@@ -2,8 +2,11 @@
 
 use crate::changes::{let_join, named, prepare};
 use crate::support::cluster::{ProcessCluster, until};
+use crate::support::program;
 use api_types::json::envelope_json;
 use serde_json::Value;
+use std::io::{BufRead as _, BufReader};
+use std::process::{Command, Stdio};
 
 const RESERVE: &str = "STEMEDB_DISK_FREE_BYTES_MIN";
 
@@ -83,6 +86,33 @@ fn a_conversion_names_the_space_that_it_lacks_and_goes_on_once_there_is_some() {
     });
     assert!(cluster.own_records(0).len() >= 5_000);
     cluster.terminate(0);
+}
+
+#[test]
+fn an_erasure_that_waits_for_the_backups_names_why_they_fail() {
+    let mut cluster = prepare(2);
+    let backups = cluster.folder().join("backups");
+    cluster.set(0, "STEMEDB_BACKUP_ADDRESS", backups.to_str().unwrap());
+    found_with_claims(&mut cluster);
+    cluster.done(0, &["backup"]);
+    let moved = cluster.folder().join("moved");
+    std::fs::rename(&backups, &moved).unwrap();
+    std::fs::write(&backups, "a file in the folder's place").unwrap();
+
+    let mut erase = Command::new(program())
+        .args(["record", "erase", "--yes", "--backups"])
+        .arg(named("claim-7").id().to_string())
+        .env("STEMEDB_URL", cluster.clients[0].url())
+        .env("STEMEDB_ADMIN_URL", cluster.admins[0].url())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut lines = BufReader::new(erase.stderr.take().unwrap()).lines();
+    assert!(lines.any(|line| line.unwrap().contains("this node makes no backups")));
+    std::fs::remove_file(&backups).unwrap();
+    std::fs::rename(&moved, &backups).unwrap();
+    lines.for_each(drop);
+    assert!(erase.wait().unwrap().success());
 }
 
 #[test]

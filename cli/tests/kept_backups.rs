@@ -271,6 +271,25 @@ fn backups_that_were_turned_off_on_nodes_of_the_previous_release_are_reported() 
 }
 
 #[test]
+#[ignore = "needs earlier releases"]
+fn status_says_that_it_cannot_check_backups_that_only_the_previous_release_makes() {
+    let speaks_format_4 = |earlier: &PathBuf| version_of(earlier).contains("formats 1 to 4");
+    for earlier in released().into_iter().filter(speaks_format_4) {
+        let site = BackupSite::new();
+        let mut cluster = site.cluster(&earlier, &[]);
+        cluster.terminate(0);
+        cluster.install(0, program());
+        cluster.unset(0, "STEMEDB_BACKUP_ADDRESS");
+        cluster.run(0);
+        until("status says what it left out", || {
+            let said = String::from_utf8(cluster.command(0, &["status"]).stdout).unwrap();
+            let says_so = said.contains("backups           not checked");
+            says_so.then_some(()).ok_or(said)
+        });
+    }
+}
+
+#[test]
 fn the_backups_of_a_removed_node_expire_only_while_the_members_have_all_records() {
     let site = BackupSite::new();
     let settings = [(EVERY, "1h"), ("STEMEDB_BACKUP_KEEP_DAYS", "0")];
@@ -457,13 +476,39 @@ fn a_restart_does_not_postpone_a_backup() {
     let server = site.serve(&[]);
     write(&server.url, 0..3);
     server.terminate();
-    let _server = site.serve(&[]);
-    until("the first backup is made", || {
-        let (code, said) = site.verify();
-        (code == 0).then_some(()).ok_or(said)
+    until("one of many short runs makes the first backup", || {
+        let server = site.serve(&[]);
+        let mut verified = std::iter::repeat_with(|| site.verify()).take(20);
+        let is_made = verified.any(|(code, _)| code == 0);
+        server.kill();
+        is_made.then_some(()).ok_or("there is none")
     });
     assert_eq!(site.restore("restored", &[]).0, 0);
     assert_eq!(site.claims_in("restored"), [0, 1, 2]);
+}
+
+#[test]
+fn a_pin_that_is_ahead_of_the_backups_says_so_until_the_node_has_backed_up_for_it() {
+    let site = BackupSite::new();
+    let server = site.serve(&[]);
+    write(&server.url, 0..3);
+    let backup: Value = serde_json::from_str(&done(&server, &["backup", "--json"])).unwrap();
+    write(&server.url, 3..5);
+    server.terminate();
+    let (_, said) = site.run(&["backup", "pin", "kept", "--json", "--from"]);
+    let pinned: Value = serde_json::from_str(said.lines().next().unwrap()).unwrap();
+    assert_eq!(pinned["has_writes_until_ms"], backup["taken_at_ms"]);
+    assert!(said.contains("the pin lacks"), "{said}");
+    let listed = || site.run(&["backup", "list", "--from"]).1;
+    assert!(listed().contains("writes only until"), "{}", listed());
+
+    let _server = site.serve(&[]);
+    until("the node backs up long before its interval ends", || {
+        let said = listed();
+        (!said.contains("only until")).then_some(()).ok_or(said)
+    });
+    assert_eq!(site.restore("kept", &["--pin", "kept"]).0, 0);
+    assert_eq!(site.claims_in("kept"), Vec::from_iter(0..5));
 }
 
 #[test]
@@ -512,6 +557,10 @@ fn a_data_folder_that_went_back_in_time_reports_what_its_backup_counted() {
         let is_counted = metrics.lines().any(|it| it == "stemedb_damaged_records 5");
         is_counted.then_some(()).ok_or("not yet")
     });
+    done(&server, &["backup"]);
+    let (code, said) = site.restore("all", &[]);
+    assert!(code == 0 && said.contains("they are the copy's"), "{said}");
+    assert_eq!(site.claims_in("all"), Vec::from_iter(0..8));
     let accepted = done(&server, &["node", "repair", "--accept-loss"]);
     assert!(accepted.contains("lost at least 5 records"), "{accepted}");
 }
@@ -648,6 +697,53 @@ fn a_restore_that_would_use_the_reserve_names_the_missing_space_and_writes_nothi
     let (code, said) = site.restore("new", &["--disk-free-bytes-min", "1000000GiB"]);
     assert!(code == 3 && said.contains("free"), "{said}");
     assert_eq!(site.restore("new", &[]).0, 0);
+}
+
+#[test]
+#[ignore = "a slow variant"]
+fn a_restore_with_a_larger_index_than_expected_stops_before_the_reserve() {
+    // Restores on a disk of 100 MiB, and prints the free MiB that are left.
+    const SCRIPT: &str = r#"
+        mount -t tmpfs -o size=100m none "$1" || exit
+        "$0" restore --from "$2" --data-dir "$1/node" --disk-free-bytes-min 70MiB
+        df --output=avail --block-size=1M "$1" | tail -n 1
+    "#;
+    let site = BackupSite::new();
+    let server = site.serve(&[]);
+    let line = |number| {
+        let mut noise = [0; 480];
+        blake3::Hasher::new()
+            .update(&u64::to_le_bytes(number))
+            .finalize_xof()
+            .fill(&mut noise);
+        let mut subject = b"test://".to_vec();
+        model::hex::push(&noise, &mut subject);
+        let subject = String::from_utf8(subject).unwrap();
+        envelope_json(claim(&key(1), &subject, "is", "there", number).envelope())
+    };
+    for numbers in (0..7).map(|page| page * 1_000..(page + 1) * 1_000) {
+        let lines = Vec::from_iter(numbers.map(line)).join(&b'\n');
+        let url = format!("{}/v1/records", server.url);
+        assert_eq!(post(&client(), &url, &lines).unwrap().0, 200);
+    }
+    done(&server, &["backup"]);
+    fs::create_dir(site.path("disk")).unwrap();
+    let output = Command::new("unshare")
+        .args(["--map-root-user", "--mount", "sh", "-c", SCRIPT])
+        .args([
+            program(),
+            site.path("disk").into(),
+            site.path("backups").into(),
+        ])
+        .output()
+        .unwrap();
+    let said = String::from_utf8_lossy(&output.stderr);
+    let (_, after_first_check) = said.split_once("copying the records").expect(&said);
+    assert!(after_first_check.contains("beside a reserve of"), "{said}");
+    let free_mib = String::from_utf8_lossy(&output.stdout)
+        .trim()
+        .parse::<u64>();
+    assert!(free_mib.is_ok_and(|mib| mib >= 70), "{output:?}");
 }
 
 #[test]

@@ -103,15 +103,7 @@ impl StoredBackups {
                 let location = pin.location.open()?;
                 let pinned = location.pin(&pin.name, pin.cluster.as_deref(), at.map(Stamp::ms));
                 let (pinned, point) = pinned.map_err(node_failure)?;
-                let missing = point.partitions_not_backed_up;
-                show_pin("pinned", &pinned, missing, console)?;
-                if at.is_none() {
-                    console.note(
-                        "the pin has a node's latest writes once that node has made its next \
-                         backup; `stemedb backup` makes one now",
-                    );
-                }
-                Ok(())
+                Ok(show_pin("pinned", &pinned, Some(&point), console)?)
             }
             Self::Unpin(pin) => {
                 let location = pin.location.open()?;
@@ -132,19 +124,28 @@ impl LocationFlags {
     }
 }
 
-/// Prints a pin, and warns if its backups are known to lack `missing` partitions.
+/// Prints a pin, and warns of what its `point` is known to lack.
 fn show_pin(
     verb: &str,
     pin: &BackupPin,
-    missing: Option<usize>,
+    point: Option<&RestorePoint>,
     console: &mut CommandConsole<'_>,
 ) -> std::io::Result<()> {
+    let missing = point.and_then(|point| point.partitions_not_backed_up);
+    let until_ms = point.and_then(|point| point.has_writes_until_ms);
+    if until_ms.is_some() {
+        console.note(
+            "the pin lacks a node's latest writes until that node's next backup; a running node \
+             makes one soon, and `stemedb backup` makes one now",
+        );
+    }
     if console.is_json {
         return console.json(&json!({
             "pin": pin.name,
             "cluster_id": pin.cluster,
             "at_ms": pin.at_ms,
             "partitions_not_backed_up": missing,
+            "has_writes_until_ms": until_ms,
         }));
     }
     console.line(format_args!(
@@ -172,6 +173,7 @@ fn list(points: &[RestorePoint], console: &mut CommandConsole<'_>) -> std::io::R
                 "pin": point.pin,
                 "snapshots": point.snapshots,
                 "partitions_not_backed_up": point.partitions_not_backed_up,
+                "has_writes_until_ms": point.has_writes_until_ms,
             })
         };
         return console.json(&json!({"points": Vec::from_iter(points.iter().map(describe))}));
@@ -204,6 +206,9 @@ fn row(point: &RestorePoint, cluster: Option<&str>) -> [String; 4] {
         Some(0) => "all".to_owned(),
         Some(count) => format!("incomplete: {count} missing"),
     };
-    let nodes = point.snapshots.len().to_string();
-    [option, time(point.at_ms), nodes, partitions]
+    let when = match point.has_writes_until_ms {
+        Some(ms) => format!("{}, but writes only until {}", time(point.at_ms), time(ms)),
+        None => time(point.at_ms),
+    };
+    [option, when, point.snapshots.len().to_string(), partitions]
 }

@@ -137,7 +137,7 @@ pub(crate) async fn run(backups: NodeBackups, mut orders: mpsc::Receiver<BackupO
         backups,
     };
     let mut states = task.backups.newest.clone();
-    let mut version = states.borrow().active_version();
+    let mut version = None;
     loop {
         let wake_at = task.backup_at.min(task.check_at);
         let wait = wake_at.saturating_sub(task.backups.world.clock.monotonic());
@@ -152,9 +152,12 @@ pub(crate) async fn run(backups: NodeBackups, mut orders: mpsc::Receiver<BackupO
             biased;
             order = tokio::time::timeout(wait, orders.recv()) => order,
             Ok(activated) = activation => {
-                // The pin of an activation needs every node's records up to now.
-                if std::mem::replace(&mut version, activated).is_some() {
-                    task.backup_at = Duration::ZERO;
+                match std::mem::replace(&mut version, activated) {
+                    // The pin of an activation needs every node's records up to now.
+                    Some(_) => task.backup_at = Duration::ZERO,
+                    None if task.began_empty => {}
+                    // A backup may be overdue, and the node may not run for long.
+                    None => task.check_at = Duration::ZERO,
                 }
                 continue;
             }
@@ -309,7 +312,7 @@ impl BackupTask {
         let what = self.neighbours.finding(&backups.terms.address);
         backups.local.state.notice(Code::BackupsElsewhere, what);
         backups.report_loss(writer);
-        if !is_ordered && now < self.backup_at && writer.lost() == 0 {
+        if !is_ordered && now < self.backup_at && !writer.is_urgent() {
             return Ok(None);
         }
         let tidies = now >= self.tidy_at;

@@ -4,9 +4,9 @@
 //! A check lists the folder, and reads back a few objects: each one once, and again when the store
 //! says that it has changed. It repairs nothing.
 
-use super::repository::{pieces, snapshots};
+use super::repository::{RepositoryIndex, pieces, snapshots};
 use super::rescue::is_branch;
-use super::{BackupRepository, BackupSnapshot, RepositoryError};
+use super::{BackupPin, BackupRepository, BackupSnapshot, RepositoryError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -46,6 +46,8 @@ pub(super) struct InventoryCheck {
     pub(super) is_shared: bool,
     /// Whether another node has started backing up to this repository.
     pub(super) has_newcomer: bool,
+    /// The time of the cluster's first pin that no snapshot of this node follows.
+    pub(super) pinned_after_ms: Option<u64>,
 }
 
 impl BackupInventory {
@@ -83,7 +85,12 @@ impl BackupInventory {
             };
             lost += usize::from(!is_intact);
         }
-        let nodes = repository.nodes().await?;
+        let RepositoryIndex { nodes, pins } = repository.index().await?;
+        let is_waiting = |pin: &&BackupPin| {
+            newest.is_some_and(|it| {
+                it.head.cluster.as_ref() == Some(&pin.cluster) && it.head.taken_at_ms <= pin.at_ms
+            })
+        };
         let is_foreign = |name: &String| {
             let is_new = self.seen_until.as_ref().is_some_and(|seen| name > seen);
             is_new && !is_branch(name) && !self.written.contains(name)
@@ -93,6 +100,7 @@ impl BackupInventory {
             lost,
             is_shared: names.iter().any(is_foreign),
             has_newcomer: nodes.iter().any(is_newcomer),
+            pinned_after_ms: pins.iter().find(is_waiting).map(|pin| pin.at_ms),
         };
         let last = names.last().max(self.last_name()).cloned();
         self.seen_until = Some(last.unwrap_or_default());

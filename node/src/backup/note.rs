@@ -48,6 +48,11 @@ struct TallyWire {
 }
 
 impl SnapshotNote {
+    /// Whether the node lacked records that it had counted earlier.
+    pub(crate) fn reports_loss(&self) -> bool {
+        self.tallies.len() > 1
+    }
+
     pub(super) fn encode(&self, node: &str) -> Vec<u8> {
         let tally = |tally: &RecordTally| TallyWire {
             until: tally.until.to_bits(),

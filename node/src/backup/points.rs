@@ -24,6 +24,9 @@ pub struct RestorePoint {
     /// How many partitions no owner has backed up, then or since; `None` if the snapshots do not
     /// say.
     pub partitions_not_backed_up: Option<usize>,
+    /// If a member has made no backup since a pin's time: until when the pin has all writes, in
+    /// Unix milliseconds.
+    pub has_writes_until_ms: Option<u64>,
 }
 
 /// Why a pin cannot be made, found or removed.
@@ -58,8 +61,7 @@ pub(crate) async fn list(
         times.extend(days.into_values().map(|at_ms| (at_ms, None)));
         times.sort();
         for (at_ms, pin) in times {
-            let point = point_at(repository, &cluster, &names, at_ms).await?;
-            points.push(RestorePoint { pin, ..point });
+            points.push(point_at(repository, &cluster, &names, at_ms, pin).await?);
         }
     }
     Ok(points)
@@ -82,6 +84,7 @@ async fn point_at(
     cluster: &ChosenBackups,
     names: &BTreeMap<&str, Vec<String>>,
     at_ms: u64,
+    pin: Option<String>,
 ) -> Result<RestorePoint, RepositoryError> {
     let mut backups = Vec::new();
     for (node, names) in names {
@@ -101,12 +104,14 @@ async fn point_at(
     // A restore also reads the later backups, which have the records of the earlier ones.
     let members = cluster.backups.iter();
     let members = members.filter(|it| !cluster.has_removed(&it.node));
+    let oldest_ms = members.clone().map(|it| it.head.taken_at_ms).min();
     let uncovered = uncovered_homes(&Vec::from_iter(members)).filter(HomeSet::is_empty);
     let uncovered = uncovered.or_else(|| uncovered_homes(&Vec::from_iter(&backups)));
     Ok(RestorePoint {
         cluster: cluster.cluster.clone(),
         at_ms,
-        pin: None,
+        has_writes_until_ms: oldest_ms.filter(|ms| pin.is_some() && *ms < at_ms),
+        pin,
         snapshots: backups.iter().map(FoundBackup::path).collect(),
         partitions_not_backed_up: uncovered.map(|homes| homes.iter().count()),
     })
@@ -148,9 +153,9 @@ pub(crate) async fn pin(
         name: name.to_owned(),
     };
     let names = snapshot_names(repository, &chosen).await?;
-    let mut point = point_at(repository, &chosen, &names, pin.at_ms).await?;
+    let name = Some(pin.name.clone());
+    let point = point_at(repository, &chosen, &names, pin.at_ms, name).await?;
     repository.put_pin(&pin).await?;
-    point.pin = Some(pin.name.clone());
     Ok((pin, point))
 }
 

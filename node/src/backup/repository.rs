@@ -12,7 +12,7 @@ use host::outside::OutsideVariables;
 use node_world::{BlockingWorkers, BrokenWork, World};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
-use object_store::{ListResult, ObjectMeta, ObjectStore, ObjectStoreExt, PutPayload};
+use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt, PutPayload};
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::io;
@@ -46,6 +46,13 @@ pub(crate) struct BackupRepository {
     /// How many more objects can be written or removed, in a test.
     #[cfg(test)]
     pub(super) changes_left: std::sync::atomic::AtomicUsize,
+}
+
+/// The top level of a repository, in ascending order.
+#[derive(Debug)]
+pub(super) struct RepositoryIndex {
+    pub(super) nodes: Vec<String>,
+    pub(super) pins: Vec<BackupPin>,
 }
 
 /// The copy of a segment, as far as its pieces could be read.
@@ -354,24 +361,27 @@ impl BackupRepository {
 
     /// The names of the nodes that have backups, ascending.
     pub(crate) async fn nodes(&self) -> Result<Vec<String>, RepositoryError> {
-        let found = self.top_level("the nodes").await?;
-        let mut nodes: Vec<_> = found
-            .common_prefixes
-            .iter()
-            .filter_map(|path| path.filename())
-            .map(ToOwned::to_owned)
-            .collect();
-        nodes.sort_unstable();
-        Ok(nodes)
+        Ok(self.index().await?.nodes)
     }
 
     /// The pins of all clusters, by cluster and time.
     pub(crate) async fn pins(&self) -> Result<Vec<BackupPin>, RepositoryError> {
-        let objects = self.top_level("the pins").await?.objects;
+        Ok(self.index().await?.pins)
+    }
+
+    /// Lists the nodes and the pins, in one request.
+    pub(super) async fn index(&self) -> Result<RepositoryIndex, RepositoryError> {
+        let found = self.store.list_with_delimiter(Some(&self.prefix)).await;
+        let found = found.map_err(self.failed("list", "the nodes"))?;
+        let folders = found.common_prefixes.iter().filter_map(Path::filename);
         let pin = |object: &ObjectMeta| BackupPin::of_object(object.location.filename()?);
-        let mut pins = Vec::from_iter(objects.iter().filter_map(pin));
-        pins.sort_unstable();
-        Ok(pins)
+        let mut index = RepositoryIndex {
+            nodes: folders.map(ToOwned::to_owned).collect(),
+            pins: found.objects.iter().filter_map(pin).collect(),
+        };
+        index.nodes.sort_unstable();
+        index.pins.sort_unstable();
+        Ok(index)
     }
 
     /// Stores a pin, in place of any that its cluster has under that name.
@@ -388,11 +398,6 @@ impl BackupRepository {
     /// Removes a pin. The nodes then expire its snapshots like any others.
     pub(crate) async fn remove_pin(&self, pin: &BackupPin) -> Result<(), RepositoryError> {
         self.delete(&pin.object_name()).await
-    }
-
-    async fn top_level(&self, wanted: &str) -> Result<ListResult, RepositoryError> {
-        let found = self.store.list_with_delimiter(Some(&self.prefix)).await;
-        found.map_err(self.failed("list", wanted))
     }
 
     /// Returns the key that encrypts new backups, or `None` if no key is configured.

@@ -105,6 +105,8 @@ pub(super) struct BackupWriter {
     /// Whether to write a snapshot even if nothing has changed. It tells a restore that this
     /// cluster still runs alongside one that was restored from it.
     is_due: bool,
+    /// Whether a pin is later than the newest snapshot, and so lacks this node's last writes.
+    is_pin_waiting: bool,
 }
 
 impl BackupWriter {
@@ -131,6 +133,7 @@ impl BackupWriter {
             lost: 0,
             shared_until: Duration::ZERO,
             is_due: true,
+            is_pin_waiting: false,
         };
         let node = writer.setup.node.clone();
         let names = writer.repository.list(&snapshots(&node)).await?;
@@ -222,7 +225,10 @@ impl BackupWriter {
             let lasts = self.check_every() * SHARED_FOR_CHECKS;
             self.shared_until = self.setup.clock.monotonic() + lasts;
         }
-        self.is_due |= found.is_shared || found.has_newcomer;
+        // A pin by a clock that is ahead must not cause one backup after another.
+        let now_ms = self.setup.clock.wall_ms();
+        self.is_pin_waiting = found.pinned_after_ms.is_some_and(|at_ms| at_ms < now_ms);
+        self.is_due |= found.is_shared || found.has_newcomer || self.is_pin_waiting;
         Ok(())
     }
 
@@ -246,6 +252,11 @@ impl BackupWriter {
     /// How many objects of the newest backup are known to be missing or damaged.
     pub(super) fn lost(&self) -> usize {
         self.lost
+    }
+
+    /// Whether the next backup should not wait for its time.
+    pub(super) fn is_urgent(&self) -> bool {
+        self.lost > 0 || self.is_pin_waiting
     }
 
     /// Whether another process has lately made backups as this node.
@@ -310,6 +321,7 @@ impl BackupWriter {
             }
             self.newest = Some(snapshot);
             self.is_due = false;
+            self.is_pin_waiting = false;
             self.lost = 0;
         }
         written.changed_at_ms = self.changed_at_ms;

@@ -89,7 +89,7 @@ pub struct RestoreReport {
     /// How many access keys the new node has, and when they were copied. `None` if the backups do
     /// not say whether there were any.
     pub access_keys: Option<(u64, u64)>,
-    /// One message for each backup that was skipped or is missing.
+    /// One message for each backup that was skipped, is missing, or is in doubt.
     pub left_out: Vec<String>,
 }
 
@@ -379,6 +379,17 @@ impl FetchedBackups {
                  missing"
             )
         });
+        let has_branch_of_loss = |backup: &&FoundBackup| {
+            let note = backup.note.as_ref();
+            !backup.head.branches.is_empty() && note.is_some_and(|note| note.reports_loss())
+        };
+        let doubts = chosen.backups.iter().filter(has_branch_of_loss).map(|it| {
+            format!(
+                "node {} lacked records that its earlier backups have, and they are restored too. \
+                 If a copy of its data folder made backups in its place, they are the copy's",
+                it.node
+            )
+        });
         let cluster = chosen.control.cluster.as_ref();
         let entries = chosen.control.entries.keys();
         let keys = entries.filter(|name| name.starts_with(client_keys::ENTRIES));
@@ -390,7 +401,7 @@ impl FetchedBackups {
             until: *until,
             cluster: chosen.cluster.clone(),
             access_keys: cluster.map(|_| (keys.count() as u64, chosen.control_at_ms)),
-            left_out: left_out.chain(without_backup).collect(),
+            left_out: left_out.chain(without_backup).chain(doubts).collect(),
             ..RestoreReport::default()
         }
     }
