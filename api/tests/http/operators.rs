@@ -38,6 +38,7 @@ fn nodes() -> (Cluster, Vec<NodeView>) {
         under_replicated: Shortfall { records, is_exact },
         log_version: None,
         started_at: 7,
+        makes_backups: Some(false),
     };
     let views = vec![
         NodeView {

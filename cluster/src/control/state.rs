@@ -129,7 +129,10 @@ pub enum CommandRefusal {
     Last(NodeId),
     /// The node has the only complete copy of a partition. Bring the node back, or restore its
     /// records from a backup.
-    #[error("node {0} has the only complete copy of one of its partitions")]
+    #[error(
+        "node {0} has the only complete copy of one of its partitions; if its disk is lost or \
+         reverted, see docs/runbooks/lost-quorum.md"
+    )]
     OnlyCopy(NodeId),
     /// Members were drained or removed since the goal was planned, or the goal has partitions in
     /// transit. Plan again.

@@ -265,6 +265,10 @@ pub fn of_cluster(facts: ClusterFacts<'_>) -> (Vec<Finding>, HomeAvailability) {
         if are_all_running && finding.remedy == Code::NoLeader.remedy() {
             finding.remedy = Code::CutOff.remedy().into();
         }
+        let is_one_of_several = !facts.has_leader || service.reads < service.homes;
+        if finding.is(Code::ReplacementDue) && is_one_of_several && facts.members.len() > 1 {
+            finding.remedy = AMONG_SEVERAL_LOSSES.into();
+        }
         if let Some(zone) = lost_zone(finding, facts) {
             finding.what = format!("{}, as is all of zone {zone}", finding.what);
             finding.remedy = Code::ZoneCutOff.remedy().into();
@@ -274,6 +278,7 @@ pub fn of_cluster(facts: ClusterFacts<'_>) -> (Vec<Finding>, HomeAvailability) {
         let relies_on_others = [
             Code::NodeDown,
             Code::NodeUnreached,
+            Code::ReplacementDue,
             Code::CopiesLate,
             Code::CopiesMissing,
         ];
@@ -285,6 +290,10 @@ pub fn of_cluster(facts: ClusterFacts<'_>) -> (Vec<Finding>, HomeAvailability) {
     }
     (worst_first(findings), service)
 }
+
+/// The advice for a node that must be replaced while the cluster lacks another node too.
+const AMONG_SEVERAL_LOSSES: &str = "start the nodes that are down; if one of them is lost too, \
+                                    this node cannot be replaced: docs/runbooks/lost-quorum.md";
 
 /// The zone of a node that is down, if it has several nodes and all are down. They should not be
 /// replaced one by one while the zone may return.

@@ -9,8 +9,9 @@ use crate::placement::homes;
 use std::collections::BTreeSet;
 
 /// A node with one of these findings answers no reads.
-const UNREADABLE: [Code; 5] = [
+const UNREADABLE: [Code; 6] = [
     Code::LogFailed,
+    Code::ReplacementDue,
     Code::IndexRebuilding,
     Code::NotFounded,
     Code::NotAdmitted,

@@ -408,6 +408,25 @@ fn a_lost_zone_is_named_and_nothing_is_promised_that_fails() {
 }
 
 #[test]
+fn a_reverted_node_serves_no_partition_and_cannot_be_replaced_beside_a_lost_one() {
+    let judged_with = |is_other_lost: bool| {
+        let (findings, works) = judged(|members| {
+            says(members.get_mut(&B).unwrap(), Code::ReplacementDue);
+            if is_other_lost {
+                is_away(members.get_mut(&C).unwrap(), GossipContact::Down);
+            }
+        });
+        let due = findings.into_iter().find(|it| it.is(Code::ReplacementDue));
+        (due.unwrap().remedy, works.reads)
+    };
+    assert_eq!(
+        judged_with(false),
+        (Code::ReplacementDue.remedy().into(), 257)
+    );
+    assert_eq!(judged_with(true), (AMONG_SEVERAL_LOSSES.into(), 171));
+}
+
+#[test]
 fn backups_are_judged_by_partitions() {
     let judged_with = |backs_up: [Option<bool>; 3], down: Option<NodeId>| {
         let (findings, _) = judged(|members| {

@@ -151,6 +151,7 @@ fn figures(report: &NodeReport, replication_lag_ms: u64) -> NodeFigures {
         },
         log_version: None,
         started_at: report.generation,
+        makes_backups: report.makes_backups,
     }
 }
 

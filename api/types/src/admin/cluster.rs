@@ -240,6 +240,8 @@ pub struct NodeFigures {
     pub log_version: Option<u16>,
     /// When the node started, in milliseconds since 1970.
     pub started_at: u64,
+    /// Whether the node has a backup location; `None` if its release does not say.
+    pub makes_backups: Option<bool>,
 }
 
 /// How many records are under-replicated.
@@ -290,6 +292,7 @@ mod tests {
             under_replicated,
             log_version: None,
             started_at: 0,
+            makes_backups: None,
         });
         let member = Member {
             node_id: "n".to_owned(),

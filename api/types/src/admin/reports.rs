@@ -221,13 +221,19 @@ pub struct ClusterGlance {
     /// The failures that the cluster can survive; omitted if this node cannot tell.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub survives: Option<SurvivedFailures>,
+    /// Whether the findings leave out the backups, because only nodes of an earlier release may
+    /// make any, and those do not report on them. Omitted if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub are_backups_unchecked: bool,
 }
 
 impl ClusterGlance {
     /// Summarises `cluster` and its `nodes`.
     pub fn of(cluster: Cluster, nodes: &[NodeView], is_open: bool) -> Self {
         let figures = || nodes.iter().filter_map(|node| node.figures.as_ref());
+        let any_says = |makes_backups| figures().any(|it| it.makes_backups == makes_backups);
         Self {
+            are_backups_unchecked: any_says(None) && !any_says(Some(true)),
             copies: copies(&cluster),
             replication_factor: cluster.settings.replication_factor,
             cluster_id: cluster.cluster_id,

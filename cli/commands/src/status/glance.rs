@@ -195,8 +195,11 @@ fn print_cluster(
         ("access", access(cluster).to_owned()),
     ];
     let survives = (cluster.survives.as_ref()).map(|it| ("survives", harmless(&it.summary)));
+    let unchecked = "not checked: no upgraded node makes any, and the others do not report theirs";
+    let backups = (cluster.are_backups_unchecked).then(|| ("backups", unchecked.to_owned()));
     rows.iter()
         .chain(&survives)
+        .chain(&backups)
         .try_for_each(|(name, value)| console.line(format_args!("    {name:<17} {value}")))
 }
 
