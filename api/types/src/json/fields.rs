@@ -4,12 +4,13 @@ use super::path::JsonPath;
 use super::reader::JsonReader;
 use model::canonical::number_literal;
 use model::record::{
-    BODY_VERSION, Brief, EpochSuccession, FiniteNumber, Meta, Object, Predicate, Subject, Text,
-    Validity, Vector,
+    BODY_VERSION, Brief, FiniteNumber, Meta, Object, Predicate, Subject, Text, Validity, Vector,
 };
-use model::{InputRefusal, RecordId, RefusalCode, Timestamp, ValidTime};
+use model::{AgentId, InputRefusal, RecordId, RefusalCode, Timestamp, ValidTime};
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
+pub(super) const COUNT: &str = "a whole number, 0 to 2^53 - 1";
 pub(super) const HEX_64: &str = "64 lower-case hex digits";
 pub(super) const TIME: &str = "whole milliseconds since the Unix epoch, 0 to 2^53 - 1";
 pub(super) const TYPES: &str = "one of `Text`, `Number`, `Boolean`, `Reference`";
@@ -100,30 +101,80 @@ pub(super) fn brief(
     Brief::new(reader.string(path)?).map_err(|refusal| path.relocate(refusal))
 }
 
-pub(super) fn epochs(
+pub(super) fn text(
     reader: &mut JsonReader<'_>,
     path: JsonPath<'_>,
-) -> Result<Vec<RecordId>, InputRefusal> {
-    let mut epochs = Vec::new();
-    reader.array(path, |reader, position| {
-        check_count(
-            position,
-            EpochSuccession::COUNT_MAX,
-            path,
-            "at most 256 epochs",
-        )?;
-        epochs.push(hex(
-            reader,
-            JsonPath::Element(&path, position),
-            RecordId::from_hex,
-            HEX_64,
-        )?);
-        Ok(())
-    })?;
-    Ok(epochs)
+) -> Result<String, InputRefusal> {
+    reader.string(path).map(Cow::into_owned)
 }
 
-/// Parses a subject in a field not called `subject`, reporting errors at `path`.
+/// Parses a string into a type whose constructor checks it.
+pub(super) fn checked_text<'a, T>(
+    reader: &mut JsonReader<'a>,
+    path: JsonPath<'_>,
+    new: fn(Cow<'a, str>) -> Result<T, InputRefusal>,
+) -> Result<T, InputRefusal> {
+    new(reader.string(path)?)
+}
+
+/// Parses a number into a type whose constructor checks it.
+pub(super) fn checked_number<T>(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+    new: fn(f64) -> Result<T, InputRefusal>,
+) -> Result<T, InputRefusal> {
+    new(number(reader, path)?.get())
+}
+
+pub(super) fn boolean(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+) -> Result<bool, InputRefusal> {
+    reader.boolean(path)
+}
+
+/// Parses a field that is either left out or has this one value.
+pub(super) fn marker(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+    value: &str,
+) -> Result<(), InputRefusal> {
+    match reader.string(path)? == value {
+        true => Ok(()),
+        false => Err(path.refuse(RefusalCode::UnknownValue, format!("`{value}`"))),
+    }
+}
+
+pub(super) fn id(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+) -> Result<RecordId, InputRefusal> {
+    hex(reader, path, RecordId::from_hex, HEX_64)
+}
+
+pub(super) fn agent(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+) -> Result<AgentId, InputRefusal> {
+    hex(reader, path, AgentId::from_hex, HEX_64)
+}
+
+/// Parses an array of at most `max` ids, which may be empty.
+pub(super) fn ids(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+    max: usize,
+    expected: &'static str,
+) -> Result<Vec<RecordId>, InputRefusal> {
+    array(reader, path, id, max, expected)
+}
+
+/// Parses a count, which has the same range as a timestamp.
+pub(super) fn count(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<u64, InputRefusal> {
+    let read = time(reader, path).map(Timestamp::ms);
+    read.map_err(|refusal| path.refuse(refusal.code, COUNT))
+}
+
 pub(super) fn subject(
     reader: &mut JsonReader<'_>,
     path: JsonPath<'_>,
@@ -183,13 +234,9 @@ pub(super) fn vector(
     reader: &mut JsonReader<'_>,
     path: JsonPath<'_>,
 ) -> Result<Vector, InputRefusal> {
-    let mut elements = Vec::new();
-    reader.array(path, |reader, position| {
-        check_count(position, Vector::COUNT_MAX, path, "at most 4,096 numbers")?;
-        elements.push(number(reader, JsonPath::Element(&path, position))?.get());
-        Ok(())
-    })?;
-    Vector::new(&elements)
+    let expected = "at most 4,096 numbers";
+    let element = |reader: &mut JsonReader<'_>, path: JsonPath<'_>| Ok(number(reader, path)?.get());
+    Vector::new(&array(reader, path, element, Vector::COUNT_MAX, expected)?)
 }
 
 pub(super) fn meta(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<Meta, InputRefusal> {
@@ -206,19 +253,6 @@ pub(super) fn meta(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<Me
         Ok(())
     })?;
     Meta::new(pairs)
-}
-
-/// Fails on the first field that is present but does not belong to the record's kind. Each item is
-/// `(name, is_present, belongs)`.
-pub(super) fn refuse_foreign(
-    fields: impl IntoIterator<Item = (&'static str, bool, bool)>,
-) -> Result<(), InputRefusal> {
-    let mut fields = fields.into_iter();
-    match fields.find(|(_, is_present, belongs)| *is_present && !belongs) {
-        Some((name, ..)) => Err(JsonPath::Field(name)
-            .refuse(RefusalCode::UnknownField, "only fields of this record kind")),
-        None => Ok(()),
-    }
 }
 
 pub(super) fn word<T>(
@@ -254,7 +288,6 @@ pub(super) fn check_count(
     }
 }
 
-/// Parses a predicate in a field not called `predicate`, reporting errors at `path`.
 pub(super) fn predicate(
     reader: &mut JsonReader<'_>,
     path: JsonPath<'_>,
@@ -262,20 +295,66 @@ pub(super) fn predicate(
     Predicate::new(reader.string(path)?).map_err(|refusal| path.relocate(refusal))
 }
 
+/// Parses an array of at most `max` elements.
+pub(super) fn array<T>(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+    read: impl Fn(&mut JsonReader<'_>, JsonPath<'_>) -> Result<T, InputRefusal>,
+    max: usize,
+    expected: &'static str,
+) -> Result<Vec<T>, InputRefusal> {
+    let mut elements = Vec::new();
+    reader.array(path, |reader, position| {
+        check_count(position, max, path, expected)?;
+        elements.push(read(reader, JsonPath::Element(&path, position))?);
+        Ok(())
+    })?;
+    Ok(elements)
+}
+
 /// Parses a non-empty array. The canonical form omits empty arrays, so they are refused.
 pub(super) fn list<T>(
     reader: &mut JsonReader<'_>,
     path: JsonPath<'_>,
+    read: impl Fn(&mut JsonReader<'_>, JsonPath<'_>) -> Result<T, InputRefusal>,
+    max: usize,
     expected: &'static str,
-    read: impl Fn(&mut JsonReader<'_>, JsonPath<'_>, usize) -> Result<T, InputRefusal>,
 ) -> Result<Vec<T>, InputRefusal> {
-    let mut elements = Vec::new();
-    reader.array(path, |reader, position| {
-        elements.push(read(reader, JsonPath::Element(&path, position), position)?);
-        Ok(())
-    })?;
+    let elements = array(reader, path, read, max, expected)?;
     match elements.is_empty() {
         true => Err(path.refuse(RefusalCode::Empty, expected)),
         false => Ok(elements),
     }
+}
+
+/// Parses a non-empty set. It is signed as written, so it must already be strictly ascending.
+pub(super) fn ascending<T: Ord>(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+    read: impl Fn(&mut JsonReader<'_>, JsonPath<'_>) -> Result<T, InputRefusal>,
+    max: usize,
+    expected: &'static str,
+) -> Result<BTreeSet<T>, InputRefusal> {
+    let elements = list(reader, path, read, max, expected)?;
+    match elements.is_sorted_by(|one, next| one < next) {
+        true => Ok(elements.into_iter().collect()),
+        false => Err(path.refuse(RefusalCode::UnknownValue, expected)),
+    }
+}
+
+/// Parses a set of synonyms.
+pub(super) fn values(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+) -> Result<Vec<Brief>, InputRefusal> {
+    list(reader, path, brief, usize::MAX, "two or more values")
+}
+
+pub(super) fn pair(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+) -> Result<[Subject; 2], InputRefusal> {
+    const PAIR: &str = "two subjects";
+    let names = list(reader, path, subject, usize::MAX, PAIR)?;
+    (names.try_into()).or(Err(path.refuse(RefusalCode::WrongType, PAIR)))
 }

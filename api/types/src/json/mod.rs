@@ -4,19 +4,15 @@
 //! unknown keys, wrong types and non-canonical encodings. It does not verify signatures.
 
 mod cell;
-mod definition;
-mod edition;
+mod declared;
 mod envelope;
 mod fields;
-mod import;
-mod key_link;
-mod learned;
-mod merge;
+mod opaque_bodies;
 pub(crate) mod path;
 mod print;
 pub(crate) mod reader;
-mod rule;
 mod signers;
+mod typed_bodies;
 
 #[cfg(test)]
 mod tests;

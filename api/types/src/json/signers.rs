@@ -1,6 +1,6 @@
 //! Reads the authors of a record and their signatures, and pairs them.
 
-use super::fields::{HEX_64, check_count, hex, once, required};
+use super::fields::{HEX_64, agent, array, check_count, hex, once, required};
 use super::path::JsonPath;
 use super::reader::JsonReader;
 use model::record::Authors;
@@ -63,14 +63,8 @@ pub(super) fn authors(
     reader: &mut JsonReader<'_>,
     path: JsonPath<'_>,
 ) -> Result<Authors, InputRefusal> {
-    let mut agents = Vec::with_capacity(1);
-    reader.array(path, |reader, position| {
-        let element = JsonPath::Element(&path, position);
-        check_count(position, Authors::COUNT_MAX, path, "at most 16 authors")?;
-        agents.push(hex(reader, element, AgentId::from_hex, HEX_64)?);
-        Ok(())
-    })?;
-    Authors::new(agents)
+    let expected = "at most 16 authors";
+    Authors::new(array(reader, path, agent, Authors::COUNT_MAX, expected)?)
 }
 
 pub(super) fn signatures(
@@ -98,14 +92,12 @@ fn signature(
     reader: &mut JsonReader<'_>,
     path: JsonPath<'_>,
 ) -> Result<(AgentId, Signature), InputRefusal> {
-    let mut agent = None;
+    let mut signer = None;
     let mut signature = None;
     reader.object(path, |reader, key| {
         let path = JsonPath::Member(&path, key);
         match key {
-            "agent_id" => once(&mut agent, path, || {
-                hex(reader, path, AgentId::from_hex, HEX_64)
-            }),
+            "agent_id" => once(&mut signer, path, || agent(reader, path)),
             "signature" => once(&mut signature, path, || {
                 hex(reader, path, Signature::from_hex, HEX_128)
             }),
@@ -115,7 +107,7 @@ fn signature(
     let missing =
         |key, expected| JsonPath::Member(&path, key).refuse(RefusalCode::MissingField, expected);
     Ok((
-        agent.ok_or_else(|| missing("agent_id", HEX_64))?,
+        signer.ok_or_else(|| missing("agent_id", HEX_64))?,
         signature.ok_or_else(|| missing("signature", HEX_128))?,
     ))
 }
