@@ -16,9 +16,9 @@ use api_types::admin::AckLevel;
 use api_types::answer::Receipt;
 use api_types::json::parse_envelope;
 use axum::Json;
-use axum::body::Body;
-use axum::extract::RawQuery;
-use axum::http::{HeaderMap, HeaderName, StatusCode, header};
+use axum::extract::Request;
+use axum::http::request::Parts;
+use axum::http::{HeaderName, StatusCode, header};
 use model::{RecordKind, RefusalCode};
 use utoipa_axum::routes;
 
@@ -53,20 +53,8 @@ pub(super) fn routes() -> DescribedRoutes {
         WriteProblems,
     ),
 )]
-pub(crate) async fn assert(
-    app: App,
-    RawQuery(query): RawQuery,
-    headers: HeaderMap,
-    body: Body,
-) -> Result<WriteResponse, RequestFault> {
-    take(
-        &app,
-        query.as_deref(),
-        &headers,
-        body,
-        RecordKind::Assertion,
-    )
-    .await
+pub(crate) async fn assert(app: App, request: Request) -> Result<WriteResponse, RequestFault> {
+    take(&app, request, RecordKind::Assertion).await
 }
 
 /// Store one vote on a claim.
@@ -83,13 +71,8 @@ pub(crate) async fn assert(
         WriteProblems,
     ),
 )]
-pub(crate) async fn vote(
-    app: App,
-    RawQuery(query): RawQuery,
-    headers: HeaderMap,
-    body: Body,
-) -> Result<WriteResponse, RequestFault> {
-    take(&app, query.as_deref(), &headers, body, RecordKind::Vote).await
+pub(crate) async fn vote(app: App, request: Request) -> Result<WriteResponse, RequestFault> {
+    take(&app, request, RecordKind::Vote).await
 }
 
 /// Store one alias: two subjects that name one thing.
@@ -105,13 +88,8 @@ pub(crate) async fn vote(
         WriteProblems,
     ),
 )]
-pub(crate) async fn alias(
-    app: App,
-    RawQuery(query): RawQuery,
-    headers: HeaderMap,
-    body: Body,
-) -> Result<WriteResponse, RequestFault> {
-    take(&app, query.as_deref(), &headers, body, RecordKind::Alias).await
+pub(crate) async fn alias(app: App, request: Request) -> Result<WriteResponse, RequestFault> {
+    take(&app, request, RecordKind::Alias).await
 }
 
 /// Retract a claim, or withdraw a source.
@@ -128,20 +106,8 @@ pub(crate) async fn alias(
         WriteProblems,
     ),
 )]
-pub(crate) async fn retract(
-    app: App,
-    RawQuery(query): RawQuery,
-    headers: HeaderMap,
-    body: Body,
-) -> Result<WriteResponse, RequestFault> {
-    take(
-        &app,
-        query.as_deref(),
-        &headers,
-        body,
-        RecordKind::Retraction,
-    )
-    .await
+pub(crate) async fn retract(app: App, request: Request) -> Result<WriteResponse, RequestFault> {
+    take(&app, request, RecordKind::Retraction).await
 }
 
 /// Declare an epoch: a state of knowledge that claims can belong to.
@@ -157,13 +123,8 @@ pub(crate) async fn retract(
         WriteProblems,
     ),
 )]
-pub(crate) async fn epoch(
-    app: App,
-    RawQuery(query): RawQuery,
-    headers: HeaderMap,
-    body: Body,
-) -> Result<WriteResponse, RequestFault> {
-    take(&app, query.as_deref(), &headers, body, RecordKind::Epoch).await
+pub(crate) async fn epoch(app: App, request: Request) -> Result<WriteResponse, RequestFault> {
+    take(&app, request, RecordKind::Epoch).await
 }
 
 /// Store one source that claims can cite.
@@ -179,13 +140,8 @@ pub(crate) async fn epoch(
         WriteProblems,
     ),
 )]
-pub(crate) async fn source(
-    app: App,
-    RawQuery(query): RawQuery,
-    headers: HeaderMap,
-    body: Body,
-) -> Result<WriteResponse, RequestFault> {
-    take(&app, query.as_deref(), &headers, body, RecordKind::Source).await
+pub(crate) async fn source(app: App, request: Request) -> Result<WriteResponse, RequestFault> {
+    take(&app, request, RecordKind::Source).await
 }
 
 /// Store one gold standard: known truth.
@@ -201,20 +157,8 @@ pub(crate) async fn source(
         WriteProblems,
     ),
 )]
-pub(crate) async fn gold(
-    app: App,
-    RawQuery(query): RawQuery,
-    headers: HeaderMap,
-    body: Body,
-) -> Result<WriteResponse, RequestFault> {
-    take(
-        &app,
-        query.as_deref(),
-        &headers,
-        body,
-        RecordKind::GoldStandard,
-    )
-    .await
+pub(crate) async fn gold(app: App, request: Request) -> Result<WriteResponse, RequestFault> {
+    take(&app, request, RecordKind::GoldStandard).await
 }
 
 /// Store the outcome of one claim, judged against a gold standard.
@@ -230,13 +174,8 @@ pub(crate) async fn gold(
         WriteProblems,
     ),
 )]
-pub(crate) async fn outcome(
-    app: App,
-    RawQuery(query): RawQuery,
-    headers: HeaderMap,
-    body: Body,
-) -> Result<WriteResponse, RequestFault> {
-    take(&app, query.as_deref(), &headers, body, RecordKind::Outcome).await
+pub(crate) async fn outcome(app: App, request: Request) -> Result<WriteResponse, RequestFault> {
+    take(&app, request, RecordKind::Outcome).await
 }
 
 /// Define a predicate: what it means, how many values it has, their type and unit.
@@ -255,18 +194,9 @@ pub(crate) async fn outcome(
 )]
 pub(crate) async fn define_predicate(
     app: App,
-    RawQuery(query): RawQuery,
-    headers: HeaderMap,
-    body: Body,
+    request: Request,
 ) -> Result<WriteResponse, RequestFault> {
-    take(
-        &app,
-        query.as_deref(),
-        &headers,
-        body,
-        RecordKind::Predicate,
-    )
-    .await
+    take(&app, request, RecordKind::Predicate).await
 }
 
 /// Submit the rule for a predicate: which source to believe, and which values mean the same.
@@ -283,24 +213,18 @@ pub(crate) async fn define_predicate(
         WriteProblems,
     ),
 )]
-pub(crate) async fn set_rule(
-    app: App,
-    RawQuery(query): RawQuery,
-    headers: HeaderMap,
-    body: Body,
-) -> Result<WriteResponse, RequestFault> {
-    let kind = RecordKind::PredicateRule;
-    take(&app, query.as_deref(), &headers, body, kind).await
+pub(crate) async fn set_rule(app: App, request: Request) -> Result<WriteResponse, RequestFault> {
+    take(&app, request, RecordKind::PredicateRule).await
 }
 
 async fn take(
     app: &App,
-    query: Option<&str>,
-    headers: &HeaderMap,
-    body: Body,
+    request: Request,
     kind: RecordKind,
 ) -> Result<WriteResponse, RequestFault> {
-    let parameters = QueryParameters::parse(query, &["ack", "effect", "signed"])?;
+    let (parts, body) = request.into_parts();
+    let Parts { uri, headers, .. } = &parts;
+    let parameters = QueryParameters::parse(uri.query(), &["ack", "effect", "signed"])?;
     let ack = ack(&parameters)?;
     let tells_effect = parameters.is_wanted("effect")?;
     let is_signed = parameters.is_wanted("signed")?;
