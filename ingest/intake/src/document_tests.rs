@@ -123,9 +123,9 @@ fn yaml_is_read_with_its_types_and_merges() {
 fn the_largest_table_of_a_page_is_read_with_its_spans() {
     let page = "<!DOCTYPE html><script>'<table>'</script><table><tr><td>a<tr><td>b</table>\
         <TABLE><tr><th>name<th>land<th>size<tr><td>K&ouml;ln<td rowspan=2><a title='>'>DE</a><td>1\
-        <tr><td>Bonn<td>10<sup>3</sup></TABLE>";
+        <tr><td>Bonn &alpha; &x;<td>10<sup>3</sup></TABLE>";
     let expected = json!([{"name": "Köln", "land": "DE", "size": "1"},
-        {"name": "Bonn", "land": "DE", "size": "10^3"}]);
+        {"name": "Bonn α &x;", "land": "DE", "size": "10^3"}]);
     assert_eq!(rows(page), expected);
 }
 

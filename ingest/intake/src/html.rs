@@ -2,22 +2,11 @@
 
 use crate::table::{Table, TableError, TableLayout};
 use crate::{ReadBudget, delimited, whole_text};
-use quick_xml::events::attributes::Attributes;
+use html5gum::{StartTag, State, Token, Tokenizer};
 use std::io::{Cursor, Read};
 
 /// Maximum columns or rows that a cell spans, as in browsers.
 const SPAN_MAX: usize = 1000;
-/// The entities for U+00A0 to U+00FF, in that order.
-const LATIN_1: &str = "nbsp iexcl cent pound curren yen brvbar sect uml copy ordf laquo not shy \
-    reg macr deg plusmn sup2 sup3 acute micro para middot cedil sup1 ordm raquo frac14 frac12 \
-    frac34 iquest Agrave Aacute Acirc Atilde Auml Aring AElig Ccedil Egrave Eacute Ecirc Euml \
-    Igrave Iacute Icirc Iuml ETH Ntilde Ograve Oacute Ocirc Otilde Ouml times Oslash Ugrave \
-    Uacute Ucirc Uuml Yacute THORN szlig agrave aacute acirc atilde auml aring aelig ccedil \
-    egrave eacute ecirc euml igrave iacute icirc iuml eth ntilde ograve oacute ocirc otilde ouml \
-    divide oslash ugrave uacute ucirc uuml yacute thorn yuml";
-/// Other common entities, each with its character in front.
-const SYMBOLS: &str = "&amp <lt >gt \"quot 'apos –ndash —mdash −minus …hellip €euro ‘lsquo ’rsquo \
-    “ldquo ”rdquo ≤le ≥ge ‰permil μmu";
 
 /// Whether a text is an HTML page, or an HTML fragment with a table.
 pub(crate) fn is_html(head: &[u8], layout: &TableLayout) -> bool {
@@ -90,6 +79,31 @@ struct HtmlTable {
 }
 
 impl HtmlTable {
+    fn open(&mut self, tag: &StartTag<()>, budget: &mut ReadBudget) -> Result<(), TableError> {
+        match tag.name.as_slice() {
+            b"tr" => {
+                budget.spend(ReadBudget::LIST_BYTES)?;
+                self.close_row(budget)?;
+                self.rows.push(Vec::new());
+            }
+            b"td" | b"th" => {
+                self.close_cell(budget)?;
+                self.rows.extend(self.rows.is_empty().then(Vec::new));
+                self.cell = Some((String::new(), span(tag, "colspan"), span(tag, "rowspan")));
+            }
+            b"br" | b"p" | b"div" | b"li" => self.add_text(" "),
+            b"sup" => self.add_text("^"), // 10³ is not 103
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn add_text(&mut self, text: &str) {
+        if let Some((cell, ..)) = &mut self.cell {
+            cell.push_str(text);
+        }
+    }
+
     fn close_cell(&mut self, budget: &mut ReadBudget) -> Result<(), TableError> {
         let Some((text, columns, rows)) = self.cell.take() else {
             return Ok(());
@@ -146,51 +160,27 @@ fn tables(page: &str) -> Result<Vec<HtmlTable>, TableError> {
     let mut budget = ReadBudget::of_file(page.len());
     let mut open: Vec<HtmlTable> = Vec::new();
     let mut closed = Vec::new();
-    let mut rest = page;
-    while let Some((text, tag, after)) = next_tag(rest) {
-        rest = after;
-        let name_end = tag
-            .find(|letter: char| letter.is_whitespace())
-            .unwrap_or(tag.len());
-        let (name, attributes) = tag.split_at(name_end);
-        let name = name.trim_end_matches('/').to_ascii_lowercase();
-        if let Some((cell, ..)) = open.last_mut().and_then(|table| table.cell.as_mut()) {
-            cell.push_str(&decoded(text));
-            cell.push_str(match name.as_str() {
-                "br" | "p" | "div" | "li" => " ",
-                "sup" => "^", // 10³ is not 103
-                _ => "",
-            });
-        }
-        match (name.as_str(), open.last_mut()) {
-            ("script" | "style", _) => {
-                let is_end = |(at, _): &(usize, &str)| {
-                    let found = rest.get(at + 2..at + 2 + name.len());
-                    found.is_some_and(|found| found.eq_ignore_ascii_case(&name))
-                };
-                let end = rest.match_indices("</").find(is_end);
-                rest = end.and_then(|(at, _)| rest.get(at..)).unwrap_or_default();
+    let mut tokens = Tokenizer::new(page);
+    while let Some(Ok(token)) = tokens.next() {
+        match (token, open.last_mut()) {
+            (Token::StartTag(tag), _) if matches!(tag.name.as_slice(), b"script" | b"style") => {
+                tokens.set_state(State::ScriptData);
+                tokens.find(|token| matches!(token, Ok(Token::EndTag(_))));
             }
-            ("table", _) => {
+            (Token::StartTag(tag), _) if tag.name.as_slice() == b"table" => {
                 budget.spend(ReadBudget::OBJECT_BYTES)?;
                 open.push(HtmlTable::default());
             }
-            ("/table", Some(table)) => {
-                table.close_row(&mut budget)?;
-                closed.extend(open.pop());
-            }
-            ("tr", Some(table)) => {
-                budget.spend(ReadBudget::LIST_BYTES)?;
-                table.close_row(&mut budget)?;
-                table.rows.push(Vec::new());
-            }
-            ("td" | "th", Some(table)) => {
-                table.close_cell(&mut budget)?;
-                table.rows.extend(table.rows.is_empty().then(Vec::new));
-                let span = |name| span(attributes, name).clamp(1, SPAN_MAX);
-                table.cell = Some((String::new(), span("colspan"), span("rowspan")));
-            }
-            ("/td" | "/th" | "/tr", Some(table)) => table.close_cell(&mut budget)?,
+            (Token::StartTag(tag), Some(table)) => table.open(&tag, &mut budget)?,
+            (Token::EndTag(tag), Some(table)) => match tag.name.as_slice() {
+                b"table" => {
+                    table.close_row(&mut budget)?;
+                    closed.extend(open.pop());
+                }
+                b"td" | b"th" | b"tr" => table.close_cell(&mut budget)?,
+                _ => {}
+            },
+            (Token::String(text), Some(table)) => table.add_text(&String::from_utf8_lossy(&text)),
             _ => {}
         }
     }
@@ -201,67 +191,9 @@ fn tables(page: &str) -> Result<Vec<HtmlTable>, TableError> {
     Ok(closed)
 }
 
-/// The text before the next tag, the inside of that tag, and what follows it.
-fn next_tag(text: &str) -> Option<(&str, &str, &str)> {
-    let is_tag = |rest: &str| {
-        rest.starts_with(|next: char| next.is_ascii_alphabetic() || "/!?".contains(next))
-    };
-    let mut starts = text.match_indices('<').map(|(at, _)| at);
-    let start = starts.find(|at| text.get(at + 1..).is_some_and(is_tag))?;
-    let (before, rest) = (text.get(..start)?, text.get(start + 1..)?);
-    if rest.starts_with("!--") {
-        return Some((before, "", rest.split_once("-->")?.1));
-    }
-    let mut quote = None;
-    let mut previous = ' ';
-    let end = rest.find(|letter| {
-        match quote {
-            Some(open) if letter == open => quote = None,
-            None if previous == '=' && matches!(letter, '"' | '\'') => quote = Some(letter),
-            Some(_) | None => {}
-        }
-        previous = letter;
-        quote.is_none() && letter == '>'
-    })?;
-    Some((before, rest.get(..end)?, rest.get(end + 1..)?))
-}
-
-fn span(attributes: &str, name: &str) -> usize {
-    let mut all = Attributes::html(attributes, 0).map_while(Result::ok);
-    let found = all.find(|attribute| attribute.key.into_inner().eq_ignore_ascii_case(name));
-    found
-        .and_then(|attribute| attribute.value.trim().parse().ok())
-        .unwrap_or(1)
-}
-
-/// A text with its character references resolved. An unknown one stays as it is written.
-fn decoded(text: &str) -> String {
-    let mut parts = text.split('&');
-    let mut decoded = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        let known = part
-            .split_once(';')
-            .and_then(|(name, rest)| Some((character(name)?, rest)));
-        let (letter, rest) = known.unwrap_or(('&', part));
-        decoded.push(letter);
-        decoded.push_str(rest);
-    }
-    decoded
-}
-
-fn character(name: &str) -> Option<char> {
-    if let Some(number) = name.strip_prefix('#') {
-        let (digits, radix) = number
-            .strip_prefix(['x', 'X'])
-            .map_or((number, 10), |hex| (hex, 16));
-        return char::from_u32(u32::from_str_radix(digits, radix).ok()?);
-    }
-    let mut latin = LATIN_1.split(' ').zip('\u{a0}'..);
-    let latin = latin.find_map(|(known, letter)| (known == name).then_some(letter));
-    latin.or_else(|| {
-        SYMBOLS.split(' ').find_map(|entry| {
-            let mut letters = entry.chars();
-            letters.next().filter(|_| letters.as_str() == name)
-        })
-    })
+/// The number of columns or rows that a cell spans, by the attribute `name`.
+fn span(tag: &StartTag<()>, name: &str) -> usize {
+    let value = tag.attributes.get(name.as_bytes());
+    let number = value.and_then(|it| str::from_utf8(it).ok()?.trim().parse().ok());
+    number.unwrap_or(1).clamp(1, SPAN_MAX)
 }
