@@ -8,6 +8,7 @@ use model::record::{Authors, Brief, MergeStart, OpaqueKind as _, Retraction, Sub
 use model::{Home, RecordBody, RecordId, Timestamp, acceptance};
 use serde_json::Value;
 use signing::key_folder::{KeyFolder, NamedKey};
+use std::io::{BufRead as _, BufReader};
 use std::process::Command;
 use stemedb_client::{NodeClient, NodeReply};
 
@@ -482,4 +483,45 @@ fn a_team_exports_its_own_retraction_of_an_alias_and_not_that_of_a_stranger() {
         let export = node.get("copier", "/v1/records");
         assert_eq!(export.contains("\"retraction\""), is_exported, "{export}");
     }
+}
+
+#[test]
+fn a_followed_feed_brings_the_earlier_records_that_a_teams_first_claim_needs() {
+    let node = SharedNode::start();
+    node.done(
+        "root",
+        "key create copy --read hr://a --feed --out copy.key",
+    );
+    node.import("ab", "theirs.csv", 5);
+    let first = node.done("a", "identity add --name first --json");
+    let first: Value = serde_json::from_str(first.lines().next().unwrap()).unwrap();
+    let first = first["agent_id"].as_str().unwrap();
+    node.done("a", &format!("identity join later --identity {first}"));
+    node.done("a", "identity link later --key first");
+
+    let terms = [("from", "start"), ("format", "ndjson")].map(|(name, it)| (name, it.to_owned()));
+    let stream = node.client("copy").stream("/v1/feed", &terms).unwrap();
+    let lines = BufReader::new(stream).lines().map(Result::unwrap);
+    let mut lines = lines.filter_map(|line| serde_json::from_str::<Value>(&line).ok());
+    assert!(
+        lines.next().unwrap()["cursor"].is_string(),
+        "nothing is ours yet"
+    );
+    let mut kinds_until = |last: &str| {
+        let mut kinds = Vec::new();
+        while kinds.last().is_none_or(|kind| kind != last) {
+            let kind = &lines.next().unwrap()["record"]["kind"];
+            kinds.extend(kind.as_str().map(str::to_owned));
+        }
+        kinds
+    };
+    node.done("a", &format!("assert {ADA} pay 2 --key later"));
+    assert_eq!(
+        kinds_until("assertion"),
+        ["key_link", "key_link", "assertion"]
+    );
+    node.import("a", "prices.csv", 6);
+    let mut kinds = kinds_until("table_edition");
+    kinds.sort();
+    assert_eq!(kinds, ["assertion", "import", "source", "table_edition"]);
 }

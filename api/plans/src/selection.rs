@@ -3,9 +3,9 @@
 use crate::ConflictFilter;
 use api_types::access::SubjectScope;
 use model::near::SimilarityQuery;
-use model::record::{Embedding, KeyLink, ModelName, Predicate, Subject, TableEdition};
+use model::record::{Embedding, ModelName, Predicate, Subject, TableEdition};
 use model::search::SubjectPart;
-use model::{RecordBody, SubjectTail};
+use model::{Home, RecordBody, SubjectTail};
 use std::collections::BTreeSet;
 
 /// Selects the questions of a query. They must match every field that is set; the default selects
@@ -51,14 +51,18 @@ impl QuestionSelection {
         self.near.as_ref()?.model()
     }
 
-    /// Whether a record is of a kind that has no subject, and yet decides which claims count on
-    /// whole subjects.
+    /// Whether a record may decide answers on whole subjects without being about one of them.
     pub fn may_rest_on(&self, body: &RecordBody) -> bool {
-        let is_global_retraction =
-            matches!(body, RecordBody::Retraction(retraction) if retraction.subject().is_none());
-        self.predicate.is_none()
-            && self.near.is_none()
-            && (is_global_retraction || body.is_of_an_import() || KeyLink::of(body).is_some())
+        self.predicate.is_none() && self.near.is_none() && body.home() == Home::GLOBAL
+    }
+
+    /// Whether a selected subject may begin with `prefix`. No prefix stands for all subjects.
+    pub fn meets_prefix(&self, prefix: Option<&Subject>) -> bool {
+        let prefix = prefix.map_or("", Subject::as_str);
+        let is_below = |selected: &Subject| selected.as_str().starts_with(prefix);
+        self.subject.as_ref().is_none_or(is_below)
+            && (self.prefix.as_ref())
+                .is_none_or(|it| is_below(it) || prefix.starts_with(it.as_str()))
     }
 
     /// Whether a table with these prefixes may have a selected subject. No prefix stands for all

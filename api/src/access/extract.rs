@@ -1,30 +1,27 @@
 //! Decides which records go into a feed or an export of some subjects.
 //!
-//! Claims alone do not make a copy: imports, editions and key links decide which of them count, and
-//! have no subject. A feed and an export send those by the same rule.
+//! Claims alone do not make a copy: records without a subject, such as editions, key links and
+//! rules, decide the answers. A feed and an export send those by the same rule.
 
 use super::curators::CuratorReaches;
 use crate::database::{
-    ClaimFilter, Database, DatabaseFuture, Feed, FeedItem, FeedRecord, ImportsPlan, QueryPlan,
-    QuestionSelection, ReadError, RecordError, ValidAt,
+    ClaimFilter, Database, ImportsPlan, QueryPlan, QuestionSelection, ReadError, RecordError,
+    ValidAt,
 };
 use api_types::access::SubjectScope;
 use model::canonical::{canonical_bytes, id_of};
 use model::lens::Rule;
-use model::record::{Edition, Import, ImportedRecords, KeyLink, Subject, TableEdition};
+use model::record::{
+    DistinctSubjects, Edition, Import, ImportedRecords, KeyLink, KnownKind, LearnedRun, Subject,
+    TableEdition,
+};
 use model::{AgentId, Home, RecordBody, RecordId, Stamp};
 use std::collections::BTreeSet;
-use std::fmt;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
-use std::time::Duration;
 
 /// A retraction of a retraction has an effect, and a retraction of that has none.
 const RETRACTIONS_IN_A_CHAIN_MAX: usize = 2;
-/// How long a feed waits before it repeats a failed lookup.
-const RETRY_AFTER: Duration = Duration::from_secs(1);
-/// A feed ends after this many failed lookups in a row. Its client resumes from the last cursor.
-const ATTEMPTS_MAX: u32 = 30;
 
 /// The records of the selected subjects, with those that decide which of their claims count.
 pub(super) struct Extract {
@@ -47,30 +44,19 @@ impl Extract {
         Ok(())
     }
 
-    async fn has(&self, body: &RecordBody) -> Result<bool, ReadError> {
+    /// Whether a record belongs to the extract. Source records are left to the caller.
+    pub(super) async fn has(&self, body: &RecordBody) -> Result<bool, ReadError> {
         Ok(self.selection.is_about(body)
             || (self.selection.may_rest_on(body) && Box::pin(self.rests_on(body)).await?))
     }
 
-    /// Like [`Self::has`], but repeats a lookup that fails. `None` if it keeps failing.
-    async fn has_patiently(&self, record: &FeedRecord) -> Option<bool> {
-        for _ in 0..ATTEMPTS_MAX {
-            match self.has(record.envelope.body()).await {
-                Ok(is_in) => return Some(is_in),
-                Err(error) => tracing::debug!(%error, "cannot tell whether a feed needs a record"),
-            }
-            tokio::time::sleep(RETRY_AFTER).await;
-        }
-        None
-    }
-
-    /// Whether a record without a subject decides which of the selected claims count.
+    /// Whether a record without a subject decides answers on the selected subjects.
     async fn rests_on(&self, body: &RecordBody) -> Result<bool, ReadError> {
         if let Some(link) = KeyLink::of(body) {
             return Ok(self.may_show(link.identity).await? || self.may_show(link.key).await?);
         }
         let signers = body.authors().as_slice();
-        let retracted = retracted_by(self.database.as_ref(), body).await?;
+        let retracted = unless_unavailable(retracted_by(self.database.as_ref(), body).await)?;
         let body = retracted.as_ref().unwrap_or(body);
         let within = &self.selection.within;
         let prefixes = if let Some(edition) = body.view::<TableEdition>() {
@@ -81,9 +67,12 @@ impl Extract {
             edition.prefix.into_iter().collect()
         } else if let Some(list) = body.view::<ImportedRecords>() {
             return Ok(within.lists(body) && self.selection.meets_table(&list.prefixes));
+        } else if let RecordBody::Source(source) = body {
+            let is_withdrawal = retracted.is_some() && self.may_judge(signers, body);
+            let id = id_of(&canonical_bytes(body));
+            return Ok(is_withdrawal && self.is_cited(id, source.authors.as_slice()).await?);
         } else {
-            let is_selected = body.home() == Home::GLOBAL && self.selection.is_about(body);
-            return Ok(is_selected && self.may_judge(signers, body));
+            return Ok(self.applies(body) && self.may_judge(signers, body));
         };
         match body.authors().as_slice() {
             _ if !self.selection.meets_table(&prefixes) => Ok(false),
@@ -91,6 +80,30 @@ impl Extract {
             [source] => self.may_show(*source).await,
             _ => Ok(false),
         }
+    }
+
+    /// Whether a curator's record applies to a selected subject, and the key may list it.
+    fn applies(&self, body: &RecordBody) -> bool {
+        let meets = |prefix: Option<Subject>| self.selection.meets_prefix(prefix.as_ref());
+        let is_met = match body {
+            // The target of this retraction is unknown, and may yet arrive.
+            RecordBody::Retraction(_) | RecordBody::Epoch(_) | RecordBody::Outcome(_) => true,
+            RecordBody::Opaque(opaque) => {
+                if let Some(names) = body.view::<DistinctSubjects>() {
+                    meets(Some(names.from)) || meets(Some(names.to))
+                } else if let Some(run) = body.view::<LearnedRun>() {
+                    meets(run.prefix)
+                } else {
+                    KnownKind::read(&opaque.canonical).is_some_and(|(_, it)| meets(it.subject))
+                }
+            }
+            RecordBody::Assertion(_)
+            | RecordBody::Vote(_)
+            | RecordBody::Alias(_)
+            | RecordBody::Source(_)
+            | RecordBody::GoldStandard(_) => self.selection.is_about(body),
+        };
+        is_met && body.home() == Home::GLOBAL && self.selection.within.lists(body)
     }
 
     /// Whether a retraction of a curator's `record` by `signers` may count on the key's subjects.
@@ -120,19 +133,54 @@ impl Extract {
     /// Whether the access key may see those records of a source that reach beyond its prefixes. It
     /// may if it can read a claim of that source.
     async fn may_show(&self, source: AgentId) -> Result<bool, ReadError> {
-        if self.selection.within == SubjectScope::Every {
-            return Ok(true);
-        }
-        let mut plan = QueryPlan {
-            filter: ClaimFilter {
-                agent: Some(source),
+        let by_source = ClaimFilter {
+            agent: Some(source),
+            ..ClaimFilter::default()
+        };
+        let readable = QuestionSelection {
+            within: self.selection.within.clone(),
+            ..QuestionSelection::default()
+        };
+        Ok(!self.is_confined() || self.has_claim(readable, by_source).await?)
+    }
+
+    /// Whether a selected claim cites a source record. For a key with prefixes, one of the source's
+    /// `authors` must have signed the claim, since anybody can cite any id.
+    async fn is_cited(&self, source: RecordId, authors: &[AgentId]) -> Result<bool, ReadError> {
+        let agents = match self.is_confined() {
+            true => Vec::from_iter(authors.iter().copied().map(Some)),
+            false => vec![None],
+        };
+        for agent in agents {
+            let citing = ClaimFilter {
+                agent,
+                source: Some(source),
                 ..ClaimFilter::default()
-            },
+            };
+            if self.has_claim(self.selection.clone(), citing).await? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Whether the access key may read only some subjects.
+    pub(super) fn is_confined(&self) -> bool {
+        self.selection.within != SubjectScope::Every
+    }
+
+    async fn has_claim(
+        &self,
+        selection: QuestionSelection,
+        filter: ClaimFilter,
+    ) -> Result<bool, ReadError> {
+        let mut plan = QueryPlan {
+            selection,
+            filter,
             valid_at: ValidAt::Any,
             limit: NonZeroUsize::MIN,
             ..QueryPlan::every(Rule::None.into())
         };
-        plan.selection.within = self.selection.within.clone();
         loop {
             let page = self.database.query(plan.clone()).await?;
             if !page.answers.is_empty() || page.next.is_none() {
@@ -157,48 +205,30 @@ pub(super) async fn retracted_by(
         if retraction.subject().is_some() {
             break;
         }
-        retracted = match database.record(retraction.target, None).await {
-            Ok(stored) => Some(stored.envelope.into_parts().0),
-            Err(RecordError::NotFound | RecordError::Erased) => return Ok(None),
-            Err(RecordError::Read(error)) => return Err(error),
+        let Some(stored) = if_stored(database.record(retraction.target, None).await)? else {
+            return Ok(None);
         };
+        retracted = Some(stored.envelope.into_parts().0);
     }
     Ok(retracted)
 }
 
-/// A feed that keeps only the records of an [`Extract`].
-pub(super) struct ExtractFeed {
-    pub(super) extract: Extract,
-    /// The records that may belong to the extract.
-    pub(super) candidates: Box<dyn Feed>,
-}
-
-impl ExtractFeed {
-    async fn more(&mut self) -> Option<Vec<FeedItem>> {
-        let mut kept = Vec::new();
-        for item in self.candidates.next().await? {
-            let is_kept = match &item {
-                FeedItem::Record(record) => self.extract.has_patiently(record).await?,
-                FeedItem::Cursor(_)
-                | FeedItem::Erased(_)
-                | FeedItem::Missing(_)
-                | FeedItem::Notice(_)
-                | FeedItem::Changes(_) => true,
-            };
-            kept.extend(is_kept.then_some(item));
-        }
-        Some(kept)
+/// Turns the errors for a record that is not stored into `None`.
+pub(super) fn if_stored<T>(found: Result<T, RecordError>) -> Result<Option<T>, ReadError> {
+    match found {
+        Ok(found) => Ok(Some(found)),
+        Err(RecordError::NotFound | RecordError::Erased) => Ok(None),
+        Err(RecordError::Read(error)) => Err(error),
     }
 }
 
-impl Feed for ExtractFeed {
-    fn next(&mut self) -> DatabaseFuture<'_, Option<Vec<FeedItem>>> {
-        Box::pin(self.more())
-    }
-}
-
-impl fmt::Debug for ExtractFeed {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.candidates.fmt(f)
+/// Takes a record without a subject to be absent if no running node has it, since every node stores
+/// such records. Otherwise one unknown id would stop a feed for as long as a node is down.
+pub(super) fn unless_unavailable<T>(
+    found: Result<Option<T>, ReadError>,
+) -> Result<Option<T>, ReadError> {
+    match found {
+        Err(ReadError::Unavailable { .. }) => Ok(None),
+        found => found,
     }
 }

@@ -6,7 +6,8 @@
 //! A subject or record outside a key's prefixes is answered as if it did not exist.
 
 use super::audit;
-use super::extract::{Extract, ExtractFeed};
+use super::extract::Extract;
+use super::extract_feed::ExtractFeed;
 use super::ring::{Access, AccessDenied, KeyGrant, KeySigners};
 use super::write_limits::{in_order, unrefused};
 use crate::database::{
@@ -436,15 +437,8 @@ impl<'a> GuardedDatabase<'a> {
     pub(crate) async fn feed(self, mut plan: FeedPlan) -> Result<Box<dyn Feed>, RequestFault> {
         self.must_have(&KeyScope::Feed)?;
         plan.selection.within = self.reads()?.clone();
-        let extract = Extract {
-            database: Arc::clone(self.database),
-            selection: plan.selection.clone(),
-        };
-        let candidates = self.database.feed(plan).await?;
-        Ok(Box::new(ExtractFeed {
-            extract,
-            candidates,
-        }))
+        let feed = ExtractFeed::open(Arc::clone(self.database), plan);
+        Ok(Box::new(feed.await?))
     }
 
     /// Calls [`crate::database::DatabaseReads::export`], omitting records that the key may not

@@ -15,6 +15,7 @@ mod audit;
 mod curators;
 mod embeddings;
 mod extract;
+mod extract_feed;
 mod guard;
 mod identities;
 mod imports;

@@ -134,7 +134,7 @@ impl FeedRecord {
 
 impl FeedPlan {
     /// Whether a record matches the subscription, or [may decide](QuestionSelection::may_rest_on)
-    /// which of its claims count. The guard drops those of the latter that do not.
+    /// its answers. The guard drops those of the latter that do not.
     pub fn takes(&self, body: &RecordBody) -> bool {
         let ClaimFilter {
             agent,

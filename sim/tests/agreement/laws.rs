@@ -82,7 +82,7 @@ impl Law for AllReadsAgree {
             self.database.carry_out(order, team);
         }
         self.database.rest_after(orders);
-        self.copy.follow(&mut self.database, orders, team);
+        self.copy.follow(&mut self.database, orders);
     }
 
     fn check(&mut self, script: &Script) -> (Disagreements, u64) {

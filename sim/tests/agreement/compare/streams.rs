@@ -6,10 +6,8 @@ use crate::agreement::history::{Order, Team};
 use crate::agreement::json::{difference, items, text};
 use crate::agreement::reference::RightAnswers;
 use api_types::answer::CountedGap;
-use model::{Record, RecordBody, RecordId, RecordKind};
 use serde_json::{Value, json};
 use sim::client::{CopiedRows, CopiedTable, HttpRequest, TABLE_TERMS};
-use std::collections::BTreeSet;
 
 /// A client that resumes the table's changes from its cursor after each step.
 #[derive(Debug, Default)]
@@ -36,8 +34,6 @@ impl TableFollower {
 pub(crate) struct PrefixCopy {
     database: TestDatabase,
     cursor: String,
-    /// The records that did not come from the feed.
-    repeated: BTreeSet<RecordId>,
 }
 
 impl PrefixCopy {
@@ -45,7 +41,6 @@ impl PrefixCopy {
         Self {
             database: TestDatabase::found(1, false),
             cursor: "start".to_owned(),
-            repeated: BTreeSet::new(),
         }
     }
 
@@ -53,20 +48,12 @@ impl PrefixCopy {
         self.database.now_ms()
     }
 
-    /// Takes the records that the feed has for the `orders` of one step. Whatever no such feed
-    /// carries is taken from the orders themselves.
-    pub(crate) fn follow(&mut self, original: &mut TestDatabase, orders: &[Order], team: Team) {
+    /// Takes the records that the feed has for the `orders` of one step. No feed carries rulings,
+    /// so they are taken from the orders themselves.
+    pub(crate) fn follow(&mut self, original: &mut TestDatabase, orders: &[Order]) {
         for order in orders {
-            let is_repeated = match order {
-                Order::Store(record) => team == Team::Ours && !self.is_in_the_feed(record),
-                Order::Rule(..) | Order::Sleep(_) => true,
-                Order::Erase(..) | Order::Wait(_) => false,
-            };
-            if is_repeated {
+            if matches!(order, Order::Rule(..) | Order::Sleep(_)) {
                 self.database.carry_out(order, Team::Ours);
-                if let Order::Store(record) = order {
-                    self.repeated.insert(record.id());
-                }
             }
         }
         let prefix = Team::Ours.prefix();
@@ -92,40 +79,6 @@ impl PrefixCopy {
         if found[0]["code"] != "not_found" {
             let erasure = Order::Erase("/v1/admin/erase", json!({"id": id}));
             self.database.carry_out(&erasure, Team::Ours);
-        }
-    }
-
-    /// Whether the feed of a prefix must carry a record of the team that has this prefix.
-    fn is_in_the_feed(&self, record: &Record) -> bool {
-        if let RecordBody::Retraction(retraction) = record.body() {
-            return !self.repeated.contains(&retraction.target);
-        }
-        let kind = record.body().kind_word().and_then(RecordKind::from_word);
-        match kind.unwrap() {
-            RecordKind::Assertion
-            | RecordKind::Vote
-            | RecordKind::Alias
-            | RecordKind::GoldStandard
-            | RecordKind::Embedding
-            | RecordKind::Edition
-            | RecordKind::Import
-            | RecordKind::TableEdition
-            | RecordKind::ImportedRecords
-            | RecordKind::KeyLink
-            | RecordKind::Retraction => true,
-            RecordKind::Source
-            | RecordKind::Epoch
-            | RecordKind::Outcome
-            | RecordKind::Predicate
-            | RecordKind::LearnedPart
-            | RecordKind::LearnedRun
-            | RecordKind::PredicateAlias
-            | RecordKind::PredicateRule
-            | RecordKind::DistinctSubjects
-            | RecordKind::DistinctPredicates
-            | RecordKind::MergeAliases
-            | RecordKind::MergeRun
-            | RecordKind::MergeStart => false,
         }
     }
 }

@@ -1,0 +1,263 @@
+//! Streams the records of an [`Extract`].
+//!
+//! A record may be accepted long before a selected claim makes it a part of the extract: a source
+//! before its first citation, or a key link before the source's first readable claim. So each
+//! record follows the earlier records that it needs, unless this stream has sent them already.
+
+use super::extract::{Extract, if_stored, unless_unavailable};
+use crate::database::{
+    ClaimFilter, CountPlan, Database, DatabaseFuture, Feed, FeedError, FeedItem, FeedPlan,
+    FeedRecord, FeedStart, IdentityPlan, ReadError, StoredEnvelope,
+};
+use model::canonical::{canonical_bytes, id_of};
+use model::record::{Edition, ImportedRecords, TableEdition};
+use model::search::{ClaimSearch, CountedField, SubjectPart};
+use model::{AgentId, Home, RecordBody, RecordId, RecordKind, Stamp};
+use std::collections::BTreeSet;
+use std::fmt;
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long a feed waits before it repeats a failed lookup.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+/// A feed ends after this many failed lookups in a row. Its client resumes from the last cursor.
+const ATTEMPTS_MAX: u32 = 30;
+/// A feed that has remembered this many lookups or records forgets them, and may send some again.
+const REMEMBERED_MAX: usize = 10_000;
+
+/// An earlier record, or a group of them, without which a copy may give other answers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Prerequisite {
+    /// The source that a claim of this author cites, with its retractions.
+    Source(RecordId, AgentId),
+    /// The links between the keys of this author.
+    Links(AgentId),
+    /// The import that an edition of this author completes, with its retractions.
+    Import(RecordId, AgentId),
+}
+
+/// A feed that keeps only the records of an [`Extract`].
+pub(super) struct ExtractFeed {
+    /// The records that may belong to the extract.
+    candidates: Box<dyn Feed>,
+    subscriber: ExtractSubscriber,
+}
+
+/// The extract that one stream delivers, and the parts of it that were dealt with.
+struct ExtractSubscriber {
+    extract: Extract,
+    /// False if the subscriber filters the records, and so makes no copy.
+    adds_prerequisites: bool,
+    /// Whether an earlier stream may have sent claims.
+    is_resumed: bool,
+    looked_up: BTreeSet<Prerequisite>,
+    /// The records without a subject that were sent.
+    sent: BTreeSet<RecordId>,
+}
+
+impl ExtractFeed {
+    pub(super) async fn open(
+        database: Arc<dyn Database>,
+        plan: FeedPlan,
+    ) -> Result<Self, FeedError> {
+        let selection = plan.selection.clone();
+        let is_part = selection.subject.is_some()
+            || selection.prefix.is_some()
+            || selection.within.prefixes().is_some();
+        let is_filtered = plan.kind.is_some()
+            || plan.filter != ClaimFilter::default()
+            || selection.predicate.is_some()
+            || selection.near.is_some();
+        let subscriber = ExtractSubscriber {
+            adds_prerequisites: is_part && !is_filtered,
+            is_resumed: ![FeedStart::Now, FeedStart::After(Stamp::ZERO)].contains(&plan.from),
+            extract: Extract {
+                database: Arc::clone(&database),
+                selection,
+            },
+            looked_up: BTreeSet::new(),
+            sent: BTreeSet::new(),
+        };
+        Ok(Self {
+            candidates: database.feed(plan).await?,
+            subscriber,
+        })
+    }
+
+    async fn more(&mut self) -> Option<Vec<FeedItem>> {
+        let mut kept = Vec::new();
+        for item in self.candidates.next().await? {
+            let FeedItem::Record(record) = item else {
+                kept.push(item);
+                continue;
+            };
+            let mut attempts = 1..ATTEMPTS_MAX;
+            while let Err(error) = self.subscriber.add(&record, &mut kept).await {
+                tracing::debug!(%error, "cannot tell which records a feed needs");
+                attempts.next()?;
+                tokio::time::sleep(RETRY_AFTER).await;
+            }
+        }
+        Some(kept)
+    }
+}
+
+impl ExtractSubscriber {
+    /// Adds a record to `items`, after its prerequisites, if it belongs to the extract.
+    async fn add(
+        &mut self,
+        record: &Arc<FeedRecord>,
+        items: &mut Vec<FeedItem>,
+    ) -> Result<(), ReadError> {
+        let body = record.envelope.body();
+        if !self.extract.has(body).await? && !self.is_late_source(record).await {
+            return Ok(());
+        }
+        if !self.adds_prerequisites {
+            items.push(FeedItem::Record(Arc::clone(record)));
+            return Ok(());
+        }
+        if self.looked_up.len().max(self.sent.len()) >= REMEMBERED_MAX {
+            self.looked_up.clear();
+            self.sent.clear();
+        }
+        for needed in self.prerequisites(body) {
+            if !self.looked_up.contains(&needed) {
+                let found = Box::pin(self.look_up(needed)).await?;
+                let found = found.into_iter().map(feed_record);
+                items.extend(
+                    found
+                        .filter(|it| self.sent.insert(it.id))
+                        .map(FeedItem::Record),
+                );
+                self.looked_up.insert(needed);
+            }
+        }
+        if body.home() != Home::GLOBAL || self.sent.insert(record.id) {
+            items.push(FeedItem::Record(Arc::clone(record)));
+        }
+        Ok(())
+    }
+
+    /// The prerequisites of a record that the stream may have left out. A key that may read all
+    /// subjects gets every import and key link in its place.
+    fn prerequisites(&self, body: &RecordBody) -> Vec<Prerequisite> {
+        let edition = body.view::<TableEdition>();
+        let source = (body.assertion().and_then(|claim| claim.source_hash))
+            .or_else(|| edition.as_ref()?.source_hash)
+            .or_else(|| body.view::<Edition>()?.source_hash);
+        let import =
+            (edition.map(|it| it.import)).or_else(|| Some(body.view::<ImportedRecords>()?.import));
+        let mut needed = Vec::new();
+        for author in body.authors().as_slice() {
+            needed.extend(source.map(|id| Prerequisite::Source(id, *author)));
+            if self.extract.is_confined() {
+                needed.extend(import.map(|id| Prerequisite::Import(id, *author)));
+                needed.push(Prerequisite::Links(*author));
+            }
+        }
+        needed
+    }
+
+    async fn look_up(&self, needed: Prerequisite) -> Result<Vec<StoredEnvelope>, ReadError> {
+        let database = self.extract.database.as_ref();
+        let (id, author, kind) = match needed {
+            Prerequisite::Links(author) => return links_of(database, author).await,
+            Prerequisite::Source(id, author) => (id, author, RecordKind::Source),
+            Prerequisite::Import(id, author) => (id, author, RecordKind::Import),
+        };
+        let trace =
+            unless_unavailable(if_stored(database.trace(id, None).await))?.filter(|trace| {
+                let body = trace.record.envelope.body();
+                // Anybody can name any id, so a key with prefixes gets only the author's own records.
+                body.kind_word() == Some(kind.as_str())
+                    && (!self.extract.is_confined() || body.authors().as_slice().contains(&author))
+            });
+        let Some(trace) = trace else {
+            return Ok(Vec::new());
+        };
+        let retractions = trace.retractions.into_iter().filter(|it| it.counts);
+        Ok([trace.record]
+            .into_iter()
+            .chain(retractions.map(|it| it.record))
+            .collect())
+    }
+
+    /// Whether a record is a source that arrives after a selected claim which cites it.
+    async fn is_late_source(&self, record: &FeedRecord) -> bool {
+        let RecordBody::Source(source) = record.envelope.body() else {
+            return false;
+        };
+        let citation = |author| Prerequisite::Source(record.id, author);
+        if self.extract.is_confined() {
+            let mut authors = source.authors.as_slice().iter();
+            return authors.any(|it| self.looked_up.contains(&citation(*it)));
+        }
+        let citations = citation(AgentId([0; 32]))..=citation(AgentId([u8::MAX; 32]));
+        self.looked_up.range(citations).next().is_some()
+            || (self.adds_prerequisites && self.is_resumed && self.may_be_cited(record.id).await)
+    }
+
+    /// Whether the text index has a selected claim that cites the source, or cannot tell.
+    async fn may_be_cited(&self, source: RecordId) -> bool {
+        let selection = &self.extract.selection;
+        let subject = selection.subject.clone().map(SubjectPart::One);
+        let prefix = selection.prefix.clone().map(SubjectPart::Beginning);
+        let plan = CountPlan {
+            search: ClaimSearch {
+                source: Some(source),
+                subjects: Vec::from_iter(subject.or(prefix)),
+                ..ClaimSearch::default()
+            },
+            field: CountedField::Source,
+            after: String::new(),
+            limit: NonZeroUsize::MIN,
+            waits: true,
+        };
+        let counted = self.extract.database.count_claims(plan).await;
+        !counted.is_ok_and(|counted| counted.names.is_empty())
+    }
+}
+
+impl Feed for ExtractFeed {
+    fn next(&mut self) -> DatabaseFuture<'_, Option<Vec<FeedItem>>> {
+        Box::pin(self.more())
+    }
+}
+
+impl fmt::Debug for ExtractFeed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.candidates.fmt(f)
+    }
+}
+
+/// The links about all keys of the identity of `author`.
+async fn links_of(
+    database: &dyn Database,
+    author: AgentId,
+) -> Result<Vec<StoredEnvelope>, ReadError> {
+    let page = database.identities(IdentityPlan::of_key(author)).await?;
+    let mut links = page.links;
+    let keys = page.identities.into_iter().flat_map(|it| it.keys);
+    for (key, _) in keys.filter(|(key, _)| *key != author) {
+        links.extend(database.identities(IdentityPlan::of_key(key)).await?.links);
+    }
+    links.sort_by_key(|link| link.received_at);
+    let mut records = Vec::new();
+    for link in links {
+        records.extend(if_stored(database.record(link.id, None).await)?);
+    }
+    Ok(records)
+}
+
+fn feed_record(stored: StoredEnvelope) -> Arc<FeedRecord> {
+    let bytes = canonical_bytes(stored.envelope.body());
+    let record = FeedRecord::new(
+        id_of(&bytes),
+        stored.received_at,
+        stored.envelope,
+        bytes.len(),
+    );
+    Arc::new(record)
+}
