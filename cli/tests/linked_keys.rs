@@ -396,3 +396,20 @@ fn store_all(node: &NodeFolder, signer: &SigningKey, bodies: impl IntoIterator<I
     std::fs::write(path, lines).unwrap();
     node.run("import records.ndjson");
 }
+
+#[test]
+fn a_dispute_is_mine_if_a_later_key_of_my_source_signed_a_side() {
+    let (node, _) = with_shop();
+    let asked = node.run("identity join Shop --key-dir new");
+    node.run(&format!("{} --key cat", printed(&asked, "succeed")));
+    node.run(&import(6, "new"));
+    node.write("other.csv", "sku,price\na,11\n");
+    node.run("import other.csv --subject p://{sku} --source Other --date 2025-06-01 --key-dir x");
+    for form in ["--json", "--csv"] {
+        let mine = |keys| node.prints(&format!("contested --mine --key-dir {keys} {form}"));
+        assert!(
+            mine("new").contains("p://a") && !mine("keys").contains("p://a"),
+            "{form}"
+        );
+    }
+}

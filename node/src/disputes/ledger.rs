@@ -43,6 +43,10 @@ pub(crate) struct DisputeLedger {
     unrated: BTreeMap<AgentId, Question>,
     /// Maps the hash of each single-author question to its author and the pass that found it.
     lone_answers: BTreeMap<u64, (AuthorNumber, u16)>,
+    /// For each author, the hash of one question on which it has a claim that counts.
+    witnesses: BTreeSet<(u64, AuthorNumber)>,
+    /// The authors who have lost that claim since the pass met them.
+    unwitnessed: BTreeSet<AuthorNumber>,
     /// The sources that were cited but not stored when claims were read, since the last pass began.
     missing_sources: BTreeSet<RecordId>,
     pass: u16,
@@ -175,6 +179,8 @@ impl DisputeLedger {
         self.pass = self.pass.wrapping_add(1);
         (self.checked, self.is_truncated) = (0, false);
         self.missing_sources.clear();
+        self.witnesses.clear();
+        self.unwitnessed.clear();
     }
 
     pub(super) fn end_pass(&mut self) {
@@ -211,8 +217,12 @@ impl DisputeLedger {
                 authors.extend(self.meet(*author, claim.assertion.source_hash, question));
             }
         }
+        let hash = hash_of(question);
+        let witnessed = self.witnesses.range((hash, 0)..=(hash, AuthorNumber::MAX));
+        let witnessed = witnessed.map(|(_, author)| author);
+        (self.unwitnessed).extend(witnessed.filter(|it| !authors.contains(it)));
         self.set_lone_author(
-            question,
+            hash,
             authors.first().copied().filter(|_| authors.len() == 1),
         );
         self.set_conflict(question, worst_among(periods));
@@ -221,6 +231,23 @@ impl DisputeLedger {
         {
             self.without_sides.insert(question.clone());
         }
+    }
+
+    /// Whether an author may have no claim left. Questions on which several authors agree are not
+    /// kept, so only a pass can tell.
+    pub(super) fn doubts_an_author(&self) -> bool {
+        let is_alone = |number: &AuthorNumber| {
+            let author = self.authors.get(*number as usize);
+            author.is_some_and(|it| it.tally.alone > 0)
+        };
+        let mut doubted = BTreeSet::from_iter(self.unwitnessed.iter().filter(|it| !is_alone(it)));
+        let mut sides = self.disputes.values().flat_map(|it| &it.sides);
+        while !doubted.is_empty()
+            && let Some(side) = sides.next()
+        {
+            doubted.remove(&side.author);
+        }
+        !doubted.is_empty()
     }
 
     fn note_missing_sources(&mut self, answer: &ResolvedQuestion) {
@@ -289,18 +316,13 @@ impl DisputeLedger {
         if std::mem::replace(&mut author.pass, self.pass) != self.pass {
             author.tally.source = source;
             self.unrated.insert(id, question.clone());
+            self.witnesses.insert((hash_of(question), number));
         }
         author.tally.source = author.tally.source.or(source);
         Some(number)
     }
 
-    fn set_lone_author(&mut self, question: &Question, author: Option<AuthorNumber>) {
-        let mut hasher = blake3::Hasher::new();
-        for part in [question.subject.as_str(), "\0", question.predicate.as_str()] {
-            hasher.update(part.as_bytes());
-        }
-        let hash = hasher.finalize().as_bytes().first_chunk().copied();
-        let key = u64::from_be_bytes(hash.unwrap_or_default());
+    fn set_lone_author(&mut self, key: u64, author: Option<AuthorNumber>) {
         if let Some((before, _)) = self.lone_answers.remove(&key)
             && let Some(before) = self.authors.get_mut(before as usize)
         {
@@ -365,6 +387,15 @@ impl DisputeLedger {
             dispute.sides = sides;
         }
     }
+}
+
+fn hash_of(question: &Question) -> u64 {
+    let mut hasher = blake3::Hasher::new();
+    for part in [question.subject.as_str(), "\0", question.predicate.as_str()] {
+        hasher.update(part.as_bytes());
+    }
+    let hash = hasher.finalize().as_bytes().first_chunk().copied();
+    u64::from_be_bytes(hash.unwrap_or_default())
 }
 
 fn bytes_of(question: &Question) -> usize {

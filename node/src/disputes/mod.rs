@@ -152,7 +152,10 @@ impl DisputeSurvey {
     }
 
     fn has_work(&self, depth: SurveyDepth) -> bool {
-        self.news.has_any() || self.pass.is_some() || self.needs_sides(depth)
+        self.news.has_any()
+            || self.pass.is_some()
+            || self.needs_sides(depth)
+            || (depth == SurveyDepth::Sides && self.ledger.doubts_an_author())
     }
 
     fn needs_sides(&self, depth: SurveyDepth) -> bool {

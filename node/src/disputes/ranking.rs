@@ -50,7 +50,7 @@ pub(super) struct Ranking {
     abridged: Vec<AbridgedQuestion>,
 }
 
-/// What the survey can contribute to a ranking.
+/// The ranks that the survey can contribute to a ranking.
 enum SurveyedRanks {
     All,
     /// The survey is making its first pass.
@@ -245,7 +245,10 @@ impl Ranking {
         };
         let is_named = |key: &AgentId| key.0.first_chunk().is_some_and(|it| among.contains(it));
         let own = Vec::from_iter(periods.iter().filter(|answer| {
-            (answer.candidates()).any(|it| it.assertion.authors.as_slice().iter().any(is_named))
+            answer.candidates().any(|claim| {
+                let authors = claim.assertion.authors.as_slice();
+                authors.iter().chain(&claim.signed_by).any(is_named)
+            })
         }));
         // The latest period wins a tie.
         let worst = own.iter().max_by_key(|it| api::ranking_weight(it));

@@ -11,7 +11,6 @@ mod json;
 mod laws;
 mod reads;
 mod reference;
-mod unfixed;
 
 use failure::{NewLaw, must_hold};
 use history::Step;
@@ -73,6 +72,8 @@ fn all_reads_agree_after_the_histories_of_fixed_faults() {
         "ours/import/1 ours/import/2 ours/undo/1",
         // The summary of disputes missed a source that came after its claims.
         "ours/dispute/1 ours/source/1",
+        // The list of authors kept one whose last claim no longer counted.
+        "ours/dispute/1 ours/quarantine/1",
         // An idle node answered with a value that had ended.
         "ours/endingvalue/1 ours/wait/1",
     ] {

@@ -20,12 +20,12 @@ pub(super) struct RightAnswers {
     /// The answer of the default lens to each question.
     pub(super) answers: BTreeMap<String, Value>,
     /// The verdict on each claim, by its id.
-    pub(super) verdicts: BTreeMap<String, Verdict>,
+    pub(super) verdicts: BTreeMap<String, ClaimVerdict>,
 }
 
 /// Where a claim is listed, and whether it counts there.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Verdict {
+pub(super) struct ClaimVerdict {
     pub(super) question: String,
     /// The reason why the claim is excluded; `None` for a candidate.
     pub(super) exclusion: Option<String>,
@@ -66,7 +66,7 @@ impl RightAnswers {
     }
 }
 
-impl Verdict {
+impl ClaimVerdict {
     /// Whether the claim was taken back or never counted, unlike one that has merely been replaced.
     /// Such a claim names no subject in a search, and needs no vector.
     pub(super) fn is_void(&self) -> bool {
@@ -99,9 +99,9 @@ pub(super) fn values(answer: &Value) -> Value {
 }
 
 /// The verdicts on the claims that an answer of any lens lists.
-pub(super) fn verdicts(answer: &Value) -> BTreeMap<String, Verdict> {
+pub(super) fn verdicts(answer: &Value) -> BTreeMap<String, ClaimVerdict> {
     let verdict = |claim: &Value, reason: &Value| {
-        let verdict = Verdict {
+        let verdict = ClaimVerdict {
             question: question(answer),
             exclusion: reason.as_str().map(str::to_owned),
         };

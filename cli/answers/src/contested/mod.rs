@@ -154,7 +154,7 @@ impl ContestedQuestion {
         let values = self.answer.conflict.values.iter();
         let mut authors = values
             .flat_map(|value| &value.claims)
-            .flat_map(|claim| &claim.authors);
+            .flat_map(|claim| claim.authors.iter().chain(&claim.signed_by));
         authors.any(|author| agents.contains_key(author))
     }
 

@@ -12,7 +12,6 @@ use super::history::Script;
 use super::json::difference;
 use super::reads::{content, every_read, needs_text_index};
 use super::reference::{ALIAS_MODES, RightAnswers};
-use super::unfixed::without_known_faults;
 use serde_json::Value;
 use sim::client::HttpRequest;
 use std::collections::BTreeMap;
@@ -40,7 +39,7 @@ impl Disagreements {
                 self.0
                     .insert(name.clone(), format!("{path} is refused: {right}"));
             }
-            let [seen, right] = [seen, right].map(|it| content(without_known_faults(it)));
+            let [seen, right] = [seen, right].map(content);
             self.expect(&name, path, &seen, &right);
         }
     }
