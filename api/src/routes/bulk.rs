@@ -29,6 +29,9 @@ use std::time::Duration;
 /// A client that pauses this long in the middle of its request is assumed to be waiting for
 /// results.
 const PAUSE_MAX: Duration = Duration::from_secs(2);
+/// Checking a cell line costs as much as checking its whole claim. Beyond this size, the claim
+/// counts towards the client's limit on bytes again for each cell line.
+const FREE_ROW_BYTES: usize = 2_048;
 
 /// Store many records of any kind.
 ///
@@ -146,6 +149,8 @@ struct LineBatch {
     lines: Vec<(u64, Option<Problem>)>,
     envelopes: Vec<Envelope>,
     bytes: usize,
+    /// The bytes that cell lines take over from large claims.
+    implied_bytes: usize,
 }
 
 impl LineBatch {
@@ -311,6 +316,7 @@ impl BodyLines {
                 Err(fault) => self.break_off(&mut batch, fault),
             }
         }
+        app.charge(batch.implied_bytes).await;
         (!batch.lines.is_empty()).then_some(batch)
     }
 
@@ -366,6 +372,7 @@ impl BodyLines {
         let envelope = match (is_cell_line(line), &self.row) {
             (true, Some(row)) => {
                 batch.bytes += row.bytes;
+                batch.implied_bytes += row.bytes.saturating_sub(FREE_ROW_BYTES);
                 parse_cell(line, &row.first)
             }
             (true, None) => Err(InputRefusal::new(

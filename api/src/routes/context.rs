@@ -3,6 +3,7 @@
 
 use super::agent_names::KnownAgents;
 use super::budget::ResponseBudget;
+use super::metering::{throttle, usage};
 use super::policy::RevocationEffect;
 use super::served::NotedRequest;
 use super::source_names::KnownSources;
@@ -29,7 +30,7 @@ use model::{AgentId, Envelope, RecordId};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::ops::Deref;
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, LazyLock, Weak};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
@@ -325,6 +326,13 @@ impl App {
     pub(crate) async fn source(&self, id: RecordId) -> Option<Arc<NamedSource>> {
         let databases = (self.unguarded().as_ref(), self.database().ok()?);
         self.shared.sources.one(databases, id, Vec::new).await
+    }
+
+    /// Charges the client for bytes that its body only implies.
+    pub(super) async fn charge(&self, bytes: usize) {
+        if let Some(pass) = self.request.quota.get().and_then(Weak::upgrade) {
+            throttle(&pass, usage(bytes as u64, None), self.monotonic()).await;
+        }
     }
 
     /// Keeps the request body for the audit log, if an operator sent it.

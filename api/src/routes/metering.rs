@@ -58,11 +58,12 @@ impl RequestMeter {
             }
             (None, _) => return Ok(None),
         };
-        let pass = app.meter().admit(holder, name, limits, request.began)?;
+        let pass = Arc::new(app.meter().admit(holder, name, limits, request.began)?);
+        request.quota.get_or_init(|| Arc::downgrade(&pass));
         Ok(Some(Self {
             counter: BodyCounter {
                 app: Arc::clone(app),
-                pass: Arc::new(pass),
+                pass,
             },
             began: request.began,
             bytes: 0,
@@ -147,17 +148,22 @@ impl BodyCounter {
             let now = counter.app.monotonic();
             let bytes = chunk.as_ref().map_or(0, |chunk| chunk.len() as u64);
             let used = usage(bytes, is_timed.then(|| now.saturating_sub(before)));
-            let pause = counter.pass.charge(used, now).min(PAUSE_MAX);
-            if !pause.is_zero() {
-                tokio::time::sleep(pause).await;
-            }
+            throttle(&counter.pass, used, now).await;
             Some((chunk, (counter, chunks)))
         });
         Body::from_stream(chunks.fuse())
     }
 }
 
-fn usage(bytes: u64, took: Option<Duration>) -> QuotaUse {
+/// Charges a stream's client, and pauses if it has reached a limit.
+pub(super) async fn throttle(pass: &QuotaPass, used: QuotaUse, now: Duration) {
+    let pause = pass.charge(used, now).min(PAUSE_MAX);
+    if !pause.is_zero() {
+        tokio::time::sleep(pause).await;
+    }
+}
+
+pub(super) fn usage(bytes: u64, took: Option<Duration>) -> QuotaUse {
     QuotaUse {
         requests: 0,
         bytes,

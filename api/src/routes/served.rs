@@ -2,7 +2,7 @@
 
 use super::context::SharedState;
 use super::policy::{RouteAudit, RoutePolicy};
-use crate::access::{Access, AccessDenied};
+use crate::access::{Access, AccessDenied, QuotaPass};
 use crate::database::{AskedQuestion, ResultDigest, ServedRequest, SubmitError, WriteReceipt};
 use crate::places::SlotClient;
 use crate::query::{QueryParameters, logged_query, without_words};
@@ -15,7 +15,7 @@ use model::{Envelope, RecordId, Stamp, canonical};
 use std::convert::Infallible;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 
 /// The maximum logged length of a client's name, in bytes.
@@ -47,6 +47,8 @@ pub(crate) struct NotedRequest {
     pub(super) policy: RoutePolicy,
     /// When the request arrived, by the monotonic clock.
     pub(super) began: Duration,
+    /// The client's account, once a metered request is admitted.
+    pub(super) quota: OnceLock<Weak<QuotaPass>>,
     /// Whether the request is already logged among the queries.
     is_logged_as_query: AtomicBool,
     body: OnceLock<String>,
@@ -94,6 +96,7 @@ impl NotedRequest {
             access: app.admit(request.headers()),
             policy,
             began,
+            quota: OnceLock::new(),
             is_logged_as_query: AtomicBool::new(false),
             body: OnceLock::new(),
             status: OnceLock::new(),

@@ -81,6 +81,21 @@ async fn a_client_over_its_limit_learns_when_to_come_back() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn short_lines_after_a_large_claim_count_with_its_size() {
+    let cell = json!(["p", {"type": "Number", "value": 1}, "00".repeat(64)]);
+    for (value_bytes, seconds) in [(10, 0.0..1.0), (30_000, 4.0..30.0)] {
+        let client = LimitedClient::new(json!({"bytes": 65536})).await;
+        let mut claim: Value = serde_json::from_str(&envelope_of("assertion")).unwrap();
+        claim["object"] = json!({"type": "Text", "value": "x".repeat(value_bytes)});
+        let lines = format!("{claim}\n{}", format!("{cell}\n").repeat(20));
+        let begun = tokio::time::Instant::now();
+        assert_eq!(client.upload(lines.into()).await.text.lines().count(), 21);
+        let took = begun.elapsed().as_secs_f64();
+        assert!(seconds.contains(&took), "{took} s");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_stream_goes_on_more_slowly_and_breaks_never() {
     let client = LimitedClient::new(json!({"bytes": 65536})).await;
     let line = format!("{}\n", envelope_of("assertion"));
