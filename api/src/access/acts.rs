@@ -8,7 +8,7 @@ use api_types::acts::ActOrder;
 use model::acts::{ActDraft, ActKind, ClaimEffect};
 use model::lens::DECISION_META_KEY;
 use model::record::Subject;
-use model::{AgentId, Question, RecordId};
+use model::{AgentId, Assertion, Question, RecordId, Stamp};
 
 impl GuardedDatabase<'_> {
     /// Calls [`crate::database::DatabaseReads::draft`] with the key's rights. A `say` act needs
@@ -36,7 +36,7 @@ impl GuardedDatabase<'_> {
             within: within.clone(),
             format,
         };
-        let round = match self.database.draft(plan).await {
+        let mut round = match self.database.draft(plan).await {
             Ok(round) => round,
             Err(ActError::Read(
                 error @ (ReadError::Unavailable { .. } | ReadError::NotReady { .. }),
@@ -49,39 +49,55 @@ impl GuardedDatabase<'_> {
         for drafted in &round.draft.retractions {
             self.must_write_on(&drafted.target.subject)?;
         }
-        if !act.kind.states()
-            && let Some(why) = Box::pin(self.why_void(act.agent, &round.draft)).await?
-        {
-            return Err(RequestFault::Conflict(format!(
-                "nothing is retracted: {why}"
-            )));
+        if act.kind.states() || round.draft.retractions.is_empty() {
+            return Ok(round);
         }
-        Ok(round)
+        let refusal = |why| RequestFault::Conflict(format!("nothing is retracted: {why}"));
+        // If none of the agent's records count, its retractions will once its claims do.
+        let admission = &self.database.standing().admission;
+        let is_barred_throughout = admission
+            .bar::<AgentId>(&[act.agent], Stamp::ZERO)
+            .is_some();
+        if !is_barred_throughout && let Some(why) = Box::pin(self.why_barred(&[act.agent])).await {
+            return Err(refusal(why));
+        }
+        let why_spared = Box::pin(self.spare_decisions(act.agent, &mut round.draft)).await?;
+        let has_other_pages = order.after.is_some() || round.cursor.is_some();
+        let is_void =
+            round.draft.retractions.is_empty() && (round.draft.is_cut || !has_other_pages);
+        why_spared
+            .filter(|_| is_void)
+            .map(refusal)
+            .map_or(Ok(round), Err)
     }
 
-    /// Explains why the drafted retractions would not count if `agent` signed them.
-    async fn why_void(
+    /// Removes the retractions of those decisions that `agent` can no longer take back. Returns the
+    /// reason for one of them.
+    async fn spare_decisions(
         self,
         agent: AgentId,
-        draft: &ActDraft,
+        draft: &mut ActDraft,
     ) -> Result<Option<String>, RequestFault> {
-        if draft.retractions.is_empty() {
-            return Ok(None);
-        }
-        if let Some(why) = self.why_barred(&[agent]).await {
-            return Ok(Some(why));
-        }
         let own_keys = self.linked_keys(agent).await?;
         let curators = self.curators();
-        let targets = draft.retractions.iter().map(|it| &it.target);
-        let mut decisions = targets.filter(|it| it.meta.get(DECISION_META_KEY).is_some());
-        Ok(decisions.find_map(|decision| {
-            let why = curators.why_out_of_office(&[agent], &own_keys, &decision.clone().into())?;
+        let why_final = |claim: &Assertion| {
+            claim.meta.get(DECISION_META_KEY)?;
+            let why = curators.why_out_of_office(&[agent], &own_keys, &claim.clone().into())?;
             Some(format!(
                 "your claim on {} is a decision, and {why}",
-                decision.predicate
+                claim.predicate
             ))
-        }))
+        };
+        let why = draft
+            .retractions
+            .iter()
+            .find_map(|it| why_final(&it.target));
+        let effect = &mut draft.effect;
+        let spared = (draft.retractions).extract_if(.., |it| why_final(&it.target).is_some());
+        effect.staying_decisions = spared.count();
+        let spared = (effect.ended.listed).extract_if(.., |it| why_final(&it.claim).is_some());
+        effect.ended.count -= spared.count();
+        Ok(why)
     }
 
     /// Calls [`crate::database::DatabaseReads::claim_effect`] if the key may read the question.

@@ -167,7 +167,11 @@ pub(super) fn forgotten(done: &ActReceipt) -> Vec<String> {
         ));
     }
     lines.extend((unnamed > 0).then(|| format!("Forgot {unnamed} more properties.")));
-    lines.extend((done.effect.restored.count > 0).then(|| done.effect.explanation.clone()));
+    lines.extend(
+        done.effect
+            .leaves_values()
+            .then(|| done.effect.explanation.clone()),
+    );
     lines
 }
 

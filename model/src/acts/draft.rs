@@ -69,6 +69,8 @@ pub struct ActEffect {
     /// Replaced claims that count again. This happens if their period differs from that of the
     /// claim that had replaced them.
     pub restored: OwnClaims,
+    /// The number of decisions that the act would retract, if the agent were a curator in office.
+    pub staying_decisions: usize,
     /// Whether the new claims are a decision.
     pub decides: bool,
     /// Whether one of the new claims will not count.

@@ -13,7 +13,7 @@ use super::rounds::ActTargets;
 use super::{Act, ActDraft, ActKind, ActRefusal, PeriodChoices};
 use crate::lens::StoredClaim;
 use crate::record::Validity;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefusal> {
     let named = act.period.on(view)?;
@@ -41,12 +41,8 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
         must_lie_in(period, view, &counting)?;
     }
     let holding = &before - &left_to_closed_periods(view, &ending, &before);
-    let mut replaced = replaced_by(act.kind, view, &ending, &holding);
-    if act.kind == ActKind::Forget {
-        replaced.extend(replaced_earlier(view, &targets));
-    }
     let targets = ActTargets {
-        all: &(&targets | &(&replaced - &holding)),
+        all: &(&targets | &(&replaced_by(act.kind, view, &ending, &holding) - &holding)),
         before: &before,
         // A round finds replaced claims through those that count, and may be refused without one.
         last: match act.values.is_empty() {
@@ -141,23 +137,5 @@ fn replaced_by(
         // A later addition that does not count is a repeated one, and was never replaced.
         let stated_at = emptied.get(&bounds(claim));
         stated_at.is_some_and(|time| !claim.marks.is_addition() || claim.timestamp < *time)
-    })
-}
-
-/// Finds the agent's claims that are older than a statement for the same period, all of whose
-/// values are `forgotten`. They would count again once the later statements are retracted.
-fn replaced_earlier(view: &AgentView<'_>, forgotten: &ClaimSet) -> ClaimSet {
-    let bounds = |claim: &StoredClaim<'_>| (claim.validity.from(), claim.validity.to());
-    let cardinality = view.question.context.cardinality;
-    let statements = |claims: &ClaimSet| {
-        let replacing = (view.each(claims)).filter(|(_, it)| it.replaces_other_values(cardinality));
-        BTreeSet::from_iter(replacing.map(|(_, it)| (bounds(it), it.timestamp)))
-    };
-    let upheld = &view.own & &view.upheld;
-    let staying = &upheld - forgotten;
-    // The newest statement for each period comes last, and so stays in the map.
-    let emptied = BTreeMap::from_iter(&statements(&upheld) - &statements(&staying));
-    view.those(&staying, |claim| {
-        (emptied.get(&bounds(claim))).is_some_and(|time| claim.timestamp < *time)
     })
 }

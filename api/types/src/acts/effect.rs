@@ -30,6 +30,10 @@ pub struct ShownActEffect {
     pub kept: AffectedClaims,
     /// The agent's earlier claims that count in answers again.
     pub restored: AffectedClaims,
+    /// How many decisions stay because the agent is no curator in office; omitted if none does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub staying_decisions: Option<usize>,
 }
 
 /// A group of the agent's claims that an act affects in the same way.
@@ -81,6 +85,7 @@ impl ShownActEffect {
             ended: AffectedClaims::of(&effect.ended),
             kept: AffectedClaims::of(&effect.kept),
             restored: AffectedClaims::of(&effect.restored),
+            staying_decisions: Some(effect.staying_decisions).filter(|count| *count > 0),
         };
         shown.explanation = shown.explain();
         shown
@@ -92,10 +97,17 @@ impl ShownActEffect {
         let mut both = Self {
             ended: self.ended.then(later.ended),
             restored: self.restored.then(later.restored),
+            // Each round of a long question finds the same decisions again.
+            staying_decisions: self.staying_decisions.max(later.staying_decisions),
             ..later
         };
         both.explanation = both.explain();
         both
+    }
+
+    /// Whether values count after a retraction that its user may expect to be gone.
+    pub fn leaves_values(&self) -> bool {
+        self.restored.count > 0 || self.staying_decisions.is_some()
     }
 
     fn explain(&self) -> String {
@@ -110,12 +122,16 @@ impl ShownActEffect {
         let sentences = [
             self.decides.then(|| "This is a decision.".to_owned()),
             self.void.then(|| {
-                "It does not count: you have said something else since, or an operator has blocked \
-                 or not admitted you. `stemedb query` shows the reason."
+                "It does not count: you have said something else since, your signing key is \
+                 revoked, or an operator has blocked or not admitted you. `stemedb query` shows \
+                 the reason."
                     .to_owned()
             }),
             Some(ended),
             (restored > 0).then(|| format!("It restores {restored} of your earlier claims.")),
+            self.staying_decisions.map(|count| {
+                format!("It leaves {count} of your decisions, which a curator in office must end.")
+            }),
             self.abridged.then(|| {
                 "The question has too many claims, so only your newest were read.".to_owned()
             }),

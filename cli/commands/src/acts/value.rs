@@ -141,7 +141,7 @@ pub(super) fn show(
         console.line(line)?;
     }
     console.line(format_args!("{} {what}", grouped(claims.len() as u64)))?;
-    if act.kind.states() || done.effect.restored.count > 0 {
+    if act.kind.states() || done.effect.leaves_values() {
         console.line(harmless(&done.effect.explanation))?;
     }
     Ok(())

@@ -40,17 +40,6 @@ fn forgetting_a_claim_on_all_time_restores_the_years_and_says_so() {
 }
 
 #[test]
-fn forgetting_a_replaced_value_also_forgets_those_that_it_had_replaced() {
-    check(One, "say a; say b; say c; forget b", ["c"; 2]);
-    check(One, "say a; say b; say c; forget b; retract c", [""; 2]);
-    check(
-        One,
-        "say a; say b x; say c; forget b; retract c; retract x",
-        ["a"; 2],
-    );
-}
-
-#[test]
 fn a_list_keeps_its_order_its_unit_and_its_period() {
     check(
         One,
