@@ -356,6 +356,50 @@ fn a_revoked_or_blocked_key_is_told_that_it_changes_nothing() {
     );
     node.run("agent block bob");
     refuses(&node, "retract a://1 p --key bob", "agent unblock");
+    node.run("agent unblock bob");
+
+    // The retractions of a source that does not count at all take effect with its claims.
+    node.run("cluster config set --agents-open false");
+    node.run("retract a://1 p --key bob");
+    node.run("cluster config set --agents-open true");
+    let vote = format!("record add vote {other} 1 --key ann");
+    says(&node, &vote, &["without effect", "is retracted"]);
+}
+
+#[test]
+fn a_retired_curator_forgets_a_subject_except_for_its_decisions() {
+    let node = node_with_keys();
+    node.run("assert hr://1 phone 123 --key tom");
+    node.run("decide hr://1 team Red --reason so --key tom");
+    node.run("agent curator remove tom");
+    let forget = "record value forget hr://1 --key tom";
+    says(
+        &node,
+        forget,
+        &["1 of your claims", "leaves 1 of your decisions"],
+    );
+    let table = node.prints("show table --csv");
+    assert!(table.contains("Red") && !table.contains("123"), "{table}");
+    refuses(&node, forget, "a curator in office");
+}
+
+#[test]
+fn the_warnings_about_idle_aliases_and_rules_follow_aliases_and_segments() {
+    let node = node_with_keys();
+    for number in [1, 2] {
+        node.run(&format!(
+            "assert hr://billing/{number} p {number} --key ann"
+        ));
+        node.run(&format!(
+            "alias add hr://billing/{number} hr://name/{number} --key tom"
+        ));
+    }
+    let joined = node.run("alias add hr://name/1 hr://name/2 --key tom");
+    assert!(!joined.contains("changes no answer"), "{joined}");
+    let rule = "predicate rule set p --prefer ann --strict --key tom --prefix hr://bill";
+    says(&node, rule, &["changes no answer yet"]);
+    node.run("agent block tom");
+    refuses(&node, "alias add hr://1 hr://2 --key tom", "agent unblock");
 }
 
 #[test]

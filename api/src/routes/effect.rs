@@ -72,8 +72,8 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
             let target = app
                 .database()
                 .ok()?
-                .record(vote.target, Some(vote.subject.clone()));
-            let target = target.await.map(|target| target.envelope);
+                .trace(vote.target, Some(vote.subject.clone()));
+            let target = Box::pin(target).await;
             let mut voters = Vec::new();
             for voter in authors {
                 voters.push(Box::pin(keys_of(app.database().ok()?, &[*voter])).await?);
@@ -556,11 +556,11 @@ fn unknown_target(fault: &RequestFault) -> Option<WriteEffect> {
 fn of_vote(
     vote: &Vote,
     voters: &[Vec<AgentId>],
-    target: Result<Envelope, RequestFault>,
+    target: Result<RecordTrace, RequestFault>,
 ) -> Option<WriteEffect> {
-    let target = match target {
+    let (target, exclusion) = match target {
         Err(error) => return unknown_target(&error),
-        Ok(target) => target,
+        Ok(traced) => (traced.record.envelope, traced.exclusion),
     };
     let authors = target.body().authors().as_slice();
     let is_author = |keys: &Vec<AgentId>| keys.iter().any(|key| authors.contains(key));
@@ -577,6 +577,12 @@ fn of_vote(
             "a source cannot vote on its own claim. State the claim again with another \
              confidence, or retract it",
         )
+    } else if exclusion.is_some_and(ExclusionReason::is_withdrawal) {
+        WriteEffect::none(format_args!(
+            "the claim is retracted, or does not count for another reason, which `stemedb show \
+             trace {}` names",
+            vote.target
+        ))
     } else {
         WriteEffect::of(
             true,

@@ -33,6 +33,13 @@ pub(super) async fn why_idle(
             return is_complete.then(|| explanation(rule, &replaced_under));
         };
         let subject = found.question.subject.as_str();
+        // The query's prefix is a text, but a rule's ends at a segment.
+        let mut own = all.iter().map(|it| &it.known).filter(|it| it.rule == *rule);
+        if subject.starts_with(own_prefix) && own.any(|it| !it.covers(subject)) {
+            plan.selection.prefix = Some(Subject::new(format!("{own_prefix}/")).ok()?);
+            plan.after = None;
+            continue;
+        }
         let narrower = all.iter().map(|it| &it.known).filter(|it| {
             it.rule.predicate == *predicate
                 && it.prefix().len() > own_prefix.len()

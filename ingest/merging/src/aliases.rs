@@ -20,6 +20,7 @@ use std::collections::BTreeSet;
 use stemedb_client::NodeClient;
 use stemedb_client::typed::understood;
 use terminal::failure::CommandFailure;
+use terminal::text::harmless;
 
 /// Maximum pairs that are signed together.
 const BATCH_PAIRS_MAX: usize = 1024;
@@ -253,12 +254,13 @@ impl AliasWriter<'_> {
             && new.first().is_some_and(|pair| has_receipt(pair))
         {
             let receipt = post_for_effect(self.client, RecordKind::Alias, line, false)?;
-            if understood::<Receipt>(receipt)?
+            if let Some(effect) = understood::<Receipt>(receipt)?
                 .effect
-                .is_some_and(|it| !it.counts)
+                .filter(|it| !it.counts)
             {
                 self.retract(&[*id])?;
-                return Err(no_curator("no alias is added", &self.key));
+                let why = harmless(effect.reason());
+                return Err(CommandFailure::Refused(format!("no alias is added: {why}")));
             }
         }
         in_halves(signed.as_slice(), |half| {

@@ -133,6 +133,8 @@ impl AgentLimit {
 }
 
 impl WriteEffect {
+    const WITHOUT_EFFECT: &str = "Recorded, without effect: ";
+
     /// Describes the effect of a written record that replaces no earlier claim.
     pub fn of(counts: bool, explanation: impl Into<String>) -> Self {
         Self {
@@ -145,6 +147,12 @@ impl WriteEffect {
 
     /// Describes a record that has no effect, for the given reason.
     pub fn none(because: impl std::fmt::Display) -> Self {
-        Self::of(false, format!("Recorded, without effect: {because}."))
+        Self::of(false, format!("{}{because}.", Self::WITHOUT_EFFECT))
+    }
+
+    /// The reason that was given to [`Self::none`], or else the whole explanation.
+    pub fn reason(&self) -> &str {
+        let reason = self.explanation.trim_start_matches(Self::WITHOUT_EFFECT);
+        reason.trim_end_matches('.')
     }
 }

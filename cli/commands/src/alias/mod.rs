@@ -279,6 +279,7 @@ fn unknown_names(client: &NodeClient, pair: &NamePair) -> Result<Vec<String>, Co
             (pair.kind.as_str(), name.as_str()),
             ("lens", "none"),
             ("valid_at", "any"),
+            ("aliases", "follow"),
             ("limit", "1"),
         ];
         let reply = client.get("/v1/query", &terms.map(|(term, it)| (term, it.to_owned())))?;
