@@ -83,6 +83,7 @@ CHECKS: tuple[Callable[[Stage, Tab], None], ...] = (
     pictures.every_view_is_accessible_and_fits_a_telephone,
     pictures.the_navigation_has_room_on_a_telephone,
     reading.the_table_puts_names_first_and_lines_up_numbers,
+    writing.a_blocked_key_is_told_that_its_undo_and_its_claim_do_not_count,
     operating.the_cluster_is_shown_with_its_quarantine,
     operating.nodes_go_by_address_with_latencies_and_true_advice_on_backups,
     operating.a_key_with_one_prefix_sees_only_that,

@@ -138,6 +138,32 @@ def the_queue_keeps_a_row_until_its_years_are_decided(stage: Stage, tab: Tab) ->
     expect(rows).to_have_count(0)
 
 
+def a_blocked_key_is_told_that_its_undo_and_its_claim_do_not_count(stage: Stage, tab: Tab) -> None:
+    for source, wells in (("Dowser", 3), ("Driller", 8)):
+        stage.import_towns(source, f"Town,Wells\nAldmere,{wells}\n")
+    rows = tab.card("Queue").get_by_role("article")
+    tab.open("contested", prefix=TOWN, predicate="wells")
+    expect(rows).to_have_count(1)
+    tab.page.keyboard.press("1")
+    tab.page.get_by_label("Reason").fill("Counted")
+    tab.press("Sign the decision")
+    expect(rows).to_have_count(0)
+
+    [curator] = stage.answer(TOWN, "wells")["winner"]["authors"]
+    stage.command("agent", "block", curator)
+    stage.wait_for(f"/v1/access?agent={curator}", "blocked")
+    tab.page.keyboard.press("u")
+    expect(tab.page.locator("body")).to_contain_text("an operator has blocked this source")
+    expect(rows).to_have_count(0)
+
+    tab.open("question", subject=TOWN, predicate="wells")
+    tab.press("Correct")
+    tab.dialog.get_by_label("Value").fill("5")
+    tab.press("Sign and send")
+    expect(tab.toast).to_contain_text("Stored, but it does not count")
+    stage.command("agent", "unblock", curator)
+
+
 def the_queue_offers_whole_lists(stage: Stage, tab: Tab) -> None:
     for source, spoken in (("Survey", "Pell/Ossic"), ("Registry", "Tarn/Norric/Velish")):
         stage.import_towns(source, f"Town,Speaks\nAldmere,{spoken}\n", "--list", "Speaks=/")
