@@ -52,7 +52,7 @@ pub(crate) async fn draft(view: &ReadView, plan: ActPlan) -> Result<ActRound, Ac
     let drafted = view.gatherer.node.store.read(move |reader| {
         let mut drafter = RoundDrafter {
             plan: &plan,
-            context: ClaimContext::new((reader, &caches), standing, page.as_of).following(&aliases),
+            context: ClaimContext::new(reader, &caches, standing, page.as_of).following(&aliases),
             as_of: page.as_of,
             is_abridged: wanted != WantedClaims::All,
         };
@@ -197,7 +197,7 @@ pub(crate) async fn claim_effect(
             };
             let as_of = gathered.page.as_of;
             let (mut claims, archives) = claims_on(found, as_of)?;
-            let context = ClaimContext::new((reader, caches), gathered.standing, as_of)
+            let context = ClaimContext::new(reader, caches, gathered.standing, as_of)
                 .following(&gathered.aliases)
                 .of(&mut claims, found)?;
             let question = ActQuestion {

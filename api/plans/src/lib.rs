@@ -1,5 +1,5 @@
-//! What a read asks for, and what it returns: the types that the HTTP interface and the resolution
-//! of claims share. They know neither HTTP nor a store.
+//! The plans and the results of reads: the types that the HTTP interface and the resolution of
+//! claims share. They know neither HTTP nor a store.
 
 mod aliases;
 mod conflicts;

@@ -29,7 +29,7 @@ pub(crate) struct Parameter {
     pub(super) expected: &'static str,
 }
 
-/// What the audit log keeps of a parameter's value.
+/// The part of a parameter's value that the audit log keeps.
 #[derive(Clone, Copy)]
 pub(super) enum AuditRule {
     /// The value cannot be that of a claim, or is a subject, which an erasure finds and removes.

@@ -297,7 +297,7 @@ async fn ranked(
     respond(app, who, &request, answer, audited).await
 }
 
-/// What the audit log keeps of a query besides its parameters.
+/// The facts of a query that the audit log keeps besides its parameters.
 struct AuditedAnswer {
     route: &'static str,
     lens: Lens,

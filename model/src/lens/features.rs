@@ -1,4 +1,4 @@
-//! What each lens version added, by name.
+//! Names the features that each lens version added.
 //!
 //! Code asks whether a version [has](LensVersion::has) a feature, and never compares versions. The
 //! paths without a feature serve clusters in an upgrade, and every answer as of a time before it,

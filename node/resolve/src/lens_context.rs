@@ -76,7 +76,8 @@ pub struct ClaimContext<'a> {
 impl<'a> ClaimContext<'a> {
     /// Creates an empty context that ignores records accepted after `as_of`.
     pub fn new(
-        (reader, caches): (&'a StoreReader, &'a ReadCaches),
+        reader: &'a StoreReader,
+        caches: &'a ReadCaches,
         standing: Arc<AuthorStanding>,
         as_of: Stamp,
     ) -> Self {
@@ -409,7 +410,7 @@ impl<'a> ClaimContext<'a> {
                 has_identities: self.has_identities,
                 aliases: self.aliases,
                 trial: self.trial,
-                ..Self::new((self.reader, self.caches), standing, self.as_of)
+                ..Self::new(self.reader, self.caches, standing, self.as_of)
             };
         }
     }

@@ -6,6 +6,7 @@ use crate::lens_context::ClaimContext;
 use crate::plan::request;
 use crate::question::LoadedQuestion;
 use crate::scan::hints::question_of;
+use crate::scan::sweep::ClaimSweep;
 use crate::scan::{ReadCaches, SCAN_BYTES_MAX, ScannedQuestion, claims};
 use model::lens::{AuthorStanding, ExclusionReason, Rule};
 use model::{Question, RecordId, Stamp};
@@ -17,7 +18,7 @@ use storage::store::{IdLookup, StoreReader};
 /// Maximum number of withdrawn claims and their questions that one search remembers.
 const REMEMBERED_MAX: usize = 65_536;
 
-/// What the lens makes of one claim, without following aliases.
+/// The lens's verdict on one claim, without following aliases.
 #[derive(Debug, Default)]
 pub struct ClaimVerdict {
     /// Why the claim does not count; `None` if it does.
@@ -64,14 +65,15 @@ pub struct WithdrawnClaims<'a> {
 impl<'a> WithdrawnClaims<'a> {
     /// Judges claims by the records and rulings up to `as_of`.
     pub fn new(
-        (reader, caches): (&'a StoreReader, &'a ReadCaches),
+        reader: &'a StoreReader,
+        caches: &'a ReadCaches,
         standing: Arc<AuthorStanding>,
         as_of: Stamp,
     ) -> Self {
         Self {
             reader,
             caches,
-            context: ClaimContext::new((reader, caches), Arc::clone(&standing), as_of),
+            context: ClaimContext::new(reader, caches, Arc::clone(&standing), as_of),
             standing,
             questions: BTreeSet::new(),
             withdrawn: BTreeSet::new(),
@@ -97,8 +99,13 @@ impl<'a> WithdrawnClaims<'a> {
         let as_of = self.context.as_of;
         let plan = plan_of(question.clone());
         let scan = request(&plan, (as_of, as_of), None, 1);
-        let store = (self.reader, self.caches);
-        let found = claims(store, &question, (&scan, &self.standing), SCAN_BYTES_MAX)?;
+        let sweep = ClaimSweep {
+            reader: self.reader,
+            caches: self.caches,
+            request: &scan,
+            standing: &self.standing,
+        };
+        let found = claims(sweep, &question, SCAN_BYTES_MAX)?;
         let loaded = LoadedQuestion::load(&plan, plan.terms(as_of), &found, &mut self.context)?;
         let mut exclusions = loaded.map(|it| it.exclusions()).unwrap_or_default();
         exclusions.retain(|_, reason| reason.is_withdrawal());

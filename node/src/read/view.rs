@@ -24,7 +24,7 @@ use std::time::Duration;
 use storage::reference::ReferenceKind;
 use storage::store::StoreReader;
 
-/// What all parts of one read agree on.
+/// The time, rulings and freshness on which all parts of one read agree.
 #[derive(Clone, Debug)]
 pub(crate) struct ReadView {
     /// Fetches records from their owners, as fresh as the request demands.

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Maximum number of rounds in one read.
 const ROUNDS_MAX: usize = 6;
 
-/// What the coordinator of a read knows of the other nodes.
+/// The state of the other nodes, as the coordinator of a read knows it.
 pub trait KnownOwners {
     /// Whether gossip says that the node is down.
     fn is_down(&self, node: NodeId) -> bool;

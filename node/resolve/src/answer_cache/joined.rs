@@ -77,7 +77,10 @@ impl JoinedNames {
         if self.subjects.len() * predicates.len() > 1 {
             request.votes = joinable_votes(request.votes);
         }
-        let store = (sweep.reader, sweep.caches);
+        let sweep = ClaimSweep {
+            request: &request,
+            ..sweep
+        };
         let mut found = ScannedQuestion::of(question.clone(), Vec::new());
         for predicate in predicates {
             for subject in &self.subjects {
@@ -85,12 +88,7 @@ impl JoinedNames {
                     subject: subject.clone(),
                     predicate: predicate.clone(),
                 };
-                found.join(claims(
-                    store,
-                    &named,
-                    (&request, sweep.standing),
-                    bytes_max,
-                )?);
+                found.join(claims(sweep, &named, bytes_max)?);
                 if found.bytes() > bytes_max {
                     return Err(store::ReadError::TooLarge(bytes_max));
                 }

@@ -191,7 +191,8 @@ impl AnswerCache {
         &self,
         uncached: &UncachedQuestion,
         request: &ScanRequest,
-        (reader, caches): (&StoreReader, &ReadCaches),
+        reader: &StoreReader,
+        caches: &ReadCaches,
         size: QuestionSize,
     ) -> Result<CacheableAnswer, ReadError> {
         let UncachedQuestion { key, plan, now, .. } = uncached;
@@ -222,7 +223,7 @@ impl AnswerCache {
         };
         let found = match joined {
             Some(joined) => joined.claims(sweep, &question, bytes_max),
-            None => claims((reader, caches), &question, (request, &standing), bytes_max),
+            None => claims(sweep, &question, bytes_max),
         };
         let mut found = match found {
             Err(store::ReadError::TooLarge(_) | store::ReadError::TooMany(_)) if is_small => {
@@ -241,7 +242,7 @@ impl AnswerCache {
             }));
         }
         let mut claim_context =
-            ClaimContext::new((reader, caches), Arc::clone(&standing), request.as_of);
+            ClaimContext::new(reader, caches, Arc::clone(&standing), request.as_of);
         let mut companions = CompanionFinder::new(reader, caches, &standing, request.as_of);
         let read = match joined {
             Some(joined) => {

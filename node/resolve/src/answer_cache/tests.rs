@@ -59,14 +59,15 @@ fn ask(
         return (Some(kept), true);
     }
     let request = request(plan, (reader.last_stamp(), Stamp::MAX), None, 1);
-    let answer = made(views, (&request, plan), (reader, caches), standing);
+    let answer = made(views, (&request, plan), reader, caches, standing);
     (answer, false)
 }
 
 fn made(
     views: &AnswerCache,
     (request, plan): (&ScanRequest, &QueryPlan),
-    (reader, caches): (&StoreReader, &ReadCaches),
+    reader: &StoreReader,
+    caches: &ReadCaches,
     standing: &Arc<AuthorStanding>,
 ) -> Option<Arc<ResolvedQuestion>> {
     let uncached = UncachedQuestion {
@@ -76,7 +77,7 @@ fn made(
         now: reader.last_stamp(),
         standing: Arc::clone(standing),
     };
-    let made = views.make(&uncached, request, (reader, caches), QuestionSize::Any);
+    let made = views.make(&uncached, request, reader, caches, QuestionSize::Any);
     match made.unwrap() {
         CacheableAnswer::Whole(answer) => Some(answer),
         CacheableAnswer::Abridged(_) | CacheableAnswer::Nothing => None,
@@ -253,7 +254,7 @@ proptest! {
                 made(
                     &AnswerCache::default(),
                     (&request, &plan),
-                    (&reader, &ReadCaches::default()),
+                    &reader, &ReadCaches::default(),
                     &standing,
                 )
             };
@@ -292,15 +293,15 @@ fn periods(reader: &StoreReader, caches: &ReadCaches, lens: Lens) -> Vec<(i64, S
     let now = reader.last_stamp();
     let request = request(&plan, (now, now), None, 1);
     let standing = Arc::<AuthorStanding>::default();
-    let found = claims(
-        (reader, caches),
-        &question,
-        (&request, &standing),
-        SCAN_BYTES_MAX,
-    )
-    .unwrap();
+    let sweep = ClaimSweep {
+        reader,
+        caches,
+        request: &request,
+        standing: &standing,
+    };
+    let found = claims(sweep, &question, SCAN_BYTES_MAX).unwrap();
     assert_eq!(found.left_out, 0);
-    let mut context = ClaimContext::new((reader, caches), standing, now);
+    let mut context = ClaimContext::new(reader, caches, standing, now);
     let Some(loaded) = LoadedQuestion::load(&plan, plan.terms(now), &found, &mut context).unwrap()
     else {
         return Vec::new();
@@ -440,7 +441,7 @@ fn make_small(views: &AnswerCache, reader: &StoreReader, key: &str) -> Cacheable
     let plan = plan(SUBJECTS[0], Rule::Authority.into());
     let now = reader.last_stamp();
     let request = request(&plan, (now, Stamp::MAX), None, 1);
-    let store = (reader, &ReadCaches::default());
+    let caches = &ReadCaches::default();
     let uncached = UncachedQuestion {
         key: key.to_owned(),
         plan,
@@ -448,7 +449,7 @@ fn make_small(views: &AnswerCache, reader: &StoreReader, key: &str) -> Cacheable
         now,
         standing: Arc::default(),
     };
-    (views.make(&uncached, &request, store, QuestionSize::Small)).unwrap()
+    (views.make(&uncached, &request, reader, caches, QuestionSize::Small)).unwrap()
 }
 
 #[test]

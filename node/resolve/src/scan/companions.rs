@@ -111,16 +111,14 @@ impl<'a> CompanionFinder<'a> {
         found: &mut ScannedQuestion,
         sweep: ClaimSweep<'_>,
     ) -> Result<(), ContextError> {
-        let store = (sweep.reader, sweep.caches);
         for question in self.missing(plan, found)? {
-            let terms = (sweep.request, sweep.standing);
             let mut companion = ScannedQuestion::of(question.clone(), Vec::new());
             for name in self.view.names(&question.predicate) {
                 let named = Question {
                     subject: question.subject.clone(),
                     predicate: name.clone(),
                 };
-                companion.join(claims(store, &named, terms, SCAN_BYTES_MAX)?);
+                companion.join(claims(sweep, &named, SCAN_BYTES_MAX)?);
             }
             found.companions.push(companion);
         }

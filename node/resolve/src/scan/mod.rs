@@ -378,7 +378,7 @@ pub fn scan(
                 return Err(ScanError::Abandoned);
             }
             if request.homes.contains(Home::of(&question.subject)) {
-                match claims((reader, caches), &question, (request, standing), bytes_left) {
+                match claims(sweep, &question, bytes_left) {
                     Ok(found) if found.claims.is_empty() && found.damaged.is_none() => {}
                     Ok(found) => {
                         bytes_left = bytes_left.saturating_sub(found.bytes());
@@ -459,11 +459,16 @@ fn behind(questions: &BTreeSet<Question>, after: Option<&Question>, limit: usize
 /// Reads the claims needed to answer a question. Also returns the number of claims left out because
 /// of size limits.
 fn needed(
-    (reader, caches): (&StoreReader, &ReadCaches),
+    sweep: ClaimSweep<'_>,
     question: &Question,
-    (request, standing): (&ScanRequest, &AuthorStanding),
     bytes_max: u64,
 ) -> Result<(PostedRecords, u64), store::ReadError> {
+    let ClaimSweep {
+        reader,
+        caches,
+        request,
+        standing,
+    } = sweep;
     let ScanRequest { as_of, valid, .. } = *request;
     let whole = |max, bytes_max| {
         reader.claims(
@@ -501,7 +506,7 @@ fn needed(
         statements: statements as usize,
         spare_claims: caches.spare_claims,
     };
-    let check = || RecentCheck::new((reader, caches), standing, as_of, valid);
+    let check = || RecentCheck::new(reader, caches, standing, as_of, valid);
     let found = if reads_recent {
         let mut check = check().with_votes(request.votes);
         let depth = depth(request.recent_statements);
@@ -607,14 +612,19 @@ fn with_successors(
 
 /// Reads the claims on one question, with their retractions and any requested votes.
 pub fn claims(
-    (reader, caches): (&StoreReader, &ReadCaches),
+    sweep: ClaimSweep<'_>,
     question: &Question,
-    (request, standing): (&ScanRequest, &AuthorStanding),
     bytes_max: u64,
 ) -> Result<ScannedQuestion, store::ReadError> {
+    let ClaimSweep {
+        reader,
+        caches,
+        request,
+        standing,
+    } = sweep;
     let standing = (caches.identities).standing(reader, standing, request.as_of)?;
     let standing = &*standing.on(&[question.subject.as_str()]);
-    let (found, left_out) = needed((reader, caches), question, (request, standing), bytes_max)?;
+    let (found, left_out) = needed(ClaimSweep { standing, ..sweep }, question, bytes_max)?;
     let count = found.records.len() as u64 + left_out;
     let bytes: u64 = found.records.iter().map(length).sum();
     let by_count = count as f64 / ScanLimits::ALONE.claims as f64;

@@ -138,7 +138,7 @@ impl<'a> ClaimSweep<'a> {
     /// Creates the check of recent claims for this request.
     pub fn recent_check(self) -> RecentCheck<'a> {
         let ScanRequest { as_of, valid, .. } = *self.request;
-        RecentCheck::new((self.reader, self.caches), self.standing, as_of, valid)
+        RecentCheck::new(self.reader, self.caches, self.standing, as_of, valid)
             .with_votes(self.request.votes)
     }
 
@@ -238,12 +238,7 @@ impl<'a> ClaimSweep<'a> {
                 };
                 with_judgements(ClaimSweep { standing, ..self }, &question, found, bytes_max)
             }
-            None => claims(
-                (self.reader, self.caches),
-                &question,
-                (self.request, self.standing),
-                bytes_max,
-            ),
+            None => claims(self, &question, bytes_max),
         }
     }
 }

@@ -105,7 +105,7 @@ impl ClaimGatherer {
     }
 }
 
-/// What this node knows of the others at the start of a round.
+/// The state of the other nodes, as this node knows it at the start of a round.
 struct PresentOwners<'a> {
     gatherer: &'a ClaimGatherer,
     down: BTreeSet<NodeId>,

@@ -125,7 +125,7 @@ pub(crate) async fn find_here(
     let standing = gatherer.node.standing(as_of);
     let caches = Arc::clone(&gatherer.caches);
     let found = store.read(move |reader| {
-        let withdrawn = RefCell::new(WithdrawnClaims::new((reader, &caches), standing, as_of));
+        let withdrawn = RefCell::new(WithdrawnClaims::new(reader, &caches, standing, as_of));
         // A claim that cannot be judged is kept: a query of its question reports the trouble.
         let is_withdrawn = |claim| match whole_id(reader, claim) {
             Ok(Some(id)) => withdrawn.borrow_mut().contains(id).unwrap_or(false),

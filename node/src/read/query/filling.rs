@@ -34,7 +34,7 @@ pub(crate) fn resolve_page(
         standing,
     } = gathered;
     let terms = plan.terms(page.as_of);
-    let mut sources = ClaimContext::new((reader, caches), standing, page.as_of).following(&aliases);
+    let mut sources = ClaimContext::new(reader, caches, standing, page.as_of).following(&aliases);
     let mut filling = FillingPage {
         page,
         plan,

@@ -250,7 +250,7 @@ impl ReadView {
     async fn has_confirmed_claims(&self, source: RecordId) -> Result<bool, ReadError> {
         let standing = self.rulings(Stamp::MAX);
         let found = self.read_store(move |reader, caches| {
-            let mut context = ClaimContext::new((reader, caches), standing, Stamp::MAX);
+            let mut context = ClaimContext::new(reader, caches, standing, Stamp::MAX);
             Ok(context.has_confirmed_claims(source)?)
         });
         found.await

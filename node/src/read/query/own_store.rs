@@ -167,7 +167,6 @@ impl ClaimGatherer {
     ) -> ReadResult {
         let UncachedQuestion { plan, now, .. } = question;
         let request = request(plan, (*now, self.node.ahead_of(*now)), None, 1);
-        let store = (reader, &*self.caches);
-        self.queries.answers.make(question, &request, store, size)
+        (self.queries.answers).make(question, &request, reader, &self.caches, size)
     }
 }

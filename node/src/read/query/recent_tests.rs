@@ -308,14 +308,13 @@ impl QuestionHistory {
             agent: plan.filter.agent.filter(|_| statements > 0),
             ..request(plan, (as_of, as_of), None, 1)
         };
-        let store = (&self.reader, &self.caches);
-        claims(
-            store,
-            &question(),
-            (&request, &self.standing),
-            SCAN_BYTES_MAX,
-        )
-        .unwrap()
+        let sweep = ClaimSweep {
+            reader: &self.reader,
+            caches: &self.caches,
+            request: &request,
+            standing: &self.standing,
+        };
+        claims(sweep, &question(), SCAN_BYTES_MAX).unwrap()
     }
 
     /// Reads the question as a table does, or as the comparison for an edition of `table` does.
@@ -363,7 +362,7 @@ impl QuestionHistory {
         read: impl FnOnce(&LoadedQuestion<'_>, &mut ClaimContext<'_>) -> Read,
     ) -> Option<Read> {
         let standing = Arc::clone(&self.standing);
-        let mut context = ClaimContext::new((&self.reader, &self.caches), standing, as_of);
+        let mut context = ClaimContext::new(&self.reader, &self.caches, standing, as_of);
         let loaded = LoadedQuestion::load(plan, plan.terms(as_of), found, &mut context).unwrap()?;
         Some(read(&loaded, &mut context))
     }

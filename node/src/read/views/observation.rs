@@ -192,7 +192,7 @@ async fn show<Observer: QuestionObserver>(
     let standing = ReadView::as_is(gatherer)?.rulings(terms.as_of);
     let shown = gatherer.read_store(move |reader, caches| {
         let mut claim_context =
-            ClaimContext::new((reader, caches), standing, terms.as_of).following(&aliases);
+            ClaimContext::new(reader, caches, standing, terms.as_of).following(&aliases);
         for found in &page.found {
             show_one(
                 found,

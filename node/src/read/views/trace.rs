@@ -154,7 +154,7 @@ impl JudgedClaim {
         let standing = view.rulings(Stamp::MAX);
         let now = view.now();
         let read = view.read_store(move |reader, caches| {
-            let mut context = ClaimContext::new((reader, caches), standing, Stamp::MAX);
+            let mut context = ClaimContext::new(reader, caches, standing, Stamp::MAX);
             let verdict = context.verdict(&found, id, now)?;
             let records = found.claims.into_iter().map(|held| held.record);
             Ok(Self {

@@ -217,8 +217,7 @@ impl AliasWorld {
             now,
             standing: Arc::clone(&self.standing),
         };
-        let store = (&self.reader, caches);
-        let made = answers.make(&uncached, &request, store, QuestionSize::Any);
+        let made = answers.make(&uncached, &request, &self.reader, caches, QuestionSize::Any);
         let CacheableAnswer::Whole(answer) = made.unwrap() else {
             return (None, false);
         };

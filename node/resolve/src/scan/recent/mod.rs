@@ -56,7 +56,8 @@ impl<'a> RecentCheck<'a> {
     /// Creates a check for answers as of `as_of` about the `valid` times. `ruled` must have the
     /// identities of that time.
     pub fn new(
-        (reader, caches): (&'a StoreReader, &'a ReadCaches),
+        reader: &'a StoreReader,
+        caches: &'a ReadCaches,
         ruled: &'a AuthorStanding,
         as_of: Stamp,
         valid: ValidMoments,
@@ -210,7 +211,7 @@ impl<'a> RecentCheck<'a> {
                 votes: self.votes,
                 table: self.table,
                 in_force: StandingClaims::new(reader, standing, as_of, valid),
-                ..Self::new((reader, self.caches), ruled, as_of, valid)
+                ..Self::new(reader, self.caches, ruled, as_of, valid)
             };
         }
     }

@@ -192,12 +192,8 @@ impl GatheredStretch {
                 .iter()
                 .map(|found| (&found.question, found))
                 .collect(),
-            sources: ClaimContext::new(
-                (reader, caches),
-                Arc::clone(&side.standing),
-                side.page.as_of,
-            )
-            .following(&side.aliases),
+            sources: ClaimContext::new(reader, caches, Arc::clone(&side.standing), side.page.as_of)
+                .following(&side.aliases),
             loaded: None,
             no_context: LensContext::default(),
         });

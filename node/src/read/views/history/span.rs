@@ -149,7 +149,7 @@ impl HistorySpan {
             return Ok(None);
         };
         let mut sources =
-            ClaimContext::new((reader, caches), Arc::clone(standing), as_of).following(aliases);
+            ClaimContext::new(reader, caches, Arc::clone(standing), as_of).following(aliases);
         let loaded = LoadedQuestion::load(&self.plan, self.plan.terms(as_of), found, &mut sources)?;
         Ok(loaded.map(|loaded| (loaded, sources)))
     }

@@ -125,7 +125,7 @@ pub(super) async fn observe_cells<Observer: CellObserver>(
         let shown = view.read_store(move |reader, caches| {
             for (cell, plan, gathered) in &gathered {
                 let (standing, as_of) = (Arc::clone(&gathered.standing), gathered.page.as_of);
-                let sources = ClaimContext::new((reader, caches), standing, as_of);
+                let sources = ClaimContext::new(reader, caches, standing, as_of);
                 let mut sources = sources.following(&gathered.aliases);
                 let mut terms = plan.terms(as_of);
                 terms.valid_at = cell.validity().moment().or(Some(as_of.into()));

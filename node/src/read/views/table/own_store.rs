@@ -226,7 +226,7 @@ impl StretchShare {
         };
         let mut checks = vec![sweep.recent_check().for_edition_of(compared_table(task))];
         checks.extend(earlier.iter().map(|(from, standing)| {
-            RecentCheck::new((reader, caches), standing, *from, ValidMoments::Unknown)
+            RecentCheck::new(reader, caches, standing, *from, ValidMoments::Unknown)
         }));
         if !task.plan.conditions.is_empty() {
             subjects = candidates(subjects, task, &mut companions, &mut checks, &mut maker)?;

@@ -49,10 +49,9 @@ impl<'a> RowMaker<'a> {
         caches: &'a ReadCaches,
         memory_full: usize,
     ) -> Self {
-        let context = ClaimContext::new((reader, caches), Arc::clone(&task.standing), task.as_of);
+        let context = ClaimContext::new(reader, caches, Arc::clone(&task.standing), task.as_of);
         let earlier = task.earlier.as_ref().map(|(from, standing)| {
-            ClaimContext::new((reader, caches), Arc::clone(standing), *from)
-                .following(&task.aliases)
+            ClaimContext::new(reader, caches, Arc::clone(standing), *from).following(&task.aliases)
         });
         Self {
             task,
