@@ -1,73 +1,21 @@
 //! The parameters of audit searches, and the canonical form in which queries are logged.
 
-use super::{QueryParameters, declared, limit};
+use super::{AuditQuery, AuditedRequestsQuery, QueryParameters, declared, limit};
 use crate::database::{AuditPlan, AuditPosition};
 use crate::problem::RequestFault;
 use crate::settings::ApiSettings;
 use api_types::access::SubjectScope;
 use api_types::request::push_encoded;
 use api_types::time;
-use model::{RecordId, RefusalCode, Stamp};
+use model::{RecordId, Stamp};
 use std::borrow::Cow;
-use utoipa::IntoParams;
-
-/// The parameters of `GET /v1/audit`.
-#[derive(IntoParams)]
-#[into_params(parameter_in = Query)]
-#[expect(dead_code, reason = "it describes what is read by hand")]
-pub(crate) struct AuditQuery {
-    /// Only queries made at or after this time: milliseconds since the Unix epoch, or an RFC 3339
-    /// time.
-    since: Option<String>,
-    /// Only queries made before this time.
-    until: Option<String>,
-    /// Only queries about this subject.
-    subject: Option<String>,
-    /// Only from clients that give this agent name.
-    agent: Option<String>,
-    /// Only requests made with the key of this name.
-    key: Option<String>,
-    /// Only queries whose answer had this claim among its first 64.
-    #[param(pattern = "^[0-9a-f]{64}$")]
-    id: Option<String>,
-    /// The maximum number of queries per page; 100 by default.
-    #[param(minimum = 1, maximum = 1000)]
-    limit: Option<u32>,
-    /// The `cursor` of the previous page.
-    cursor: Option<String>,
-}
-
-/// The parameters for listing audited requests other than queries.
-#[derive(IntoParams)]
-#[into_params(parameter_in = Query)]
-#[expect(dead_code, reason = "it describes what `audited_requests` reads")]
-pub(crate) struct AuditedRequestsQuery {
-    /// Only requests received at or after this time: milliseconds since the Unix epoch, or an RFC
-    /// 3339 time.
-    since: Option<String>,
-    /// Only requests received before this time.
-    until: Option<String>,
-    /// Only from clients that give this agent name.
-    agent: Option<String>,
-    /// Only requests made with the key of this name.
-    key: Option<String>,
-    /// Only requests that sent this record.
-    #[param(pattern = "^[0-9a-f]{64}$")]
-    id: Option<String>,
-    /// The maximum number of requests per page; 100 by default.
-    #[param(minimum = 1, maximum = 1000)]
-    limit: Option<u32>,
-    /// The `cursor` of the previous page.
-    cursor: Option<String>,
-}
 
 /// Parses the query string for listing audited requests other than queries.
 pub(crate) fn audited_requests(
     query: Option<&str>,
     settings: &ApiSettings,
 ) -> Result<AuditPlan, RequestFault> {
-    let names = ["since", "until", "agent", "key", "id", "limit", "cursor"];
-    plan(query, settings, &names)
+    plan(query, settings, AuditedRequestsQuery::NAMES)
 }
 
 /// Parses the query string of `GET /v1/audit`.
@@ -75,10 +23,7 @@ pub(crate) fn audit(
     query: Option<&str>,
     settings: &ApiSettings,
 ) -> Result<AuditPlan, RequestFault> {
-    let names = [
-        "since", "until", "subject", "agent", "key", "id", "limit", "cursor",
-    ];
-    plan(query, settings, &names)
+    plan(query, settings, AuditQuery::NAMES)
 }
 
 fn plan(
@@ -88,27 +33,19 @@ fn plan(
 ) -> Result<AuditPlan, RequestFault> {
     let parameters = QueryParameters::parse(query, names)?;
     let moment = |parameter| parameters.time(parameter, time::moment);
-    let text = |name: &str| parameters.text(name).map(str::to_owned);
+    let text = |parameter| parameters.text(parameter).map(str::to_owned);
     Ok(AuditPlan {
         since: moment(declared::SINCE)?,
         until: moment(declared::UNTIL)?,
-        subject: text("subject"),
-        agent: text("agent"),
-        key: text("key"),
+        subject: text(declared::SUBJECT),
+        agent: text(declared::CLIENT),
+        key: text(declared::ACCESS_KEY),
         within: SubjectScope::Every,
-        id: parameters.get(
-            "id",
-            RefusalCode::BadHex,
-            declared::HEX_64,
-            RecordId::from_hex,
-        )?,
+        id: parameters.value(declared::RECORD, RecordId::from_hex)?,
         limit: limit(&parameters, settings)?.get(),
-        before: parameters.get(
-            "cursor",
-            RefusalCode::UnknownValue,
-            "the `cursor` of the previous page",
-            |digits| digits.parse().ok().map(AuditPosition),
-        )?,
+        before: parameters.value(declared::PAGE, |digits| {
+            digits.parse().ok().map(AuditPosition)
+        })?,
     })
 }
 

@@ -1,14 +1,21 @@
-//! The parameters of reads, each declared once.
+//! The query parameters, each declared once.
 //!
 //! A row has the parameter's name, what the audit log keeps of it, the values that it takes, and
 //! its description. `else` says how a wrong value is refused, unless that follows from the values.
+//! Of several rows with one name, the first says what the audit log keeps.
 
 use model::RefusalCode;
 use model::lens::Lens;
 
 /// The maximum of `claims_from`, equal to the most claims that an answer considers.
 pub(super) const CLAIMS_FROM_MAX: usize = 200_000;
-pub(super) const HEX_64: &str = "64 lower-case hex digits";
+/// Leaves room for a number within the 1,024 bytes of the name of an import.
+pub(super) const STEM_BYTES_MAX: usize = 1_000;
+pub(super) const FEED_KINDS: &str = "one of `assertion`, `vote`, `retraction`, `source`, `epoch`, \
+    `alias`, `gold_standard`, `outcome`, `predicate_alias`, `edition`, `predicate_rule`, \
+    `distinct_subjects`, `distinct_predicates`, `import`, `table_edition`, `imported_records`, \
+    `merge_aliases`, `merge_run`, `merge_start`, `key_link`, `embedding`";
+const HEX_64: &str = "64 lower-case hex digits";
 pub(super) const TRUTH: &str = "`true` or `false`";
 const STAMP: &str = "a stamp `<ms>.<counter>`, an RFC 3339 time, percent-encoded, \
     `now`, `today`, `yesterday`, or a day as in 2026-07-14";
@@ -23,6 +30,7 @@ pub(crate) struct Parameter {
     pub(super) audit: AuditRule,
     pub(super) takes: Takes,
     pub(super) description: &'static str,
+    pub(super) is_required: bool,
     /// The code with which a wrong value is refused.
     pub(super) code: RefusalCode,
     /// The values that such a refusal names.
@@ -50,7 +58,11 @@ pub(super) enum Takes {
     },
     /// The words that stand between backticks in this phrase.
     Words(&'static str),
+    /// `true` or `false`, described as words.
     Truth,
+    /// `true` or `false`, described as a boolean.
+    Switch,
+    Any,
     Hex64,
     Pattern(&'static str),
     Lens,
@@ -67,10 +79,10 @@ impl Parameter {
     ) -> Self {
         let (code, expected) = match takes {
             Takes::Words(listed) => (RefusalCode::UnknownValue, listed),
-            Takes::Truth => (RefusalCode::UnknownValue, TRUTH),
+            Takes::Truth | Takes::Switch => (RefusalCode::UnknownValue, TRUTH),
             Takes::Hex64 => (RefusalCode::BadHex, HEX_64),
             Takes::Lens => (RefusalCode::UnknownValue, Lens::CHOICES),
-            Takes::Text { .. } | Takes::Pattern(_) | Takes::Count | Takes::Place => {
+            Takes::Any | Takes::Text { .. } | Takes::Pattern(_) | Takes::Count | Takes::Place => {
                 (RefusalCode::UnknownValue, description)
             }
         };
@@ -79,8 +91,28 @@ impl Parameter {
             audit,
             takes,
             description,
+            is_required: false,
             code,
             expected,
+        }
+    }
+
+    /// The parameter with the description that it has on one route.
+    pub(super) const fn about(self, description: &'static str) -> Self {
+        Self {
+            description,
+            ..self
+        }
+    }
+
+    pub(super) const fn taking(self, takes: Takes) -> Self {
+        Self { takes, ..self }
+    }
+
+    pub(super) const fn required(self) -> Self {
+        Self {
+            is_required: true,
+            ..self
         }
     }
 
@@ -327,4 +359,60 @@ parameters! {
     CURSOR = "cursor", Replayed, Takes::Pattern("^[0-9a-f]+$"),
         "`meta.cursor` of the previous page. All other parameters except `limit` and \
          `consistency` must be unchanged.";
+    PAGE = "cursor", Replayed, Takes::Any,
+        "The `cursor` of the previous page.",
+        else UnknownValue "the `cursor` of the previous page";
+    RECORD = "id", Kept, Takes::Hex64,
+        "Only the entries that name this record.";
+    CURATOR = "curator", Kept, Takes::Hex64,
+        "The public key of a curator.";
+    REFUSED = "refused", Kept, Takes::Switch,
+        "`true` lists the refused aliases instead: names that curators have stated to be distinct.";
+    TITLE = "name", Hidden, Takes::Any,
+        "Lists the identities that have a source of this title, in any case and spacing.",
+        else UnknownValue "the title of a source";
+    SIGNING_KEY = "key", Kept, Takes::Hex64,
+        "Lists the identity of this public key, and the links about the key.";
+    ACCESS_KEY = "key", Kept, Takes::Any,
+        "Only requests made with the access key of this name.";
+    CLIENT = "agent", Kept, Takes::Any,
+        "Only from clients that give this agent name.";
+    IMPORT = "name", Hidden, Takes::Any,
+        "Only the imports with this name.";
+    MIGRATED = "migrated", Kept, Takes::Switch,
+        "With `true`, only the imports that were made before format version 4.";
+    STEM = "stem", Hidden, Takes::Text { bytes_max: STEM_BYTES_MAX },
+        "The name of the import without its number; `import` if not given.",
+        else OutOfRange "1 to 1,000 bytes";
+    RECORD_KIND = "kind", Kept, Takes::Words(FEED_KINDS),
+        "Only records of this kind.";
+    START = "from", Times, Takes::Any,
+        "Where to begin: `now`, `start`, a time, or the last cursor, of any node. If not given, \
+         the feed begins now, and the changes of a table at the start. The header `Last-Event-ID` \
+         has the same meaning, and takes precedence.",
+        else UnknownValue "`now`, `start`, a stamp `<ms>.<counter>`, an RFC 3339 time, \
+            percent-encoded, or the last cursor of a feed";
+    FOLLOW = "follow", Kept, Takes::Switch,
+        "Whether to keep streaming after all existing records are sent; `true` if not given.";
+    FORMAT = "format", Kept, Takes::Words("`sse` or `ndjson`"),
+        "`sse`, server-sent events, or `ndjson`, one JSON object per line; if not given, `Accept` \
+         decides, and without that it is `sse`.";
+    SCOPE = "scope", Kept, Takes::Words("`node` or `cluster`"),
+        "Whose records to export; `node` by default.";
+    DAMAGED = "damaged", Kept, Takes::Words("`refuse` or `skip`"),
+        "How to handle damaged records; `refuse` by default.";
+    ACK = "ack", Kept, Takes::Pattern("^(default|1|all|zones|local)$"),
+        "How many copies must be durable: `1`, `all`, or `default`, which the cluster's settings \
+         define. `zones` asks for the default number in two zones, `local` in the node's own.",
+        else UnknownValue "`default`, `1`, `all`, `zones` or `local`";
+    EFFECT = "effect", Kept, Takes::Switch,
+        "Whether the receipt reports the effect of the record: whether it counts, why not if it \
+         does not, and what it replaces. This costs a read of what the record is about.";
+    SIGNED = "signed", Kept, Takes::Switch,
+        "Whether the nodes that have the record on disk sign the receipt. A signed receipt alone \
+         proves that the cluster accepted the record.";
+    DRY_RUN = "dry_run", Kept, Takes::Switch,
+        "Verify and look up, but store nothing.";
+    ANSWER = "answer", Kept, Takes::Words("`late` or `early`"),
+        "When to respond: `late`, once the request is complete, or `early`.";
 }

@@ -1,5 +1,5 @@
-//! The parameters that each read accepts. One list supplies both the OpenAPI document and the names
-//! that the parser accepts.
+//! The parameters that each route accepts. One list supplies both the OpenAPI document and the
+//! names that the parser accepts.
 
 use super::declared::{self, CLAIMS_FROM_MAX, TRUTH, Takes};
 use model::lens::Rule;
@@ -9,7 +9,9 @@ use utoipa::openapi::{Object, ObjectBuilder, RefOr, Required, Schema, Type};
 use utoipa::{IntoParams, PartialSchema, ToSchema};
 
 macro_rules! parameters_of {
-    ($($(#[$doc:meta])* $route:ident: $($parameter:ident)*;)*) => {$(
+    ($(
+        $(#[$doc:meta])* $route:ident: $($parameter:ident $(.$change:ident($($how:expr)?))*)*;
+    )*) => {$(
         $(#[$doc])*
         pub(crate) struct $route;
 
@@ -20,7 +22,7 @@ macro_rules! parameters_of {
 
         impl IntoParams for $route {
             fn into_params(_: impl Fn() -> Option<ParameterIn>) -> Vec<Parameter> {
-                vec![$(parameter(&declared::$parameter, Self::NAMES)),*]
+                vec![$(parameter(&declared::$parameter$(.$change($($how)?))*, Self::NAMES)),*]
             }
         }
     )*};
@@ -45,7 +47,7 @@ parameters_of! {
         HALF_LIFE DETAIL CLAIMS NAMES LIMIT CURSOR COMPARE TOLERANCE ALIASES VECTOR SIMILARITY WAIT
         STATEMENTS MODEL;
     /// The parameters of `GET /v1/unembedded`.
-    UnembeddedQuery: MODEL DIMENSIONS SUBJECT PREFIX WRITABLE WAIT LIMIT CURSOR;
+    UnembeddedQuery: MODEL.required() DIMENSIONS SUBJECT PREFIX WRITABLE WAIT LIMIT CURSOR;
     /// The parameters of `GET /v1/terms`.
     CountQuery: BY Q SUBJECT PREFIX PREDICATE AGENT SOURCE MIN MAX SINCE AFTER LIMIT WAIT;
     /// The parameters of `GET /v1/contested`.
@@ -85,7 +87,54 @@ parameters_of! {
     /// The parameters of `GET /v1/changes/count`.
     ChangeCountQuery: FROM AS_OF ONLY PREFIX SUBJECT ALIASES LENS CURSOR;
     /// The parameters of `GET /v1/constraints`.
-    ConstraintsQuery: CONTEXT ALIASES AS_OF VALID_AT HALF_LIFE CONSISTENCY MAX_STALENESS;
+    ConstraintsQuery: CONTEXT.required() ALIASES AS_OF VALID_AT HALF_LIFE CONSISTENCY MAX_STALENESS;
+    /// The parameters of `GET /v1/records/{id}` and `GET /v1/trace/{id}`.
+    RecordQuery: SUBJECT.about("The record's subject, so that only its owners are asked.");
+    /// The parameters of `GET /v1/sources/{id}/impact`.
+    ImpactQuery: LIMIT CURSOR;
+    /// The parameters of `GET /v1/aliases`.
+    AliasesQuery: LIMIT PAGE.taking(Takes::Hex64) REFUSED
+        SUBJECT.about("Only the aliases that name this subject.");
+    /// The parameters of `GET /v1/gold`.
+    GoldQuery: LIMIT PAGE CURATOR.about(
+        "Only gold standards by which this curator may judge authors: those signed by curators of \
+         all this curator's subjects."
+    );
+    /// The parameters of `GET /v1/predicates`.
+    PredicatesQuery: PREFIX.about("The definitions on this subject and those below it.")
+        CURATOR.about("Without `prefix`: the definitions on the subjects of this curator.");
+    /// The parameters of `GET /v1/rules`.
+    RulesQuery: CURATOR.about("Only the rules that this curator may replace.")
+        SUBJECT.about("With `predicate`: only the rule that applies to this question.")
+        PREDICATE.about("Only the rules for this predicate.");
+    /// The parameters of `GET /v1/identities`.
+    IdentitiesQuery: TITLE SIGNING_KEY PAGE.taking(Takes::Pattern("^[0-9]+\\.[0-9]+$"));
+    /// The parameters of `GET /v1/merges`.
+    MergeQuery: PREFIX.required().about("The `prefix` in the merge's plan.")
+        PAGE.taking(Takes::Hex64);
+    /// The parameters of `GET /v1/imports`.
+    ImportsQuery: IMPORT RECORD.about("Only the import that has this `import` record.")
+        AGENT.about("Only the shares of the source that has this key.") MIGRATED LIMIT PAGE;
+    /// The parameters of `GET /v1/imports/next`.
+    NextImportQuery: STEM AGENT.about("A key of the source whose latest import is wanted.");
+    /// The parameters of `GET /v1/audit`.
+    AuditQuery: SINCE.about("Only queries made at or after this time.") UNTIL
+        SUBJECT.about("Only queries about this subject.") CLIENT ACCESS_KEY
+        RECORD.about("Only queries whose answer had this claim among its first 64.") LIMIT PAGE;
+    /// The parameters for listing audited requests other than queries.
+    AuditedRequestsQuery: SINCE.about("Only requests received at or after this time.") UNTIL CLIENT
+        ACCESS_KEY RECORD.about("Only requests that sent this record.") LIMIT PAGE;
+    /// The parameters of `GET /v1/feed`.
+    FeedQuery: SUBJECT PREDICATE PREFIX VECTOR SIMILARITY VISUAL_HASH BITS AGENT SOURCE_CLASS
+        LIFECYCLE EPOCH SOURCE RECORD_KIND START FOLLOW FORMAT;
+    /// The parameters that `GET /v1/table/changes` has besides those of its table.
+    StreamQuery: START FOLLOW FORMAT;
+    /// The parameters of `GET /v1/records`.
+    ExportQuery: SCOPE DAMAGED;
+    /// The parameters of a single write.
+    WriteQuery: ACK EFFECT SIGNED;
+    /// The parameters of `POST /v1/records`.
+    UploadQuery: ACK DRY_RUN ANSWER;
 }
 
 /// The parameters of `GET /v1/query` as a JSON request body.
@@ -138,6 +187,8 @@ fn schema(takes: Takes) -> Object {
             .enum_values(Some(listed.split('`').skip(1).step_by(2)))
             .build(),
         Takes::Truth => schema(Takes::Words(TRUTH)),
+        Takes::Switch => Object::with_type(Type::Boolean),
+        Takes::Any => text.build(),
         Takes::Hex64 => schema(Takes::Pattern("^[0-9a-f]{64}$")),
         Takes::Pattern(pattern) => text.pattern(Some(pattern)).build(),
         Takes::Lens => {
@@ -160,15 +211,13 @@ fn schema(takes: Takes) -> Object {
 
 fn parameter(one: &declared::Parameter, names: &[&str]) -> Parameter {
     let is_of_table = names.contains(&declared::WHERE.name);
-    let is_required = one.name == declared::CONTEXT.name
-        || (one.name == declared::MODEL.name && !names.contains(&declared::VECTOR.name));
     let mut schema = schema(one.takes);
     // A table accepts any limit, because its pages are bounded by size.
     schema.maximum.take_if(|_| is_of_table);
     ParameterBuilder::new()
         .name(one.name)
         .parameter_in(ParameterIn::Query)
-        .required(if is_required {
+        .required(if one.is_required {
             Required::True
         } else {
             Required::False

@@ -8,7 +8,7 @@ mod audit;
 mod clock;
 mod constraints;
 mod cursor;
-mod declared;
+pub(crate) mod declared;
 mod describe;
 mod disputes;
 mod feed;
@@ -22,24 +22,17 @@ mod redaction;
 mod search;
 mod table;
 
-pub(crate) use aliases::{AliasesQuery, aliases};
-pub(crate) use audit::{
-    AuditQuery, AuditedRequestsQuery, asked_again, audit, audited_requests, logged_query,
-};
+pub(crate) use aliases::aliases;
+pub(crate) use audit::{asked_again, audit, audited_requests, logged_query};
 pub(crate) use clock::{with_clock, zone};
 pub(crate) use constraints::{Binding, CONSTRAINTS_LENS, ConstraintsRequest, constraints};
 pub(crate) use cursor::{QueryCursor, QueryDigest, RankedCursor, SearchCursor};
-pub(crate) use describe::{
-    AccessQuery, AuthorQuery, AuthorsQuery, ChangeCountQuery, ChangesQuery, ConstraintsQuery,
-    ContestedQuery, CountQuery, DecisionsQuery, HistoryQuery, LensedQuery, Query, QueryBody,
-    ReviewQuery, RowCountQuery, RulePreviewQuery, SearchBody, SearchQuery, SkepticQuery,
-    StatementsQuery, TableFileQuery, TableQuery, UnembeddedQuery,
-};
+pub(crate) use describe::*;
 pub(crate) use disputes::{authors, contested, named_agent, ranking};
-pub(crate) use feed::{FeedQuery, TableFeedQuery, feed, table_feed};
-pub(crate) use gold::{GoldQuery, curator, gold};
-pub(crate) use identities::{IdentitiesQuery, identities};
-pub(crate) use merges::{MergeQuery, merge};
+pub(crate) use feed::{feed, table_feed};
+pub(crate) use gold::{curator, gold};
+pub(crate) use identities::identities;
+pub(crate) use merges::merge;
 pub(crate) use parameters::{QueryParameters, refuse};
 pub(crate) use past::{ChangesRequest, changes, history, rule_preview};
 pub(crate) use redaction::named_prefix;

@@ -3,6 +3,7 @@
 //! A parameter's value is logged only if its declaration allows it. Any other text may be the value
 //! of a claim, and if that claim is erased, no node could tell which logged text to remove.
 
+use super::clock::{NOW, ZONE};
 use super::cursor::QueryCursor;
 use super::declared::{AuditRule, Parameter};
 use super::parameters::decoded;
@@ -39,16 +40,10 @@ pub fn without_words(request: &str) -> Cow<'_, str> {
     Cow::Owned(format!("{path}?{}", Vec::from_iter(pairs).join("&")))
 }
 
-/// The parameters that single routes declare for themselves, and whose values the audit log keeps.
-const ALSO_KEPT: [&str; 15] = [
-    "ack", "answer", "curator", "damaged", "dry_run", "effect", "follow", "format", "key",
-    "migrated", "now", "refused", "scope", "signed", "tz",
-];
-
 /// Whether the audit log may keep the value of a parameter.
 fn is_kept(path: &str, name: &str, value: &str) -> bool {
     match Parameter::named(name).map(|it| it.audit) {
-        None => ALSO_KEPT.contains(&name),
+        None => [NOW, ZONE].contains(&name),
         Some(AuditRule::Kept) => true,
         Some(AuditRule::Hidden) => false,
         Some(AuditRule::Replayed) => REPLAYED.contains(&path),

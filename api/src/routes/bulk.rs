@@ -6,11 +6,11 @@
 
 use super::App;
 use super::body::{self, BodyPieces, NDJSON};
-use super::describe::{EnvelopeLines, LineResult, StreamParameters, StreamProblems};
+use super::describe::{EnvelopeLines, LineResult, StreamProblems};
 use super::results::{self, LineResults, ResultStart};
 use crate::database::{SubmitError, SubmitTerms, WriteReceipt};
 use crate::problem::{Problem, RequestFault};
-use crate::query::QueryParameters;
+use crate::query::{QueryParameters, UploadQuery, declared};
 use crate::settings::ApiSettings;
 use api_types::export::ExportNotice;
 use api_types::json::{is_cell_line, parse_cell, parse_envelope};
@@ -55,15 +55,7 @@ const FREE_ROW_BYTES: usize = 2_048;
 /// refused, except retractions: their `code` is `erased_subject`, and their `detail` the subject.
 #[utoipa::path(
     post, path = "/v1/records", tag = "write",
-    params(
-        StreamParameters,
-        ("dry_run" = Option<bool>, Query, description = "Verify and look up, but store nothing."),
-        (
-            "answer" = inline(Option<ResultStart>),
-            Query,
-            description = "When to respond: `late`, once the request is complete, or `early`."
-        ),
-    ),
+    params(UploadQuery),
     request_body(
         content = EnvelopeLines,
         content_type = "application/x-ndjson",
@@ -85,23 +77,13 @@ pub(crate) async fn records(
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, RequestFault> {
-    let parameters = QueryParameters::parse(query.as_deref(), &["ack", "dry_run", "answer"])?;
-    let dry_run = parameters.get(
-        "dry_run",
-        RefusalCode::UnknownValue,
-        "`true` or `false`",
-        |word| word.parse().ok(),
-    )?;
-    let begins = parameters.get(
-        "answer",
-        RefusalCode::UnknownValue,
-        "`late` or `early`",
-        ResultStart::parse,
-    )?;
+    let parameters = QueryParameters::parse(query.as_deref(), UploadQuery::NAMES)?;
+    let dry_run = parameters.is_wanted(declared::DRY_RUN)?;
+    let begins = parameters.value(declared::ANSWER, ResultStart::parse)?;
     let begins = begins.unwrap_or_else(|| ResultStart::of_request(&headers));
     let terms = SubmitTerms {
         ack: super::write::ack(&parameters)?,
-        dry_run: dry_run.unwrap_or(false),
+        dry_run,
         refuses_erased_subjects: has_header(&headers, ERASED_HEADER, ERASED_REFUSE)?,
     };
     body::check_media_type(&headers, NDJSON)?;

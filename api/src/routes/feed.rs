@@ -7,7 +7,7 @@ use super::App;
 use super::describe::{EventStream, ExportProblems};
 use crate::database::{Feed, FeedItem, FeedNotice};
 use crate::problem::RequestFault;
-use crate::query::{FeedQuery, TableFeedQuery, feed as request, table_feed};
+use crate::query::{FeedQuery, FollowedTableQuery, StreamQuery, feed as request, table_feed};
 use api_types::answer::TableChanges;
 use axum::body::{Body, Bytes};
 use axum::extract::RawQuery;
@@ -68,7 +68,7 @@ pub(crate) async fn feed(
 /// stores its cursor in the same transaction, keeps an exact copy. Each line or event `changes` is
 /// one batch. With `valid_at=now`, values come and go with their periods.
 #[utoipa::path(
-    get, path = "/v1/table/changes", tag = "read", params(TableFeedQuery),
+    get, path = "/v1/table/changes", tag = "read", params(FollowedTableQuery, StreamQuery),
     responses(
         (
             status = 200,

@@ -3,7 +3,7 @@
 use super::describe::QueryProblems;
 use super::{App, DescribedRoutes};
 use crate::problem::RequestFault;
-use crate::query::imports::{self, ImportsQuery, NextImportQuery};
+use crate::query::{ImportsQuery, NextImportQuery, imports};
 use api_types::answer::{ImportList, NextImport};
 use axum::Json;
 use axum::extract::RawQuery;

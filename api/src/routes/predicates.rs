@@ -4,7 +4,7 @@ use super::App;
 use super::describe::QueryProblems;
 use crate::database::DefinedPredicate;
 use crate::problem::RequestFault;
-use crate::query::{self, QueryParameters};
+use crate::query::{self, PredicatesQuery, QueryParameters, declared};
 use api_types::access::SubjectScope;
 use api_types::answer::{PredicateShape, Predicates};
 use axum::Json;
@@ -20,21 +20,7 @@ use model::record::Subject;
 /// or, if there are none, that it may read.
 #[utoipa::path(
     get, path = "/v1/predicates", tag = "read",
-    params(
-        (
-            "prefix" = Option<String>,
-            Query,
-            description = "The definitions on this subject and those below it.",
-            min_length = 1,
-            max_length = 1024
-        ),
-        (
-            "curator" = Option<String>,
-            Query,
-            description = "Without `prefix`: the definitions on the subjects of this curator.",
-            pattern = "^[0-9a-f]{64}$"
-        ),
-    ),
+    params(PredicatesQuery),
     responses(
         (status = 200, description = "Every definition that counts.", body = Predicates),
         QueryProblems,
@@ -44,8 +30,8 @@ pub(crate) async fn predicates(
     app: App,
     RawQuery(query): RawQuery,
 ) -> Result<Json<Predicates>, RequestFault> {
-    let parameters = QueryParameters::parse(query.as_deref(), &["prefix", "curator"])?;
-    let prefix = parameters.field("prefix", |text| Subject::new(text))?;
+    let parameters = QueryParameters::parse(query.as_deref(), PredicatesQuery::NAMES)?;
+    let prefix = parameters.field(declared::PREFIX, |text| Subject::new(text))?;
     let prefix = prefix.and_then(|prefix| SubjectPrefix::parse(prefix.as_str()));
     let curator = query::curator(&parameters)?;
     let database = app.database()?;

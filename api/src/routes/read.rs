@@ -12,7 +12,7 @@ use crate::database::{AnswerPage, ClaimWindow, HttpObservation, QueryPlan, Ranke
 use crate::problem::RequestFault;
 use crate::query::{
     self, CONSTRAINTS_LENS, ConstraintsQuery, LensedQuery, Query, QueryBody, QueryParameters,
-    SkepticQuery,
+    RecordQuery, SkepticQuery, declared,
 };
 use api_types::answer::{ConstraintsAnswer, QueryAnswer};
 use api_types::json::envelope_json;
@@ -356,13 +356,7 @@ pub(super) async fn ask(app: &App, plan: QueryPlan) -> Result<AnswerPage, Reques
     get, path = "/v1/records/{id}", tag = "read",
     params(
         ("id" = String, Path, description = "The record's id.", pattern = "^[0-9a-f]{64}$"),
-        (
-            "subject" = Option<String>,
-            Query,
-            description = "The record's subject, if known, so that only its owners are asked.",
-            min_length = 1,
-            max_length = 1024
-        ),
+        RecordQuery,
     ),
     responses(
         (
@@ -378,8 +372,8 @@ pub(crate) async fn record(
     id: Result<Path<String>, PathRejection>,
     RawQuery(query): RawQuery,
 ) -> Result<Response, RequestFault> {
-    let parameters = QueryParameters::parse(query.as_deref(), &["subject"])?;
-    let subject = parameters.field("subject", |text| Subject::new(text))?;
+    let parameters = QueryParameters::parse(query.as_deref(), RecordQuery::NAMES)?;
+    let subject = parameters.field(declared::SUBJECT, |text| Subject::new(text))?;
     let id = id.ok().and_then(|Path(text)| RecordId::from_hex(&text));
     let id =
         id.ok_or_else(|| query::refuse(RefusalCode::BadHex, "id", "64 lower-case hex digits"))?;

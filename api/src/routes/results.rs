@@ -18,7 +18,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
-use utoipa::ToSchema;
 
 /// The total budget for buffered results, as a multiple of one request's limit.
 const SHARES: usize = 4;
@@ -29,9 +28,7 @@ const PERMIT_BYTES: usize = 1024;
 const EARLY_MAX: Duration = Duration::from_secs(1);
 
 /// When the response to a bulk write begins.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ToSchema)]
-#[schema(rename_all = "snake_case")]
-#[schema(as = Begins)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ResultStart {
     /// The results of a bulk write are sent after the request has fully arrived.
     Late,

@@ -5,7 +5,7 @@ use super::served::Requester;
 use super::{App, DescribedRoutes, body, past, write};
 use crate::database::ListedRule;
 use crate::problem::RequestFault;
-use crate::query::{self, QueryParameters, RulePreviewQuery};
+use crate::query::{self, QueryParameters, RulePreviewQuery, RulesQuery, declared};
 use api_types::answer::{AnswerChanges, RuleList, ShownRule};
 use api_types::json::parse_body;
 use axum::Json;
@@ -28,36 +28,14 @@ pub(super) fn routes() -> DescribedRoutes {
 /// List the predicate rules in force on the subjects that the key may read.
 #[utoipa::path(
     get, path = "/v1/rules", tag = "read",
-    params(
-        (
-            "curator" = Option<String>,
-            Query,
-            description = "Only the rules that this curator may replace.",
-            pattern = "^[0-9a-f]{64}$"
-        ),
-        (
-            "subject" = Option<String>,
-            Query,
-            description = "With `predicate`: only the rule that applies to this question.",
-            min_length = 1,
-            max_length = 1024
-        ),
-        (
-            "predicate" = Option<String>,
-            Query,
-            description = "Only the rules for this predicate.",
-            min_length = 1,
-            max_length = 256
-        ),
-    ),
+    params(RulesQuery),
     responses((status = 200, description = "The rules.", body = RuleList), QueryProblems),
 )]
 async fn list_rules(app: App, RawQuery(query): RawQuery) -> Result<Json<RuleList>, RequestFault> {
-    let parameters =
-        QueryParameters::parse(query.as_deref(), &["curator", "subject", "predicate"])?;
+    let parameters = QueryParameters::parse(query.as_deref(), RulesQuery::NAMES)?;
     let curator = query::curator(&parameters)?;
-    let subject = parameters.field("subject", |text| Subject::new(text))?;
-    let predicate = parameters.field("predicate", |text| Predicate::new(text))?;
+    let subject = parameters.field(declared::SUBJECT, |text| Subject::new(text))?;
+    let predicate = parameters.field(declared::PREDICATE, |text| Predicate::new(text))?;
     let database = app.database()?;
     let mut rules = match (subject, predicate) {
         (Some(subject), Some(predicate)) => {

@@ -8,7 +8,7 @@ use super::{App, DescribedRoutes};
 use crate::answer::traced_exclusion;
 use crate::database::{HiddenAncestors, JudgingRecord, NamedEvidence, RecordTrace, StoredEnvelope};
 use crate::problem::RequestFault;
-use crate::query::{self, GoldQuery, QueryParameters};
+use crate::query::{self, GoldQuery, ImpactQuery, QueryParameters, RecordQuery, declared};
 use api_types::answer::{GoldStandards, Judgement, Named, QueryAnswer, SignedRecord, TraceShape};
 use api_types::json::envelope_json;
 use axum::Json;
@@ -32,13 +32,7 @@ pub(super) fn routes() -> DescribedRoutes {
     get, path = "/v1/trace/{id}", tag = "read",
     params(
         ("id" = String, Path, description = "The record's id.", pattern = "^[0-9a-f]{64}$"),
-        (
-            "subject" = Option<String>,
-            Query,
-            description = "The record's subject, if known, so that only its owners are asked.",
-            min_length = 1,
-            max_length = 1024
-        ),
+        RecordQuery,
     ),
     responses((status = 200, description = "The trace.", body = TraceShape), RecordProblems),
 )]
@@ -47,8 +41,8 @@ pub(crate) async fn trace(
     id: Result<Path<String>, PathRejection>,
     RawQuery(query): RawQuery,
 ) -> Result<Json<TraceShape>, RequestFault> {
-    let parameters = QueryParameters::parse(query.as_deref(), &["subject"])?;
-    let subject = parameters.field("subject", |text| Subject::new(text))?;
+    let parameters = QueryParameters::parse(query.as_deref(), RecordQuery::NAMES)?;
+    let subject = parameters.field(declared::SUBJECT, |text| Subject::new(text))?;
     Ok(Json(shape(
         app.database()?.trace(named(id)?, subject).await?,
     )?))
@@ -90,19 +84,7 @@ pub(crate) async fn gold_standards(
     get, path = "/v1/sources/{id}/impact", tag = "read",
     params(
         ("id" = String, Path, description = "The source's id.", pattern = "^[0-9a-f]{64}$"),
-        (
-            "limit" = Option<u32>,
-            Query,
-            description = "The maximum number of questions per page; 100 by default.",
-            minimum = 1,
-            maximum = 1000
-        ),
-        (
-            "cursor" = Option<String>,
-            Query,
-            description = "`meta.cursor` of the previous page.",
-            pattern = "^[0-9a-f]+$"
-        ),
+        ImpactQuery,
     ),
     responses(
         (
@@ -119,7 +101,7 @@ pub(crate) async fn impact(
     id: Result<Path<String>, PathRejection>,
     RawQuery(query): RawQuery,
 ) -> Result<Response, RequestFault> {
-    QueryParameters::parse(query.as_deref(), &["limit", "cursor"])?;
+    QueryParameters::parse(query.as_deref(), ImpactQuery::NAMES)?;
     let asked = [format!("lens=none&source={}", named(id)?)]
         .into_iter()
         .chain(query)

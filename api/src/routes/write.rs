@@ -4,14 +4,14 @@ use super::body::{self, JSON};
 use super::describe::{
     AliasEnvelope, AssertionEnvelope, EpochEnvelope, GoldStandardEnvelope, OutcomeEnvelope,
     PredicateEnvelope, RetractionEnvelope, RuleEnvelope, SourceEnvelope, VoteEnvelope,
-    WriteParameters, WriteProblems,
+    WriteProblems,
 };
 use super::effect::effect;
 use super::write_token::tokens_in;
 use super::{App, DescribedRoutes, aliases, predicates, trace};
 use crate::database::{SubmitError, SubmitOutcome, SubmitTerms};
 use crate::problem::RequestFault;
-use crate::query::QueryParameters;
+use crate::query::{QueryParameters, WriteQuery, declared};
 use api_types::admin::AckLevel;
 use api_types::answer::Receipt;
 use api_types::json::parse_envelope;
@@ -19,7 +19,7 @@ use axum::Json;
 use axum::extract::Request;
 use axum::http::request::Parts;
 use axum::http::{HeaderName, StatusCode, header};
-use model::{RecordKind, RefusalCode};
+use model::RecordKind;
 use utoipa_axum::routes;
 
 /// The response for an accepted record: 201 if it is new, 200 if it already existed.
@@ -45,7 +45,7 @@ pub(super) fn routes() -> DescribedRoutes {
 /// `write_token` show it. Sending the same claim again is safe: it is the same record.
 #[utoipa::path(
     post, path = "/v1/assert", tag = "write",
-    params(WriteParameters),
+    params(WriteQuery),
     request_body = AssertionEnvelope,
     responses(
         (status = 201, description = "The claim is new.", body = Receipt),
@@ -63,7 +63,7 @@ pub(crate) async fn assert(app: App, request: Request) -> Result<WriteResponse, 
 /// subjects.
 #[utoipa::path(
     post, path = "/v1/vote", tag = "write",
-    params(WriteParameters),
+    params(WriteQuery),
     request_body = VoteEnvelope,
     responses(
         (status = 201, description = "The vote is new.", body = Receipt),
@@ -80,7 +80,7 @@ pub(crate) async fn vote(app: App, request: Request) -> Result<WriteResponse, Re
 /// Every node stores the alias, regardless of the partitions of the two subjects.
 #[utoipa::path(
     post, path = "/v1/aliases", tag = "write",
-    params(WriteParameters),
+    params(WriteQuery),
     request_body = AliasEnvelope,
     responses(
         (status = 201, description = "The alias is new.", body = Receipt),
@@ -98,7 +98,7 @@ pub(crate) async fn alias(app: App, request: Request) -> Result<WriteResponse, R
 /// withdrawn source are excluded with it.
 #[utoipa::path(
     post, path = "/v1/retract", tag = "write",
-    params(WriteParameters),
+    params(WriteQuery),
     request_body = RetractionEnvelope,
     responses(
         (status = 201, description = "The retraction is new.", body = Receipt),
@@ -115,7 +115,7 @@ pub(crate) async fn retract(app: App, request: Request) -> Result<WriteResponse,
 /// Epoch-aware lenses exclude the claims of the epochs that it supersedes.
 #[utoipa::path(
     post, path = "/v1/epoch", tag = "write",
-    params(WriteParameters),
+    params(WriteQuery),
     request_body = EpochEnvelope,
     responses(
         (status = 201, description = "The epoch is new.", body = Receipt),
@@ -132,7 +132,7 @@ pub(crate) async fn epoch(app: App, request: Request) -> Result<WriteResponse, R
 /// A claim cites it by its id, in `source_hash`. Every node stores it.
 #[utoipa::path(
     post, path = "/v1/sources", tag = "write",
-    params(WriteParameters),
+    params(WriteQuery),
     request_body = SourceEnvelope,
     responses(
         (status = 201, description = "The source is new.", body = Receipt),
@@ -149,7 +149,7 @@ pub(crate) async fn source(app: App, request: Request) -> Result<WriteResponse, 
 /// Curators judge claims against it, and sign an outcome for each.
 #[utoipa::path(
     post, path = "/v1/gold", tag = "write",
-    params(WriteParameters),
+    params(WriteQuery),
     request_body = GoldStandardEnvelope,
     responses(
         (status = 201, description = "The gold standard is new.", body = Receipt),
@@ -166,7 +166,7 @@ pub(crate) async fn gold(app: App, request: Request) -> Result<WriteResponse, Re
 /// If a curator signed the outcome, it changes the trust in the agent.
 #[utoipa::path(
     post, path = "/v1/outcomes", tag = "write",
-    params(WriteParameters),
+    params(WriteQuery),
     request_body = OutcomeEnvelope,
     responses(
         (status = 201, description = "The outcome is new.", body = Receipt),
@@ -184,7 +184,7 @@ pub(crate) async fn outcome(app: App, request: Request) -> Result<WriteResponse,
 /// does not replace its older ones.
 #[utoipa::path(
     post, path = "/v1/predicates", tag = "write",
-    params(WriteParameters),
+    params(WriteQuery),
     request_body = PredicateEnvelope,
     responses(
         (status = 201, description = "The definition is new.", body = Receipt),
@@ -205,7 +205,7 @@ pub(crate) async fn define_predicate(
 /// newer one. A rule with no sources, fallback or synonyms cancels the previous one.
 #[utoipa::path(
     post, path = "/v1/rules", tag = "write",
-    params(WriteParameters),
+    params(WriteQuery),
     request_body = RuleEnvelope,
     responses(
         (status = 201, description = "The rule is new.", body = Receipt),
@@ -224,10 +224,10 @@ async fn take(
 ) -> Result<WriteResponse, RequestFault> {
     let (parts, body) = request.into_parts();
     let Parts { uri, headers, .. } = &parts;
-    let parameters = QueryParameters::parse(uri.query(), &["ack", "effect", "signed"])?;
+    let parameters = QueryParameters::parse(uri.query(), WriteQuery::NAMES)?;
     let ack = ack(&parameters)?;
-    let tells_effect = parameters.is_wanted("effect")?;
-    let is_signed = parameters.is_wanted("signed")?;
+    let tells_effect = parameters.is_wanted(declared::EFFECT)?;
+    let is_signed = parameters.is_wanted(declared::SIGNED)?;
     body::check_media_type(headers, JSON)?;
     app.database()?.must_write()?;
     let max = if kind == RecordKind::Source {
@@ -280,12 +280,5 @@ async fn take(
 /// Parses the query parameter `ack`: how many nodes must store a write before it is acknowledged.
 pub(crate) fn ack(parameters: &QueryParameters) -> Result<AckLevel, RequestFault> {
     let read = |word: &str| AckLevel::ALL.into_iter().find(|ack| ack.as_str() == word);
-    Ok(parameters
-        .get(
-            "ack",
-            RefusalCode::UnknownValue,
-            "`default`, `1`, `all`, `zones` or `local`",
-            read,
-        )?
-        .unwrap_or_default())
+    Ok(parameters.value(declared::ACK, read)?.unwrap_or_default())
 }

@@ -7,8 +7,7 @@ mod request;
 pub(crate) use receipt::{EnvelopeLines, EventStream, Health, LineResult, Readiness};
 pub(crate) use request::{
     AliasEnvelope, AssertionEnvelope, EpochEnvelope, GoldStandardEnvelope, OutcomeEnvelope,
-    PredicateEnvelope, RetractionEnvelope, RuleEnvelope, SourceEnvelope, StreamParameters,
-    VoteEnvelope, WriteParameters,
+    PredicateEnvelope, RetractionEnvelope, RuleEnvelope, SourceEnvelope, VoteEnvelope,
 };
 
 use crate::problem::{PROBLEM_JSON, Problem};

@@ -6,35 +6,7 @@
 use api_types::schema::{AuthorSignature, Hex64};
 use serde::Serialize;
 use std::collections::BTreeMap;
-use utoipa::{IntoParams, ToSchema};
-
-/// The query parameters of a single write.
-#[derive(IntoParams)]
-#[into_params(parameter_in = Query)]
-#[expect(dead_code, reason = "describes what `ack` reads")]
-pub(crate) struct WriteParameters {
-    /// How many copies must be durable: `1`, `all`, or `default`, which the cluster's settings
-    /// define. `zones` asks for the default number in two zones, `local` in the node's own.
-    #[param(pattern = "^(default|1|all|zones|local)$")]
-    ack: Option<String>,
-    /// Whether the receipt reports the effect of the record: whether it counts, why not if it does
-    /// not, and what it replaces. This costs a read of what the record is about.
-    effect: Option<bool>,
-    /// Whether the nodes that have the record on disk sign the receipt. A signed receipt alone
-    /// proves that the cluster accepted the record.
-    signed: Option<bool>,
-}
-
-/// The query parameters of a bulk write.
-#[derive(IntoParams)]
-#[into_params(parameter_in = Query)]
-#[expect(dead_code, reason = "describes what `ack` reads")]
-pub(crate) struct StreamParameters {
-    /// How many copies must be durable: `1`, `all`, or `default`, which the cluster's settings
-    /// define. `zones` asks for the default number in two zones, `local` in the node's own.
-    #[param(pattern = "^(default|1|all|zones|local)$")]
-    ack: Option<String>,
-}
+use utoipa::ToSchema;
 
 /// A signed claim. It is signed over its canonical bytes, RFC 8785 of all fields but `signatures`.
 #[derive(Serialize, ToSchema)]
@@ -126,22 +98,37 @@ pub(crate) struct AssertionEnvelope {
     signatures: Vec<AuthorSignature>,
 }
 
-/// A signed vote. It is signed over its canonical bytes, RFC 8785 of all fields but `signatures`.
-#[derive(Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct VoteEnvelope {
-    /// The version of the format; may be left out.
-    #[schema(required = false, minimum = 1, maximum = 1)]
-    v: u8,
-    /// `vote`; may be omitted if the path implies it.
-    #[schema(required = false, pattern = "^vote$")]
-    kind: String,
-    /// The public keys of the voters, ascending; if left out, the signers are the voters.
-    #[schema(required = false, min_items = 1, max_items = 16)]
-    authors: Vec<Hex64>,
-    /// The time of the vote, in milliseconds since the Unix epoch.
-    #[schema(maximum = 9007199254740991u64)]
-    timestamp: u64,
+/// Declares the schema of a record that is no claim: the fields of every kind, and its own.
+macro_rules! envelope {
+    ($(#[$doc:meta])* $name:ident, kind $pattern:literal, $($fields:tt)*) => {
+        $(#[$doc])*
+        /// It is signed over its canonical bytes, RFC 8785 of all fields but `signatures`.
+        #[derive(Serialize, ToSchema)]
+        #[serde(deny_unknown_fields)]
+        pub(crate) struct $name {
+            /// The version of the format; may be left out.
+            #[schema(required = false, minimum = 1, maximum = 1)]
+            v: u8,
+            /// The kind of the record; may be omitted if the path implies it.
+            #[schema(required = false, pattern = $pattern)]
+            kind: String,
+            /// The public keys of the authors, ascending; if left out, the signers are the authors.
+            #[schema(required = false, min_items = 1, max_items = 16)]
+            authors: Vec<Hex64>,
+            /// When the authors make the record, in milliseconds since the Unix epoch.
+            #[schema(maximum = 9007199254740991u64)]
+            timestamp: u64,
+            $($fields)*
+            /// One signature for each author, ascending by `agent_id`.
+            #[schema(min_items = 1, max_items = 16)]
+            signatures: Vec<AuthorSignature>,
+        }
+    };
+}
+
+envelope! {
+    /// A signed vote.
+    VoteEnvelope, kind "^vote$",
     /// The subject of the claim voted on.
     #[schema(min_length = 1, max_length = 1024)]
     subject: String,
@@ -150,55 +137,22 @@ pub(crate) struct VoteEnvelope {
     /// How strongly the voters agree with the claim, from -1 to 1.
     #[schema(minimum = -1, maximum = 1)]
     weight: f64,
-    /// One signature for each voter, ascending by `agent_id`.
-    #[schema(min_items = 1, max_items = 16)]
-    signatures: Vec<AuthorSignature>,
 }
 
-/// A signed alias. It is signed over its canonical bytes, RFC 8785 of all fields but `signatures`.
-#[derive(Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct AliasEnvelope {
-    /// The version of the format; may be left out.
-    #[schema(required = false, minimum = 1, maximum = 1)]
-    v: u8,
-    /// `alias`; may be omitted if the path implies it.
-    #[schema(required = false, pattern = "^alias$")]
-    kind: String,
-    /// The public keys of the authors, ascending; if left out, the signers are the authors.
-    #[schema(required = false, min_items = 1, max_items = 16)]
-    authors: Vec<Hex64>,
-    /// When the authors state the alias, in milliseconds since the Unix epoch.
-    #[schema(maximum = 9007199254740991u64)]
-    timestamp: u64,
+envelope! {
+    /// A signed alias.
+    AliasEnvelope, kind "^alias$",
     /// A subject, 1 to 1,024 bytes of UTF-8 without control characters.
     #[schema(min_length = 1, max_length = 1024)]
     from: String,
     /// Another subject that names the same thing.
     #[schema(min_length = 1, max_length = 1024)]
     to: String,
-    /// One signature for each author, ascending by `agent_id`.
-    #[schema(min_items = 1, max_items = 16)]
-    signatures: Vec<AuthorSignature>,
 }
 
-/// A signed retraction. It is signed over its canonical bytes, RFC 8785 of all fields but
-/// `signatures`.
-#[derive(Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct RetractionEnvelope {
-    /// The version of the format; may be left out.
-    #[schema(required = false, minimum = 1, maximum = 1)]
-    v: u8,
-    /// `retraction`; may be omitted if the path implies it.
-    #[schema(required = false, pattern = "^retraction$")]
-    kind: String,
-    /// The public keys of the authors, ascending; if left out, the signers are the authors.
-    #[schema(required = false, min_items = 1, max_items = 16)]
-    authors: Vec<Hex64>,
-    /// When the authors make the retraction, in milliseconds since the Unix epoch.
-    #[schema(maximum = 9007199254740991u64)]
-    timestamp: u64,
+envelope! {
+    /// A signed retraction.
+    RetractionEnvelope, kind "^retraction$",
     /// The claim to retract, or the source to withdraw.
     target: Hex64,
     /// The subject of the claim; left out where a source is withdrawn.
@@ -211,27 +165,11 @@ pub(crate) struct RetractionEnvelope {
     /// The reason for the retraction, at most 1,024 bytes of UTF-8.
     #[schema(max_length = 1024)]
     reason: String,
-    /// One signature for each author, ascending by `agent_id`.
-    #[schema(min_items = 1, max_items = 16)]
-    signatures: Vec<AuthorSignature>,
 }
 
-/// A signed source. It is signed over its canonical bytes, RFC 8785 of all fields but `signatures`.
-#[derive(Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct SourceEnvelope {
-    /// The version of the format; may be left out.
-    #[schema(required = false, minimum = 1, maximum = 1)]
-    v: u8,
-    /// `source`; may be omitted if the path implies it.
-    #[schema(required = false, pattern = "^source$")]
-    kind: String,
-    /// The public keys of the authors, ascending; if left out, the signers are the authors.
-    #[schema(required = false, min_items = 1, max_items = 16)]
-    authors: Vec<Hex64>,
-    /// When the authors record the source, in milliseconds since the Unix epoch.
-    #[schema(maximum = 9007199254740991u64)]
-    timestamp: u64,
+envelope! {
+    /// A signed source.
+    SourceEnvelope, kind "^source$",
     /// The source's title, at most 1,024 bytes of UTF-8.
     #[schema(max_length = 1024)]
     title: String,
@@ -244,27 +182,11 @@ pub(crate) struct SourceEnvelope {
     /// The tier of the source: no claim that cites it has a stronger one.
     #[schema(pattern = "^(regulatory|clinical|observational|expert|community|anecdotal)$")]
     source_class: String,
-    /// One signature for each author, ascending by `agent_id`.
-    #[schema(min_items = 1, max_items = 16)]
-    signatures: Vec<AuthorSignature>,
 }
 
-/// A signed epoch. It is signed over its canonical bytes, RFC 8785 of all fields but `signatures`.
-#[derive(Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct EpochEnvelope {
-    /// The version of the format; may be left out.
-    #[schema(required = false, minimum = 1, maximum = 1)]
-    v: u8,
-    /// `epoch`; may be omitted if the path implies it.
-    #[schema(required = false, pattern = "^epoch$")]
-    kind: String,
-    /// The public keys of the authors, ascending; if left out, the signers are the authors.
-    #[schema(required = false, min_items = 1, max_items = 16)]
-    authors: Vec<Hex64>,
-    /// When the authors declare the epoch, in milliseconds since the Unix epoch.
-    #[schema(maximum = 9007199254740991u64)]
-    timestamp: u64,
+envelope! {
+    /// A signed epoch.
+    EpochEnvelope, kind "^epoch$",
     /// The epoch's name, at most 1,024 bytes of UTF-8.
     #[schema(max_length = 1024)]
     name: String,
@@ -274,28 +196,11 @@ pub(crate) struct EpochEnvelope {
     /// How this epoch supersedes the others. Present exactly when `supersedes` is.
     #[schema(nullable = false, pattern = "^(replaces|refines|corrects)$")]
     supersession: Option<String>,
-    /// One signature for each author, ascending by `agent_id`.
-    #[schema(min_items = 1, max_items = 16)]
-    signatures: Vec<AuthorSignature>,
 }
 
-/// A signed gold standard. It is signed over its canonical bytes, RFC 8785 of all fields but
-/// `signatures`.
-#[derive(Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct GoldStandardEnvelope {
-    /// The version of the format; may be left out.
-    #[schema(required = false, minimum = 1, maximum = 1)]
-    v: u8,
-    /// `gold_standard`; may be omitted if the path implies it.
-    #[schema(required = false, pattern = "^gold_standard$")]
-    kind: String,
-    /// The public keys of the authors, ascending; if left out, the signers are the authors.
-    #[schema(required = false, min_items = 1, max_items = 16)]
-    authors: Vec<Hex64>,
-    /// When the authors state the gold standard, in milliseconds since the Unix epoch.
-    #[schema(maximum = 9007199254740991u64)]
-    timestamp: u64,
+envelope! {
+    /// A signed gold standard.
+    GoldStandardEnvelope, kind "^gold_standard$",
     /// The subject, 1 to 1,024 bytes of UTF-8 without control characters.
     #[schema(min_length = 1, max_length = 1024)]
     subject: String,
@@ -304,28 +209,11 @@ pub(crate) struct GoldStandardEnvelope {
     predicate: String,
     /// The value that the curator declares true for the subject and predicate.
     object: api_types::answer::ClaimObject,
-    /// One signature for each author, ascending by `agent_id`.
-    #[schema(min_items = 1, max_items = 16)]
-    signatures: Vec<AuthorSignature>,
 }
 
-/// A signed outcome. It is signed over its canonical bytes, RFC 8785 of all fields but
-/// `signatures`.
-#[derive(Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct OutcomeEnvelope {
-    /// The version of the format; may be left out.
-    #[schema(required = false, minimum = 1, maximum = 1)]
-    v: u8,
-    /// `outcome`; may be omitted if the path implies it.
-    #[schema(required = false, pattern = "^outcome$")]
-    kind: String,
-    /// The public keys of the authors, ascending; if left out, the signers are the authors.
-    #[schema(required = false, min_items = 1, max_items = 16)]
-    authors: Vec<Hex64>,
-    /// When the authors state the outcome, in milliseconds since the Unix epoch.
-    #[schema(maximum = 9007199254740991u64)]
-    timestamp: u64,
+envelope! {
+    /// A signed outcome.
+    OutcomeEnvelope, kind "^outcome$",
     /// The public key of the author whose claim is judged.
     agent: Hex64,
     /// Whether the claim agrees with the gold standard.
@@ -334,28 +222,11 @@ pub(crate) struct OutcomeEnvelope {
     claim: Hex64,
     /// The id of the gold standard that the claim was judged against.
     gold: Hex64,
-    /// One signature for each author, ascending by `agent_id`.
-    #[schema(min_items = 1, max_items = 16)]
-    signatures: Vec<AuthorSignature>,
 }
 
-/// A signed predicate definition. It is signed over its canonical bytes, RFC 8785 of all fields but
-/// `signatures`.
-#[derive(Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct PredicateEnvelope {
-    /// The version of the format; may be left out.
-    #[schema(required = false, minimum = 1, maximum = 1)]
-    v: u8,
-    /// `predicate`; may be omitted if the path implies it.
-    #[schema(required = false, pattern = "^predicate$")]
-    kind: String,
-    /// The public keys of the authors, ascending; if left out, the signers are the authors.
-    #[schema(required = false, min_items = 1, max_items = 16)]
-    authors: Vec<Hex64>,
-    /// When the authors state the definition, in milliseconds since the Unix epoch.
-    #[schema(maximum = 9007199254740991u64)]
-    timestamp: u64,
+envelope! {
+    /// A signed predicate definition.
+    PredicateEnvelope, kind "^predicate$",
     /// The predicate being defined.
     #[schema(min_length = 1, max_length = 256)]
     predicate: String,
@@ -385,27 +256,11 @@ pub(crate) struct PredicateEnvelope {
     /// With `median`, the lens `evidence` answers with the weighted median.
     #[schema(required = false, pattern = "^median$")]
     aggregate: String,
-    /// One signature for each author, ascending by `agent_id`.
-    #[schema(min_items = 1, max_items = 16)]
-    signatures: Vec<AuthorSignature>,
 }
 
-/// The rule for a predicate, with `signatures`.
-#[derive(Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct RuleEnvelope {
-    /// The version of the format; may be left out.
-    #[schema(required = false, minimum = 1, maximum = 1)]
-    v: u8,
-    /// `predicate_rule`; may be omitted if the path implies it.
-    #[schema(required = false, pattern = "^predicate_rule$")]
-    kind: String,
-    /// The public keys of the authors, ascending; if left out, the signers are the authors.
-    #[schema(required = false, min_items = 1, max_items = 16)]
-    authors: Vec<Hex64>,
-    /// When the authors state the rule, in milliseconds since the Unix epoch.
-    #[schema(maximum = 9007199254740991u64)]
-    timestamp: u64,
+envelope! {
+    /// A signed rule for a predicate.
+    RuleEnvelope, kind "^predicate_rule$",
     /// The predicate that the rule applies to.
     #[schema(min_length = 1, max_length = 256)]
     predicate: String,
@@ -428,7 +283,4 @@ pub(crate) struct RuleEnvelope {
     /// Other predicates whose values are taken from the same source as this predicate's.
     #[schema(required = false, min_items = 1, max_items = 7)]
     together: Vec<String>,
-    /// One signature for each author, ascending by `agent_id`.
-    #[schema(min_items = 1, max_items = 16)]
-    signatures: Vec<AuthorSignature>,
 }

@@ -6,17 +6,15 @@ mod node;
 use super::App;
 use super::describe::ExportProblems;
 use crate::problem::{Problem, RequestFault};
-use crate::query::QueryParameters;
+use crate::query::{ExportQuery, QueryParameters, declared};
 use api_types::export::ABORTED_LINE;
 use axum::body::{Body, Bytes};
 use axum::extract::RawQuery;
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::{Stream, StreamExt as _, stream};
-use model::{InputRefusal, RefusalCode};
 use std::io;
 use std::time::Duration;
-use utoipa::ToSchema;
 
 /// How long the reason for aborting an export has to reach the client. The server discards what it
 /// has not sent when the response fails.
@@ -40,18 +38,7 @@ const LAST_LINE_WAIT: Duration = Duration::from_millis(100);
 /// `stemedb-may-be-incomplete: true`.
 #[utoipa::path(
     get, path = "/v1/records", tag = "read",
-    params(
-        (
-            "scope" = inline(Option<ExportScope>),
-            Query,
-            description = "Whose records to export; `node` by default."
-        ),
-        (
-            "damaged" = inline(Option<WhatOfDamage>),
-            Query,
-            description = "How to handle damaged records; `refuse` by default."
-        ),
-    ),
+    params(ExportQuery),
     responses(
         (
             status = 200,
@@ -63,14 +50,21 @@ const LAST_LINE_WAIT: Duration = Duration::from_millis(100);
     ),
 )]
 pub(crate) async fn export(app: App, RawQuery(query): RawQuery) -> Result<Response, RequestFault> {
-    let parameters = QueryParameters::parse(query.as_deref(), &["damaged", "scope"])?;
-    let damage = parameters
-        .field("damaged", WhatOfDamage::parse)?
-        .unwrap_or_default();
-    let scope = parameters.field("scope", ExportScope::parse)?;
-    let lines = match scope.unwrap_or_default() {
-        ExportScope::Node => body(node::lines(app.clone(), damage).await?),
-        ExportScope::Cluster => body(cluster::lines(app.clone(), damage).await?),
+    let parameters = QueryParameters::parse(query.as_deref(), ExportQuery::NAMES)?;
+    let damage = parameters.value(declared::DAMAGED, |word| match word {
+        "refuse" => Some(WhatOfDamage::Refuse),
+        "skip" => Some(WhatOfDamage::Skip),
+        _ => None,
+    })?;
+    let damage = damage.unwrap_or_default();
+    let is_of_cluster = parameters.value(declared::SCOPE, |word| match word {
+        "node" => Some(false),
+        "cluster" => Some(true),
+        _ => None,
+    })?;
+    let lines = match is_of_cluster.unwrap_or(false) {
+        false => body(node::lines(app.clone(), damage).await?),
+        true => body(cluster::lines(app.clone(), damage).await?),
     };
     let media_type = HeaderValue::from_static("application/x-ndjson");
     let headers = [(header::CONTENT_TYPE, media_type)];
@@ -115,52 +109,12 @@ fn body(lines: impl Stream<Item = Result<Bytes, ExportAbort>> + Send + 'static) 
     }))
 }
 
-/// Whose records an export has.
-#[derive(Clone, Copy, Debug, Default, ToSchema)]
-#[schema(rename_all = "snake_case")]
-enum ExportScope {
-    /// The records that this node stores.
-    #[default]
-    Node,
-    /// The records and rulings of the whole cluster.
-    Cluster,
-}
-
-impl ExportScope {
-    fn parse(word: &str) -> Result<Self, InputRefusal> {
-        match word {
-            "node" => Ok(Self::Node),
-            "cluster" => Ok(Self::Cluster),
-            _ => Err(InputRefusal::new(
-                RefusalCode::UnknownValue,
-                "scope",
-                "node or cluster",
-            )),
-        }
-    }
-}
-
 /// How an export handles records that it cannot read.
-#[derive(Clone, Copy, Debug, Default, ToSchema)]
-#[schema(rename_all = "snake_case")]
+#[derive(Clone, Copy, Debug, Default)]
 enum WhatOfDamage {
     /// If any record is damaged, abort the export after the last readable record.
     #[default]
     Refuse,
     /// Skip the damaged records.
     Skip,
-}
-
-impl WhatOfDamage {
-    fn parse(word: &str) -> Result<Self, InputRefusal> {
-        match word {
-            "refuse" => Ok(Self::Refuse),
-            "skip" => Ok(Self::Skip),
-            _ => Err(InputRefusal::new(
-                RefusalCode::UnknownValue,
-                "damaged",
-                "refuse or skip",
-            )),
-        }
-    }
 }
