@@ -18,13 +18,6 @@ pub enum WireError {
     Bytes,
 }
 
-impl WireError {
-    /// Whether the bytes may be valid, but from another release.
-    pub fn is_version(&self) -> bool {
-        matches!(self, Self::Version(_))
-    }
-}
-
 pub(crate) fn encode<T: Serialize>(version: u8, value: &T) -> Vec<u8> {
     let encoded = postcard::to_extend(value, vec![version]);
     #[expect(

@@ -170,7 +170,7 @@ impl ExtractSubscriber {
         let trace =
             unless_unavailable(if_stored(database.trace(id, None).await))?.filter(|trace| {
                 let body = trace.record.envelope.body();
-                // Anybody can name any id, so a key with prefixes gets only the author's own records.
+                // Anybody can name any id, so a key with prefixes gets only the author's own.
                 body.kind_word() == Some(kind.as_str())
                     && (!self.extract.is_confined() || body.authors().as_slice().contains(&author))
             });

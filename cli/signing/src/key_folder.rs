@@ -340,12 +340,6 @@ impl KeyFolder {
         self.made.contains(&agent)
     }
 
-    /// The keys that `key_of` has returned so far, by agent.
-    pub fn by_agent(&self) -> BTreeMap<AgentId, Arc<NamedKey>> {
-        let keys = self.known.values();
-        keys.map(|key| (key.agent_id(), Arc::clone(key))).collect()
-    }
-
     /// Reads every key in the folder, sorted by file name. Unreadable files are skipped.
     pub fn stored(&self) -> Vec<StoredKey> {
         stored_in(&self.path)

@@ -7,9 +7,6 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The first byte of an encoded table.
-const VERSION: u8 = 1;
-
 /// The assignment of partitions to nodes.
 ///
 /// A partition's owners are distinct and in order of preference. Equal tables have equal bytes.
@@ -41,12 +38,6 @@ pub struct HomeMove {
 /// Why a table, or its encoding, is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TableError {
-    /// The bytes are of a later release, or are not a table.
-    #[error("not a placement table of version {VERSION}")]
-    Version,
-    /// The encoding is truncated, has trailing bytes, or holds an impossible number.
-    #[error("placement table cannot be decoded")]
-    Bytes,
     /// The table has epoch 0, which is reserved for "no table yet".
     #[error("placement table has epoch 0")]
     Epoch,
@@ -222,28 +213,6 @@ impl PlacementTable {
             })
             .sum()
     }
-
-    /// Encodes the table: a version byte, then postcard. About 3 bytes per partition and 9 per
-    /// node.
-    pub fn encode(&self) -> Vec<u8> {
-        crate::wire::encode(VERSION, self)
-    }
-
-    /// Decodes a table from the bytes that [`PlacementTable::encode`] wrote.
-    ///
-    /// # Errors
-    ///
-    /// [`TableError`] if the bytes have an unknown version, or are not the canonical encoding of a
-    /// valid table.
-    pub fn decode(bytes: &[u8]) -> Result<Self, TableError> {
-        crate::wire::decode(VERSION, bytes).map_err(|error| {
-            if error.is_version() {
-                TableError::Version
-            } else {
-                TableError::Bytes
-            }
-        })
-    }
 }
 
 /// An encoded table: each node once, ascending, and everything else as indexes into that list. The
@@ -416,28 +385,18 @@ mod tests {
 
     #[test]
     fn a_table_reads_back_from_its_bytes_and_is_small() {
-        let bytes = table().encode();
+        let bytes = crate::wire::encode(1, &table());
         assert!(bytes.len() < 1_000, "{}", bytes.len());
-        assert_eq!(PlacementTable::decode(&bytes), Ok(table()));
+        assert_eq!(crate::wire::decode(1, &bytes), Ok(table()));
     }
 
     #[test]
-    fn a_truncated_extended_or_newer_table_is_refused() {
-        let bytes = table().encode();
+    fn a_truncated_table_is_refused() {
+        let bytes = crate::wire::encode(1, &table());
         for cut in 0..bytes.len() {
-            assert!(
-                PlacementTable::decode(&bytes[..cut]).is_err(),
-                "cut at {cut}"
-            );
+            let read = crate::wire::decode::<PlacementTable>(1, &bytes[..cut]);
+            assert!(read.is_err(), "cut at {cut}");
         }
-        assert_eq!(
-            PlacementTable::decode(&[bytes.as_slice(), &[0]].concat()),
-            Err(TableError::Bytes)
-        );
-        assert_eq!(
-            PlacementTable::decode(&[&[2], &bytes[1..]].concat()),
-            Err(TableError::Version)
-        );
     }
 
     #[test]

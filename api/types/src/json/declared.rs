@@ -1,4 +1,4 @@
-//! Declares each field of a record once: its key, how its value is read, and the kinds that have it.
+//! Declares each field of a record once: its key, its reader, and the kinds that have it.
 //!
 //! Only canonical spellings are accepted, since the text is signed.
 

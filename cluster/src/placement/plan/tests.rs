@@ -76,7 +76,7 @@ fn three_nodes_with_two_copies() {
         "loads {:?}\npairs {pairs:?}\nepoch {}, {} bytes\n",
         loads(&table, &nodes),
         table.epoch().0,
-        table.encode().len()
+        crate::wire::encode(1, &table).len()
     ));
 }
 

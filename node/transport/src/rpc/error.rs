@@ -75,21 +75,6 @@ pub enum CallError {
 }
 
 impl CallError {
-    /// Whether the failed call is certain to have had no effect on the node that was called.
-    pub fn nothing_was_done(&self) -> bool {
-        match self {
-            Self::Unreachable(_) | Self::Deadline | Self::Malformed(_) => false,
-            Self::StaleEpoch { .. }
-            | Self::BehindEpoch { .. }
-            | Self::WrongCluster { .. }
-            | Self::WrongKey
-            | Self::WrongNode { .. }
-            | Self::WrongProtocol { .. }
-            | Self::Overloaded { .. }
-            | Self::Refused(_) => true,
-        }
-    }
-
     /// Returns the error's name, for use in traces.
     pub(super) fn kind(&self) -> &'static str {
         match self {

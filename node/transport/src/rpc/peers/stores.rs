@@ -27,8 +27,8 @@ impl RpcPeers {
     /// Asks a node to store one or more records durably, batched with other records for that node.
     ///
     /// `epoch` identifies the placement table that routed them; a node with a different table
-    /// refuses them. The records may span several messages, so [`CallError::nothing_was_done`]
-    /// holds only for those in the message that failed.
+    /// refuses them. The records may span several messages, so a refusal concerns only those
+    /// in the message that failed.
     ///
     /// # Errors
     ///
