@@ -525,3 +525,69 @@ fn a_followed_feed_brings_the_earlier_records_that_a_teams_first_claim_needs() {
     kinds.sort();
     assert_eq!(kinds, ["assertion", "import", "source", "table_edition"]);
 }
+
+/// The records in the feed of the access key `who`, in order.
+fn fed_records(node: &SharedNode, who: &str) -> Vec<Value> {
+    let lines = node.done(who, "show feed --prefix hr://a/ --json");
+    let lines = lines.lines().map(|line| line.parse::<Value>().unwrap());
+    lines.filter_map(|it| it.get("record").cloned()).collect()
+}
+
+#[test]
+fn a_teams_feed_has_a_revocation_after_the_claims_that_it_spares() {
+    let node = SharedNode::start();
+    node.done(
+        "root",
+        "key create copy --read hr://a --feed --out copy.key",
+    );
+    let first = node.done("a", "identity add --name first --json");
+    let first: Value = serde_json::from_str(first.lines().next().unwrap()).unwrap();
+    let first = first["agent_id"].as_str().unwrap();
+    node.done("a", &format!("identity join later --identity {first}"));
+    node.done("a", "identity link later --key first");
+    node.done("a", &format!("assert {ADA} pay 2 --key later"));
+    node.done("a", "identity revoke later --key first");
+
+    let records = fed_records(&node, "copy");
+    let [.., claim, revocation] = records.as_slice() else {
+        panic!("{records:?}")
+    };
+    assert_eq!(claim["kind"], "assertion");
+    assert_eq!(revocation["change"], "revoke");
+
+    let lines = node.done("copy", "show feed --prefix hr://a/ --json");
+    let erased = format!("{{\"erased\":\"{}\"}}\n", "0".repeat(64));
+    std::fs::write(node.folder.path().join("fed.ndjson"), lines + &erased).unwrap();
+    let said = node.done("root", "import fed.ndjson");
+    assert!(
+        said.contains("1 revoked signing key, but not the order"),
+        "{said}"
+    );
+    assert!(said.contains("1 erased record"), "{said}");
+}
+
+#[test]
+fn a_teams_feed_has_the_definitions_of_its_curators_and_no_import_of_another_team() {
+    let node = SharedNode::start();
+    node.done(
+        "root",
+        "key create copy --read hr://a --feed --out copy.key",
+    );
+    node.import("a", "prices.csv", 6);
+    let terms = [("from", "start"), ("format", "ndjson")].map(|(name, it)| (name, it.to_owned()));
+    let stream = node.client("copy").stream("/v1/feed", &terms).unwrap();
+    let mut lines = BufReader::new(stream).lines().map(Result::unwrap);
+    assert!(lines.any(|line| line.contains("table_edition")));
+
+    std::fs::write(node.folder.path().join("layoffs.csv"), "id,left\nbob,yes\n").unwrap();
+    let import = "import layoffs.csv --subject hr://ab/{id} --source Supplier --key-dir agents-a";
+    node.done("root", import);
+    for (team, prefix) in [("ab", "--prefix hr://ab"), ("root", "--prefix hr://")] {
+        let curator = node.id(team, "keygen");
+        node.done("root", &format!("agent curator add {curator} {prefix}"));
+        node.done(team, &format!("predicate set of-{team} --many"));
+    }
+    let before = Vec::from_iter(lines.take_while(|line| !line.contains("of-root")));
+    let is_theirs = |line: &&String| line.contains("layoffs") || line.contains("of-ab");
+    assert_eq!(before.iter().find(is_theirs), None);
+}

@@ -4,20 +4,19 @@
 //! rules, decide the answers. A feed and an export send those by the same rule.
 
 use super::curators::CuratorReaches;
+use super::extract_names::{ClaimName, ExtractNames, every_claim};
 use crate::database::{
-    ClaimFilter, Database, ImportsPlan, QueryPlan, QuestionSelection, ReadError, RecordError,
-    ValidAt,
+    ClaimFilter, Database, IdentityPlan, ImportsPlan, QuestionSelection, ReadError, RecordError,
 };
 use api_types::access::SubjectScope;
 use model::canonical::{canonical_bytes, id_of};
-use model::lens::Rule;
+use model::editions::EditionId;
 use model::record::{
-    DistinctSubjects, Edition, Import, ImportedRecords, KeyLink, KnownKind, LearnedRun, Subject,
-    TableEdition,
+    DistinctSubjects, Edition, Import, ImportedRecords, KeyLink, KnownKind, LearnedRun,
+    PredicateDefinition, PredicateRule, Subject, TableEdition,
 };
 use model::{AgentId, Home, RecordBody, RecordId, Stamp};
 use std::collections::BTreeSet;
-use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 /// A retraction of a retraction has an effect, and a retraction of that has none.
@@ -27,12 +26,21 @@ const RETRACTIONS_IN_A_CHAIN_MAX: usize = 2;
 pub(super) struct Extract {
     pub(super) database: Arc<dyn Database>,
     pub(super) selection: QuestionSelection,
+    pub(super) names: ExtractNames,
 }
 
 impl Extract {
+    pub(super) fn new(database: Arc<dyn Database>, selection: QuestionSelection) -> Self {
+        Self {
+            database,
+            selection,
+            names: ExtractNames::default(),
+        }
+    }
+
     /// Removes the records that are no part of the extract.
     pub(super) async fn retain<Item: Send + Sync>(
-        &self,
+        &mut self,
         records: &mut Vec<Item>,
         body_of: fn(&Item) -> &RecordBody,
     ) -> Result<(), ReadError> {
@@ -45,39 +53,54 @@ impl Extract {
     }
 
     /// Whether a record belongs to the extract. Source records are left to the caller.
-    pub(super) async fn has(&self, body: &RecordBody) -> Result<bool, ReadError> {
-        Ok(self.selection.is_about(body)
-            || (self.selection.may_rest_on(body) && Box::pin(self.rests_on(body)).await?))
+    pub(super) async fn has(&mut self, body: &RecordBody) -> Result<bool, ReadError> {
+        let belongs = self.selection.is_about(body)
+            || (self.selection.may_rest_on(body) && Box::pin(self.rests_on(body)).await?);
+        if belongs && self.is_confined() {
+            self.names.note(body);
+        }
+        Ok(belongs)
+    }
+
+    /// Whether the access key may read only some subjects.
+    pub(super) fn is_confined(&self) -> bool {
+        self.selection.within != SubjectScope::Every
     }
 
     /// Whether a record without a subject decides answers on the selected subjects.
-    async fn rests_on(&self, body: &RecordBody) -> Result<bool, ReadError> {
+    async fn rests_on(&mut self, body: &RecordBody) -> Result<bool, ReadError> {
         if let Some(link) = KeyLink::of(body) {
-            return Ok(self.may_show(link.identity).await? || self.may_show(link.key).await?);
+            return Ok(self.may_show(ClaimName::Key(link.identity)).await?
+                || self.may_show(ClaimName::Key(link.key)).await?);
         }
         let signers = body.authors().as_slice();
         let retracted = unless_unavailable(retracted_by(self.database.as_ref(), body).await)?;
         let body = retracted.as_ref().unwrap_or(body);
-        let within = &self.selection.within;
+        let is_listed = self.selection.within.lists(body);
         let prefixes = if let Some(edition) = body.view::<TableEdition>() {
             edition.prefixes
-        } else if body.view::<Import>().is_some() {
-            self.prefixes_of(id_of(&canonical_bytes(body))).await?
-        } else if let Some(edition) = body.view::<Edition>().filter(|_| within.lists(body)) {
+        } else if let Some(import) = body.view::<Import>() {
+            let id = id_of(&canonical_bytes(body));
+            let Some(prefixes) = self.prefixes_of(id).await? else {
+                let unfinished = EditionId::of(id, import.sequence);
+                return self.may_show(ClaimName::Edition(unfinished)).await;
+            };
+            prefixes
+        } else if let Some(edition) = body.view::<Edition>().filter(|_| is_listed) {
             edition.prefix.into_iter().collect()
         } else if let Some(list) = body.view::<ImportedRecords>() {
-            return Ok(within.lists(body) && self.selection.meets_table(&list.prefixes));
-        } else if let RecordBody::Source(source) = body {
-            let is_withdrawal = retracted.is_some() && self.may_judge(signers, body);
-            let id = id_of(&canonical_bytes(body));
-            return Ok(is_withdrawal && self.is_cited(id, source.authors.as_slice()).await?);
+            return Ok(is_listed && self.selection.meets_table(&list.prefixes));
+        } else if let RecordBody::Source(_) = body {
+            return Ok(retracted.is_some()
+                && (!self.is_confined() || self.is_own_source(body).await?)
+                && self.may_judge(signers, body).await?);
         } else {
-            return Ok(self.applies(body) && self.may_judge(signers, body));
+            return Ok(self.applies(body) && self.may_judge(signers, body).await?);
         };
         match body.authors().as_slice() {
             _ if !self.selection.meets_table(&prefixes) => Ok(false),
-            _ if within.contains_table(&prefixes) => Ok(true),
-            [source] => self.may_show(*source).await,
+            _ if self.selection.within.contains_table(&prefixes) => Ok(true),
+            [source] => self.may_show(ClaimName::Key(*source)).await,
             _ => Ok(false),
         }
     }
@@ -85,6 +108,7 @@ impl Extract {
     /// Whether a curator's record applies to a selected subject, and the key may list it.
     fn applies(&self, body: &RecordBody) -> bool {
         let meets = |prefix: Option<Subject>| self.selection.meets_prefix(prefix.as_ref());
+        let mut is_listed = self.selection.within.lists(body);
         let is_met = match body {
             // The target of this retraction is unknown, and may yet arrive.
             RecordBody::Retraction(_) | RecordBody::Epoch(_) | RecordBody::Outcome(_) => true,
@@ -93,8 +117,16 @@ impl Extract {
                     meets(Some(names.from)) || meets(Some(names.to))
                 } else if let Some(run) = body.view::<LearnedRun>() {
                     meets(run.prefix)
+                } else if let Some((_, topic)) = KnownKind::read(&opaque.canonical) {
+                    let is_for_predicate = body.view::<PredicateDefinition>().is_some()
+                        || body.view::<PredicateRule>().is_some();
+                    let prefixes = topic.subject.iter().cloned().collect();
+                    is_listed |= is_for_predicate
+                        && self.selection.within.meets_table(&prefixes)
+                        && self.has_curator(body.authors().as_slice());
+                    meets(topic.subject)
                 } else {
-                    KnownKind::read(&opaque.canonical).is_some_and(|(_, it)| meets(it.subject))
+                    false
                 }
             }
             RecordBody::Assertion(_)
@@ -103,21 +135,47 @@ impl Extract {
             | RecordBody::Source(_)
             | RecordBody::GoldStandard(_) => self.selection.is_about(body),
         };
-        is_met && body.home() == Home::GLOBAL && self.selection.within.lists(body)
+        is_met && is_listed && body.home() == Home::GLOBAL
     }
 
-    /// Whether a retraction of a curator's `record` by `signers` may count on the key's subjects.
-    /// Anybody can store one that does not.
-    fn may_judge(&self, signers: &[AgentId], record: &RecordBody) -> bool {
+    /// Whether the key may see what `signers` say of `record`. Anybody can store a retraction, so a
+    /// key with prefixes sees only those that may count on its subjects.
+    async fn may_judge(&self, signers: &[AgentId], record: &RecordBody) -> Result<bool, ReadError> {
+        Ok(!self.is_confined()
+            || self.has_curator(signers)
+            || self.share_a_source(signers, record).await?)
+    }
+
+    /// Whether one of `signers` has ever curated a subject that the key may read.
+    fn has_curator(&self, signers: &[AgentId]) -> bool {
         let curators = CuratorReaches(self.database.standing());
         let mut reaches = curators.when(signers, Stamp::ZERO);
-        (signers.iter()).any(|it| record.authors().as_slice().contains(it))
-            || reaches.any(|it| it.takes(record) || self.selection.within.includes(&it))
+        reaches.any(|reach| reach.meets(&self.selection.within))
     }
 
-    /// The prefixes of an import's edition; none, which stands for all subjects, if it has no
-    /// edition.
-    async fn prefixes_of(&self, import: RecordId) -> Result<BTreeSet<Subject>, ReadError> {
+    /// Whether one of `keys` has signed `record`, or is linked to a key that has.
+    pub(super) async fn share_a_source(
+        &self,
+        keys: &[AgentId],
+        record: &RecordBody,
+    ) -> Result<bool, ReadError> {
+        let authors = record.authors().as_slice();
+        for key in keys {
+            if authors.contains(key) {
+                return Ok(true);
+            }
+            let page = self.database.identities(IdentityPlan::of_key(*key)).await?;
+            let mut linked = page.identities.iter().flat_map(|it| &it.keys);
+            if linked.any(|(key, _)| authors.contains(key)) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// The prefixes of an import's edition, where none stands for all subjects. `None` if the
+    /// import is unfinished.
+    async fn prefixes_of(&self, import: RecordId) -> Result<Option<BTreeSet<Subject>>, ReadError> {
         let plan = ImportsPlan {
             id: Some(import),
             limit: 1,
@@ -125,69 +183,42 @@ impl Extract {
         };
         let listed = self.database.imports(plan).await?.imports;
         let id = import.to_string();
-        let shares = listed.into_iter().flat_map(|it| it.sources);
-        let prefixes = shares.filter(|it| it.id == id).flat_map(|it| it.prefixes);
-        Ok(prefixes.filter_map(|it| Subject::new(it).ok()).collect())
+        let mut shares = listed.into_iter().flat_map(|it| it.sources);
+        let share = shares.find(|it| it.id == id && it.is_finished);
+        Ok(share.map(|it| it.prefixes.into_iter().flat_map(Subject::new).collect()))
     }
 
-    /// Whether the access key may see those records of a source that reach beyond its prefixes. It
-    /// may if it can read a claim of that source.
-    async fn may_show(&self, source: AgentId) -> Result<bool, ReadError> {
-        let by_source = ClaimFilter {
-            agent: Some(source),
-            ..ClaimFilter::default()
-        };
-        let readable = QuestionSelection {
-            within: self.selection.within.clone(),
-            ..QuestionSelection::default()
-        };
-        Ok(!self.is_confined() || self.has_claim(readable, by_source).await?)
+    /// Whether the access key may see those records of a key or an edition that reach beyond its
+    /// prefixes. It may if a selected claim has that name.
+    async fn may_show(&mut self, name: ClaimName) -> Result<bool, ReadError> {
+        let database = self.database.as_ref();
+        Ok(!self.is_confined() || self.names.has(database, &self.selection, name).await?)
     }
 
-    /// Whether a selected claim cites a source record. For a key with prefixes, one of the source's
-    /// `authors` must have signed the claim, since anybody can cite any id.
-    async fn is_cited(&self, source: RecordId, authors: &[AgentId]) -> Result<bool, ReadError> {
-        let agents = match self.is_confined() {
-            true => Vec::from_iter(authors.iter().copied().map(Some)),
-            false => vec![None],
-        };
-        for agent in agents {
+    /// Whether an author of a source record cites it in a selected claim. Anybody can cite any id.
+    pub(super) async fn is_own_source(&mut self, source: &RecordBody) -> Result<bool, ReadError> {
+        for author in source.authors().as_slice() {
+            if !self.may_show(ClaimName::Key(*author)).await? {
+                continue;
+            }
             let citing = ClaimFilter {
-                agent,
-                source: Some(source),
+                agent: Some(*author),
+                source: Some(id_of(&canonical_bytes(source))),
                 ..ClaimFilter::default()
             };
-            if self.has_claim(self.selection.clone(), citing).await? {
-                return Ok(true);
+            let mut plan = every_claim(&self.selection, citing);
+            loop {
+                let page = self.database.query(plan.clone()).await?;
+                if !page.answers.is_empty() {
+                    return Ok(true);
+                }
+                plan.after = page.next;
+                if plan.after.is_none() {
+                    break;
+                }
             }
         }
         Ok(false)
-    }
-
-    /// Whether the access key may read only some subjects.
-    pub(super) fn is_confined(&self) -> bool {
-        self.selection.within != SubjectScope::Every
-    }
-
-    async fn has_claim(
-        &self,
-        selection: QuestionSelection,
-        filter: ClaimFilter,
-    ) -> Result<bool, ReadError> {
-        let mut plan = QueryPlan {
-            selection,
-            filter,
-            valid_at: ValidAt::Any,
-            limit: NonZeroUsize::MIN,
-            ..QueryPlan::every(Rule::None.into())
-        };
-        loop {
-            let page = self.database.query(plan.clone()).await?;
-            if !page.answers.is_empty() || page.next.is_none() {
-                return Ok(!page.answers.is_empty());
-            }
-            plan.after = page.next;
-        }
     }
 }
 

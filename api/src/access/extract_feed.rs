@@ -5,11 +5,13 @@
 //! record follows the earlier records that it needs, unless this stream has sent them already.
 
 use super::extract::{Extract, if_stored, unless_unavailable};
+use super::extract_names::{ExtractNames, edition_of};
 use crate::database::{
     ClaimFilter, CountPlan, Database, DatabaseFuture, Feed, FeedError, FeedItem, FeedPlan,
-    FeedRecord, FeedStart, IdentityPlan, ReadError, StoredEnvelope,
+    FeedRecord, FeedStart, IdentityPlan, ImportsPlan, ReadError, StoredEnvelope,
 };
 use model::canonical::{canonical_bytes, id_of};
+use model::editions::EditionId;
 use model::record::{Edition, ImportedRecords, TableEdition};
 use model::search::{ClaimSearch, CountedField, SubjectPart};
 use model::{AgentId, Home, RecordBody, RecordId, RecordKind, Stamp};
@@ -25,6 +27,8 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 const ATTEMPTS_MAX: u32 = 30;
 /// A feed that has remembered this many lookups or records forgets them, and may send some again.
 const REMEMBERED_MAX: usize = 10_000;
+/// The import of a claim is looked for among this many of its source's latest imports.
+const IMPORTS_MAX: usize = 100;
 
 /// An earlier record, or a group of them, without which a copy may give other answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,6 +39,8 @@ enum Prerequisite {
     Links(AgentId),
     /// The import that an edition of this author completes, with its retractions.
     Import(RecordId, AgentId),
+    /// The import that signed a claim of this author, with its retractions.
+    ImportOf(EditionId, AgentId),
 }
 
 /// A feed that keeps only the records of an [`Extract`].
@@ -51,6 +57,8 @@ struct ExtractSubscriber {
     adds_prerequisites: bool,
     /// Whether an earlier stream may have sent claims.
     is_resumed: bool,
+    /// The time of the latest record without a subject that the stream has passed.
+    passed: Stamp,
     looked_up: BTreeSet<Prerequisite>,
     /// The records without a subject that were sent.
     sent: BTreeSet<RecordId>,
@@ -72,10 +80,8 @@ impl ExtractFeed {
         let subscriber = ExtractSubscriber {
             adds_prerequisites: is_part && !is_filtered,
             is_resumed: ![FeedStart::Now, FeedStart::After(Stamp::ZERO)].contains(&plan.from),
-            extract: Extract {
-                database: Arc::clone(&database),
-                selection,
-            },
+            extract: Extract::new(Arc::clone(&database), selection),
+            passed: Stamp::ZERO,
             looked_up: BTreeSet::new(),
             sent: BTreeSet::new(),
         };
@@ -87,6 +93,10 @@ impl ExtractFeed {
 
     async fn more(&mut self) -> Option<Vec<FeedItem>> {
         let mut kept = Vec::new();
+        if !self.subscriber.adds_prerequisites {
+            // The filters may hide the claims that bring new names.
+            self.subscriber.extract.names = ExtractNames::default();
+        }
         for item in self.candidates.next().await? {
             let FeedItem::Record(record) = item else {
                 kept.push(item);
@@ -111,7 +121,10 @@ impl ExtractSubscriber {
         items: &mut Vec<FeedItem>,
     ) -> Result<(), ReadError> {
         let body = record.envelope.body();
-        if !self.extract.has(body).await? && !self.is_late_source(record).await {
+        if body.home() == Home::GLOBAL {
+            self.passed = self.passed.max(record.received_at);
+        }
+        if !self.extract.has(body).await? && !self.is_late_source(record).await? {
             return Ok(());
         }
         if !self.adds_prerequisites {
@@ -124,7 +137,9 @@ impl ExtractSubscriber {
         }
         for needed in self.prerequisites(body) {
             if !self.looked_up.contains(&needed) {
-                let found = Box::pin(self.look_up(needed)).await?;
+                // Later records come in their own place: a revocation must follow earlier claims.
+                let until = self.passed.max(record.received_at);
+                let found = Box::pin(self.look_up(needed, until)).await?;
                 let found = found.into_iter().map(feed_record);
                 items.extend(
                     found
@@ -141,7 +156,7 @@ impl ExtractSubscriber {
     }
 
     /// The prerequisites of a record that the stream may have left out. A key that may read all
-    /// subjects gets every import and key link in its place.
+    /// subjects gets every import, key link and retraction in its place.
     fn prerequisites(&self, body: &RecordBody) -> Vec<Prerequisite> {
         let edition = body.view::<TableEdition>();
         let source = (body.assertion().and_then(|claim| claim.source_hash))
@@ -149,54 +164,76 @@ impl ExtractSubscriber {
             .or_else(|| body.view::<Edition>()?.source_hash);
         let import =
             (edition.map(|it| it.import)).or_else(|| Some(body.view::<ImportedRecords>()?.import));
+        let signed_in = body.assertion().and_then(edition_of);
         let mut needed = Vec::new();
         for author in body.authors().as_slice() {
-            needed.extend(source.map(|id| Prerequisite::Source(id, *author)));
             if self.extract.is_confined() {
-                needed.extend(import.map(|id| Prerequisite::Import(id, *author)));
                 needed.push(Prerequisite::Links(*author));
+                needed.extend(import.map(|id| Prerequisite::Import(id, *author)));
+                needed.extend(signed_in.map(|id| Prerequisite::ImportOf(id, *author)));
             }
+            needed.extend(source.map(|id| Prerequisite::Source(id, *author)));
         }
         needed
     }
 
-    async fn look_up(&self, needed: Prerequisite) -> Result<Vec<StoredEnvelope>, ReadError> {
+    /// Returns the records of a prerequisite, without the links and retractions after `until`.
+    async fn look_up(
+        &mut self,
+        needed: Prerequisite,
+        until: Stamp,
+    ) -> Result<Vec<StoredEnvelope>, ReadError> {
         let database = self.extract.database.as_ref();
         let (id, author, kind) = match needed {
-            Prerequisite::Links(author) => return links_of(database, author).await,
+            Prerequisite::Links(author) => {
+                let links = links_of(database, author, until).await?;
+                (links.iter()).for_each(|it| self.extract.names.note(it.envelope.body()));
+                return Ok(links);
+            }
             Prerequisite::Source(id, author) => (id, author, RecordKind::Source),
             Prerequisite::Import(id, author) => (id, author, RecordKind::Import),
+            Prerequisite::ImportOf(edition, author) => {
+                let Some(id) = import_of(database, edition, author).await? else {
+                    return Ok(Vec::new());
+                };
+                (id, author, RecordKind::Import)
+            }
         };
-        let trace =
-            unless_unavailable(if_stored(database.trace(id, None).await))?.filter(|trace| {
-                let body = trace.record.envelope.body();
-                // Anybody can name any id, so a key with prefixes gets only the author's own.
-                body.kind_word() == Some(kind.as_str())
-                    && (!self.extract.is_confined() || body.authors().as_slice().contains(&author))
-            });
-        let Some(trace) = trace else {
+        let trace = unless_unavailable(if_stored(database.trace(id, None).await))?;
+        let is_of_kind = |body: &RecordBody| body.kind_word() == Some(kind.as_str());
+        let Some(trace) = trace.filter(|it| is_of_kind(it.record.envelope.body())) else {
             return Ok(Vec::new());
         };
-        let retractions = trace.retractions.into_iter().filter(|it| it.counts);
-        Ok([trace.record]
-            .into_iter()
-            .chain(retractions.map(|it| it.record))
-            .collect())
+        if !self.extract.is_confined() {
+            return Ok(vec![trace.record]);
+        }
+        // Anybody can name any id, so a key with prefixes gets only the author's own records.
+        let named = trace.record.envelope.body();
+        if !self.extract.share_a_source(&[author], named).await? {
+            return Ok(Vec::new());
+        }
+        let mut records = vec![trace.record];
+        for said in trace.retractions {
+            let body = said.record.envelope.body();
+            if said.counts && said.record.received_at <= until && self.extract.has(body).await? {
+                records.push(said.record);
+            }
+        }
+        Ok(records)
     }
 
     /// Whether a record is a source that arrives after a selected claim which cites it.
-    async fn is_late_source(&self, record: &FeedRecord) -> bool {
-        let RecordBody::Source(source) = record.envelope.body() else {
-            return false;
-        };
-        let citation = |author| Prerequisite::Source(record.id, author);
-        if self.extract.is_confined() {
-            let mut authors = source.authors.as_slice().iter();
-            return authors.any(|it| self.looked_up.contains(&citation(*it)));
+    async fn is_late_source(&mut self, record: &FeedRecord) -> Result<bool, ReadError> {
+        let body = record.envelope.body();
+        if !self.adds_prerequisites || !matches!(body, RecordBody::Source(_)) {
+            return Ok(false);
         }
+        let citation = |author| Prerequisite::Source(record.id, author);
         let citations = citation(AgentId([0; 32]))..=citation(AgentId([u8::MAX; 32]));
-        self.looked_up.range(citations).next().is_some()
-            || (self.adds_prerequisites && self.is_resumed && self.may_be_cited(record.id).await)
+        let is_cited = self.looked_up.range(citations).next().is_some()
+            || (self.is_resumed && self.may_be_cited(record.id).await);
+        Ok(is_cited
+            && (!self.extract.is_confined() || Box::pin(self.extract.is_own_source(body)).await?))
     }
 
     /// Whether the text index has a selected claim that cites the source, or cannot tell.
@@ -232,10 +269,28 @@ impl fmt::Debug for ExtractFeed {
     }
 }
 
-/// The links about all keys of the identity of `author`.
+/// The id of the import by which the source of `author` began an edition.
+async fn import_of(
+    database: &dyn Database,
+    edition: EditionId,
+    author: AgentId,
+) -> Result<Option<RecordId>, ReadError> {
+    let plan = ImportsPlan {
+        agent: Some(author),
+        limit: IMPORTS_MAX,
+        ..ImportsPlan::default()
+    };
+    let listed = database.imports(plan).await?.imports;
+    let shares = listed.iter().flat_map(|it| &it.sources);
+    let mut ids = shares.filter_map(|it| RecordId::from_hex(&it.id));
+    Ok(ids.find(|id| EditionId::of(*id, edition.sequence) == edition))
+}
+
+/// The links about all keys of the identity of `author` that were accepted up to `until`.
 async fn links_of(
     database: &dyn Database,
     author: AgentId,
+    until: Stamp,
 ) -> Result<Vec<StoredEnvelope>, ReadError> {
     let page = database.identities(IdentityPlan::of_key(author)).await?;
     let mut links = page.links;
@@ -243,6 +298,7 @@ async fn links_of(
     for (key, _) in keys.filter(|(key, _)| *key != author) {
         links.extend(database.identities(IdentityPlan::of_key(key)).await?.links);
     }
+    links.retain(|link| link.received_at <= until);
     links.sort_by_key(|link| link.received_at);
     let mut records = Vec::new();
     for link in links {

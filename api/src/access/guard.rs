@@ -448,7 +448,7 @@ impl<'a> GuardedDatabase<'a> {
         after: Option<ExportPosition>,
         limit: usize,
     ) -> Result<ExportPage, RequestFault> {
-        let extract = self.exports()?;
+        let mut extract = self.exports()?;
         let mut page = self.database.export(after, limit).await?;
         extract.retain(&mut page.envelopes, Envelope::body).await?;
         Ok(page)
@@ -466,7 +466,7 @@ impl<'a> GuardedDatabase<'a> {
         self,
         export: &mut ClusterExport,
     ) -> Result<Option<SnapshotPage>, RequestFault> {
-        let extract = self.exports()?;
+        let mut extract = self.exports()?;
         let mut page = export.records.next().await?;
         if let Some(page) = &mut page {
             extract
@@ -487,13 +487,11 @@ impl<'a> GuardedDatabase<'a> {
     fn exports(self) -> Result<Extract, RequestFault> {
         self.must_have(&KeyScope::Export)?;
         self.must_be_current()?;
-        Ok(Extract {
-            database: Arc::clone(self.database),
-            selection: QuestionSelection {
-                within: self.reads()?.clone(),
-                ..QuestionSelection::default()
-            },
-        })
+        let selection = QuestionSelection {
+            within: self.reads()?.clone(),
+            ..QuestionSelection::default()
+        };
+        Ok(Extract::new(Arc::clone(self.database), selection))
     }
 
     /// Calls [`crate::database::DatabaseAudit::audit`], and redacts the entries to the key's

@@ -16,6 +16,7 @@ mod curators;
 mod embeddings;
 mod extract;
 mod extract_feed;
+mod extract_names;
 mod guard;
 mod identities;
 mod imports;

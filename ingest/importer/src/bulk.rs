@@ -112,7 +112,13 @@ fn unsigned(number: u64, line: InputLine) -> Result<UnsignedClaim, RefusedLine> 
         )),
         InputLine::Bytes(bytes) => match claim::parse(&bytes) {
             Ok(ImportLine::Unsigned(claim)) => Ok(*claim),
-            Ok(ImportLine::Envelope | ImportLine::Fed(_) | ImportLine::Nothing) => Err(refuse(
+            Ok(
+                ImportLine::Envelope
+                | ImportLine::Fed(_)
+                | ImportLine::Erased
+                | ImportLine::Missing
+                | ImportLine::Nothing,
+            ) => Err(refuse(
                 RefusalCode::UnknownValue,
                 "a row of a table; `stemedb import` takes signed records".to_owned(),
             )),

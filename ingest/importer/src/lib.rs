@@ -10,6 +10,7 @@ mod cell_summary;
 mod changed_answers;
 pub mod claim;
 mod compat;
+mod copy_gaps;
 mod counts;
 mod download;
 mod edition;
@@ -285,6 +286,7 @@ impl ImportCommand {
             subjects: ImportedSubjects::default(),
             edition: FileEdition::new(client, options),
             without_value: 0,
+            copy_gaps: copy_gaps::CopyGaps::default(),
             unread: BTreeSet::new(),
             schemes: self.schemes.clone(),
             units: UnitConverter::new(client),
@@ -406,6 +408,9 @@ impl ImportCommand {
             for note in run.signer.source_counts.limited(client) {
                 terminal::console::warn(&note);
             }
+        }
+        for warning in run.signer.copy_gaps.warnings() {
+            terminal::console::warn(&warning);
         }
         let hint = run.signer.shared_questions.hint();
         let is_empty = run.lines == run.signer.without_value;

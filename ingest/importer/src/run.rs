@@ -334,6 +334,8 @@ impl ImportRun<'_, '_> {
             }
             let before = batch.len();
             bytes += self.take(line, content, &mut batch)?;
+            let added = batch.iter().skip(before);
+            added.for_each(|item| self.signer.copy_gaps.note_unordered(&item.payload));
             if batch.len() > before && self.signed_editions.len() < EDITIONS_MAX {
                 let edition = batch.pop_if(|item| is_signed_edition(&item.payload));
                 self.signed_editions.extend(edition);

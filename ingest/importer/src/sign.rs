@@ -4,6 +4,7 @@
 use super::changed_answers::ImportedSubjects;
 use super::claim::{self, ImportLine};
 use super::compat::format_3::Corrections;
+use super::copy_gaps::CopyGaps;
 use super::counts::{SharedQuestions, SourceCounts};
 use super::edition::FileEdition;
 use super::identity::{IdentityChoice, SourceKey, source_key};
@@ -53,6 +54,7 @@ pub(super) struct LineSigner {
     pub(super) is_newest: bool,
     /// How many lines were left out because they have no value.
     pub(super) without_value: u64,
+    pub(super) copy_gaps: CopyGaps,
     /// Names of the unknown fields seen so far.
     pub(super) unread: BTreeSet<String>,
     /// Number of claims from each source.
@@ -92,6 +94,14 @@ impl LineSigner {
         let mut claim = match claim::parse(line).map_err(UnsentReason::Refused)? {
             ImportLine::Envelope => return Ok(self.as_it_stands(std::mem::take(line))),
             ImportLine::Fed(envelope) => return Ok(self.as_it_stands(envelope)),
+            ImportLine::Erased => {
+                self.copy_gaps.erased += 1;
+                return Ok(Vec::new());
+            }
+            ImportLine::Missing => {
+                self.copy_gaps.missing += 1;
+                return Ok(Vec::new());
+            }
             ImportLine::Nothing => return Ok(Vec::new()),
             ImportLine::Unsigned(claim) if claim.has_no_value() => {
                 self.without_value += 1;

@@ -140,6 +140,17 @@ impl SubjectScope {
         }
     }
 
+    /// Whether the two scopes have a subject in common.
+    pub fn meets(&self, other: &Self) -> bool {
+        let (Some(own), Some(others)) = (self.prefixes(), other.prefixes()) else {
+            return !self.is_empty() && !other.is_empty();
+        };
+        let covers = |outer: &[SubjectPrefix], inner: &[SubjectPrefix]| {
+            (outer.iter()).any(|one| inner.iter().any(|it| one.covers(it.as_str())))
+        };
+        covers(own, others) || covers(others, own)
+    }
+
     /// Whether this scope contains every subject of `other`.
     pub fn includes(&self, other: &Self) -> bool {
         let Some(own) = self.prefixes() else {

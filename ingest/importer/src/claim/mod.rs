@@ -29,6 +29,10 @@ pub enum ImportLine {
     Envelope,
     /// A signed record, extracted from the wrapper in which `feed` prints it.
     Fed(Vec<u8>),
+    /// A feed's word that a record was erased.
+    Erased,
+    /// A feed's word that no node can read a record.
+    Missing,
     /// A line of `feed` that holds no record, such as a cursor or a notice.
     Nothing,
     /// A claim that the import has to sign.
@@ -143,7 +147,9 @@ fn fed(fields: &JsonFields<'_>) -> Option<ImportLine> {
             let (_, record) = fields.0.iter().find(|(name, _)| name == "record")?;
             Some(ImportLine::Fed(record.get().as_bytes().to_vec()))
         }
-        ["cursor" | "erased" | "missing"] | ["detail", "notice"] => Some(ImportLine::Nothing),
+        ["erased"] => Some(ImportLine::Erased),
+        ["missing"] => Some(ImportLine::Missing),
+        ["cursor"] | ["detail", "notice"] => Some(ImportLine::Nothing),
         _ => None,
     }
 }

@@ -13,7 +13,9 @@ fn canonical_of(line: &str) -> Result<String, InputRefusal> {
         ImportLine::Fed(record) => {
             return Ok(format!("envelope {}", String::from_utf8(record).unwrap()));
         }
-        ImportLine::Nothing => return Ok("nothing".to_owned()),
+        ImportLine::Erased | ImportLine::Missing | ImportLine::Nothing => {
+            return Ok("nothing".to_owned());
+        }
     };
     let timestamp = claim.timestamp.unwrap_or(Timestamp::from_ms(1).unwrap());
     let defaults = KnownSources::default().defaults(&claim.source);

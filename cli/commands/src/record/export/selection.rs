@@ -238,7 +238,7 @@ impl<'a> PartSelection<'a> {
         match kind {
             RecordKind::Assertion | RecordKind::GoldStandard => false,
             RecordKind::Vote | RecordKind::Retraction | RecordKind::Embedding => {
-                judged.any(|id| self.has_id(id))
+                judged.any(|id| self.has_id(id) || self.cited.contains(id))
             }
             RecordKind::Source | RecordKind::Epoch | RecordKind::LearnedPart => {
                 let is_cited = |id: RecordId| self.cited.contains(&id.to_string());
