@@ -76,6 +76,8 @@ struct HtmlTable {
     cell: Option<(String, usize, usize)>,
     /// For each column, the text of a `rowspan` cell above and the number of rows it still covers.
     spanning: Vec<(String, usize)>,
+    /// The number of open `span` elements that are hidden, such as sort keys, or lie within one.
+    hidden_spans: usize,
 }
 
 impl HtmlTable {
@@ -92,6 +94,7 @@ impl HtmlTable {
                 self.cell = Some((String::new(), span(tag, "colspan"), span(tag, "rowspan")));
             }
             b"br" | b"p" | b"div" | b"li" => self.add_text(" "),
+            b"span" if self.hidden_spans > 0 || is_hidden(tag) => self.hidden_spans += 1,
             b"sup" => self.add_text("^"), // 10³ is not 103
             _ => {}
         }
@@ -99,12 +102,13 @@ impl HtmlTable {
     }
 
     fn add_text(&mut self, text: &str) {
-        if let Some((cell, ..)) = &mut self.cell {
+        if let Some((cell, ..)) = self.cell.as_mut().filter(|_| self.hidden_spans == 0) {
             cell.push_str(text);
         }
     }
 
     fn close_cell(&mut self, budget: &mut ReadBudget) -> Result<(), TableError> {
+        self.hidden_spans = 0;
         let Some((text, columns, rows)) = self.cell.take() else {
             return Ok(());
         };
@@ -163,6 +167,9 @@ fn tables(page: &str) -> Result<Vec<HtmlTable>, TableError> {
     let mut tokens = Tokenizer::new(page);
     while let Some(Ok(token)) = tokens.next() {
         match (token, open.last_mut()) {
+            (Token::StartTag(tag), _)
+                if tag.self_closing
+                    && matches!(tag.name.as_slice(), b"script" | b"style" | b"span") => {}
             (Token::StartTag(tag), _) if matches!(tag.name.as_slice(), b"script" | b"style") => {
                 tokens.set_state(State::ScriptData);
                 tokens.find(|token| matches!(token, Ok(Token::EndTag(_))));
@@ -178,6 +185,7 @@ fn tables(page: &str) -> Result<Vec<HtmlTable>, TableError> {
                     closed.extend(open.pop());
                 }
                 b"td" | b"th" | b"tr" => table.close_cell(&mut budget)?,
+                b"span" => table.hidden_spans = table.hidden_spans.saturating_sub(1),
                 _ => {}
             },
             (Token::String(text), Some(table)) => table.add_text(&String::from_utf8_lossy(&text)),
@@ -189,6 +197,14 @@ fn tables(page: &str) -> Result<Vec<HtmlTable>, TableError> {
         return Err(TableError::Malformed(why.to_owned()));
     }
     Ok(closed)
+}
+
+/// Whether an element's own attributes keep a browser from showing it.
+fn is_hidden(tag: &StartTag<()>) -> bool {
+    let style = tag.attributes.get(b"style".as_slice());
+    let style = style.map(|it| String::from_utf8_lossy(it).replace(' ', ""));
+    tag.attributes.contains_key(b"hidden".as_slice())
+        || style.is_some_and(|it| it.to_ascii_lowercase().contains("display:none"))
 }
 
 /// The number of columns or rows that a cell spans, by the attribute `name`.
