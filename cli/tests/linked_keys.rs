@@ -398,11 +398,10 @@ fn store_all(node: &NodeFolder, signer: &SigningKey, bodies: impl IntoIterator<I
 }
 
 #[test]
-fn a_dispute_is_mine_if_a_later_key_of_my_source_signed_a_side() {
+fn a_dispute_is_mine_if_another_key_of_my_source_signed_a_side() {
     let (node, _) = with_shop();
     let asked = node.run("identity join Shop --key-dir new");
     node.run(&format!("{} --key cat", printed(&asked, "succeed")));
-    node.run(&import(6, "new"));
     node.write("other.csv", "sku,price\na,11\n");
     node.run("import other.csv --subject p://{sku} --source Other --date 2025-06-01 --key-dir x");
     for form in ["--json", "--csv"] {

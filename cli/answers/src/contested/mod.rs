@@ -16,12 +16,14 @@ use crate::{AliasTerms, ComparisonTerms};
 use api_types::answer::{Answer, Conflict, Contested, Decimal};
 use comfy_table::{Cell, CellAlignment};
 use host::text_input::composed;
+use model::AgentId;
 use model::comparison::ConflictKind;
 use rows::ContestedRows;
 use serde_json::{Value, json};
+use signing::identities::{IdentityLookup, look_up};
 use signing::key_folder::KeyFolder;
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use stemedb_client::NodeClient;
 use terminal::console::{CommandConsole, TextTone, tell};
@@ -150,12 +152,12 @@ impl ContestedQuestion {
     }
 
     /// Whether any of these agents has a claim on the question.
-    fn has_any(&self, agents: &BTreeMap<String, String>) -> bool {
+    fn has_any(&self, agents: &BTreeSet<String>) -> bool {
         let values = self.answer.conflict.values.iter();
         let mut authors = values
             .flat_map(|value| &value.claims)
-            .flat_map(|claim| claim.authors.iter().chain(&claim.signed_by));
-        authors.any(|author| agents.contains_key(author))
+            .flat_map(|claim| &claim.authors);
+        authors.any(|author| agents.contains(author))
     }
 
     /// The node's answer, with its period if it has one.
@@ -201,11 +203,12 @@ impl ContestedCommand {
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let names = KeyFolder::new(keys, true).names();
+        let mine = self.own_sources(client, &names)?;
         if self.csv || self.out.is_some() {
             let mut survey = self.survey(client, vec![("open", "periods".to_owned())]);
-            return self.export(&mut survey, ShowOptions::new(console, names));
+            return self.export(&mut survey, mine.as_ref(), ShowOptions::new(console, names));
         }
-        let mut survey = self.ranking(client, &names);
+        let mut survey = self.ranking(client, mine.as_ref());
         let ContestedPage { top, count, cursor } = self.worst(&mut survey)?;
         let may_be_incomplete = std::mem::take(&mut survey.may_be_incomplete);
         survey.warnings().iter().for_each(tell);
@@ -308,7 +311,7 @@ impl ContestedCommand {
         keys: &Path,
     ) -> Result<ContestedListing, CommandFailure> {
         let names = KeyFolder::new(keys, true).names();
-        let mut survey = self.ranking(client, &names);
+        let mut survey = self.ranking(client, self.own_sources(client, &names)?.as_ref());
         let ContestedPage { top, count, cursor } = self.worst(&mut survey)?;
         Ok(ContestedListing {
             answers: top.into_iter().map(|it| it.answer).collect(),
@@ -349,19 +352,36 @@ impl ContestedCommand {
         self.valid_at.as_deref().filter(|time| *time != "any")
     }
 
-    /// Asks for each question in its worst period, the worst first. `names` holds this machine's
-    /// keys, for `--mine`.
+    /// For `--mine`, the keys among `names` and the identities that they belong to.
+    fn own_sources(
+        &self,
+        client: &NodeClient,
+        names: &BTreeMap<String, String>,
+    ) -> Result<Option<BTreeSet<String>>, CommandFailure> {
+        if !self.mine {
+            return Ok(None);
+        }
+        let mut sources = BTreeSet::from_iter(names.keys().cloned());
+        for key in names.keys() {
+            if let IdentityLookup::Found(found) = look_up(client, None, AgentId::from_hex(key))? {
+                sources.extend(found.identities.into_iter().map(|it| it.id));
+            }
+        }
+        Ok(Some(sources))
+    }
+
+    /// Asks for each question in its worst period, the worst first.
     fn ranking<'a>(
         &self,
         client: &'a NodeClient,
-        names: &BTreeMap<String, String>,
+        among: Option<&BTreeSet<String>>,
     ) -> QuestionSurvey<'a> {
         let mut terms = vec![
             ("open", "questions".to_owned()),
             ("ranked", "true".to_owned()),
         ];
-        if self.mine {
-            let beginnings = Vec::from_iter(names.keys().map(|key| format!("{key:.8}")));
+        if let Some(sources) = among {
+            let beginnings = Vec::from_iter(sources.iter().map(|key| format!("{key:.8}")));
             terms.push(("among", beginnings.join(".")));
         }
         self.survey(client, terms)
@@ -387,6 +407,7 @@ impl ContestedCommand {
     fn export(
         &self,
         survey: &mut QuestionSurvey<'_>,
+        among: Option<&BTreeSet<String>>,
         mut show: ShowOptions<'_, '_>,
     ) -> Result<(), CommandFailure> {
         let file = self
@@ -402,7 +423,7 @@ impl ContestedCommand {
             show.sources = std::mem::take(&mut survey.sources);
             show.agents = std::mem::take(&mut survey.agents);
             for conflict in answers.into_iter().filter_map(ContestedQuestion::of) {
-                if !self.mine || conflict.has_any(&show.names) {
+                if among.is_none_or(|sources| conflict.has_any(sources)) {
                     rows.push(&conflict, &show)?;
                 }
             }
