@@ -91,6 +91,9 @@ pub(super) fn forget(call: &ToolCall<'_>, given: &ToolArguments) -> Result<Strin
             &[forgotten(&done), left.unwrap_or_default()].concat(),
         )));
     }
+    if done.effect.leaves_values() {
+        return Err(CommandFailure::Refused(done.effect.explanation));
+    }
     let mut left = left?;
     if left.is_empty() {
         left = hints::for_miss(call, &act.subject, act.predicate.as_deref());

@@ -105,6 +105,9 @@ pub(super) fn show(
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
     if !act.kind.states() && done.retracted.is_empty() {
+        if done.effect.leaves_values() {
+            return Err(CommandFailure::Refused(harmless(&done.effect.explanation)));
+        }
         let named = [
             act.subject,
             act.predicate.unwrap_or_default(),
