@@ -6,11 +6,14 @@ use crate::settings::Settings;
 use std::ffi::OsString;
 use std::path::Path;
 use std::{fs, io};
+use storage::disk::Disk;
 
 /// The folder for the backups that a restore has fetched.
 pub(crate) const FETCHED_BACKUPS: &str = "restoring";
 /// The text file that says what an unattended restore lacked, until an operator deletes it.
 pub(crate) const RESTORE_GAPS: &str = "restore-gaps";
+/// The file with the high-water mark that this node was found to lack.
+pub(crate) const HIGH_WATER: &str = "high-water";
 /// The file that names work to do at the next start.
 pub(crate) const NEXT_START: &str = "next-start";
 /// The folder that holds the files of the previous node in this data folder.
@@ -28,9 +31,10 @@ const LASTING: [&str; 6] = [
 
 /// A node's files besides its log and index. The identity comes last, so that an interrupted
 /// deletion can be repeated.
-pub(crate) const NODE_FILES: [&str; 12] = [
+pub(crate) const NODE_FILES: [&str; 13] = [
     FETCHED_BACKUPS,
     RESTORE_GAPS,
+    HIGH_WATER,
     "ancestors",
     "audit",
     "crashes",
@@ -42,6 +46,13 @@ pub(crate) const NODE_FILES: [&str; 12] = [
     "cluster",
     node_transport::identity::FILE,
 ];
+
+/// The text of the file [`RESTORE_GAPS`], if it exists.
+pub(crate) fn restore_gaps(disk: &dyn Disk, data_dir: &Path) -> Option<String> {
+    const BYTES_MAX: u64 = 64 << 10;
+    let gaps = disk.read_small(&data_dir.join(RESTORE_GAPS), BYTES_MAX);
+    Some(String::from_utf8_lossy(&gaps.ok()?).trim().to_owned())
+}
 
 /// Deletes the log, the index and all other files of a stopped node.
 pub(crate) fn delete_node(settings: &Settings) -> io::Result<()> {

@@ -11,7 +11,7 @@ use crate::founding_file::load_rulings;
 use crate::membership::readiness::SupersededNode;
 use ::cluster::control::{
     ClusterMember, ClusterSettings as Founded, CommandOutcome, ControlCommand, ControlState,
-    FormatVersion, TimedRuling, VOTERS_MAX, VersionRange,
+    FormatVersion, HighWater, TimedRuling, VOTERS_MAX, VersionRange,
 };
 use ::cluster::findings::Code;
 use ::cluster::founding::FoundingList;
@@ -57,11 +57,15 @@ impl ConsensusMember {
             Ok(rulings) => rulings,
             Err(error) => return self.node.store.stop_for_good(&error),
         };
+        let kept = match self.lacking_mark(world.disk.as_ref(), data_dir) {
+            Ok(kept) => kept,
+            Err(error) => return self.node.store.stop_for_good(&error),
+        };
         let founding = belonging
             .founders()
             .map(|founders| (founders, rulings.as_deref()));
         loop {
-            let end = match self.begin_to_take_part(world, &settings).await {
+            let end = match self.begin_to_take_part(world, &settings, kept).await {
                 Ok(control) => {
                     lock(&self.control).replace(control.clone());
                     let end = self.take_part_in(&control, founding).await;
@@ -73,6 +77,14 @@ impl ConsensusMember {
                 }
                 Err(end) => end,
             };
+            if let Some(older) = causes(end.as_ref()).find_map(|cause| cause.downcast_ref())
+                && let Err(error) = self.keep_lacking_mark(world.disk.as_ref(), data_dir, older)
+            {
+                tracing::error!(
+                    error = &error as &dyn Error,
+                    "after a restart, this node may not know that its disk is an older copy"
+                );
+            }
             if is_lost(end.as_ref()) {
                 return self.bar(end.as_ref());
             }
@@ -92,13 +104,14 @@ impl ConsensusMember {
         &self,
         world: &World,
         settings: &RaftSettings,
+        kept: Option<HighWater>,
     ) -> Result<ControlPlane, ControlPlaneEnd> {
         let opened = OpenedControlLog::open(world, settings.clone())
             .await
             .map_err(end)?;
         self.note_undecided_entries(opened.kept());
         self.node.learn(Arc::new(opened.kept().state())); // the members to ask, and their addresses
-        self.must_be_newest(opened.kept().high_water())
+        self.must_be_newest(opened.kept().high_water(), kept)
             .await
             .map_err(end)?;
         opened
@@ -150,7 +163,8 @@ impl ConsensusMember {
                 .to_owned()
         };
         let why = format!(
-            "this node no longer participates in its cluster: {}; {way_out}",
+            "node {} no longer participates in its cluster: {}; {way_out}",
+            self.node.id,
             chain(end)
         );
         tracing::error!("{why}");

@@ -2,9 +2,12 @@
 //! high-water mark of its control log, see [`cluster::control::HighWater`].
 //!
 //! The check is made before the node takes part in Raft, and regularly while it does. A virtual
-//! machine may be rolled back while it runs, and a copy of the machine may run beside it.
+//! machine may be rolled back while it runs, and a copy of the machine may run beside it. The other
+//! members forget their marks when they restart, so a node keeps the mark that it lacks.
 
 use crate::consensus::ConsensusMember;
+use crate::data_folder::HIGH_WATER;
+use crate::founding_file::{self, KeptError};
 use ::cluster::NodeId;
 use ::cluster::control::{HighWater, SealedHighWater};
 use ::cluster::timing::{
@@ -15,7 +18,9 @@ use host::lock;
 use node_raft::ControlPlane;
 use node_transport::rpc::CallError;
 use proto::{CallRefusal, RaftKind, RaftReply, RaftRequest};
+use std::path::Path;
 use std::time::Duration;
+use storage::disk::Disk;
 
 /// The context for deriving the key with which a node seals the high-water mark of its control log.
 /// Frozen: other nodes keep the sealed marks.
@@ -42,6 +47,28 @@ pub(super) struct OlderDiskCopy {
 }
 
 impl ConsensusMember {
+    /// Writes the mark that this node's control log lacks into its data folder.
+    pub(super) fn keep_lacking_mark(
+        &self,
+        disk: &dyn Disk,
+        data_dir: &Path,
+        older: &OlderDiskCopy,
+    ) -> Result<(), KeptError> {
+        let sealed = older.before.seal(&self.high_water_secret).encode();
+        founding_file::write(disk, data_dir, HIGH_WATER, &sealed, true)
+    }
+
+    /// The mark that an earlier run found this node's control log to lack, if any.
+    pub(super) fn lacking_mark(
+        &self,
+        disk: &dyn Disk,
+        data_dir: &Path,
+    ) -> Result<Option<HighWater>, KeptError> {
+        let kept = founding_file::read(disk, data_dir, HIGH_WATER)?;
+        let sealed = kept.and_then(|bytes| SealedHighWater::decode(&bytes).ok());
+        Ok(sealed.and_then(|sealed| sealed.open(&self.high_water_secret)))
+    }
+
     /// Stores another node's high-water mark, and returns the highest one that the node ever sent.
     pub(super) fn keep_high_water(
         &self,
@@ -59,8 +86,13 @@ impl ConsensusMember {
     }
 
     /// Checks, before this node takes part in Raft, that its control log has everything that it
-    /// once reported.
-    pub(super) async fn must_be_newest(&self, now: HighWater) -> Result<(), OlderDiskCopy> {
+    /// once reported, and the `kept` mark.
+    pub(super) async fn must_be_newest(
+        &self,
+        now: HighWater,
+        kept: Option<HighWater>,
+    ) -> Result<(), OlderDiskCopy> {
+        check(vec![Ok(kept)], now)?;
         let until = self.node.now() + HIGH_WATER_WAIT_MAX.into();
         loop {
             let answers = self.send_high_water(now, self.keepers()).await;

@@ -98,6 +98,18 @@ impl StatusReporter {
         })
     }
 
+    /// The members that run, but report that another node must take their place.
+    pub(super) fn due_for_replacement(&self) -> BTreeSet<NodeId> {
+        let due = |facts: ClusterFacts<'_>| {
+            let reports = facts.members.values().filter_map(|it| it.said.as_ref());
+            let findings = reports.flat_map(|said| said.findings.iter().flatten());
+            let due = findings.filter(|it| it.is(Code::ReplacementDue));
+            due.filter_map(|it| it.node).collect()
+        };
+        let due = self.with_facts(&self.own_findings(), |_, findings| findings, due);
+        due.unwrap_or_default()
+    }
+
     fn judge(&self, of_whom: impl Fn(NodeId, Vec<Finding>) -> Vec<Finding>) -> NodeJudgement {
         let own = self.own_findings();
         let Some((mut findings, works)) = self.with_facts(&own, of_whom, findings::of_cluster)

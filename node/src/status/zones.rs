@@ -24,7 +24,7 @@ impl StatusReporter {
             },
         };
         let now = Survival {
-            alive: &(&members - &self.node.down()),
+            alive: &(&(&members - &self.node.down()) - &self.due_for_replacement()),
             ..whole
         };
         let remedy = |_| match whole.zone_risk() {

@@ -5,7 +5,7 @@
 //! missing, that tally is saved in the file `losses` until other nodes have sent them back, or an
 //! operator has accepted the loss. Anti-entropy does the fetching.
 
-use crate::data_folder::RESTORE_GAPS;
+use crate::data_folder::restore_gaps;
 use crate::founding_file::{self, KeptError};
 use crate::store::state::NodeState;
 use crate::store::tally::{RecordTally, TALLY_BYTES, TallyFile};
@@ -26,8 +26,6 @@ pub(crate) const FILE: &str = "losses";
 /// Maximum number of record-count snapshots kept to track losses. Further ones are merged into the
 /// newest.
 const TALLIES_MAX: usize = 16;
-/// The size limit of the file that describes an incomplete restore.
-const RESTORE_GAPS_BYTES_MAX: u64 = 64 << 10;
 /// Missing records are overdue once none has come back for this long. After a start, the first
 /// comparison with other owners takes some seconds.
 const OVERDUE_AFTER: Millis = Millis(10_000);
@@ -183,13 +181,9 @@ impl LossWatch {
 
     /// Reports an incomplete restore for as long as its file exists.
     fn report_restore_gaps(&mut self) {
-        let file = self.data_dir.join(RESTORE_GAPS);
-        let gaps = self.disk.read_small(&file, RESTORE_GAPS_BYTES_MAX).ok();
+        let gaps = restore_gaps(self.disk.as_ref(), &self.data_dir);
         self.may_have_restore_gaps = gaps.is_some();
-        let what = gaps.map(|gaps| {
-            let gaps = String::from_utf8_lossy(&gaps);
-            format!("it was restored from incomplete backups: {}", gaps.trim())
-        });
+        let what = gaps.map(|gaps| format!("it was restored from incomplete backups: {gaps}"));
         self.state.notice(Code::RestoreIncomplete, what);
     }
 

@@ -50,20 +50,11 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     run.pass(RESTORING)?;
     run.cluster.put_back(node, copy);
     run.cluster.start(node);
-    until_found(
-        run,
-        "the node says that it has to be replaced",
-        NOTICED_MAX,
-        |run| {
-            let answer = run.ask(node, HttpRequest::get("/v1/ready"))?;
-            let said = answer.map_or_else(|lost| lost.to_string(), |answer| answer.text());
-            Ok(if said.contains(&format!("stemedb node replace {old}")) {
-                Ok(())
-            } else {
-                Err(said)
-            })
-        },
-    )?;
+    until_noticed(run, node, &old)?;
+    // The other members forget their marks.
+    (0..3).for_each(|node| run.cluster.kill(node));
+    (0..3).for_each(|node| run.cluster.start(node));
+    until_noticed(run, node, &old)?;
     run.cluster.start(3);
     let new = name_of(run, 3)?;
     let stay = run.staying();
@@ -75,4 +66,14 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     run.welcome(3);
     let here = run.staying();
     until_settled(run, &here)
+}
+
+fn until_noticed(run: &mut SimRun, node: usize, name: &str) -> Result<(), RunFailure> {
+    let what = "the node says that it has to be replaced";
+    until_found(run, what, NOTICED_MAX, |run| {
+        let answer = run.ask(node, HttpRequest::get("/v1/ready"))?;
+        let said = answer.map_or_else(|lost| lost.to_string(), |answer| answer.text());
+        let is_noticed = said.contains(&format!("stemedb node replace {name}"));
+        Ok(is_noticed.then_some(()).ok_or(said))
+    })
 }
