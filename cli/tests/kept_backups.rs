@@ -7,10 +7,11 @@ use crate::support::{NodeServer, claim, client, get, key, post, program, release
 use api_types::json::envelope_json;
 use serde_json::Value;
 use std::fs;
+use std::io::{BufRead as _, BufReader};
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 use tempfile::TempDir;
 
 const EVERY: &str = "STEMEDB_BACKUP_EVERY_MS";
@@ -169,6 +170,11 @@ fn partitions_that_only_nodes_without_backups_own_are_reported_everywhere() {
     assert!(said.starts_with("✗ the restore is incomplete"), "{said}");
     assert!(said.contains(gap) && !said.contains("all writes"), "{said}");
     assert!((1..30).contains(&site.claims_in("some").len()));
+    let again = BackupSite::new();
+    fs::rename(site.path("some"), again.path("node")).unwrap();
+    done(&again.serve(&[]), &["backup"]);
+    let (code, said) = again.restore("less", &[]);
+    assert!(code == 4 && said.contains("was itself restored"), "{said}");
 
     // Two of three nodes have a copy of every partition.
     cluster.terminate(1);
@@ -295,7 +301,7 @@ fn the_backups_of_a_removed_node_expire_only_while_the_members_have_all_records(
     let settings = [(EVERY, "1h"), ("STEMEDB_BACKUP_KEEP_DAYS", "0")];
     let mut cluster = site.cluster(&program(), &settings);
     write(cluster.clients[0].url(), 0..10);
-    cluster.done(2, &["backup"]);
+    (0..3).for_each(|node| drop(cluster.done(node, &["backup"])));
     let removed = name_of(&cluster.clients[2]);
     cluster.kill(2);
     until("the node is removed", || {
@@ -306,7 +312,8 @@ fn the_backups_of_a_removed_node_expire_only_while_the_members_have_all_records(
     let is_kept = || fs::read_dir(&folder).is_ok_and(|mut names| names.next().is_some());
 
     // A node removes what has expired at the first backup after its start.
-    cluster.kill(1);
+    (0..2).for_each(|node| cluster.kill(node));
+    cluster.run(0);
     until("the first member is alone", || {
         let glance = cluster.glance(0)?;
         (glance["nodes_up"] == 1)
@@ -390,10 +397,10 @@ fn a_pin_lacks_what_was_erased_in_the_cluster_that_was_restored_from_it() {
     successor.terminate();
     fs::remove_dir_all(site.path("node")).unwrap();
     let (_, said) = site.restore("node", &["--pin", "kept"]);
-    assert!(!said.contains("have both replaced"), "{said}");
+    assert!(!said.contains("have each replaced"), "{said}");
     done(&site.serve(&[]), &["backup"]);
     let (_, said) = site.restore("third", &["--pin", "kept"]);
-    assert!(said.contains("have both replaced this one"), "{said}");
+    assert!(said.contains("have each replaced this one"), "{said}");
 }
 
 /// Pins six claims, then replaces the node by one that is restored to the time of the first three.
@@ -439,7 +446,9 @@ fn a_listed_time_restores_its_own_cluster_and_a_time_alone_names_the_earlier_one
     done(&successor, &["backup"]);
     let (_, listed) = site.run(&["backup", "list", "--from"]);
     let words = Vec::from_iter(listed.split_whitespace());
-    let options = words.windows(4).filter(|words| words[0] == "--cluster");
+    let options = words
+        .windows(4)
+        .filter(|words| words[0] == "--cluster" && words[2] == "--until");
     let options = Vec::from_iter(options);
     let mut counts = Vec::new();
     for (number, options) in options.iter().enumerate() {
@@ -468,6 +477,104 @@ fn a_pin_has_the_access_keys_of_the_cluster_that_was_restored_from_it() {
     let (status, _) = get(&client(), &format!("{}/v1/records", restored.url));
     assert_eq!(status, 401);
     done(&restored, &["key", "list", "--access-key", &root]);
+}
+
+#[test]
+fn a_key_stays_revoked_in_the_backups_of_a_node_that_went_back_in_time() {
+    let site = BackupSite::new();
+    let server = site.serve(&[]);
+    let [root, bob] = ["root.key", "bob.key"].map(|name| site.path(name));
+    let mut first_key = Command::new(program());
+    first_key.args(["--admin-url", &server.admin_url, "key", "add", "root"]);
+    first_key.args(["--root", "--out", &root]);
+    first_key.env("STEMEDB_DATA_DIR", site.path("node"));
+    assert!(first_key.output().unwrap().status.success());
+    let as_root = |server: &NodeServer, words: &[&str]| {
+        done(server, &[words, &["--access-key", &root]].concat())
+    };
+    as_root(
+        &server,
+        &["key", "add", "bob", "--read", "*", "--out", &bob],
+    );
+    server.terminate();
+    let mut copy = Command::new("cp");
+    copy.args(["-a", &site.path("node"), &site.path("older")]);
+    assert!(copy.status().unwrap().success());
+    let server = site.serve(&[]);
+    as_root(&server, &["key", "remove", "bob"]);
+    as_root(&server, &["backup"]);
+    server.terminate();
+
+    fs::remove_dir_all(site.path("node")).unwrap();
+    fs::rename(site.path("older"), site.path("node")).unwrap();
+    as_root(&site.serve(&[]), &["backup"]);
+    assert_eq!(site.restore("restored", &[]).0, 0);
+    let restored = NodeServer::start(site.path("restored").as_ref(), &[]);
+    let listed = as_root(&restored, &["key", "list"]);
+    assert!(listed.contains("revoked"), "{listed}");
+}
+
+#[test]
+fn a_pin_has_a_write_with_a_stamp_that_is_ahead_after_a_restart() {
+    let site = BackupSite::new();
+    let server = site.serve(&[]);
+    write(&server.url, 0..1);
+    done(&server, &["backup"]);
+    write(&server.url, 1..2);
+    server.kill();
+    let server = site.serve(&[]);
+    write(&server.url, 2..3);
+    assert_eq!(site.run(&["backup", "pin", "kept", "--from"]).0, 0);
+    write(&server.url, 3..4);
+    let (_, metrics) = get(&client(), &format!("{}/metrics", server.admin_url));
+    assert!(metrics.contains("\nstemedb_backup_age_seconds "));
+    done(&server, &["backup"]);
+    assert_eq!(site.restore("kept", &["--pin", "kept"]).0, 0);
+    assert_eq!(site.claims_in("kept"), [0, 1, 2]);
+}
+
+#[test]
+fn a_pin_is_incomplete_if_backups_stopped_between_its_two_snapshots() {
+    let site = BackupSite::new();
+    let mut cluster = site.cluster(program().as_ref(), &[(EVERY, "1h")]);
+    (0..3).for_each(|node| drop(cluster.done(node, &["backup"])));
+    for node in [1, 2] {
+        cluster.terminate(node);
+        cluster.set(node, "STEMEDB_BACKUP_ADDRESS", "");
+        cluster.run(node);
+        until("the node is back", || cluster.whole());
+    }
+    write(cluster.clients[0].url(), 0..30);
+    assert_eq!(site.run(&["backup", "pin", "kept", "--from"]).0, 0);
+    cluster.done(0, &["backup"]);
+    let (_, said) = site.run(&["backup", "list", "--from"]);
+    let pin = said.lines().find(|line| line.contains("--pin kept"));
+    assert!(pin.unwrap().contains("incomplete"), "{said}");
+    assert_eq!(site.restore("kept", &["--pin", "kept"]).0, 4);
+}
+
+#[test]
+fn an_erasure_names_the_backup_whose_key_is_gone() {
+    let site = BackupSite::new();
+    let serve_with = |name: &str| {
+        let file = site.path(name);
+        stemedb(&["cluster", "keygen", "--backup", "--out", &file]);
+        let server = site.serve(&["--backup-key-file", &file]);
+        let ids = write(&server.url, 0..1);
+        done(&server, &["backup"]);
+        (server, ids)
+    };
+    serve_with("lost.key").0.terminate();
+    let (server, ids) = serve_with("new.key");
+    let mut erase = Command::new(program());
+    erase.args(["--url", &server.url, "--admin-url", &server.admin_url]);
+    erase.args(["record", "erase", &ids[0], "--yes", "--backups"]);
+    let mut erase = erase.stderr(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(erase.stderr.take().unwrap()).lines();
+    let is_named = lines.any(|line| line.unwrap().contains("cannot leave the backups"));
+    erase.kill().unwrap();
+    erase.wait().unwrap();
+    assert!(is_named);
 }
 
 #[test]
@@ -530,6 +637,13 @@ fn a_pin_among_several_clusters_is_removed_only_by_naming_its_cluster() {
     assert_eq!(code, 3, "{said}");
     let (code, said) = site.restore("earlier", &["--cluster", id]);
     assert!(code == 0 && said.contains("erasures and revoked"), "{said}");
+    let (_, said) = site.run(&["backup", "list", "--from"]);
+    assert!(
+        said.contains(&format!("--cluster {id} --pin keep")),
+        "{said}"
+    );
+    let unnamed = ["backup", "unpin", "keep", "--cluster", "", "--from"];
+    assert_eq!(site.run(&unnamed).0, 2);
     let named = ["backup", "unpin", "keep", "--cluster", id, "--from"];
     assert_eq!(site.run(&named).0, 0);
 }

@@ -3,6 +3,7 @@
 use crate::node_failure;
 use crate::restore::{moment, time};
 use api_types::admin::BackupSummary;
+use clap::builder::NonEmptyStringValueParser;
 use model::Stamp;
 use node::serve::{BackupLocation, BackupPin, RestorePoint};
 use serde_json::json;
@@ -12,6 +13,7 @@ use stemedb_client::typed::understood;
 use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, harmless};
+use terminal::waiting::WaitNotice;
 
 /// Backs up the new part of a node's log now, or works on the backups that exist.
 #[derive(Clone, Debug, clap::Args)]
@@ -58,7 +60,7 @@ pub struct PinFlags {
     #[command(flatten)]
     location: LocationFlags,
     /// The id of the cluster, or a prefix of it, if the location holds backups of several
-    #[arg(long, value_name = "ID")]
+    #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new())]
     cluster: Option<String>,
 }
 
@@ -94,6 +96,7 @@ impl StoredBackups {
     ///
     /// [`CommandFailure`] if the location cannot be used, or the pin or cluster is not clear.
     pub fn run(&self, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
+        let _notice = WaitNotice::start("the backup location");
         match self {
             Self::List(location) => {
                 let points = location.open()?.points().map_err(node_failure)?;
@@ -194,12 +197,12 @@ fn list(points: &[RestorePoint], console: &mut CommandConsole<'_>) -> std::io::R
     console.line(console.paint(TextTone::Dim, hint))
 }
 
-/// The table's row for a point. `cluster` is given if a time alone does not select the point.
+/// The table's row for a point. `cluster` is given if the location has several.
 fn row(point: &RestorePoint, cluster: Option<&str>) -> [String; 4] {
-    let option = match (&point.pin, cluster) {
-        (Some(name), _) => format!("--pin {}", harmless(name)),
-        (None, Some(id)) => format!("--cluster {} --until {}", harmless(id), point.at_ms),
-        (None, None) => format!("--until {}", point.at_ms),
+    let cluster = cluster.map_or_else(String::new, |id| format!("--cluster {} ", harmless(id)));
+    let option = match &point.pin {
+        Some(name) => format!("{cluster}--pin {}", harmless(name)),
+        None => format!("{cluster}--until {}", point.at_ms),
     };
     let partitions = match point.partitions_not_backed_up {
         None => "unknown".to_owned(),

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{LazyLock, Mutex};
 use std::time::Duration;
 use stemedb_client::ClientNotice;
@@ -47,6 +48,29 @@ fn is_news(notice: &ClientNotice) -> bool {
 /// Prints "Waiting for `what`", unless that was printed in the last ten seconds.
 pub fn tell_of_wait(what: impl Display) {
     tell_sparingly(format_args!("Waiting for {what}"));
+}
+
+/// Says every ten seconds what a blocking call waits for, until it is dropped.
+#[derive(Debug)]
+pub struct WaitNotice {
+    _until_dropped: mpsc::Sender<()>,
+}
+
+impl WaitNotice {
+    /// Begins to wait for `what`.
+    pub fn start(what: &'static str) -> Self {
+        let (sender, dropped) = mpsc::channel();
+        let tell = move || {
+            while dropped.recv_timeout(REPEAT_AFTER) == Err(RecvTimeoutError::Timeout) {
+                tell_of_wait(what);
+            }
+        };
+        // Without a thread, the command only waits in silence.
+        std::thread::Builder::new().spawn(tell).ok();
+        Self {
+            _until_dropped: sender,
+        }
+    }
 }
 
 /// Prints a notice, unless it was printed in the last ten seconds.

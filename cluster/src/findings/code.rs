@@ -140,6 +140,11 @@ codes! {
         "reads and writes; the node uploads the affected objects again",
         "stop whatever deletes the objects, such as a bucket's expiry rule: \
          docs/runbooks/disaster-recovery.md";
+    /// The node cannot remove erased records from its backups.
+    BackupErasureFailed: "backup_erasure_failed", Disk, NeedsAttention,
+        "reads, writes and backups; older backups still hold erased records",
+        "add the missing key to `backup.key_file`, or delete the snapshot that cannot be read: \
+         docs/reference/backups.md";
     /// The newest backups of other members are not in this node's backup location.
     BackupsElsewhere: "backups_elsewhere", Disk, Note,
         "everything; a restore needs the folders of all nodes in one location",

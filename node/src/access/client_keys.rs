@@ -11,7 +11,7 @@ use api_types::access::{ClientKey, IssuedKey, JOB_NAME, KeyId, KeyScope, Machine
 use api_types::admin::OperatorRuling;
 use host::lock;
 use model::Stamp;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 /// Name prefix of the control-plane entries that hold access keys.
@@ -105,6 +105,25 @@ fn keys(state: &ControlState) -> Vec<ClientKey> {
         key.ok()
     };
     state.entries(ENTRIES).filter_map(read).collect()
+}
+
+/// Revokes those keys among `entries` that are revoked among the `earlier` ones. A node that was
+/// put back from an older copy of its data folder has forgotten that.
+pub(crate) fn keep_revocations(
+    entries: &mut BTreeMap<String, Vec<u8>>,
+    earlier: &BTreeMap<String, Vec<u8>>,
+) {
+    let is_revoked = |value: &[u8]| {
+        serde_json::from_slice(value).is_ok_and(|key: ClientKey| key.revoked_at.is_some())
+    };
+    for (name, before) in earlier.iter().filter(|(name, _)| name.starts_with(ENTRIES)) {
+        if let Some(now) = entries.get_mut(name).filter(|now| *now != before)
+            && is_revoked(before)
+            && !is_revoked(now)
+        {
+            now.clone_from(before);
+        }
+    }
 }
 
 fn entry(id: &str) -> String {

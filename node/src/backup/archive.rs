@@ -11,6 +11,7 @@ use super::older_members::RecordCounts;
 use super::retention::{DAY_MS, expired_nodes};
 use super::writer::{BackupWriter, ClusterContents, NodeContents, WriterSetup};
 use super::{Ancestor, BackupKeys, BackupPin, BackupRepository, ControlCopy, RepositoryError};
+use crate::data_folder::restore_gaps;
 use crate::private_files;
 use crate::store::local::LocalStore;
 use ::cluster::NodeId;
@@ -70,6 +71,7 @@ pub(crate) struct BackupTerms {
     pub(crate) keep_days: u64,
     /// The clusters that this node was restored from.
     pub(crate) ancestors: Vec<Ancestor>,
+    pub(crate) data_dir: PathBuf,
 }
 
 /// Tells a node's backups what the node knows of those of the other members.
@@ -113,8 +115,6 @@ struct BackupTask {
     backup_at: Duration,
     check_at: Duration,
     tidy_at: Duration,
-    /// Whether the node had no records at its start.
-    began_empty: bool,
     has_pins: bool,
     erase_in_pins_at: Duration,
     /// How many records the node had erased when it last removed them from pinned backups.
@@ -124,13 +124,13 @@ struct BackupTask {
 /// Makes backups until the node stops: at regular intervals, and on request.
 pub(crate) async fn run(backups: NodeBackups, mut orders: mpsc::Receiver<BackupOrder>) {
     let now = backups.world.clock.monotonic();
+    let began_empty = backups.local.reader().counts().records() == 0;
     let mut task = BackupTask {
         writer: None,
         neighbours: BackupNeighbours::default(),
         backup_at: now + backups.terms.every,
         check_at: now + RETRY_AFTER,
         tidy_at: now,
-        began_empty: backups.local.reader().counts().records() == 0,
         has_pins: false,
         erase_in_pins_at: now,
         erased_in_pins: 0,
@@ -155,7 +155,7 @@ pub(crate) async fn run(backups: NodeBackups, mut orders: mpsc::Receiver<BackupO
                 match std::mem::replace(&mut version, activated) {
                     // The pin of an activation needs every node's records up to now.
                     Some(_) => task.backup_at = Duration::ZERO,
-                    None if task.began_empty => {}
+                    None if began_empty => {}
                     // A backup may be overdue, and the node may not run for long.
                     None => task.check_at = Duration::ZERO,
                 }
@@ -216,7 +216,11 @@ impl BackupTask {
     async fn erase(&mut self, node: NodeId, erased: Arc<ErasedFrames>) -> Result<(), String> {
         let writer = self.up_to_date().await?;
         let erased = writer.erase(&node.to_string(), erased).await;
-        erased.map_err(|error| chain(&error))
+        let erased = erased.map_err(|error| chain(&error));
+        let what = erased.as_ref().err();
+        let what = what.map(|why| format!("erased records cannot leave the backups: {why}"));
+        (self.backups.local.state).notice(Code::BackupErasureFailed, what);
+        erased
     }
 
     /// Removes erased records from this node's backups, if that is due because of a pin. So they
@@ -287,9 +291,13 @@ impl BackupTask {
             Some(writer) => writer,
             none => {
                 let writer = none.insert(backups.open().await?);
-                self.backup_at = self
-                    .backup_at
-                    .min(now + backups.time_until_due(writer, self.began_empty));
+                if let Some(taken_at_ms) = writer.newest_at_ms() {
+                    // A restart must not postpone the next backup.
+                    let age_ms = backups.world.clock.wall_ms().saturating_sub(taken_at_ms);
+                    let left = (backups.terms.every).saturating_sub(Duration::from_millis(age_ms));
+                    self.backup_at = self.backup_at.min(now + left);
+                    backups.local.metrics().backed_up(taken_at_ms);
+                }
                 writer
             }
         };
@@ -312,7 +320,9 @@ impl BackupTask {
         let what = self.neighbours.finding(&backups.terms.address);
         backups.local.state.notice(Code::BackupsElsewhere, what);
         backups.report_loss(writer);
-        if !is_ordered && now < self.backup_at && !writer.is_urgent() {
+        let needs_first =
+            writer.newest_at_ms().is_none() && backups.local.reader().counts().records() > 0;
+        if !is_ordered && now < self.backup_at && !writer.is_urgent() && !needs_first {
             return Ok(None);
         }
         let tidies = now >= self.tidy_at;
@@ -374,18 +384,6 @@ impl NodeBackups {
         Ok(writer)
     }
 
-    /// How long after a start the next backup is due. A restart must not postpone it.
-    fn time_until_due(&self, writer: &BackupWriter, began_empty: bool) -> Duration {
-        let Some(taken_at_ms) = writer.newest_at_ms() else {
-            return match began_empty {
-                true => self.terms.every,
-                false => Duration::ZERO,
-            };
-        };
-        let age_ms = self.world.clock.wall_ms().saturating_sub(taken_at_ms);
-        (self.terms.every).saturating_sub(Duration::from_millis(age_ms))
-    }
-
     /// Captures the node's current contents, including every record that it has acknowledged.
     async fn contents(&self) -> Result<NodeContents, RepositoryError> {
         let taken_at_ms = self.world.clock.wall_ms();
@@ -413,6 +411,7 @@ impl NodeBackups {
                 not_backed_up: self.coverage.homes_not_backed_up(),
                 tallies,
                 others: self.coverage.reported_backups(),
+                restore_gaps: restore_gaps(self.world.disk.as_ref(), &self.terms.data_dir),
             }),
             backed_up: self.coverage.homes_backed_up(),
         });

@@ -59,11 +59,6 @@ impl FoundBackup {
             problem: None,
         }
     }
-
-    /// The backup's name on the command line: `NODE/SNAPSHOT`.
-    pub(crate) fn path(&self) -> String {
-        format!("{}/{}", self.node, self.name)
-    }
 }
 
 impl ChosenBackups {

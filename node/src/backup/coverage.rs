@@ -25,6 +25,8 @@ pub(crate) enum BackupGap {
     Records(u64),
     /// A backup that was made after the restored one cannot be read, for this reason.
     LaterBackup(String),
+    /// The cluster was itself restored from backups with these gaps.
+    EarlierRestore(String),
 }
 
 /// Returns all that is missing from `backups`, one for each node, whose segments are in `survey`.
@@ -41,7 +43,9 @@ pub(super) fn gaps<'b>(
     };
     let missing = missing_records(&backups, survey);
     let records = (missing > 0).then_some(BackupGap::Records(missing));
-    coverage.into_iter().chain(records).collect()
+    let earlier = (backups.iter()).filter_map(|it| it.note.as_ref()?.restore_gaps.clone());
+    let earlier = earlier.map(BackupGap::EarlierRestore);
+    coverage.into_iter().chain(records).chain(earlier).collect()
 }
 
 /// The partitions that no current snapshot holds, or that a later snapshot knew to have no backup.
@@ -141,6 +145,10 @@ impl fmt::Display for BackupGap {
                 f,
                 "at least {count} records have no intact copy in any backup"
             ),
+            Self::EarlierRestore(gaps) => write!(
+                f,
+                "the cluster was itself restored from incomplete backups ({gaps})"
+            ),
             Self::LaterBackup(why) => write!(
                 f,
                 "a later backup cannot be read, so records that were erased since may be back: \
@@ -169,6 +177,7 @@ mod tests {
                 not_backed_up: set(not_backed_up),
                 tallies: Vec::new(),
                 others: BTreeMap::new(),
+                restore_gaps: None,
             }),
             ..of_earlier_release(node, at_ms)
         }

@@ -29,6 +29,8 @@ pub(crate) struct SnapshotNote {
     /// The backups that the other members have reported. A location that lacks one of them has an
     /// outdated backup of that member.
     pub(crate) others: BackupTimes,
+    /// The gaps of the backups that the node was restored from, until an operator dismisses them.
+    pub(crate) restore_gaps: Option<String>,
 }
 
 /// The encoded form of a note. Sets have a bit for each partition, and tallies a count.
@@ -39,6 +41,7 @@ struct NoteWire {
     not_backed_up: Vec<u8>,
     tallies: Vec<TallyWire>,
     others: BackupTimes,
+    restore_gaps: Option<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -66,6 +69,7 @@ impl SnapshotNote {
             not_backed_up: bits_of(self.not_backed_up),
             tallies: self.tallies.iter().map(tally).collect(),
             others: self.others.clone(),
+            restore_gaps: self.restore_gaps.clone(),
         };
         postcard::to_allocvec(&wire).unwrap_or_else(|_| unreachable!("all its lengths are known"))
     }
@@ -83,6 +87,7 @@ impl SnapshotNote {
             not_backed_up: set_of(&wire.not_backed_up),
             tallies: wire.tallies.into_iter().map(tally).collect(),
             others: wire.others,
+            restore_gaps: wire.restore_gaps,
         })
     }
 }
@@ -113,11 +118,12 @@ fn a_note_reads_back_for_its_own_node_only() {
             counts: [(home(1), 300), (Home::GLOBAL, 2)].into(),
         }],
         others: [("b".to_owned(), 9)].into(),
+        restore_gaps: Some("g".to_owned()),
     };
     let bytes = note.encode("a");
     assert_eq!(bytes[..5], [1, b'a', 33, 0b1, 0b10]);
     assert_eq!(bytes[70..78], [1, 7, 0x81, 2, 0, 0xac, 2, 0]);
-    assert!(bytes.ends_with(&[1, 1, b'b', 9]));
+    assert!(bytes.ends_with(&[1, 1, b'b', 9, 1, 1, b'g']));
     assert_eq!(SnapshotNote::decode(&bytes, "b"), None);
     assert_eq!(SnapshotNote::decode(&bytes, "a"), Some(note));
 }

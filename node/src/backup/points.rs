@@ -86,17 +86,20 @@ async fn point_at(
     at_ms: u64,
     pin: Option<String>,
 ) -> Result<RestorePoint, RepositoryError> {
-    let mut backups = Vec::new();
+    let (mut snapshots, mut judged) = (Vec::new(), Vec::new());
     for (node, names) in names {
         let nearest = NearestSnapshots::at(at_ms, names);
         let had_left = nearest.after.is_none() && cluster.has_removed(node);
-        if let Some(name) = nearest.before.filter(|_| !had_left) {
+        let before = nearest.before.filter(|_| !had_left);
+        snapshots.extend(before.map(|name| format!("{node}/{name}")));
+        // The last writes of a pin are in the next snapshot, which also knows of nodes that joined.
+        if let Some(name) = nearest.after.filter(|_| pin.is_some()).or(before) {
             let root = match repository.root(node, name).await {
                 Err(error) if !error.is_lasting() => return Err(error),
                 root => root.unwrap_or_default(),
             };
-            backups.push(FoundBackup {
-                is_newest: nearest.after.is_none(),
+            judged.push(FoundBackup {
+                is_newest: names.last() == Some(name),
                 ..FoundBackup::of(node, name, root)
             });
         }
@@ -106,13 +109,13 @@ async fn point_at(
     let members = members.filter(|it| !cluster.has_removed(&it.node));
     let oldest_ms = members.clone().map(|it| it.head.taken_at_ms).min();
     let uncovered = uncovered_homes(&Vec::from_iter(members)).filter(HomeSet::is_empty);
-    let uncovered = uncovered.or_else(|| uncovered_homes(&Vec::from_iter(&backups)));
+    let uncovered = uncovered.or_else(|| uncovered_homes(&Vec::from_iter(&judged)));
     Ok(RestorePoint {
         cluster: cluster.cluster.clone(),
         at_ms,
         has_writes_until_ms: oldest_ms.filter(|ms| pin.is_some() && *ms < at_ms),
         pin,
-        snapshots: backups.iter().map(FoundBackup::path).collect(),
+        snapshots,
         partitions_not_backed_up: uncovered.map(|homes| homes.iter().count()),
     })
 }

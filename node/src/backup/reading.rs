@@ -119,22 +119,32 @@ pub(crate) async fn read_backups(
     Ok(reading)
 }
 
-/// The gaps of the chosen snapshots. There are none if later ones are restored too, and complete.
+/// The gaps of the chosen snapshots. If later ones are restored too, the next one of each node is
+/// judged instead: it has the last writes, and knows of nodes that joined. There are no gaps if the
+/// newest ones are complete.
 fn judge(
     chosen: &ChosenBackups,
     further: &FurtherBackups,
     survey: &BackupSurvey,
 ) -> Vec<BackupGap> {
-    let cluster = chosen.control.cluster.as_ref();
-    let mut found = gaps(&chosen.backups, cluster, survey);
-    if !found.is_empty() && further.later_use == SegmentUse::Records {
-        let all = chosen.backups.iter().chain(&further.later);
-        let newest = BTreeMap::from_iter(all.map(|backup| (&backup.node, backup)));
-        if gaps(newest.into_values(), cluster, survey).is_empty() {
-            found.clear();
-        }
+    let is_restored = further.later_use == SegmentUse::Records;
+    let later = further.later.iter();
+    let later = Vec::from_iter(later.filter(|it| is_restored && it.problem.is_none()));
+    // Of several snapshots of a node, the last in the list counts.
+    let gaps_with = |later: Vec<&FoundBackup>| {
+        let all = chosen.backups.iter().chain(later);
+        let by_node = BTreeMap::from_iter(all.map(|backup| (&backup.node, backup)));
+        gaps(
+            by_node.into_values(),
+            chosen.control.cluster.as_ref(),
+            survey,
+        )
+    };
+    let found = gaps_with(later.iter().rev().copied().collect());
+    match found.is_empty() || gaps_with(later).is_empty() {
+        true => Vec::new(),
+        false => found,
     }
-    found
 }
 
 struct BackupReader<'r> {

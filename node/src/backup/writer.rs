@@ -14,6 +14,7 @@ use super::rescue::{OwedRecords, RecordHolder, RecordRescue, is_branch};
 use super::retention::{kept, kept_for_ms, sweep, taken_at};
 use super::snapshot::{LogBranch, SnapshotHead};
 use super::{BackupRepository, BackupSnapshot, ControlCopy, RepositoryError, SnapshotFile};
+use crate::access::client_keys::keep_revocations;
 use crate::store::blocking_pool::BlockingPool;
 use crate::store::tally::RecordTally;
 use host::clock::NodeClock;
@@ -389,6 +390,9 @@ impl BackupWriter {
         };
         let cluster = contents.cluster.or_else(|| self.newest.as_ref().map(last));
         let mut cluster = cluster.unwrap_or_default();
+        if let Some(newest) = &self.newest {
+            keep_revocations(&mut cluster.control.entries, &newest.control.entries);
+        }
         // What a member has reported still holds while it is down.
         let earlier = self.newest.as_ref().and_then(|newest| newest.note.as_ref());
         if let (Some(note), Some(copy)) = (&mut cluster.note, &cluster.control.cluster) {

@@ -6,8 +6,10 @@ use crate::backup::verify::{VerifyReport, verify};
 use crate::backup::{BackupKeys, BackupPin, BackupRepository, RepositoryError};
 use crate::failure::NodeFailure;
 use host::chain;
+use model::clock::CEILING_RESERVE_MS_MAX;
 use node_world::World;
 use std::path::Path;
+use std::time::Duration;
 use tokio::runtime::Runtime;
 
 /// A folder or bucket with backups, opened by a command. Its calls block.
@@ -82,9 +84,16 @@ impl BackupLocation {
         cluster: Option<&str>,
         at_ms: Option<u64>,
     ) -> Result<(BackupPin, RestorePoint), NodeFailure> {
-        let now_ms = self.world.clock.wall_ms();
-        let pinned = points::pin(&self.repository, name, cluster, at_ms, now_ms);
-        Ok(self.runtime.block_on(pinned)?)
+        // After a restart, a node's stamps are ahead of the clock. So the present is pinned a
+        // little ahead, and the call returns once that time has passed.
+        let lead_ms = at_ms.map_or(CEILING_RESERVE_MS_MAX, |_| 0);
+        let now_ms = self.world.clock.wall_ms() + lead_ms;
+        self.runtime.block_on(async {
+            let pinned = points::pin(&self.repository, name, cluster, at_ms, now_ms).await?;
+            let left_ms = (now_ms + 1).saturating_sub(self.world.clock.wall_ms());
+            tokio::time::sleep(Duration::from_millis(left_ms)).await;
+            Ok(pinned)
+        })
     }
 
     /// Removes a pin, so that its snapshots expire.

@@ -650,6 +650,7 @@ fn backup_terms(settings: &Settings, world: &World) -> Result<Option<BackupTerms
         every: Duration::from_millis(settings.backup_every_ms),
         keep_days: settings.backup_keep_days,
         ancestors: crate::founding_file::load_ancestors(disk, &settings.data_dir)?,
+        data_dir: settings.data_dir.clone(),
     }))
 }
 

@@ -77,6 +77,11 @@ const SEGMENT_BYTES_FIRST: u32 = 2 << 20;
 /// A new segment is this many times shorter than the log before it, which bounds the share of the
 /// disk that is preallocated.
 const LOG_BYTES_PER_SEGMENT_BYTE: u64 = 16;
+
+/// An upper bound on the space that a log of this size allocates for its next segment.
+pub fn estimate_segment_bytes(log_bytes: u64) -> u64 {
+    (log_bytes / LOG_BYTES_PER_SEGMENT_BYTE).max(SEGMENT_BYTES_FIRST.into())
+}
 /// The bytes of a segment that the frames of its first batch cannot use.
 const SEGMENT_OVERHEAD: u32 = SEGMENT_HEADER + BATCH_HEADER + writer::RESERVE + 8;
 
@@ -117,8 +122,8 @@ impl LogSettings {
 
     /// The length of the segment that follows `log_bytes` of log.
     pub(crate) fn segment_bytes_after(&self, log_bytes: u64) -> u32 {
-        let share = u32::try_from(log_bytes / LOG_BYTES_PER_SEGMENT_BYTE).unwrap_or(u32::MAX);
-        share.max(SEGMENT_BYTES_FIRST).min(self.segment_bytes_max)
+        let bytes = u32::try_from(estimate_segment_bytes(log_bytes)).unwrap_or(u32::MAX);
+        bytes.min(self.segment_bytes_max)
     }
 
     /// The longest frame that fits in a segment.

@@ -61,6 +61,7 @@ async fn back_up_on(
     let mut contents = contents(log);
     contents.taken_at_ms = day * DAY_MS;
     contents.cluster.as_mut().unwrap().note = Some(SnapshotNote {
+        restore_gaps: None,
         held,
         not_backed_up: HomeSet::NONE,
         tallies: vec![RecordTally {

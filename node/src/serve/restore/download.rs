@@ -10,6 +10,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use storage::disk::Disk;
+use storage::log::estimate_segment_bytes;
 use storage::space::{DiskReserve, DiskWork, SpaceShortage, estimate_index_bytes};
 
 /// The space that a new node's control log takes.
@@ -59,9 +60,10 @@ impl<'a> SegmentDownload<'a> {
         let bytes: u64 = chosen.backups.iter().map(|backup| backup.bytes).sum();
         let records: u64 = chosen.backups.iter().map(|it| it.head.records).sum();
         let index_bytes = EMPTY_INDEX_BYTES + estimate_index_bytes(records / copies);
+        let log_bytes = bytes / copies + estimate_segment_bytes(bytes / copies);
         let needs = [
             (settings.data_dir.clone(), bytes + CONTROL_BYTES),
-            (settings.wal_folder(), bytes / copies),
+            (settings.wal_folder(), log_bytes),
             (settings.db_folder(), index_bytes),
         ];
         // Folders on disks of the same size are taken to share one disk.

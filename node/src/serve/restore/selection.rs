@@ -93,10 +93,12 @@ fn take_access_keys(chosen: &mut ChosenBackups, successors: &[FoundBackup]) -> O
     chosen.control_at_ms = latest.control_at_ms;
     let ancestors = &latest.control.ancestors;
     clusters.retain(|other| ancestors.iter().all(|it| it.cluster != other.cluster));
-    let (latest, other) = (latest.cluster?, clusters.pop()?.cluster?);
+    let others = Vec::from_iter(clusters.into_iter().filter_map(|it| it.cluster));
+    let latest = latest.cluster.filter(|_| !others.is_empty())?;
     Some(format!(
-        "clusters {other} and {latest} have both replaced this one. The access keys are those of \
-         {latest}: revoke again what only {other} has revoked"
+        "clusters {} and {latest} have each replaced this one. The access keys are those of \
+         {latest}: revoke again what only another of them has revoked",
+        others.join(", ")
     ))
 }
 

@@ -329,8 +329,9 @@ fn until_done(
 fn obstacles(admin: &NodeClient) -> Vec<String> {
     let status = get::<StatusReport>(admin, "/v1/admin/status");
     let findings = status.ok().and_then(|it| it.findings).unwrap_or_default();
-    let is_obstacle =
-        |it: &&ReportedFinding| ["space_lacking", "backup_failed"].contains(&it.code.as_str());
+    let is_obstacle = |it: &&ReportedFinding| {
+        ["space_lacking", "backup_failed", "backup_erasure_failed"].contains(&it.code.as_str())
+    };
     let line = |it: &ReportedFinding| {
         let node = it.node_id.as_ref()?;
         Some(harmless(&format!("node {node}: {}", it.what)))
