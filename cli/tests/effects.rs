@@ -463,3 +463,13 @@ fn revoking_the_last_active_key_says_that_the_retired_ones_return() {
     let warned = node.warns(&format!("identity revoke {key} --key cat"));
     assert!(warned.contains("become active again"), "{warned}");
 }
+
+#[test]
+fn a_count_says_that_it_includes_a_row_whose_period_is_over() {
+    let node = node_with_keys();
+    node.run("assert hr://1 away true --valid-to 2020-01-01 --key tom");
+    node.run("assert hr://2 away true --key tom");
+    let count = "show table --where away=true --count";
+    says(&node, count, &["rows\n2", "includes 1 row with a period"]);
+    assert_eq!(node.prints(&format!("{count} --valid-at now")), "rows\n1\n");
+}

@@ -285,6 +285,8 @@ export interface Cell {
 /** The most frequent values come first. */
 export interface RowCounts {
   rows: number;
+  /** How many of these rows have a period, which may be over. */
+  dated?: number;
   groups: { value: string | number | boolean | null; unit?: string; rows: number }[];
   groups_left_out: number;
 }

@@ -8,12 +8,12 @@
 //!
 //! A key may also read the sources of the agents that belong to it.
 
+use super::extract_names::every_claim;
 use super::guard::GuardedDatabase;
 use super::ring::KeyGrant;
-use crate::database::{ClaimFilter, CountPlan, QueryPlan, QuestionSelection, ValidAt};
+use crate::database::{ClaimFilter, CountPlan, QuestionSelection};
 use crate::problem::RequestFault;
 use api_types::access::{KeyId, SubjectScope};
-use model::lens::Rule;
 use model::record::Subject;
 use model::search::{ClaimSearch, CountedField};
 use model::{AgentId, RecordId};
@@ -103,29 +103,24 @@ impl GuardedDatabase<'_> {
         within: &SubjectScope,
         counts: impl Fn(&Subject) -> bool,
     ) -> Result<Option<bool>, RequestFault> {
-        let mut after = None;
+        let selection = QuestionSelection {
+            within: within.clone(),
+            ..QuestionSelection::default()
+        };
+        let citing = ClaimFilter {
+            source: Some(source),
+            agent,
+            ..ClaimFilter::default()
+        };
+        let mut plan = every_claim(&selection, citing);
+        plan.limit = QUESTIONS_A_PAGE;
         for _ in 0..PAGES_MAX {
-            let plan = QueryPlan {
-                selection: QuestionSelection {
-                    within: within.clone(),
-                    ..QuestionSelection::default()
-                },
-                filter: ClaimFilter {
-                    source: Some(source),
-                    agent,
-                    ..ClaimFilter::default()
-                },
-                valid_at: ValidAt::Any,
-                limit: QUESTIONS_A_PAGE,
-                after,
-                ..QueryPlan::every(Rule::None.into())
-            };
-            let page = self.database.query(plan).await?;
+            let page = self.database.query(plan.clone()).await?;
             if (page.answers.iter()).any(|answer| counts(&answer.question.subject)) {
                 return Ok(Some(true));
             }
-            after = page.next;
-            if after.is_none() {
+            plan.after = page.next;
+            if plan.after.is_none() {
                 return Ok(Some(false));
             }
         }

@@ -57,12 +57,14 @@ pub(super) fn table(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String
 /// Adds up the counts of requests for disjoint subjects.
 fn count(call: &ToolCall<'_>, parts: &[RequestTerms]) -> Result<String, CommandFailure> {
     let mut rows = 0;
+    let mut dated = 0;
     let mut left_out = 0;
     let mut groups = Vec::<(String, u64)>::new();
     let mut all = TableMeta::default();
     for terms in parts {
         let RowCountAnswer { result, meta } = call.client.count_rows(terms)?;
         rows += result.rows;
+        dated += result.dated.unwrap_or(0);
         left_out += result.groups_left_out as u64;
         all.append(meta);
         for group in &result.groups {
@@ -82,6 +84,13 @@ fn count(call: &ToolCall<'_>, parts: &[RequestTerms]) -> Result<String, CommandF
             .map(|(shown, rows)| format!("{shown}: {}", grouped(*rows))),
     );
     lines.extend((left_out > 0).then(|| format!("and {}", counted(left_out, "other value"))));
+    lines.extend((dated > 0).then(|| {
+        format!(
+            "This includes {} with a period, which may be over. valid_at \"now\" counts what holds \
+             today.",
+            counted(dated, "row")
+        )
+    }));
     Ok(noted(lines, &all))
 }
 

@@ -91,14 +91,6 @@ pub fn signing_message(id: RecordId) -> [u8; 48] {
     message
 }
 
-/// Chooses between two valid signature lists for one id. Every node keeps the bytewise smaller.
-///
-/// Both have one signature per author, in the order of the authors, so neither is a prefix of the
-/// other.
-pub fn kept_signatures<'a>(a: &'a [Signature], b: &'a [Signature]) -> &'a [Signature] {
-    if b < a { b } else { a }
-}
-
 /// BLAKE3-256 of the concatenated signatures, as used in Merkle leaves and `erased` frames.
 pub fn signatures_digest(signatures: &[Signature]) -> [u8; 32] {
     let mut hasher = blake3::Hasher::new();
@@ -116,10 +108,8 @@ fn the_signed_message_is_the_tag_and_the_id() {
 }
 
 #[test]
-fn the_smaller_list_of_signatures_is_kept_whatever_the_order() {
+fn other_signatures_have_another_digest() {
     let small = [Signature([1; 64]), Signature([9; 64])];
     let large = [Signature([2; 64]), Signature([0; 64])];
-    assert_eq!(kept_signatures(&small, &large), small);
-    assert_eq!(kept_signatures(&large, &small), small);
     assert_ne!(signatures_digest(&small), signatures_digest(&large));
 }

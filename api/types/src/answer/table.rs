@@ -162,6 +162,10 @@ pub struct RowCountAnswer {
 pub struct RowCounts {
     /// How many rows meet the conditions.
     pub rows: u64,
+    /// How many of these rows have a period, which may be over; absent if none has.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub dated: Option<u64>,
     /// With `group`, the row count for each value, most frequent first. A row with a list counts
     /// once for each of its values.
     pub groups: Vec<RowGroup>,

@@ -87,6 +87,13 @@ impl TableCommand {
             let answer = client.count_rows(&terms)?;
             self.must_be_merged(&answer.meta)?;
             warnings(&answer.meta).iter().for_each(tell);
+            if let Some(dated) = answer.result.dated.filter(|_| self.rows.valid_at.is_none()) {
+                tell(format_args!(
+                    "the count includes {} with a period, which may be over; `--valid-at now` \
+                     counts what holds today",
+                    counted(dated, "row")
+                ));
+            }
             return self.write(counts(answer, group.as_deref()), format, console);
         }
         let spool = RowSpool::of(client.table_replies(&terms, self.limit))?;

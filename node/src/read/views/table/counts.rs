@@ -38,10 +38,11 @@ pub(crate) async fn count_rows(
         groups: BTreeMap::new(),
         bytes: 0,
     };
-    let mut rows = 0;
+    let (mut rows, mut dated) = (0, 0);
     while let Some(stretch) = walk.next().await? {
         walk.note(&stretch);
         rows += stretch.rows.len() as u64;
+        dated += stretch.rows.iter().filter(|it| it.period.is_some()).count() as u64;
         if let Some(column) = column {
             stretch
                 .rows
@@ -68,6 +69,7 @@ pub(crate) async fn count_rows(
     Ok((
         RowCounts {
             rows,
+            dated: Some(dated).filter(|rows| *rows > 0),
             groups,
             groups_left_out,
         },
