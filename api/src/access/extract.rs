@@ -9,6 +9,7 @@ use crate::database::{
     ClaimFilter, Database, IdentityPlan, ImportsPlan, QuestionSelection, ReadError, RecordError,
 };
 use api_types::access::SubjectScope;
+use api_types::answer::ImportShare;
 use model::canonical::{canonical_bytes, id_of};
 use model::editions::EditionId;
 use model::record::{
@@ -76,6 +77,9 @@ impl Extract {
         let signers = body.authors().as_slice();
         let retracted = unless_unavailable(retracted_by(self.database.as_ref(), body).await)?;
         let body = retracted.as_ref().unwrap_or(body);
+        if retracted.is_some() && !self.may_judge(signers, body).await? {
+            return Ok(false);
+        }
         let is_listed = self.selection.within.lists(body);
         let prefixes = if let Some(edition) = body.view::<TableEdition>() {
             edition.prefixes
@@ -91,16 +95,16 @@ impl Extract {
         } else if let Some(list) = body.view::<ImportedRecords>() {
             return Ok(is_listed && self.selection.meets_table(&list.prefixes));
         } else if let RecordBody::Source(_) = body {
-            return Ok(retracted.is_some()
-                && (!self.is_confined() || self.is_own_source(body).await?)
-                && self.may_judge(signers, body).await?);
+            return Ok(
+                retracted.is_some() && (!self.is_confined() || self.is_own_source(body).await?)
+            );
         } else {
-            return Ok(self.applies(body) && self.may_judge(signers, body).await?);
+            return Ok(self.applies(body));
         };
         match body.authors().as_slice() {
             _ if !self.selection.meets_table(&prefixes) => Ok(false),
             _ if self.selection.within.contains_table(&prefixes) => Ok(true),
-            [source] => self.may_show(ClaimName::Key(*source)).await,
+            [key] => self.may_show_source(*key).await,
             _ => Ok(false),
         }
     }
@@ -161,16 +165,20 @@ impl Extract {
     ) -> Result<bool, ReadError> {
         let authors = record.authors().as_slice();
         for key in keys {
-            if authors.contains(key) {
-                return Ok(true);
-            }
-            let page = self.database.identities(IdentityPlan::of_key(*key)).await?;
-            let mut linked = page.identities.iter().flat_map(|it| &it.keys);
-            if linked.any(|(key, _)| authors.contains(key)) {
+            if authors.contains(key)
+                || (self.keys_of(*key).await?.iter()).any(|it| authors.contains(it))
+            {
                 return Ok(true);
             }
         }
         Ok(false)
+    }
+
+    /// The key, and the others of its identity.
+    async fn keys_of(&self, key: AgentId) -> Result<BTreeSet<AgentId>, ReadError> {
+        let page = self.database.identities(IdentityPlan::of_key(key)).await?;
+        let linked = page.identities.iter().flat_map(|it| &it.keys);
+        Ok(linked.map(|(key, _)| *key).chain([key]).collect())
     }
 
     /// The prefixes of an import's edition, where none stands for all subjects. `None` if the
@@ -195,15 +203,47 @@ impl Extract {
         Ok(!self.is_confined() || self.names.has(database, &self.selection, name).await?)
     }
 
-    /// Whether an author of a source record cites it in a selected claim. Anybody can cite any id.
-    pub(super) async fn is_own_source(&mut self, source: &RecordBody) -> Result<bool, ReadError> {
-        for author in source.authors().as_slice() {
-            if !self.may_show(ClaimName::Key(*author)).await? {
+    /// Like [`Self::may_show`], for any key of the identity of `key`.
+    async fn may_show_source(&mut self, key: AgentId) -> Result<bool, ReadError> {
+        for key in self.keys_of(key).await? {
+            if self.may_show(ClaimName::Key(key)).await? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Whether one of the latest editions of `author` meets the selection, and cites `source`.
+    async fn is_in_edition(&self, source: RecordId, author: AgentId) -> Result<bool, ReadError> {
+        for share in latest_imports(self.database.as_ref(), author).await? {
+            let Some(id) = share.edition.as_deref().and_then(RecordId::from_hex) else {
                 continue;
+            };
+            let stored = if_stored(self.database.record(id, None).await)?;
+            let edition = stored.and_then(|it| it.envelope.body().view::<TableEdition>());
+            if edition.is_some_and(|it| {
+                it.source_hash == Some(source) && self.selection.meets_table(&it.prefixes)
+            }) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Whether an author of a source record cites it in a selected claim or edition. Anybody can
+    /// cite any id.
+    pub(super) async fn is_own_source(&mut self, source: &RecordBody) -> Result<bool, ReadError> {
+        let id = id_of(&canonical_bytes(source));
+        for author in source.authors().as_slice() {
+            if !self.may_show_source(*author).await? {
+                continue;
+            }
+            if self.is_in_edition(id, *author).await? {
+                return Ok(true);
             }
             let citing = ClaimFilter {
                 agent: Some(*author),
-                source: Some(id_of(&canonical_bytes(source))),
+                source: Some(id),
                 ..ClaimFilter::default()
             };
             let mut plan = every_claim(&self.selection, citing);
@@ -220,6 +260,21 @@ impl Extract {
         }
         Ok(false)
     }
+}
+
+/// The shares that the source of `key` has in its latest imports.
+pub(super) async fn latest_imports(
+    database: &dyn Database,
+    key: AgentId,
+) -> Result<Vec<ImportShare>, ReadError> {
+    const IMPORTS_MAX: usize = 100;
+    let plan = ImportsPlan {
+        agent: Some(key),
+        limit: IMPORTS_MAX,
+        ..ImportsPlan::default()
+    };
+    let listed = database.imports(plan).await?.imports;
+    Ok(listed.into_iter().flat_map(|it| it.sources).collect())
 }
 
 /// The record that a retraction without a subject withdraws or restores. `None` if `body` is no

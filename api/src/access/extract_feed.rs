@@ -4,11 +4,11 @@
 //! before its first citation, or a key link before the source's first readable claim. So each
 //! record follows the earlier records that it needs, unless this stream has sent them already.
 
-use super::extract::{Extract, if_stored, unless_unavailable};
+use super::extract::{Extract, if_stored, latest_imports, unless_unavailable};
 use super::extract_names::{ExtractNames, edition_of};
 use crate::database::{
     ClaimFilter, CountPlan, Database, DatabaseFuture, Feed, FeedError, FeedItem, FeedPlan,
-    FeedRecord, FeedStart, IdentityPlan, ImportsPlan, ReadError, StoredEnvelope,
+    FeedRecord, FeedStart, IdentityPlan, ReadError, StoredEnvelope,
 };
 use model::canonical::{canonical_bytes, id_of};
 use model::editions::EditionId;
@@ -27,8 +27,6 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 const ATTEMPTS_MAX: u32 = 30;
 /// A feed that has remembered this many lookups or records forgets them, and may send some again.
 const REMEMBERED_MAX: usize = 10_000;
-/// The import of a claim is looked for among this many of its source's latest imports.
-const IMPORTS_MAX: usize = 100;
 
 /// An earlier record, or a group of them, without which a copy may give other answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -193,7 +191,10 @@ impl ExtractSubscriber {
             Prerequisite::Source(id, author) => (id, author, RecordKind::Source),
             Prerequisite::Import(id, author) => (id, author, RecordKind::Import),
             Prerequisite::ImportOf(edition, author) => {
-                let Some(id) = import_of(database, edition, author).await? else {
+                let shares = latest_imports(database, author).await?;
+                let mut ids = shares.iter().filter_map(|it| RecordId::from_hex(&it.id));
+                let Some(id) = ids.find(|id| EditionId::of(*id, edition.sequence) == edition)
+                else {
                     return Ok(Vec::new());
                 };
                 (id, author, RecordKind::Import)
@@ -267,23 +268,6 @@ impl fmt::Debug for ExtractFeed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.candidates.fmt(f)
     }
-}
-
-/// The id of the import by which the source of `author` began an edition.
-async fn import_of(
-    database: &dyn Database,
-    edition: EditionId,
-    author: AgentId,
-) -> Result<Option<RecordId>, ReadError> {
-    let plan = ImportsPlan {
-        agent: Some(author),
-        limit: IMPORTS_MAX,
-        ..ImportsPlan::default()
-    };
-    let listed = database.imports(plan).await?.imports;
-    let shares = listed.iter().flat_map(|it| &it.sources);
-    let mut ids = shares.filter_map(|it| RecordId::from_hex(&it.id));
-    Ok(ids.find(|id| EditionId::of(*id, edition.sequence) == edition))
 }
 
 /// The links about all keys of the identity of `author` that were accepted up to `until`.
