@@ -124,7 +124,8 @@ fn the_largest_table_of_a_page_is_read_with_its_spans() {
     let page = "<!DOCTYPE html><script>'<table>'</script><table><tr><td>a<tr><td>b</table>\
         <svg><style/></svg>\
         <TABLE><tr><th>name<th>land<th>size<tr><td>K&ouml;ln<td rowspan=2><a title='>'>DE</a>\
-        <td><span style='display: none'>70<span>0</span>1</span><span>1</span>\
+        <td><span style='display: none'>70<span>0</span>1</span>\
+        <span style='display:none;display:inline'>1</span>\
         <tr><td>Bonn &alpha; &x;<td>10<sup>3</sup></TABLE>";
     let expected = json!([{"name": "Köln", "land": "DE", "size": "1"},
         {"name": "Bonn α &x;", "land": "DE", "size": "10^3"}]);

@@ -76,8 +76,8 @@ struct HtmlTable {
     cell: Option<(String, usize, usize)>,
     /// For each column, the text of a `rowspan` cell above and the number of rows it still covers.
     spanning: Vec<(String, usize)>,
-    /// The number of open `span` elements that are hidden, such as sort keys, or lie within one.
-    hidden_spans: usize,
+    /// How many open `span` and `div` elements are hidden, as sort keys are, or lie within one.
+    hidden: usize,
 }
 
 impl HtmlTable {
@@ -93,8 +93,8 @@ impl HtmlTable {
                 self.rows.extend(self.rows.is_empty().then(Vec::new));
                 self.cell = Some((String::new(), span(tag, "colspan"), span(tag, "rowspan")));
             }
+            b"span" | b"div" if self.hidden > 0 || is_hidden(tag) => self.hidden += 1,
             b"br" | b"p" | b"div" | b"li" => self.add_text(" "),
-            b"span" if self.hidden_spans > 0 || is_hidden(tag) => self.hidden_spans += 1,
             b"sup" => self.add_text("^"), // 10³ is not 103
             _ => {}
         }
@@ -102,13 +102,13 @@ impl HtmlTable {
     }
 
     fn add_text(&mut self, text: &str) {
-        if let Some((cell, ..)) = self.cell.as_mut().filter(|_| self.hidden_spans == 0) {
+        if let Some((cell, ..)) = self.cell.as_mut().filter(|_| self.hidden == 0) {
             cell.push_str(text);
         }
     }
 
     fn close_cell(&mut self, budget: &mut ReadBudget) -> Result<(), TableError> {
-        self.hidden_spans = 0;
+        self.hidden = 0;
         let Some((text, columns, rows)) = self.cell.take() else {
             return Ok(());
         };
@@ -185,7 +185,7 @@ fn tables(page: &str) -> Result<Vec<HtmlTable>, TableError> {
                     closed.extend(open.pop());
                 }
                 b"td" | b"th" | b"tr" => table.close_cell(&mut budget)?,
-                b"span" => table.hidden_spans = table.hidden_spans.saturating_sub(1),
+                b"span" | b"div" => table.hidden = table.hidden.saturating_sub(1),
                 _ => {}
             },
             (Token::String(text), Some(table)) => table.add_text(&String::from_utf8_lossy(&text)),
@@ -202,9 +202,15 @@ fn tables(page: &str) -> Result<Vec<HtmlTable>, TableError> {
 /// Whether an element's own attributes keep a browser from showing it.
 fn is_hidden(tag: &StartTag<()>) -> bool {
     let style = tag.attributes.get(b"style".as_slice());
-    let style = style.map(|it| String::from_utf8_lossy(it).replace(' ', ""));
+    let style = style.map_or_else(String::new, |it| String::from_utf8_lossy(it).to_lowercase());
+    let is_set = |property: &str, value: &str| {
+        let mut declarations = style.split(';').filter_map(|it| it.split_once(':'));
+        let last = declarations.rfind(|(name, _)| name.trim() == property);
+        last.is_some_and(|(_, set)| set.trim().starts_with(value))
+    };
     tag.attributes.contains_key(b"hidden".as_slice())
-        || style.is_some_and(|it| it.to_ascii_lowercase().contains("display:none"))
+        || is_set("display", "none")
+        || is_set("visibility", "hidden")
 }
 
 /// The number of columns or rows that a cell spans, by the attribute `name`.
