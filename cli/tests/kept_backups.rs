@@ -172,9 +172,15 @@ fn partitions_that_only_nodes_without_backups_own_are_reported_everywhere() {
     assert!((1..30).contains(&site.claims_in("some").len()));
     let again = BackupSite::new();
     fs::rename(site.path("some"), again.path("node")).unwrap();
-    done(&again.serve(&[]), &["backup"]);
-    let (code, said) = again.restore("less", &[]);
+    let restored = again.serve(&[]);
+    done(&restored, &["backup"]);
+    assert_eq!(again.run(&["backup", "pin", "less", "--from"]).0, 0);
+    done(&restored, &["backup"]);
+    fs::remove_file(again.path("node/restore-gaps")).unwrap();
+    done(&restored, &["backup"]);
+    let (code, said) = again.restore("less", &["--pin", "less"]);
     assert!(code == 4 && said.contains("was itself restored"), "{said}");
+    assert_eq!(again.restore("dismissed", &[]).0, 0);
 
     // Two of three nodes have a copy of every partition.
     cluster.terminate(1);

@@ -22,7 +22,7 @@ pub struct RestorePoint {
     /// The last snapshot of each node up to that time, as `NODE/SNAPSHOT`.
     pub snapshots: Vec<String>,
     /// How many partitions no owner has backed up, then or since; `None` if the snapshots do not
-    /// say.
+    /// say, or if their cluster comes from an incomplete restore.
     pub partitions_not_backed_up: Option<usize>,
     /// If a member has made no backup since a pin's time: until when the pin has all writes, in
     /// Unix milliseconds.
@@ -107,9 +107,12 @@ async fn point_at(
     // A restore also reads the later backups, which have the records of the earlier ones.
     let members = cluster.backups.iter();
     let members = members.filter(|it| !cluster.has_removed(&it.node));
-    let oldest_ms = members.clone().map(|it| it.head.taken_at_ms).min();
+    let readable = members.clone().filter(|it| it.head.taken_at_ms > 0);
+    let oldest_ms = readable.map(|it| it.head.taken_at_ms).min();
     let uncovered = uncovered_homes(&Vec::from_iter(members)).filter(HomeSet::is_empty);
     let uncovered = uncovered.or_else(|| uncovered_homes(&Vec::from_iter(&judged)));
+    let mut notes = judged.iter().filter_map(|it| it.note.as_ref());
+    let uncovered = uncovered.filter(|_| notes.all(|note| note.restore_gaps.is_none()));
     Ok(RestorePoint {
         cluster: cluster.cluster.clone(),
         at_ms,

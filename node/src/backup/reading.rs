@@ -120,8 +120,8 @@ pub(crate) async fn read_backups(
 }
 
 /// The gaps of the chosen snapshots. If later ones are restored too, the next one of each node is
-/// judged instead: it has the last writes, and knows of nodes that joined. There are no gaps if the
-/// newest ones are complete.
+/// judged instead: it has the last writes, and knows of nodes that joined. The newest ones can
+/// make up for what it lacks.
 fn judge(
     chosen: &ChosenBackups,
     further: &FurtherBackups,
@@ -140,11 +140,12 @@ fn judge(
             survey,
         )
     };
-    let found = gaps_with(later.iter().rev().copied().collect());
-    match found.is_empty() || gaps_with(later).is_empty() {
-        true => Vec::new(),
-        false => found,
+    let mut found = gaps_with(later.iter().rev().copied().collect());
+    if gaps_with(later).is_empty() {
+        // Records that were imported to fill such a gap are later than the restored time.
+        found.retain(|gap| matches!(gap, BackupGap::EarlierRestore(_)));
     }
+    found
 }
 
 struct BackupReader<'r> {

@@ -50,6 +50,9 @@ impl ConsensusMember {
         if let MembershipChange::Replace { old, .. } = change {
             self.must_hide_no_loss(NodeId(old.0))?;
         }
+        if let MembershipChange::Drain(node) = change {
+            self.must_hide_no_restore_gaps(NodeId(node.0))?;
+        }
         let command = self.command(change).await?;
         let mut state = self.node.control_state();
         if let ControlCommand::Activate(version) = command

@@ -27,6 +27,23 @@ impl ConsensusMember {
         }
     }
 
+    /// Refuses to drain the member that reports an incomplete restore, since no other knows of it.
+    pub(super) fn must_hide_no_restore_gaps(&self, node: NodeId) -> Result<(), ChangeError> {
+        const CODE: Code = Code::RestoreIncomplete;
+        let has_gaps = match node == self.node.id {
+            true => (self.node.store.facts().noticed.iter()).any(|(it, _)| *it == CODE),
+            false => (self.node.reports).last_says(node, |report| has_finding(report, CODE)),
+        };
+        match has_gaps {
+            false => Ok(()),
+            true => Err(ChangeError::Refused(format!(
+                "node {node} was restored from incomplete backups, and draining it would hide \
+                 that. First {}",
+                CODE.remedy()
+            ))),
+        }
+    }
+
     /// Records the operator's acceptance that the records now known to be lost are gone; later
     /// losses are not covered. Returns the accepted losses.
     ///
