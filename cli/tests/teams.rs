@@ -591,3 +591,35 @@ fn a_teams_feed_has_the_definitions_of_its_curators_and_no_import_of_another_tea
     let is_theirs = |line: &&String| line.contains("layoffs") || line.contains("of-ab");
     assert_eq!(before.iter().find(is_theirs), None);
 }
+
+#[test]
+fn a_teams_feed_has_the_withdrawal_of_a_source_that_only_an_edition_cites() {
+    let node = SharedNode::start();
+    node.done(
+        "root",
+        "key create copy --read hr://a --feed --out copy.key",
+    );
+    let write = |name: &str, text: &str| std::fs::write(node.folder.path().join(name), text);
+    write("prices.csv", "id,price\ntea,6\n").unwrap();
+    for month in [1, 3] {
+        write(
+            "s.toml",
+            &format!("[Shop]\nurl = 'https://example.org/{month}'\n"),
+        )
+        .unwrap();
+        let terms = format!("--source Shop --sources s.toml --date 2026-0{month}-01");
+        node.done(
+            "a",
+            &format!("import prices.csv --subject hr://a/{{id}} {terms}"),
+        );
+    }
+    let records = fed_records(&node, "copy");
+    let edition = records.iter().rfind(|it| it["kind"] == "table_edition");
+    let source = edition.unwrap()["source_hash"].as_str().unwrap();
+    let curator = node.id("root", "keygen");
+    node.done("root", &format!("agent curator add {curator}"));
+    let file = node.folder.path().join("agents-root/default.key");
+    let reply = node.retract("root", NamedKey::read(&file).unwrap(), source, None);
+    assert!(reply.is_success());
+    assert_eq!(fed_records(&node, "copy").last().unwrap()["target"], source);
+}

@@ -216,7 +216,7 @@ impl Extract {
     /// Whether one of the latest editions of `author` meets the selection, and cites `source`.
     async fn is_in_edition(&self, source: RecordId, author: AgentId) -> Result<bool, ReadError> {
         for share in latest_imports(self.database.as_ref(), author).await? {
-            let Some(id) = share.edition.as_deref().and_then(RecordId::from_hex) else {
+            let Some(id) = share.edition_record else {
                 continue;
             };
             let stored = if_stored(self.database.record(id, None).await)?;

@@ -1,5 +1,6 @@
 //! The responses of `GET /v1/imports` and `GET /v1/imports/next`.
 
+use model::RecordId;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -115,6 +116,9 @@ pub struct ImportShare {
     pub keys: Vec<String>,
     /// The id of the edition; null if the share is migrated.
     pub edition: Option<String>,
+    /// The id of a `table_edition` record of the share. Only the node uses it.
+    #[serde(skip)]
+    pub edition_record: Option<RecordId>,
     /// The name of the table; null if the share is unfinished or migrated.
     pub table: Option<String>,
     /// The id of the edition that this one follows; null for a table's first edition.

@@ -248,6 +248,7 @@ impl VisibleImports<'_> {
                     follows,
                     signed,
                 } => {
+                    shown.edition_record = Some(ending.id);
                     shown.table = Some(table.clone());
                     shown.follows = follows.map(|it| it.to_string());
                     shown.signed = *signed;
