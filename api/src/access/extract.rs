@@ -57,8 +57,8 @@ impl Extract {
     pub(super) async fn has(&mut self, body: &RecordBody) -> Result<bool, ReadError> {
         let belongs = self.selection.is_about(body)
             || (self.selection.may_rest_on(body) && Box::pin(self.rests_on(body)).await?);
-        if belongs && self.is_confined() {
-            self.names.note(body);
+        if let Some(claim) = body.assertion().filter(|_| belongs && self.is_confined()) {
+            self.names.note(claim);
         }
         Ok(belongs)
     }
@@ -71,8 +71,8 @@ impl Extract {
     /// Whether a record without a subject decides answers on the selected subjects.
     async fn rests_on(&mut self, body: &RecordBody) -> Result<bool, ReadError> {
         if let Some(link) = KeyLink::of(body) {
-            return Ok(self.may_show(ClaimName::Key(link.identity)).await?
-                || self.may_show(ClaimName::Key(link.key)).await?);
+            return Ok(self.may_show(ClaimName::Key(link.key)).await?
+                || self.may_show_source(link.identity).await?);
         }
         let signers = body.authors().as_slice();
         let retracted = unless_unavailable(retracted_by(self.database.as_ref(), body).await)?;

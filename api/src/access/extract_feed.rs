@@ -183,11 +183,7 @@ impl ExtractSubscriber {
     ) -> Result<Vec<StoredEnvelope>, ReadError> {
         let database = self.extract.database.as_ref();
         let (id, author, kind) = match needed {
-            Prerequisite::Links(author) => {
-                let links = links_of(database, author, until).await?;
-                (links.iter()).for_each(|it| self.extract.names.note(it.envelope.body()));
-                return Ok(links);
-            }
+            Prerequisite::Links(author) => return links_of(database, author, until).await,
             Prerequisite::Source(id, author) => (id, author, RecordKind::Source),
             Prerequisite::Import(id, author) => (id, author, RecordKind::Import),
             Prerequisite::ImportOf(edition, author) => {

@@ -4,10 +4,10 @@
 //! record. No index answers this, so the claims are scanned once, however many records ask.
 
 use crate::database::{ClaimFilter, Database, QueryPlan, QuestionSelection, ReadError, ValidAt};
+use model::AgentId;
 use model::editions::{EDITION_META_KEY, EditionId, EditionMark};
 use model::lens::Rule;
-use model::record::{Assertion, KeyLink};
-use model::{AgentId, RecordBody};
+use model::record::Assertion;
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 
@@ -31,13 +31,9 @@ pub(super) struct ExtractNames {
 }
 
 impl ExtractNames {
-    /// Adds the names in a record of the extract.
-    pub(super) fn note(&mut self, body: &RecordBody) {
-        if let Some(claim) = body.assertion() {
-            self.add(names_in(claim));
-        } else if let Some(link) = KeyLink::of(body) {
-            self.add([link.identity, link.key].map(ClaimName::Key));
-        }
+    /// Adds the names in a selected claim.
+    pub(super) fn note(&mut self, claim: &Assertion) {
+        self.add(names_in(claim));
     }
 
     /// Whether a claim of `selection` has the name `wanted`.
