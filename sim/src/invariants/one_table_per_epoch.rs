@@ -7,6 +7,7 @@
 //! gives each member. These reports must match that epoch's table.
 
 use super::control_log::GrownControlLogs;
+use super::standing::node_on;
 use super::{Invariant, InvariantVerdict};
 use crate::client::HttpRequest;
 use crate::cluster::{OpenQuestion, ProcessState, SimCluster};
@@ -50,10 +51,14 @@ impl Invariant for OneTablePerEpoch {
     fn watch(&mut self, cluster: &SimCluster, _: &[WrittenRecord]) -> InvariantVerdict {
         if let Some((node, asking)) = self.under_way.take() {
             match asking.answer() {
-                Some(answer) => self.receive(
-                    node,
-                    &answer.map(|answer| answer.json()).unwrap_or_default(),
-                )?,
+                Some(answer) => {
+                    let report = answer.map(|answer| answer.json()).unwrap_or_default();
+                    // A node that knows of its removal no longer lists itself, whatever its epoch.
+                    let id = node_on(cluster.disk(node));
+                    if id.is_none_or(|id| report.to_string().contains(&id.to_string())) {
+                        self.receive(node, &report)?;
+                    }
+                }
                 None => self.under_way = Some((node, asking)),
             }
         }
