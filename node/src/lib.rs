@@ -3,6 +3,9 @@
 //! It connects the other crates to the real clock, disk and network. It holds no rule that nodes
 //! must agree on.
 
+// The futures of reads are nested deeply, and the compiler must prove them to be `Send`.
+#![recursion_limit = "256"]
+
 pub mod address_file;
 pub mod advertise;
 pub mod cluster_key;

@@ -362,6 +362,10 @@ impl DatabaseReads for FakeDatabase {
         Box::pin(async { Err(ReadError::Overloaded) })
     }
 
+    fn ranked(&self, _: RankingPlan) -> DatabaseFuture<'_, Result<RankedPage, ReadError>> {
+        Box::pin(async { Err(ReadError::Fault) })
+    }
+
     fn contested(
         &self,
         _: SubjectScope,

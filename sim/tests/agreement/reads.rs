@@ -71,6 +71,7 @@ reads! {
     unembedded(UnembeddedPlan) -> Later<'_, UnembeddedPage> = ["unembedded?model=m"];
     count_claims(CountPlan) -> Later<'_, CountPage> = ["terms?by=predicate"];
     contested(SubjectScope, ContestedPlan) -> Later<'_, ContestedPage> = ["contested?wait_ms=4000"];
+    ranked(RankingPlan) -> Later<'_, RankedPage> = ["skeptic?ranked=true&compare=exact"];
     authors(SubjectScope, AuthorsPlan) -> Later<'_, SurveyedAuthors> = ["authors?wait_ms=4000"];
     draft(ActPlan) -> Later<'_, ActRound, ActError> = ["acts"];
     claim_effect(EffectPlan) -> Later<'_, Option<ClaimEffect>> = ["assert?effect=true"];

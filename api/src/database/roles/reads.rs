@@ -103,9 +103,7 @@ pub trait DatabaseReads: Send + Sync {
     ) -> DatabaseFuture<'_, Result<ContestedPage, ReadError>>;
 
     /// Returns a page of the skeptic's answers, the most severe conflict first.
-    fn ranked(&self, _plan: RankingPlan) -> DatabaseFuture<'_, Result<RankedPage, ReadError>> {
-        Box::pin(async { Err(ReadError::Fault) })
-    }
+    fn ranked(&self, plan: RankingPlan) -> DatabaseFuture<'_, Result<RankedPage, ReadError>>;
 
     /// Returns how each author fares in the disputes on the given subjects.
     fn authors(

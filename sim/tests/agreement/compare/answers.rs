@@ -103,14 +103,21 @@ impl Comparison<'_> {
         }
     }
 
-    /// The list of disputes has the questions that the lens `skeptic` finds contested.
+    /// The list of disputes and their ranking have the questions that `skeptic` finds contested.
     pub(super) fn disputes(&mut self) {
         let path = "/v1/contested?limit=100&wait_ms=4000";
         let seen = self.running.get(path);
+        let ranking = "/v1/skeptic?open=questions&valid_at=each&aliases=follow&ranked=true";
+        let ranked = self.running.get(ranking);
         let scan = "/v1/skeptic?open=questions&valid_at=each&aliases=follow&limit=1000";
         let right = self.restarted.get(scan);
-        let lists = [&seen["result"]["questions"], &right["result"]["answers"]];
-        let [seen, right] = lists.map(|it| set(items(it).iter().map(question)));
+        let lists = [
+            &seen["result"]["questions"],
+            &ranked["result"]["answers"],
+            &right["result"]["answers"],
+        ];
+        let [seen, ranked, right] = lists.map(|it| set(items(it).iter().map(question)));
         self.found.expect("disputes", path, &seen, &right);
+        self.found.expect("disputes", ranking, &ranked, &right);
     }
 }
