@@ -318,8 +318,10 @@ fn the_backups_of_a_removed_node_expire_only_while_the_members_have_all_records(
     let is_kept = || fs::read_dir(&folder).is_ok_and(|mut names| names.next().is_some());
 
     // A node removes what has expired at the first backup after its start.
-    (0..2).for_each(|node| cluster.kill(node));
+    cluster.kill(0);
     cluster.run(0);
+    until("the first member is back", || cluster.ready(0));
+    cluster.kill(1);
     until("the first member is alone", || {
         let glance = cluster.glance(0)?;
         (glance["nodes_up"] == 1)
