@@ -4,10 +4,10 @@
 //! rules, decide the answers. A feed and an export send those by the same rule.
 
 use super::curators::CuratorReaches;
-use super::extract_names::{ClaimName, ExtractNames, every_claim};
-use crate::database::{
-    ClaimFilter, Database, IdentityPlan, ImportsPlan, QuestionSelection, ReadError, RecordError,
-};
+use super::extract_names::{ClaimName, ExtractNames};
+use super::identities::keys_of;
+use super::sources::Citations;
+use crate::database::{Database, ImportsPlan, QuestionSelection, ReadError, RecordError};
 use api_types::access::SubjectScope;
 use api_types::answer::ImportShare;
 use model::canonical::{canonical_bytes, id_of};
@@ -24,7 +24,7 @@ use std::sync::Arc;
 const RETRACTIONS_IN_A_CHAIN_MAX: usize = 2;
 
 /// The records of the selected subjects, with those that decide which of their claims count.
-pub(super) struct Extract {
+pub(crate) struct Extract {
     pub(super) database: Arc<dyn Database>,
     pub(super) selection: QuestionSelection,
     pub(super) names: ExtractNames,
@@ -166,19 +166,13 @@ impl Extract {
         let authors = record.authors().as_slice();
         for key in keys {
             if authors.contains(key)
-                || (self.keys_of(*key).await?.iter()).any(|it| authors.contains(it))
+                || (keys_of(self.database.as_ref(), *key).await?.iter())
+                    .any(|it| authors.contains(it))
             {
                 return Ok(true);
             }
         }
         Ok(false)
-    }
-
-    /// The key, and the others of its identity.
-    async fn keys_of(&self, key: AgentId) -> Result<BTreeSet<AgentId>, ReadError> {
-        let page = self.database.identities(IdentityPlan::of_key(key)).await?;
-        let linked = page.identities.iter().flat_map(|it| &it.keys);
-        Ok(linked.map(|(key, _)| *key).chain([key]).collect())
     }
 
     /// The prefixes of an import's edition, where none stands for all subjects. `None` if the
@@ -205,7 +199,7 @@ impl Extract {
 
     /// Like [`Self::may_show`], for any key of the identity of `key`.
     async fn may_show_source(&mut self, key: AgentId) -> Result<bool, ReadError> {
-        for key in self.keys_of(key).await? {
+        for key in keys_of(self.database.as_ref(), key).await? {
             if self.may_show(ClaimName::Key(key)).await? {
                 return Ok(true);
             }
@@ -241,21 +235,14 @@ impl Extract {
             if self.is_in_edition(id, *author).await? {
                 return Ok(true);
             }
-            let citing = ClaimFilter {
+            let citations = Citations {
+                database: self.database.as_ref(),
+                source: id,
                 agent: Some(*author),
-                source: Some(id),
-                ..ClaimFilter::default()
+                pages_max: usize::MAX,
             };
-            let mut plan = every_claim(&self.selection, citing);
-            loop {
-                let page = self.database.query(plan.clone()).await?;
-                if !page.answers.is_empty() {
-                    return Ok(true);
-                }
-                plan.after = page.next;
-                if plan.after.is_none() {
-                    break;
-                }
+            if citations.any(&self.selection, |_| true).await? == Some(true) {
+                return Ok(true);
             }
         }
         Ok(false)

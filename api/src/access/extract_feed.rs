@@ -6,18 +6,19 @@
 
 use super::extract::{Extract, if_stored, latest_imports, unless_unavailable};
 use super::extract_names::{ExtractNames, edition_of};
+use super::identities::keys_of;
+use super::sources::citations_in_index;
 use crate::database::{
-    ClaimFilter, CountPlan, Database, DatabaseFuture, Feed, FeedError, FeedItem, FeedPlan,
+    ClaimFilter, Database, DatabaseFuture, Feed, FeedError, FeedItem, FeedNotice, FeedPlan,
     FeedRecord, FeedStart, IdentityPlan, ReadError, StoredEnvelope,
 };
 use model::canonical::{canonical_bytes, id_of};
 use model::editions::EditionId;
 use model::record::{Edition, ImportedRecords, TableEdition};
-use model::search::{ClaimSearch, CountedField, SubjectPart};
+use model::search::{ClaimSearch, SubjectPart};
 use model::{AgentId, Home, RecordBody, RecordId, RecordKind, Stamp};
 use std::collections::BTreeSet;
 use std::fmt;
-use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -45,6 +46,8 @@ enum Prerequisite {
 pub(super) struct ExtractFeed {
     /// The records that may belong to the extract.
     candidates: Box<dyn Feed>,
+    /// The notice that follows the first cursor.
+    notice: Option<FeedNotice>,
     subscriber: ExtractSubscriber,
 }
 
@@ -83,8 +86,10 @@ impl ExtractFeed {
             looked_up: BTreeSet::new(),
             sent: BTreeSet::new(),
         };
+        let is_limited = subscriber.adds_prerequisites && subscriber.extract.is_confined();
         Ok(Self {
             candidates: database.feed(plan).await?,
+            notice: is_limited.then_some(FeedNotice::Limited),
             subscriber,
         })
     }
@@ -97,7 +102,9 @@ impl ExtractFeed {
         }
         for item in self.candidates.next().await? {
             let FeedItem::Record(record) = item else {
+                let is_cursor = matches!(item, FeedItem::Cursor(_));
                 kept.push(item);
+                kept.extend(self.notice.take_if(|_| is_cursor).map(FeedItem::Notice));
                 continue;
             };
             let mut attempts = 1..ATTEMPTS_MAX;
@@ -238,17 +245,12 @@ impl ExtractSubscriber {
         let selection = &self.extract.selection;
         let subject = selection.subject.clone().map(SubjectPart::One);
         let prefix = selection.prefix.clone().map(SubjectPart::Beginning);
-        let plan = CountPlan {
-            search: ClaimSearch {
-                source: Some(source),
-                subjects: Vec::from_iter(subject.or(prefix)),
-                ..ClaimSearch::default()
-            },
-            field: CountedField::Source,
-            after: String::new(),
-            limit: NonZeroUsize::MIN,
-            waits: true,
+        let search = ClaimSearch {
+            source: Some(source),
+            subjects: Vec::from_iter(subject.or(prefix)),
+            ..ClaimSearch::default()
         };
+        let plan = citations_in_index(search, true);
         let counted = self.extract.database.count_claims(plan).await;
         !counted.is_ok_and(|counted| counted.names.is_empty())
     }
@@ -272,10 +274,8 @@ async fn links_of(
     author: AgentId,
     until: Stamp,
 ) -> Result<Vec<StoredEnvelope>, ReadError> {
-    let page = database.identities(IdentityPlan::of_key(author)).await?;
-    let mut links = page.links;
-    let keys = page.identities.into_iter().flat_map(|it| it.keys);
-    for (key, _) in keys.filter(|(key, _)| *key != author) {
+    let mut links = Vec::new();
+    for key in keys_of(database, author).await? {
         links.extend(database.identities(IdentityPlan::of_key(key)).await?.links);
     }
     links.retain(|link| link.received_at <= until);

@@ -441,14 +441,15 @@ impl<'a> GuardedDatabase<'a> {
         Ok(Box::new(feed.await?))
     }
 
-    /// Calls [`crate::database::DatabaseReads::export`], omitting records that the key may not
-    /// read.
+    /// Calls [`crate::database::DatabaseReads::export`], omitting the records that are no part of
+    /// `extract`.
     pub(crate) async fn export(
         self,
+        extract: &mut Extract,
         after: Option<ExportPosition>,
         limit: usize,
     ) -> Result<ExportPage, RequestFault> {
-        let mut extract = self.exports()?;
+        self.exports()?;
         let mut page = self.database.export(after, limit).await?;
         extract.retain(&mut page.envelopes, Envelope::body).await?;
         Ok(page)
@@ -461,12 +462,14 @@ impl<'a> GuardedDatabase<'a> {
         Ok(self.database.export_cluster().await?)
     }
 
-    /// Reads the next page of a cluster's export, omitting records that the key may not read.
+    /// Reads the next page of a cluster's export, omitting the records that are no part of
+    /// `extract`.
     pub(crate) async fn export_page(
         self,
+        extract: &mut Extract,
         export: &mut ClusterExport,
     ) -> Result<Option<SnapshotPage>, RequestFault> {
-        let mut extract = self.exports()?;
+        self.exports()?;
         let mut page = export.records.next().await?;
         if let Some(page) = &mut page {
             extract
@@ -484,7 +487,7 @@ impl<'a> GuardedDatabase<'a> {
     }
 
     /// Returns the records that the key may export.
-    fn exports(self) -> Result<Extract, RequestFault> {
+    pub(crate) fn exports(self) -> Result<Extract, RequestFault> {
         self.must_have(&KeyScope::Export)?;
         self.must_be_current()?;
         let selection = QuestionSelection {

@@ -3,7 +3,7 @@
 //! may look up a key.
 
 use super::guard::GuardedDatabase;
-use crate::database::{IdentityPage, IdentityPlan, ImportsPlan};
+use crate::database::{Database, IdentityPage, IdentityPlan, ImportsPlan, ReadError};
 use crate::problem::RequestFault;
 use model::AgentId;
 
@@ -66,8 +66,17 @@ impl GuardedDatabase<'_> {
     /// Returns the keys of the identity of `key`, which needs no search for readable sources.
     pub(crate) async fn linked_keys(self, key: AgentId) -> Result<Vec<AgentId>, RequestFault> {
         self.reads()?;
-        let page = self.database.identities(IdentityPlan::of_key(key)).await?;
-        let keys = page.identities.into_iter().flat_map(|it| it.keys);
-        Ok(keys.map(|(key, _)| key).collect())
+        Ok(keys_of(self.database.as_ref(), key).await?)
     }
+}
+
+/// The key, and the others of its identity.
+pub(super) async fn keys_of(
+    database: &dyn Database,
+    key: AgentId,
+) -> Result<Vec<AgentId>, ReadError> {
+    let page = database.identities(IdentityPlan::of_key(key)).await?;
+    let linked = page.identities.into_iter().flat_map(|it| it.keys);
+    let others = linked.map(|(linked, _)| linked).filter(|it| *it != key);
+    Ok(others.chain([key]).collect())
 }

@@ -30,6 +30,7 @@ mod storage;
 mod timeline;
 mod write_limits;
 
+pub(crate) use extract::Extract;
 pub(crate) use guard::GuardedDatabase;
 pub(crate) use overview::OwnRights;
 pub use person::{PersonClaims, PersonGrants};

@@ -11,7 +11,7 @@
 use super::extract_names::every_claim;
 use super::guard::GuardedDatabase;
 use super::ring::KeyGrant;
-use crate::database::{ClaimFilter, CountPlan, QuestionSelection};
+use crate::database::{ClaimFilter, CountPlan, Database, QuestionSelection, ReadError};
 use crate::problem::RequestFault;
 use api_types::access::{KeyId, SubjectScope};
 use model::record::Subject;
@@ -50,14 +50,25 @@ impl GuardedDatabase<'_> {
         if (authors.iter()).any(|author| citing.contains(author) || self.owns(grant, author)) {
             return Ok(true);
         }
+        let citations = |agent| Citations {
+            database: self.database.as_ref(),
+            source,
+            agent,
+            pages_max: PAGES_MAX,
+        };
+        let everywhere = QuestionSelection::default();
+        let readable = QuestionSelection {
+            within: scope.clone(),
+            ..QuestionSelection::default()
+        };
         let mut is_cited_elsewhere = authors.len() > AUTHORS_MAX;
         for author in authors.iter().take(AUTHORS_MAX) {
-            let by = (source, Some(*author));
-            if self.index_has_citation(by).await {
+            if self.index_has_citation(source, *author).await {
                 return Ok(true);
             }
-            if self.is_cited(by, &SubjectScope::Every, |_| true).await? != Some(false) {
-                if self.is_cited(by, scope, |_| true).await? == Some(true) {
+            let by_author = citations(Some(*author));
+            if by_author.any(&everywhere, |_| true).await? != Some(false) {
+                if by_author.any(&readable, |_| true).await? == Some(true) {
                     return Ok(true);
                 }
                 is_cited_elsewhere = true;
@@ -67,7 +78,7 @@ impl GuardedDatabase<'_> {
             return Ok(false);
         }
         let is_by_others = |subject: &Subject| !grant.write.contains(subject);
-        Ok(self.is_cited((source, None), scope, is_by_others).await? == Some(true))
+        Ok(citations(None).any(&readable, is_by_others).await? == Some(true))
     }
 
     fn owns(self, grant: &KeyGrant, agent: &AgentId) -> bool {
@@ -77,44 +88,55 @@ impl GuardedDatabase<'_> {
         })
     }
 
-    /// Whether the text index has a readable claim by this agent that cites this source. The index
-    /// is fast however many claims there are, but may lag or be disabled.
-    async fn index_has_citation(self, (source, agent): (RecordId, Option<AgentId>)) -> bool {
-        let plan = CountPlan {
-            search: ClaimSearch {
-                source: Some(source),
-                agent,
-                ..ClaimSearch::default()
-            },
-            field: CountedField::Source,
-            after: String::new(),
-            limit: NonZeroUsize::MIN,
-            waits: false,
+    /// Whether the text index has a readable claim by `author` that cites `source`. The index is
+    /// fast however many claims there are, but may lag or be disabled.
+    async fn index_has_citation(self, source: RecordId, author: AgentId) -> bool {
+        let search = ClaimSearch {
+            source: Some(source),
+            agent: Some(author),
+            ..ClaimSearch::default()
         };
-        let counted = self.count_claims(plan).await;
+        let counted = self.count_claims(citations_in_index(search, false)).await;
         counted.is_ok_and(|counted| !counted.names.is_empty())
     }
+}
 
-    /// Whether the agent cites the source in a claim whose subject is in `within` and passes
-    /// `counts`. `None` if there are too many claims to tell.
-    async fn is_cited(
-        self,
-        (source, agent): (RecordId, Option<AgentId>),
-        within: &SubjectScope,
+/// A count that is empty unless the text index has a claim that matches `search`.
+pub(super) fn citations_in_index(search: ClaimSearch, waits: bool) -> CountPlan {
+    CountPlan {
+        search,
+        field: CountedField::Source,
+        after: String::new(),
+        limit: NonZeroUsize::MIN,
+        waits,
+    }
+}
+
+/// A search for the claims that cite a source.
+pub(super) struct Citations<'a> {
+    pub(super) database: &'a dyn Database,
+    pub(super) source: RecordId,
+    /// The author of the claims; `None` for anybody.
+    pub(super) agent: Option<AgentId>,
+    pub(super) pages_max: usize,
+}
+
+impl Citations<'_> {
+    /// Whether such a claim is selected, and its subject passes `counts`. `None` if there are too
+    /// many claims to tell.
+    pub(super) async fn any(
+        &self,
+        selection: &QuestionSelection,
         counts: impl Fn(&Subject) -> bool,
-    ) -> Result<Option<bool>, RequestFault> {
-        let selection = QuestionSelection {
-            within: within.clone(),
-            ..QuestionSelection::default()
-        };
+    ) -> Result<Option<bool>, ReadError> {
         let citing = ClaimFilter {
-            source: Some(source),
-            agent,
+            source: Some(self.source),
+            agent: self.agent,
             ..ClaimFilter::default()
         };
-        let mut plan = every_claim(&selection, citing);
+        let mut plan = every_claim(selection, citing);
         plan.limit = QUESTIONS_A_PAGE;
-        for _ in 0..PAGES_MAX {
+        for _ in 0..self.pages_max {
             let page = self.database.query(plan.clone()).await?;
             if (page.answers.iter()).any(|answer| counts(&answer.question.subject)) {
                 return Ok(Some(true));

@@ -70,6 +70,8 @@ pub enum FeedItem {
 /// A notice about the state of a subscription.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FeedNotice {
+    /// The access key has prefixes, so the feed lacks some records that decide its answers.
+    Limited,
     /// The cursor came from another cluster, for example from before a restore, so the feed
     /// restarts from the beginning.
     Restarted,

@@ -35,10 +35,10 @@ const RETRY: &[u8] = b"retry: 500\n\n";
 ///
 /// In NDJSON, each object is a record (`id`, `received_at`, `record`), or has one of these keys:
 /// `cursor`, `erased` (the id of a record whose body was erased; forget it), `missing` (the id of a
-/// record that no node can read), `notice` with `detail` (`restarted`, `behind`, `waiting`).
-/// Server-sent events carry the same objects as their data; records are messages, and for the
-/// others the key is the name of the event. The stream ends when the node stops: resume on another
-/// node. While a node has lost records, the response has the header
+/// record that no node can read), `notice` with `detail` (`restarted`, `behind`, `waiting`,
+/// `limited`). Server-sent events carry the same objects as their data; records are messages, and
+/// for the others the key is the name of the event. The stream ends when the node stops: resume on
+/// another node. While a node has lost records, the response has the header
 /// `stemedb-may-be-incomplete: true`.
 #[utoipa::path(
     get, path = "/v1/feed", tag = "read", params(FeedQuery),
@@ -211,6 +211,12 @@ impl FeedForm {
 /// Returns the code of a notice, and its explanation.
 fn notice_text(notice: FeedNotice) -> (&'static str, String) {
     match notice {
+        FeedNotice::Limited => (
+            "limited",
+            "the access key has prefixes, so this feed lacks records that all teams share, such as \
+             epochs and aliases of predicates: a copy may give other answers"
+                .to_owned(),
+        ),
         FeedNotice::Restarted => (
             "restarted",
             "the cursor is from another cluster, perhaps from before a restore: everything is sent \

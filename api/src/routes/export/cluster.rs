@@ -4,6 +4,7 @@
 //! among the records, and an import finds the corresponding time from its position.
 
 use super::{ExportAbort, WhatOfDamage};
+use crate::access::Extract;
 use crate::database::{ClusterExport, SnapshotPage};
 use crate::problem::RequestFault;
 use crate::routes::App;
@@ -22,6 +23,7 @@ const RULINGS_AT_ONCE: usize = 1_024;
 struct ExportPrinter {
     app: App,
     export: ClusterExport,
+    extract: Extract,
     damage: WhatOfDamage,
     /// The rulings still to be printed, each with the stamp of the last record that may precede it.
     rulings: VecDeque<(Stamp, DatedRuling)>,
@@ -54,6 +56,7 @@ pub(super) async fn lines(
     let mut first = Vec::new();
     ExportNotice::Begin(head).write(&mut first);
     let printer = ExportPrinter {
+        extract: app.database()?.exports()?,
         app,
         export,
         damage,
@@ -74,7 +77,11 @@ impl ExportPrinter {
             return Ok(None);
         }
         let mut out = Vec::new();
-        match self.app.database()?.export_page(&mut self.export).await? {
+        let database = self.app.database()?;
+        match database
+            .export_page(&mut self.extract, &mut self.export)
+            .await?
+        {
             Some(page) => self.print_page(page, &mut out)?,
             None if self.rulings.is_empty() => {
                 ExportNotice::End(self.counts).write(&mut out);

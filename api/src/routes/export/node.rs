@@ -22,8 +22,9 @@ pub(super) async fn lines(
     app: App,
     damage: WhatOfDamage,
 ) -> Result<impl Stream<Item = Result<Bytes, ExportAbort>>, RequestFault> {
-    let first = app.database()?.export(None, STRETCH).await?;
-    let step = move |next| {
+    let mut extract = app.database()?.exports()?;
+    let first = app.database()?.export(&mut extract, None, STRETCH).await?;
+    let step = move |(next, mut extract)| {
         let app = app.clone();
         async move {
             let (stretch, damaged) = match next {
@@ -40,15 +41,21 @@ pub(super) async fn lines(
             };
             let following = match stretch.next {
                 Some(next) => {
-                    let next = app.database()?.export(Some(next), STRETCH).await?;
+                    let next = app
+                        .database()?
+                        .export(&mut extract, Some(next), STRETCH)
+                        .await?;
                     ExportStep::Print(next, damaged)
                 }
                 None => ExportStep::End(damaged),
             };
-            Ok(Some((printed(&stretch), following)))
+            Ok(Some((printed(&stretch), (following, extract))))
         }
     };
-    Ok(stream::try_unfold(ExportStep::Print(first, 0), step))
+    Ok(stream::try_unfold(
+        (ExportStep::Print(first, 0), extract),
+        step,
+    ))
 }
 
 fn printed(stretch: &ExportPage) -> Bytes {
