@@ -1,7 +1,7 @@
 //! The feed of real nodes delivers every matching record, at every node and in every format.
 
-use crate::support::cluster::ProcessCluster;
-use crate::support::{NodeServer, alias, claim, key, vote};
+use crate::support::cluster::{ProcessCluster, until};
+use crate::support::{NodeServer, alias, claim, key, program, vote};
 use api_types::json::envelope_json;
 use model::{Record, Stamp};
 use serde_json::Value;
@@ -311,4 +311,35 @@ fn a_reader_whose_node_dies_goes_on_at_another_one() {
         &[("from", &reader.cursor)],
     );
     assert_eq!(stranger.notices, ["restarted"]);
+}
+
+#[test]
+fn an_import_stores_the_records_of_a_followed_feed_while_the_feed_is_quiet() {
+    let folder = tempfile::tempdir().unwrap();
+    let [original, copy] = ["a", "b"].map(|it| NodeServer::start(&folder.path().join(it), &[]));
+    let mut follows = Command::new(program());
+    follows.args(["--url", &original.url, "--json", "feed", "--follow"]);
+    let follows = follows.args(["--from", "start"]).stdout(Stdio::piped());
+    let mut follows = follows.spawn().unwrap();
+    let mut imports = Command::new(program());
+    imports.args(["--url", &copy.url, "import", "-"]);
+    imports.env("STEMEDB_KEY_DIR", folder.path().join("keys"));
+    let imports = imports.stdin(follows.stdout.take().unwrap());
+    let mut imports = imports.spawn().unwrap();
+    let [original, copy] = [&original, &copy].map(|it| NodeClient::new(&it.url).unwrap());
+    for number in 0..2 {
+        let record = claim(&key(1), "test://a", "is", "here", number);
+        store(&original, std::slice::from_ref(&record));
+        let path = format!("/v1/records/{}", record.id());
+        until("the copy has the record", || {
+            let reply = copy.get(&path, &[]).unwrap();
+            reply
+                .is_success()
+                .then_some(())
+                .ok_or(reply.status.to_string())
+        });
+    }
+    follows.kill().unwrap();
+    follows.wait().unwrap();
+    assert!(imports.wait().unwrap().success());
 }

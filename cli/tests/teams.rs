@@ -554,16 +554,32 @@ fn a_teams_feed_has_a_revocation_after_the_claims_that_it_spares() {
     };
     assert_eq!(claim["kind"], "assertion");
     assert_eq!(revocation["change"], "revoke");
+    node.done("a", &format!("assert {ADA} pay 3 --key later"));
 
+    // The feed of a cluster has no order between partitions.
     let lines = node.done("copy", "show feed --prefix hr://a/ --json");
-    let erased = format!("{{\"erased\":\"{}\"}}\n", "0".repeat(64));
-    std::fs::write(node.folder.path().join("fed.ndjson"), lines + &erased).unwrap();
-    let said = node.done("root", "import fed.ndjson");
-    assert!(
-        said.contains("1 revoked signing key, but not the order"),
-        "{said}"
-    );
+    let erased = format!("{{\"erased\":\"{}\"}}", "0".repeat(64));
+    let reversed = Vec::from_iter(lines.lines().rev().chain([erased.as_str()]));
+    let copy = SharedNode::start();
+    std::fs::write(copy.folder.path().join("fed.ndjson"), reversed.join("\n")).unwrap();
+    let said = copy.done("root", "import fed.ndjson");
+    assert!(!said.contains("revoked signing key"), "{said}");
     assert!(said.contains("1 erased record"), "{said}");
+    assert!(said.contains("an access key that has prefixes"), "{said}");
+    for node in [&node, &copy] {
+        let table = node.done("root", "show table --csv --prefix hr://a/");
+        assert!(table.contains(&format!("{ADA},2")), "{table}");
+    }
+
+    // The revocation is stored by now, so it would exclude a good claim that comes late.
+    let late = SharedNode::start();
+    let (links, claims): (Vec<_>, _) = lines.lines().partition(|it| it.contains("key_link"));
+    std::fs::write(late.folder.path().join("links.ndjson"), links.join("\n")).unwrap();
+    late.done("root", "import links.ndjson");
+    let all = [links, claims].concat().join("\n");
+    std::fs::write(late.folder.path().join("all.ndjson"), all).unwrap();
+    let said = late.done("root", "import all.ndjson");
+    assert!(said.contains("1 revoked signing key"), "{said}");
 }
 
 #[test]
@@ -587,7 +603,9 @@ fn a_teams_feed_has_the_definitions_of_its_curators_and_no_import_of_another_tea
         node.done("root", &format!("agent curator add {curator} {prefix}"));
         node.done(team, &format!("predicate set of-{team} --many"));
     }
-    let before = Vec::from_iter(lines.take_while(|line| !line.contains("of-root")));
+    node.done("root", &format!("assert {ADA} last 1"));
+    let before = Vec::from_iter(lines.take_while(|line| !line.contains(r#""last""#)));
+    assert!(before.iter().any(|line| line.contains("of-root")));
     let is_theirs = |line: &&String| line.contains("layoffs") || line.contains("of-ab");
     assert_eq!(before.iter().find(is_theirs), None);
 }

@@ -114,7 +114,8 @@ fn unsigned(number: u64, line: InputLine) -> Result<UnsignedClaim, RefusedLine> 
             Ok(ImportLine::Unsigned(claim)) => Ok(*claim),
             Ok(
                 ImportLine::Envelope
-                | ImportLine::Fed(_)
+                | ImportLine::Fed(..)
+                | ImportLine::Limited
                 | ImportLine::Erased
                 | ImportLine::Missing
                 | ImportLine::Nothing,

@@ -3,6 +3,7 @@
 //! A line is never held beyond its limit; a longer one is skipped and reported.
 
 use super::claim::{self, ImportLine};
+use super::feed_copy::FEED_HOLD;
 use flate2::bufread::MultiGzDecoder;
 use host::stop::StopRequest;
 use host::text_input::without_mark;
@@ -14,7 +15,7 @@ use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::time::Duration;
 use terminal::console::tell;
@@ -42,6 +43,8 @@ pub struct ImportInput {
     renamed: Vec<RenamedPredicate>,
     /// Whether the input is UTF-8; `None` until the first non-ASCII line.
     is_utf_8: Option<bool>,
+    /// While this is set, a read of standard input gives up after [`FEED_HOLD`].
+    gives_up: Arc<AtomicBool>,
 }
 
 /// Claims of a table, each with the line or the row that it comes from.
@@ -68,7 +71,12 @@ impl ImportInput {
     ///
     /// [`CommandFailure::Failed`] if standard input cannot be read.
     pub fn standard(stop: &Arc<StopRequest>) -> Result<Self, CommandFailure> {
-        let input = SlowInput::new(io::stdin(), stop).and_then(|input| Self::new(input, None));
+        let input = SlowInput::new(io::stdin(), stop).and_then(|input| {
+            Ok(Self {
+                gives_up: Arc::clone(&input.gives_up),
+                ..Self::new(input, None)?
+            })
+        });
         input.map_err(|error| CommandFailure::of("cannot read the input", &error))
     }
 
@@ -128,6 +136,7 @@ impl ImportInput {
             claims: None,
             renamed: Vec::new(),
             is_utf_8: None,
+            gives_up: Arc::default(),
         })
     }
 
@@ -211,6 +220,7 @@ impl ImportInput {
             claims: Some(claims),
             renamed: Vec::new(),
             is_utf_8: None,
+            gives_up: Arc::default(),
         }
     }
 
@@ -233,6 +243,26 @@ impl ImportInput {
     /// Size of the input in bytes; `None` for a stream.
     pub fn bytes_total(&self) -> Option<u64> {
         self.bytes_total
+    }
+
+    /// Waits for the next line, and returns `true` if standard input brings none for a while.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the input cannot be read.
+    pub fn pauses(&mut self) -> io::Result<bool> {
+        loop {
+            self.gives_up.store(true, Ordering::Relaxed);
+            let next = self.lines.fill_buf().map(|bytes| bytes.first().copied());
+            self.gives_up.store(false, Ordering::Relaxed);
+            match next {
+                Ok(Some(b'\n')) => self.lines.consume(1),
+                Ok(_) => return Ok(false),
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(true),
+                Err(error) => return Err(error),
+            }
+            self.number += 1;
+        }
     }
 
     /// Returns the next non-blank line with its 1-based number; `None` at the end.
@@ -420,6 +450,7 @@ struct SlowInput {
     parts: Receiver<io::Result<Vec<u8>>>,
     part: io::Cursor<Vec<u8>>,
     stop: Arc<StopRequest>,
+    gives_up: Arc<AtomicBool>,
 }
 
 impl SlowInput {
@@ -444,24 +475,32 @@ impl SlowInput {
             parts,
             part: io::Cursor::default(),
             stop: Arc::clone(stop),
+            gives_up: Arc::default(),
         })
     }
 }
 
 impl Read for SlowInput {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let mut waited = Duration::ZERO;
         loop {
             let count = self.part.read(buffer)?;
             if count > 0 || buffer.is_empty() {
                 return Ok(count);
             }
             match self.parts.recv_timeout(LOOK) {
-                Ok(part) => self.part = io::Cursor::new(part?),
-                Err(RecvTimeoutError::Disconnected) => return Ok(0),
-                Err(RecvTimeoutError::Timeout) if self.stop.is_asked() => {
-                    return Err(io::Error::other("stopped"));
+                Ok(part) => {
+                    self.part = io::Cursor::new(part?);
+                    continue;
                 }
-                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => return Ok(0),
+                Err(RecvTimeoutError::Timeout) => waited += LOOK,
+            }
+            let is_stopped = self.stop.is_asked();
+            if (is_stopped || waited >= FEED_HOLD) && self.gives_up.load(Ordering::Relaxed) {
+                return Err(io::ErrorKind::WouldBlock.into());
+            } else if is_stopped {
+                return Err(io::Error::other("stopped"));
             }
         }
     }

@@ -10,10 +10,10 @@ mod cell_summary;
 mod changed_answers;
 pub mod claim;
 mod compat;
-mod copy_gaps;
 mod counts;
 mod download;
 mod edition;
+mod feed_copy;
 mod guesses;
 mod history;
 mod identity;
@@ -286,7 +286,7 @@ impl ImportCommand {
             subjects: ImportedSubjects::default(),
             edition: FileEdition::new(client, options),
             without_value: 0,
-            copy_gaps: copy_gaps::CopyGaps::default(),
+            feed_copy: feed_copy::FeedCopy::default(),
             unread: BTreeSet::new(),
             schemes: self.schemes.clone(),
             units: UnitConverter::new(client),
@@ -409,7 +409,7 @@ impl ImportCommand {
                 terminal::console::warn(&note);
             }
         }
-        for warning in run.signer.copy_gaps.warnings() {
+        for warning in run.signer.feed_copy.warnings() {
             terminal::console::warn(&warning);
         }
         let hint = run.signer.shared_questions.hint();

@@ -129,6 +129,33 @@ impl ImportRun<'_, '_> {
         self.print_refused()
     }
 
+    /// Sends the held records of a feed one batch after another, in their order of acceptance.
+    fn send_fed(&mut self) -> Result<(), CommandFailure> {
+        let client = self.sender.client.clone().writing_in_order();
+        let sender = BatchSender {
+            client: &client,
+            ..*self.sender
+        };
+        // The order of an export in the same import is counted apart.
+        let of_export =
+            std::mem::replace(&mut lock(sender.report).order, self.signer.feed_copy.order);
+        let records = self.signer.feed_copy.release().map_err(no_temporary_file)?;
+        let mut batch = Vec::new();
+        let mut bytes = 0;
+        for item in records.take_while(|_| !sender.stop.is_asked()) {
+            let item = item.map_err(no_temporary_file)?;
+            bytes += item.payload.signed_bytes();
+            batch.push(item);
+            if batch.len() >= BATCH_LINES_MAX || bytes >= BATCH_BYTES_MAX {
+                self.deliver(&sender, std::mem::take(&mut batch))?;
+                bytes = 0;
+            }
+        }
+        self.deliver(&sender, batch)?;
+        self.signer.feed_copy.order = std::mem::replace(&mut lock(sender.report).order, of_export);
+        Ok(())
+    }
+
     /// Reads the next line; `None` at the end of the input, or if an interruption ends the read.
     fn next_line(
         &self,
@@ -171,6 +198,7 @@ impl ImportRun<'_, '_> {
             report,
             ..
         } = *self.sender;
+        self.send_fed()?;
         for edition in self
             .signed_editions
             .drain(..)
@@ -317,7 +345,16 @@ impl ImportRun<'_, '_> {
     ) -> Result<(), CommandFailure> {
         let mut batch = Vec::new();
         let mut bytes = 0;
+        let began_ms = self.console.now.ms();
         while !self.sender.stop.is_asked() {
+            // A stream may have no end, so its records do not wait for a batch to fill.
+            if input.bytes_total().is_none()
+                && ((self.signer.feed_copy).is_due(began_ms, self.progress.elapsed())
+                    || input.pauses().map_err(unreadable)?)
+            {
+                self.hand_over(queue, std::mem::take(&mut batch))?;
+                self.send_fed()?;
+            }
             let Some((line, content)) = self.next_line(input)? else {
                 return self.hand_over(queue, batch);
             };
@@ -335,7 +372,7 @@ impl ImportRun<'_, '_> {
             let before = batch.len();
             bytes += self.take(line, content, &mut batch)?;
             let added = batch.iter().skip(before);
-            added.for_each(|item| self.signer.copy_gaps.note_unordered(&item.payload));
+            added.for_each(|item| self.signer.feed_copy.note_unordered(&item.payload));
             if batch.len() > before && self.signed_editions.len() < EDITIONS_MAX {
                 let edition = batch.pop_if(|item| is_signed_edition(&item.payload));
                 self.signed_editions.extend(edition);

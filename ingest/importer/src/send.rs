@@ -64,6 +64,16 @@ pub(super) enum SendPayload {
     Claim(Box<ImportedClaim>),
 }
 
+impl SendPayload {
+    /// The size of the record if it is signed, and otherwise 0.
+    pub(super) fn signed_bytes(&self) -> usize {
+        match self {
+            Self::Envelope(line) | Self::Own(_, line) | Self::Source(line) => line.len(),
+            Self::Claim(_) => 0,
+        }
+    }
+}
+
 /// A claim that an import signs.
 #[derive(Debug)]
 pub(super) struct ImportedClaim {
@@ -122,9 +132,7 @@ impl<'a> OwnRecords<'a> {
 
     /// Queues a signed record, and sends the batch once it is full.
     pub(super) fn push(&mut self, payload: SendPayload) -> Result<(), CommandFailure> {
-        if let SendPayload::Envelope(line) | SendPayload::Own(_, line) = &payload {
-            self.bytes += line.len();
-        }
+        self.bytes += payload.signed_bytes();
         self.batch.push(SendItem { line: 0, payload });
         match self.batch.len() >= BATCH_LINES_MAX || self.bytes >= BATCH_BYTES_MAX {
             true => self.flush(),

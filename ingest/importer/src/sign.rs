@@ -4,13 +4,14 @@
 use super::changed_answers::ImportedSubjects;
 use super::claim::{self, ImportLine};
 use super::compat::format_3::Corrections;
-use super::copy_gaps::CopyGaps;
 use super::counts::{SharedQuestions, SourceCounts};
 use super::edition::FileEdition;
+use super::feed_copy::FeedCopy;
 use super::identity::{IdentityChoice, SourceKey, source_key};
 use super::send::{ImportedClaim, SendPayload};
 use super::shares::ImportShares;
 use super::sources::KnownSources;
+use super::temporary::no_temporary_file;
 use super::units::UnitConverter;
 use api_types::answer::IdentitySource;
 use model::editions::{ClaimRole, EditionMark};
@@ -54,7 +55,7 @@ pub(super) struct LineSigner {
     pub(super) is_newest: bool,
     /// How many lines were left out because they have no value.
     pub(super) without_value: u64,
-    pub(super) copy_gaps: CopyGaps,
+    pub(super) feed_copy: FeedCopy,
     /// Names of the unknown fields seen so far.
     pub(super) unread: BTreeSet<String>,
     /// Number of claims from each source.
@@ -92,14 +93,26 @@ impl LineSigner {
         line: &mut Vec<u8>,
     ) -> Result<Vec<SendPayload>, UnsentReason> {
         let mut claim = match claim::parse(line).map_err(UnsentReason::Refused)? {
-            ImportLine::Envelope => return Ok(self.as_it_stands(std::mem::take(line))),
-            ImportLine::Fed(envelope) => return Ok(self.as_it_stands(envelope)),
+            ImportLine::Envelope => {
+                self.edition.cancel_prefetch();
+                return Ok(vec![SendPayload::Envelope(std::mem::take(line))]);
+            }
+            ImportLine::Fed(accepted, envelope) => {
+                self.edition.cancel_prefetch();
+                let held = self.feed_copy.hold(number, accepted, &envelope);
+                held.map_err(|error| UnsentReason::Failed(no_temporary_file(error)))?;
+                return Ok(Vec::new());
+            }
+            ImportLine::Limited => {
+                self.feed_copy.is_limited = true;
+                return Ok(Vec::new());
+            }
             ImportLine::Erased => {
-                self.copy_gaps.erased += 1;
+                self.feed_copy.erased += 1;
                 return Ok(Vec::new());
             }
             ImportLine::Missing => {
-                self.copy_gaps.missing += 1;
+                self.feed_copy.missing += 1;
                 return Ok(Vec::new());
             }
             ImportLine::Nothing => return Ok(Vec::new()),
@@ -225,11 +238,6 @@ impl LineSigner {
             .map(SendPayload::Source)
             .into_iter()
             .chain([claim]))
-    }
-
-    fn as_it_stands(&mut self, envelope: Vec<u8>) -> Vec<SendPayload> {
-        self.edition.cancel_prefetch();
-        vec![SendPayload::Envelope(envelope)]
     }
 
     /// The database knows a source by the titles of its source records. If a key's claims cite none

@@ -9,6 +9,7 @@ mod validity;
 use super::sources::LineDefaults;
 use host::text_input::composed;
 use intake::{ReadDay, json_fault};
+use model::Stamp;
 use model::id::VisualHash;
 use model::record::{
     Confidence, FiniteNumber, Lifecycle, Meta, Object, Predicate, SourceClass, Subject, Text,
@@ -27,8 +28,10 @@ use validity::LineValidity;
 pub enum ImportLine {
     /// A record that is already signed.
     Envelope,
-    /// A signed record, extracted from the wrapper in which `feed` prints it.
-    Fed(Vec<u8>),
+    /// A signed record and its time of acceptance, from the wrapper in which `feed` prints it.
+    Fed(Stamp, Vec<u8>),
+    /// A feed's word that its access key does not get every record that a copy needs.
+    Limited,
     /// A feed's word that a record was erased.
     Erased,
     /// A feed's word that no node can read a record.
@@ -142,11 +145,14 @@ fn fed(fields: &JsonFields<'_>) -> Option<ImportLine> {
     let names = fields.0.iter().map(|(name, _)| name.as_ref());
     let mut names: Vec<&str> = (names.len() <= 3).then(|| names.collect())?;
     names.sort_unstable();
+    let word = |name| serde_json::from_str::<&str>(fields.raw(name)?).ok();
     match names.as_slice() {
         ["id", "received_at", "record"] => {
-            let (_, record) = fields.0.iter().find(|(name, _)| name == "record")?;
-            Some(ImportLine::Fed(record.get().as_bytes().to_vec()))
+            let accepted = word("received_at").and_then(|it| it.parse().ok());
+            let record = fields.raw("record")?.as_bytes().to_vec();
+            Some(ImportLine::Fed(accepted.unwrap_or(Stamp::MAX), record))
         }
+        ["detail", "notice"] if word("notice") == Some("limited") => Some(ImportLine::Limited),
         ["erased"] => Some(ImportLine::Erased),
         ["missing"] => Some(ImportLine::Missing),
         ["cursor"] | ["detail", "notice"] => Some(ImportLine::Nothing),

@@ -10,10 +10,10 @@ fn canonical_of(line: &str) -> Result<String, InputRefusal> {
     let claim = match parse(line.as_bytes())? {
         ImportLine::Unsigned(claim) => claim,
         ImportLine::Envelope => return Ok("envelope".to_owned()),
-        ImportLine::Fed(record) => {
+        ImportLine::Fed(_, record) => {
             return Ok(format!("envelope {}", String::from_utf8(record).unwrap()));
         }
-        ImportLine::Erased | ImportLine::Missing | ImportLine::Nothing => {
+        ImportLine::Limited | ImportLine::Erased | ImportLine::Missing | ImportLine::Nothing => {
             return Ok("nothing".to_owned());
         }
     };

@@ -1,0 +1,119 @@
+//! Puts the records of a feed back into the order of acceptance, and warns of what a copy lacks.
+//!
+//! A feed has no order between partitions. But a revocation excludes the records that were accepted
+//! after it, so a copy must accept them in the same order as the original.
+
+use super::report::AcceptanceOrder;
+use super::send::{SendItem, SendPayload};
+use api_types::json::parse_envelope;
+use model::Stamp;
+use model::record::{KeyChange, KeyLink};
+use std::io;
+use std::time::Duration;
+use terminal::sorter::EntrySorter;
+use terminal::text::counted;
+
+/// How long the records of a stream wait for earlier ones, once the feed has caught up.
+pub(super) const FEED_HOLD: Duration = Duration::from_secs(2);
+
+/// The lines of a feed that an import has read.
+#[derive(Debug, Default)]
+pub(super) struct FeedCopy {
+    /// The unsent records, each after its time of acceptance and the number of its line.
+    held: EntrySorter,
+    /// The latest time of acceptance among all records.
+    latest: Stamp,
+    /// The same among those that were released.
+    released_until: Stamp,
+    /// The time into the import at which a stream's held records are sent.
+    due: Option<Duration>,
+    /// The earliest time of acceptance among the records that came since [`Self::is_due`].
+    earliest_new: Option<Stamp>,
+    /// The order in which this cluster has accepted the records.
+    pub(super) order: AcceptanceOrder,
+    revocations: u64,
+    /// Whether a revocation came without its time of acceptance.
+    has_unordered_revocation: bool,
+    pub(super) erased: u64,
+    pub(super) missing: u64,
+    /// Whether the feed was read with an access key that has prefixes.
+    pub(super) is_limited: bool,
+}
+
+impl FeedCopy {
+    /// Keeps a record until [`Self::release`].
+    pub(super) fn hold(&mut self, line: u64, accepted: Stamp, envelope: &[u8]) -> io::Result<()> {
+        self.revocations += u64::from(is_revocation(envelope));
+        self.order.misplaced += u64::from(accepted < self.released_until);
+        self.latest = self.latest.max(accepted);
+        self.earliest_new = Some(self.earliest_new.map_or(accepted, |it| it.min(accepted)));
+        let key = [accepted.to_bits(), line].map(u64::to_be_bytes);
+        self.held.push([key.as_flattened(), envelope].concat())
+    }
+
+    /// Whether a stream's held records are to be sent, `elapsed` into an import that began at
+    /// `began_ms`. Records from before the import postpone that: the feed is still catching up.
+    pub(super) fn is_due(&mut self, began_ms: u64, elapsed: Duration) -> bool {
+        if (self.earliest_new.take()).is_some_and(|it| self.due.is_none() || it.ms() < began_ms) {
+            self.due = Some(elapsed + FEED_HOLD);
+        }
+        self.due.is_some_and(|due| due <= elapsed)
+    }
+
+    /// Returns the held records in the order of acceptance.
+    pub(super) fn release(
+        &mut self,
+    ) -> io::Result<impl Iterator<Item = io::Result<SendItem>> + use<>> {
+        self.due = None;
+        self.released_until = self.latest;
+        let mut sorted = std::mem::take(&mut self.held).sorted()?;
+        let entries = std::iter::from_fn(move || sorted.pop().transpose());
+        Ok(entries.map(|entry| item_of(&entry?).ok_or(io::ErrorKind::InvalidData.into())))
+    }
+
+    /// Notes a signed record that comes without its time of acceptance.
+    pub(super) fn note_unordered(&mut self, payload: &SendPayload) {
+        if matches!(payload, SendPayload::Envelope(line) if is_revocation(line)) {
+            self.revocations += 1;
+            self.has_unordered_revocation = true;
+        }
+    }
+
+    pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
+        let warning = |count, noun, rest: &str| {
+            (count > 0).then(|| format!("the input names {}{rest}", counted(count, noun)))
+        };
+        let erased = ". An import erases nothing: run `stemedb record erase ID` here for each line \
+                      with `erased`";
+        let revoked = ", but its records could not be stored in the order of acceptance, so other \
+                       claims of such a key may count here than in the original. `stemedb record \
+                       export --out FILE` keeps that order";
+        let limited = "the feed was read with an access key that has prefixes, so it lacks records \
+                       that all teams share, and answers may differ from those of the original";
+        let is_unordered = self.has_unordered_revocation || self.order.misplaced > 0;
+        [
+            warning(self.erased, "erased record", erased),
+            warning(self.missing, "record", " that no node could read"),
+            warning(self.revocations, "revoked signing key", revoked).filter(|_| is_unordered),
+            self.is_limited.then(|| limited.to_owned()),
+        ]
+        .into_iter()
+        .flatten()
+    }
+}
+
+fn item_of(entry: &[u8]) -> Option<SendItem> {
+    let (line, envelope) = entry.get(size_of::<u64>()..)?.split_first_chunk()?;
+    Some(SendItem {
+        line: u64::from_be_bytes(*line),
+        payload: SendPayload::Envelope(envelope.to_vec()),
+    })
+}
+
+fn is_revocation(envelope: &[u8]) -> bool {
+    // Most records are spared the parser.
+    str::from_utf8(envelope).is_ok_and(|text| text.contains("\"revoke\""))
+        && (parse_envelope(envelope, None).ok())
+            .and_then(|it| KeyLink::of(it.body()))
+            .is_some_and(|link| link.change == KeyChange::Revoke)
+}
