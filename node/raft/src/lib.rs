@@ -16,7 +16,7 @@
 //!   ever. So within a term, a candidate with a higher id may still win after another one has. At
 //!   most one node leads under one vote, and a later vote outranks an earlier one.
 //! - **A former leader** may believe for a moment that it still leads. [`ControlPlane::state`] is
-//!   what this node knows; [`ControlPlane::confirmed_state`] asks a quorum first.
+//!   only what this node knows.
 //! - **Voters** are initially the first five nodes of the founding list, and later the nodes that
 //!   [`cluster::control::voters`] selects. The other members are learners, and removed nodes
 //!   receive no more entries.
@@ -419,29 +419,6 @@ impl ControlPlane {
     /// while the node runs.
     pub fn state(&self) -> watch::Receiver<Arc<ControlState>> {
         self.state.clone()
-    }
-
-    /// Performs a linearisable read: the returned state includes every command committed before the
-    /// call. Works only on the leader.
-    ///
-    /// # Errors
-    ///
-    /// [`ProposeError`] if this node has stopped or cannot confirm its leadership within
-    /// `deadline`. The state is unchanged.
-    pub fn confirmed_state(
-        &self,
-        deadline: Duration,
-    ) -> BoxFuture<'_, Result<Arc<ControlState>, ProposeError>> {
-        Box::pin(async move {
-            match timeout(deadline, self.raft.ensure_linearizable()).await {
-                Err(_elapsed) => Err(ProposeError::Deadline),
-                Ok(Ok(_)) => Ok(Arc::clone(&self.state.borrow())),
-                Ok(Err(RaftError::APIError(_))) => Err(ProposeError::NotLeader(
-                    self.leader().filter(|leader| *leader != self.id),
-                )),
-                Ok(Err(RaftError::Fatal(_))) => Err(ProposeError::Stopped),
-            }
-        })
     }
 
     /// The leader, as far as this node knows.

@@ -221,7 +221,6 @@ async fn single_node_carries_out_commands_and_keeps_them_after_a_crash() {
         );
     }
     let before = Arc::clone(&control.state().borrow());
-    assert_eq!(control.confirmed_state(SOON).await, Ok(Arc::clone(&before)));
     disk.crash(DiskCrash::DropUnsynced);
     control.shutdown().await;
     let control = start(&disk).await.unwrap();

@@ -39,12 +39,6 @@ fn three_nodes_elect_a_leader_and_apply_the_same_commands() {
             Err(ProposeError::NotLeader(Some(leader))),
             "the error names the leader"
         );
-        assert_eq!(
-            group.control(leader).confirmed_state(SECOND).await,
-            Ok(group.state(leader))
-        );
-        let refused = group.control(follower).confirmed_state(SECOND).await;
-        assert_eq!(refused, Err(ProposeError::NotLeader(Some(leader))));
     });
 }
 
@@ -135,7 +129,6 @@ fn no_command_is_applied_until_the_quorum_is_back() {
             group.control(leader).propose(&numbered(1), SECOND).await,
             Err(ProposeError::Deadline)
         );
-        assert!(group.control(leader).confirmed_state(SECOND).await.is_err());
         assert_eq!(
             group.state(leader).history().changed,
             1,
