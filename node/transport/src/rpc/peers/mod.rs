@@ -46,6 +46,16 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status, Streaming};
 
+/// A function that sends a message to a gRPC method, through a new stub for each attempt.
+macro_rules! method {
+    ($stub:expr, $method:ident) => {
+        |wire| {
+            let mut stub = $stub;
+            async move { stub.$method(wire).await }
+        }
+    };
+}
+
 /// The clients for the other nodes. Clones share them.
 #[derive(Clone, Debug)]
 pub struct RpcPeers(Arc<SharedPeers>);
@@ -160,10 +170,7 @@ impl RpcPeers {
             let client = self.client(address, None);
             let shown = client.shown.clone();
             let channel = connect(&client, &self.0.world, KeepAlive::Never);
-            let send = |wire| {
-                let mut stub = control(&channel);
-                async move { stub.greet(wire).await }
-            };
+            let send = method!(control(&channel), greet);
             let reply: GreetReply = client
                 .ask("greet", CallDemand::Greeting, deadline, request, send)
                 .await?;
@@ -221,10 +228,7 @@ impl RpcPeers {
     ) -> BoxFuture<'_, Result<TableReply, CallError>> {
         Box::pin(async move {
             let peer = self.peer(to)?;
-            let send = |wire| {
-                let mut stub = control(&peer.channels.control);
-                async move { stub.table(wire).await }
-            };
+            let send = method!(control(&peer.channels.control), table);
             peer.client
                 .ask("table", CallDemand::Member, deadline, request, send)
                 .await
@@ -244,10 +248,7 @@ impl RpcPeers {
     ) -> BoxFuture<'_, Result<ProposeReply, CallError>> {
         Box::pin(async move {
             let peer = self.peer(to)?;
-            let send = |wire| {
-                let mut stub = control(&peer.channels.control);
-                async move { stub.propose(wire).await }
-            };
+            let send = method!(control(&peer.channels.control), propose);
             peer.client
                 .ask("propose", CallDemand::Member, deadline, request, send)
                 .await
@@ -266,10 +267,7 @@ impl RpcPeers {
     ) -> BoxFuture<'_, Result<NodeReport, CallError>> {
         Box::pin(async move {
             let peer = self.peer(to)?;
-            let send = |wire| {
-                let mut stub = control(&peer.channels.control);
-                async move { stub.report(wire).await }
-            };
+            let send = method!(control(&peer.channels.control), report);
             let ask =
                 (peer.client).ask("report", CallDemand::Member, deadline, ReportRequest, send);
             self.sampled(&peer, ask).await
@@ -294,10 +292,7 @@ impl RpcPeers {
                 SalvagedRecords::Ids(ids) => ids.len(),
                 SalvagedRecords::Records(records) => records.len(),
             };
-            let send = |wire| {
-                let mut stub = control(&peer.channels.control);
-                async move { stub.bequeath(wire).await }
-            };
+            let send = method!(control(&peer.channels.control), bequeath);
             let reply: BequeathReply = peer
                 .client
                 .ask("bequeath", CallDemand::Removed, deadline, request, send)
@@ -326,10 +321,7 @@ impl RpcPeers {
         Box::pin(async move {
             let peer = self.peer(to)?;
             let asked = request.ids.len();
-            let send = |wire| {
-                let mut stub = data(&peer.channels.control);
-                async move { stub.confirm(wire).await }
-            };
+            let send = method!(data(&peer.channels.control), confirm);
             let ask = peer
                 .client
                 .ask("confirm", CallDemand::Member, deadline, request, send);
@@ -357,10 +349,7 @@ impl RpcPeers {
         Box::pin(async move {
             let peer = self.peer(to)?;
             let ids = request.ids.clone();
-            let send = |wire| {
-                let mut stub = data(&peer.channels.bulk);
-                async move { stub.fetch(wire).await }
-            };
+            let send = method!(data(&peer.channels.bulk), fetch);
             let ask = peer
                 .client
                 .ask("fetch", CallDemand::Member, deadline, request, send);
@@ -394,10 +383,7 @@ impl RpcPeers {
     ) -> BoxFuture<'_, Result<FindReply, CallError>> {
         Box::pin(async move {
             let peer = self.peer(to)?;
-            let send = |wire| {
-                let mut stub = data(&peer.channels.bulk);
-                async move { stub.find(wire).await }
-            };
+            let send = method!(data(&peer.channels.bulk), find);
             let ask = peer
                 .client
                 .ask("find", CallDemand::Member, deadline, request, send);
@@ -419,10 +405,7 @@ impl RpcPeers {
     ) -> BoxFuture<'_, Result<RowsReply, CallError>> {
         Box::pin(async move {
             let peer = self.peer(to)?;
-            let send = |wire| {
-                let mut stub = data(&peer.channels.bulk);
-                async move { stub.rows(wire).await }
-            };
+            let send = method!(data(&peer.channels.bulk), rows);
             Box::pin(
                 peer.client
                     .ask("rows", CallDemand::Member, deadline, request, send),
@@ -445,10 +428,7 @@ impl RpcPeers {
     ) -> BoxFuture<'_, Result<SupplyReply, CallError>> {
         Box::pin(async move {
             let peer = self.peer(to)?;
-            let send = |wire| {
-                let mut stub = data(&peer.channels.bulk);
-                async move { stub.supply(wire).await }
-            };
+            let send = method!(data(&peer.channels.bulk), supply);
             (peer
                 .client
                 .ask("supply", CallDemand::Member, deadline, request, send))
@@ -513,10 +493,7 @@ impl RpcPeers {
     ) -> BoxFuture<'_, Result<ScanStream, CallError>> {
         Box::pin(async move {
             let peer = self.peer(to)?;
-            let send = |wire| {
-                let mut stub = data(&peer.channels.bulk);
-                async move { stub.scan(wire).await }
-            };
+            let send = method!(data(&peer.channels.bulk), scan);
             let open =
                 peer.stream::<_, ScanPage, _>("scan", &peer.streams, deadline, request, send);
             self.measured(&peer, open).await.map(ScanStream::new)
@@ -537,10 +514,7 @@ impl RpcPeers {
     ) -> BoxFuture<'_, Result<PageStream<BodiesPage>, CallError>> {
         Box::pin(async move {
             let peer = self.peer(to)?;
-            let send = |wire| {
-                let mut stub = data(&peer.channels.bulk);
-                async move { stub.bodies(wire).await }
-            };
+            let send = method!(data(&peer.channels.bulk), bodies);
             peer.stream("bodies", &peer.streams, deadline, request, send)
                 .await
         })
@@ -560,10 +534,7 @@ impl RpcPeers {
     ) -> BoxFuture<'_, Result<PageStream<FollowPage>, CallError>> {
         Box::pin(async move {
             let peer = self.peer(to)?;
-            let send = |wire| {
-                let mut stub = data(&peer.channels.feed);
-                async move { stub.follow(wire).await }
-            };
+            let send = method!(data(&peer.channels.feed), follow);
             peer.stream("follow", &peer.followed, deadline, request, send)
                 .await
         })
