@@ -5,7 +5,7 @@
 //! is stopped at the end. Its data and the sources' keys stay in `data/countries`, so a second run
 //! creates no new records.
 
-use answers::{PageOptions, QueryCommand, ReadTerms, SkepticCommand};
+use answers::{PageOptions, QueryCommand, ReadTerms, RouteQuery};
 use importer::ImportCommand;
 use node::serve::Daemon;
 use node::settings::Settings;
@@ -83,11 +83,11 @@ fn ask(url: &str, keys: &Path, console: &mut CommandConsole<'_>) -> Result<(), C
     query.run(&client, keys, console)?;
 
     say(console, "\nHow contested is the population of France?\n")?;
-    let skeptic = SkepticCommand {
+    let skeptic = RouteQuery {
         terms: ReadTerms::on("geo://country/FR", "population"),
         pages: PageOptions::default(),
     };
-    skeptic.run(&client, keys, console)
+    skeptic.run(&client, "/v1/skeptic", keys, console)
 }
 
 fn say(console: &mut CommandConsole<'_>, text: &str) -> Result<(), CommandFailure> {

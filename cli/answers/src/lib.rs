@@ -262,9 +262,9 @@ impl QueryCommand {
     }
 }
 
-/// Shows how contested a question is.
+/// A query under a lens that has a route of its own, such as `/v1/skeptic`.
 #[derive(Clone, Debug, clap::Args)]
-pub struct SkepticCommand {
+pub struct RouteQuery {
     /// The questions to resolve, and the query's options.
     #[command(flatten)]
     pub terms: ReadTerms,
@@ -273,8 +273,8 @@ pub struct SkepticCommand {
     pub pages: PageOptions,
 }
 
-impl SkepticCommand {
-    /// Sends the query and prints the answer.
+impl RouteQuery {
+    /// Sends the query to `path` and prints the answer.
     ///
     /// # Errors
     ///
@@ -282,41 +282,12 @@ impl SkepticCommand {
     pub fn run(
         &self,
         client: &NodeClient,
+        path: &str,
         keys: &Path,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let parameters = self.terms.parameters();
-        self.pages
-            .ask(client, "/v1/skeptic", parameters, keys, console)
-    }
-}
-
-/// Shows what each tier says.
-#[derive(Clone, Debug, clap::Args)]
-pub struct LayeredCommand {
-    /// The questions to resolve, and the query's options.
-    #[command(flatten)]
-    pub terms: ReadTerms,
-    /// Pagination and output format.
-    #[command(flatten)]
-    pub pages: PageOptions,
-}
-
-impl LayeredCommand {
-    /// Sends the query and prints the answer.
-    ///
-    /// # Errors
-    ///
-    /// Returns a [`CommandFailure`] if the node rejects the query or does not respond.
-    pub fn run(
-        &self,
-        client: &NodeClient,
-        keys: &Path,
-        console: &mut CommandConsole<'_>,
-    ) -> Result<(), CommandFailure> {
-        let parameters = self.terms.parameters();
-        self.pages
-            .ask(client, "/v1/layered", parameters, keys, console)
+        self.pages.ask(client, path, parameters, keys, console)
     }
 }
 

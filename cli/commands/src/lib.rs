@@ -173,8 +173,8 @@ fn act(
     prepare(&mut command, &target, console)?;
     match command {
         Query(it) => it.run(&reader()?, &keys, console),
-        Former(Old::Skeptic(it)) => it.run(&reader()?, &keys, console),
-        Former(Old::Layered(it)) => it.run(&reader()?, &keys, console),
+        Former(Old::Skeptic(it)) => it.run(&reader()?, "/v1/skeptic", &keys, console),
+        Former(Old::Layered(it)) => it.run(&reader()?, "/v1/layered", &keys, console),
         Search(it) => it.run(&reader()?, &keys, console),
         Contested(it) => it.run(&reader()?, &keys, console),
         Show(Names(it)) | Former(Old::List(it)) => it.run(&reader()?, &keys, console),

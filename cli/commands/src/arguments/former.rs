@@ -25,8 +25,8 @@ use crate::show::feed::FeedCommand;
 use crate::show::names::ListCommand;
 use crate::show::report::ReportCommand;
 use crate::show::trace::TraceCommand;
+use answers::RouteQuery;
 use answers::constraints::ConstraintsCommand;
-use answers::{LayeredCommand, SkepticCommand};
 use clap_complete::Shell;
 use importer::ImportsCommand;
 
@@ -34,9 +34,9 @@ use importer::ImportsCommand;
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum FormerCommand {
     /// Former name of `stemedb query --lens skeptic`
-    Skeptic(SkepticCommand),
+    Skeptic(RouteQuery),
     /// Former name of `stemedb query --lens layered`
-    Layered(LayeredCommand),
+    Layered(RouteQuery),
     /// Former name of `stemedb show names`
     List(ListCommand),
     /// Former name of `stemedb show report`
