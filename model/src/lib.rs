@@ -20,6 +20,7 @@ pub mod identities;
 pub mod learning;
 pub mod legacy;
 pub mod lens;
+mod named_enum;
 pub mod near;
 mod prefix;
 mod question;

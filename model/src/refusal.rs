@@ -3,78 +3,52 @@
 use std::borrow::Cow;
 use std::fmt;
 
-/// Which rule refused the input. The spelling of [`RefusalCode::as_str`] is part of the interface
-/// and never changes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum RefusalCode {
-    /// The input is not valid JSON, or has something that no record allows, such as a lone
-    /// surrogate.
-    MalformedJson,
-    /// The input is nested deeper than any record can be.
-    TooDeep,
-    /// A value exceeds its size limit.
-    TooLarge,
-    /// A key that this kind of record does not have, or a `null` value.
-    UnknownField,
-    /// A key appears twice in one object.
-    DuplicateKey,
-    /// A required field is missing.
-    MissingField,
-    /// A value has the wrong JSON type.
-    WrongType,
-    /// A number or a time outside its range, or one that its format cannot hold.
-    OutOfRange,
-    /// An empty string, list or object where that is not allowed.
-    Empty,
-    /// A control character in a subject or a predicate.
-    ControlCharacter,
-    /// Not lower-case hex of the right length.
-    BadHex,
-    /// A value that is not one of the allowed choices.
-    UnknownValue,
-    /// A list that is unsorted or has duplicates.
-    NotSorted,
-    /// Two fields that must differ and do not.
-    NotDistinct,
-    /// A record kind that this node does not accept from clients.
-    UnknownKind,
-    /// An author without a signature.
-    MissingSignature,
-    /// A signature of somebody who is not an author.
-    ExtraSignature,
-    /// Signatures not in ascending order of `agent_id`.
-    UnsortedSignatures,
-    /// A public key that is not on the curve, is not canonical, or has small order.
-    WeakKey,
-    /// A signature that the acceptance rule refuses.
-    BadSignature,
-}
-
-impl RefusalCode {
-    /// The stable error code, as the API returns it.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::MalformedJson => "malformed_json",
-            Self::TooDeep => "too_deep",
-            Self::TooLarge => "too_large",
-            Self::UnknownField => "unknown_field",
-            Self::DuplicateKey => "duplicate_key",
-            Self::MissingField => "missing_field",
-            Self::WrongType => "wrong_type",
-            Self::OutOfRange => "out_of_range",
-            Self::Empty => "empty",
-            Self::ControlCharacter => "control_character",
-            Self::BadHex => "bad_hex",
-            Self::UnknownValue => "unknown_value",
-            Self::NotSorted => "not_sorted",
-            Self::NotDistinct => "not_distinct",
-            Self::UnknownKind => "unknown_kind",
-            Self::MissingSignature => "missing_signature",
-            Self::ExtraSignature => "extra_signature",
-            Self::UnsortedSignatures => "unsorted_signatures",
-            Self::WeakKey => "weak_key",
-            Self::BadSignature => "bad_signature",
-        }
+crate::named_enum! {
+    /// Which rule refused the input. The spelling of [`RefusalCode::as_str`] is part of the
+    /// interface and never changes.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum RefusalCode {
+        /// The input is not valid JSON, or has something that no record allows, such as a lone
+        /// surrogate.
+        MalformedJson = "malformed_json",
+        /// The input is nested deeper than any record can be.
+        TooDeep = "too_deep",
+        /// A value exceeds its size limit.
+        TooLarge = "too_large",
+        /// A key that this kind of record does not have, or a `null` value.
+        UnknownField = "unknown_field",
+        /// A key appears twice in one object.
+        DuplicateKey = "duplicate_key",
+        /// A required field is missing.
+        MissingField = "missing_field",
+        /// A value has the wrong JSON type.
+        WrongType = "wrong_type",
+        /// A number or a time outside its range, or one that its format cannot hold.
+        OutOfRange = "out_of_range",
+        /// An empty string, list or object where that is not allowed.
+        Empty = "empty",
+        /// A control character in a subject or a predicate.
+        ControlCharacter = "control_character",
+        /// Not lower-case hex of the right length.
+        BadHex = "bad_hex",
+        /// A value that is not one of the allowed choices.
+        UnknownValue = "unknown_value",
+        /// A list that is unsorted or has duplicates.
+        NotSorted = "not_sorted",
+        /// Two fields that must differ and do not.
+        NotDistinct = "not_distinct",
+        /// A record kind that this node does not accept from clients.
+        UnknownKind = "unknown_kind",
+        /// An author without a signature.
+        MissingSignature = "missing_signature",
+        /// A signature of somebody who is not an author.
+        ExtraSignature = "extra_signature",
+        /// Signatures not in ascending order of `agent_id`.
+        UnsortedSignatures = "unsorted_signatures",
+        /// A public key that is not on the curve, is not canonical, or has small order.
+        WeakKey = "weak_key",
+        /// A signature that the acceptance rule refuses.
+        BadSignature = "bad_signature",
     }
 }
 

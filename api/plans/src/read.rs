@@ -536,28 +536,18 @@ pub struct StoredEnvelope {
     pub target: Option<VoteTarget>,
 }
 
-/// The state of the claim that a vote refers to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum VoteTarget {
-    /// The claim that was voted on is stored on this node, under the vote's subject.
-    Known,
-    /// The claim that was voted on is not stored on this node, but may arrive later.
-    Unknown,
-    /// The target has a different subject, so the vote never counts.
-    Misrouted,
-    /// The claim that was voted on has been erased.
-    Erased,
-}
-
-impl VoteTarget {
-    /// The name of the state in an HTTP header.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Known => "known",
-            Self::Unknown => "unknown",
-            Self::Misrouted => "misrouted",
-            Self::Erased => "erased",
-        }
+model::named_enum! {
+    /// The state of the claim that a vote refers to.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum VoteTarget {
+        /// The claim that was voted on is stored on this node, under the vote's subject.
+        Known = "known",
+        /// The claim that was voted on is not stored on this node, but may arrive later.
+        Unknown = "unknown",
+        /// The target has a different subject, so the vote never counts.
+        Misrouted = "misrouted",
+        /// The claim that was voted on has been erased.
+        Erased = "erased",
     }
 }
 

@@ -20,24 +20,14 @@ pub(crate) const CONSTRAINTS_LENS: Lens = Lens {
     epoch_aware: true,
 };
 
-/// The kind of a constraint, given by its predicate.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Binding {
-    /// The agent must use the constraint's value.
-    MustUse,
-    /// The agent must not use the constraint's value.
-    Forbidden,
-}
-
-impl Binding {
-    pub(crate) const ALL: [Self; 2] = [Self::MustUse, Self::Forbidden];
-
-    /// The predicate of claims that state this kind of constraint.
-    pub(crate) fn as_str(self) -> &'static str {
-        match self {
-            Self::MustUse => "must_use",
-            Self::Forbidden => "forbidden",
-        }
+model::named_enum! {
+    /// The kind of a constraint, given by its predicate.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub(crate) enum Binding {
+        /// The agent must use the constraint's value.
+        MustUse = "must_use",
+        /// The agent must not use the constraint's value.
+        Forbidden = "forbidden",
     }
 }
 

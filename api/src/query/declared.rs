@@ -2,7 +2,8 @@
 //!
 //! A row has the parameter's name, what the audit log keeps of it, the values that it takes, and
 //! its description. `else` says how a wrong value is refused, unless that follows from the values.
-//! Of several rows with one name, the first says what the audit log keeps.
+//! A parameter that means different things on different routes has several rows. The audit log
+//! follows the first of them.
 
 use model::RefusalCode;
 use model::lens::Lens;

@@ -39,182 +39,98 @@ pub(super) fn routes() -> DescribedRoutes {
         .routes(routes!(define_predicate, predicates::predicates))
 }
 
-/// Store one claim.
-///
-/// Returns once the claim is durable on as many nodes as `ack` requires. Reads with its
-/// `write_token` show it. Sending the same claim again is safe: it is the same record.
-#[utoipa::path(
-    post, path = "/v1/assert", tag = "write",
-    params(WriteQuery),
-    request_body = AssertionEnvelope,
-    responses(
-        (status = 201, description = "The claim is new.", body = Receipt),
-        (status = 200, description = "The claim already exists.", body = Receipt),
-        WriteProblems,
-    ),
-)]
-pub(crate) async fn assert(app: App, request: Request) -> Result<WriteResponse, RequestFault> {
-    take(&app, request, RecordKind::Assertion).await
+/// Declares the handlers that store one record of a kind, each with its path, its schema and the
+/// descriptions of the statuses 201 and 200.
+macro_rules! write_routes {
+    ($(
+        $(#[doc = $doc:tt])*
+        $name:ident: $path:tt, $kind:ident in $schema:ident, $created:tt, $exists:tt;
+    )*) => {$(
+        $(#[doc = $doc])*
+        #[utoipa::path(
+            post, path = $path, tag = "write",
+            params(WriteQuery),
+            request_body = $schema,
+            responses(
+                (status = 201, description = $created, body = Receipt),
+                (status = 200, description = $exists, body = Receipt),
+                WriteProblems,
+            ),
+        )]
+        pub(crate) async fn $name(
+            app: App,
+            request: Request,
+        ) -> Result<WriteResponse, RequestFault> {
+            take(&app, request, RecordKind::$kind).await
+        }
+    )*};
 }
 
-/// Store one vote on a claim.
-///
-/// The claim need not be known yet; `target_known` says whether it is, if the key may read all
-/// subjects.
-#[utoipa::path(
-    post, path = "/v1/vote", tag = "write",
-    params(WriteQuery),
-    request_body = VoteEnvelope,
-    responses(
-        (status = 201, description = "The vote is new.", body = Receipt),
-        (status = 200, description = "The vote already exists.", body = Receipt),
-        WriteProblems,
-    ),
-)]
-pub(crate) async fn vote(app: App, request: Request) -> Result<WriteResponse, RequestFault> {
-    take(&app, request, RecordKind::Vote).await
-}
+write_routes! {
+    /// Store one claim.
+    ///
+    /// Returns once the claim is durable on as many nodes as `ack` requires. Reads with its
+    /// `write_token` show it. Sending the same claim again is safe: it is the same record.
+    assert: "/v1/assert", Assertion in AssertionEnvelope,
+        "The claim is new.", "The claim already exists.";
 
-/// Store one alias: two subjects that name one thing.
-///
-/// Every node stores the alias, regardless of the partitions of the two subjects.
-#[utoipa::path(
-    post, path = "/v1/aliases", tag = "write",
-    params(WriteQuery),
-    request_body = AliasEnvelope,
-    responses(
-        (status = 201, description = "The alias is new.", body = Receipt),
-        (status = 200, description = "The alias already exists.", body = Receipt),
-        WriteProblems,
-    ),
-)]
-pub(crate) async fn alias(app: App, request: Request) -> Result<WriteResponse, RequestFault> {
-    take(&app, request, RecordKind::Alias).await
-}
+    /// Store one vote on a claim.
+    ///
+    /// The claim need not be known yet; `target_known` says whether it is, if the key may read all
+    /// subjects.
+    vote: "/v1/vote", Vote in VoteEnvelope,
+        "The vote is new.", "The vote already exists.";
 
-/// Retract a claim, or withdraw a source.
-///
-/// The retraction counts if an author of the target or a curator signed it. Claims that cite a
-/// withdrawn source are excluded with it.
-#[utoipa::path(
-    post, path = "/v1/retract", tag = "write",
-    params(WriteQuery),
-    request_body = RetractionEnvelope,
-    responses(
-        (status = 201, description = "The retraction is new.", body = Receipt),
-        (status = 200, description = "The retraction already exists.", body = Receipt),
-        WriteProblems,
-    ),
-)]
-pub(crate) async fn retract(app: App, request: Request) -> Result<WriteResponse, RequestFault> {
-    take(&app, request, RecordKind::Retraction).await
-}
+    /// Store one alias: two subjects that name one thing.
+    ///
+    /// Every node stores the alias, regardless of the partitions of the two subjects.
+    alias: "/v1/aliases", Alias in AliasEnvelope,
+        "The alias is new.", "The alias already exists.";
 
-/// Declare an epoch: a state of knowledge that claims can belong to.
-///
-/// Epoch-aware lenses exclude the claims of the epochs that it supersedes.
-#[utoipa::path(
-    post, path = "/v1/epoch", tag = "write",
-    params(WriteQuery),
-    request_body = EpochEnvelope,
-    responses(
-        (status = 201, description = "The epoch is new.", body = Receipt),
-        (status = 200, description = "The epoch already exists.", body = Receipt),
-        WriteProblems,
-    ),
-)]
-pub(crate) async fn epoch(app: App, request: Request) -> Result<WriteResponse, RequestFault> {
-    take(&app, request, RecordKind::Epoch).await
-}
+    /// Retract a claim, or withdraw a source.
+    ///
+    /// The retraction counts if an author of the target or a curator signed it. Claims that cite a
+    /// withdrawn source are excluded with it.
+    retract: "/v1/retract", Retraction in RetractionEnvelope,
+        "The retraction is new.", "The retraction already exists.";
 
-/// Store one source that claims can cite.
-///
-/// A claim cites it by its id, in `source_hash`. Every node stores it.
-#[utoipa::path(
-    post, path = "/v1/sources", tag = "write",
-    params(WriteQuery),
-    request_body = SourceEnvelope,
-    responses(
-        (status = 201, description = "The source is new.", body = Receipt),
-        (status = 200, description = "The source already exists.", body = Receipt),
-        WriteProblems,
-    ),
-)]
-pub(crate) async fn source(app: App, request: Request) -> Result<WriteResponse, RequestFault> {
-    take(&app, request, RecordKind::Source).await
-}
+    /// Declare an epoch: a state of knowledge that claims can belong to.
+    ///
+    /// Epoch-aware lenses exclude the claims of the epochs that it supersedes.
+    epoch: "/v1/epoch", Epoch in EpochEnvelope,
+        "The epoch is new.", "The epoch already exists.";
 
-/// Store one gold standard: known truth.
-///
-/// Curators judge claims against it, and sign an outcome for each.
-#[utoipa::path(
-    post, path = "/v1/gold", tag = "write",
-    params(WriteQuery),
-    request_body = GoldStandardEnvelope,
-    responses(
-        (status = 201, description = "The gold standard is new.", body = Receipt),
-        (status = 200, description = "The gold standard already exists.", body = Receipt),
-        WriteProblems,
-    ),
-)]
-pub(crate) async fn gold(app: App, request: Request) -> Result<WriteResponse, RequestFault> {
-    take(&app, request, RecordKind::GoldStandard).await
-}
+    /// Store one source that claims can cite.
+    ///
+    /// A claim cites it by its id, in `source_hash`. Every node stores it.
+    source: "/v1/sources", Source in SourceEnvelope,
+        "The source is new.", "The source already exists.";
 
-/// Store the outcome of one claim, judged against a gold standard.
-///
-/// If a curator signed the outcome, it changes the trust in the agent.
-#[utoipa::path(
-    post, path = "/v1/outcomes", tag = "write",
-    params(WriteQuery),
-    request_body = OutcomeEnvelope,
-    responses(
-        (status = 201, description = "The outcome is new.", body = Receipt),
-        (status = 200, description = "The outcome already exists.", body = Receipt),
-        WriteProblems,
-    ),
-)]
-pub(crate) async fn outcome(app: App, request: Request) -> Result<WriteResponse, RequestFault> {
-    take(&app, request, RecordKind::Outcome).await
-}
+    /// Store one gold standard: known truth.
+    ///
+    /// Curators judge claims against it, and sign an outcome for each.
+    gold: "/v1/gold", GoldStandard in GoldStandardEnvelope,
+        "The gold standard is new.", "The gold standard already exists.";
 
-/// Define a predicate: what it means, how many values it has, their type and unit.
-///
-/// It counts if a curator signed it. Where a predicate has `many` values, an author's newer claim
-/// does not replace its older ones.
-#[utoipa::path(
-    post, path = "/v1/predicates", tag = "write",
-    params(WriteQuery),
-    request_body = PredicateEnvelope,
-    responses(
-        (status = 201, description = "The definition is new.", body = Receipt),
-        (status = 200, description = "The definition already exists.", body = Receipt),
-        WriteProblems,
-    ),
-)]
-pub(crate) async fn define_predicate(
-    app: App,
-    request: Request,
-) -> Result<WriteResponse, RequestFault> {
-    take(&app, request, RecordKind::Predicate).await
-}
+    /// Store the outcome of one claim, judged against a gold standard.
+    ///
+    /// If a curator signed the outcome, it changes the trust in the agent.
+    outcome: "/v1/outcomes", Outcome in OutcomeEnvelope,
+        "The outcome is new.", "The outcome already exists.";
 
-/// Submit the rule for a predicate: which source to believe, and which values mean the same.
-///
-/// The rule counts if a curator of its prefix signed it, until it is retracted or replaced by a
-/// newer one. A rule with no sources, fallback or synonyms cancels the previous one.
-#[utoipa::path(
-    post, path = "/v1/rules", tag = "write",
-    params(WriteQuery),
-    request_body = RuleEnvelope,
-    responses(
-        (status = 201, description = "The rule is new.", body = Receipt),
-        (status = 200, description = "The rule already exists.", body = Receipt),
-        WriteProblems,
-    ),
-)]
-pub(crate) async fn set_rule(app: App, request: Request) -> Result<WriteResponse, RequestFault> {
-    take(&app, request, RecordKind::PredicateRule).await
+    /// Define a predicate: what it means, how many values it has, their type and unit.
+    ///
+    /// It counts if a curator signed it. Where a predicate has `many` values, an author's newer
+    /// claim does not replace its older ones.
+    define_predicate: "/v1/predicates", Predicate in PredicateEnvelope,
+        "The definition is new.", "The definition already exists.";
+
+    /// Submit the rule for a predicate: which source to believe, and which values mean the same.
+    ///
+    /// The rule counts if a curator of its prefix signed it, until it is retracted or replaced by a
+    /// newer one. A rule with no sources, fallback or synonyms cancels the previous one.
+    set_rule: "/v1/rules", PredicateRule in RuleEnvelope,
+        "The rule is new.", "The rule already exists.";
 }
 
 async fn take(
@@ -279,6 +195,7 @@ async fn take(
 
 /// Parses the query parameter `ack`: how many nodes must store a write before it is acknowledged.
 pub(crate) fn ack(parameters: &QueryParameters) -> Result<AckLevel, RequestFault> {
-    let read = |word: &str| AckLevel::ALL.into_iter().find(|ack| ack.as_str() == word);
-    Ok(parameters.value(declared::ACK, read)?.unwrap_or_default())
+    Ok(parameters
+        .value(declared::ACK, AckLevel::from_word)?
+        .unwrap_or_default())
 }

@@ -74,7 +74,7 @@ async fn an_alias_is_created_and_read_back_as_it_was_sent() {
 #[tokio::test]
 async fn a_record_of_each_kind_is_taken_where_its_kind_is_and_read_back_as_it_was_sent() {
     let http = TestHttp::new();
-    for kind in RecordKind::ALL {
+    for kind in RecordKind::TYPED {
         let sent = envelope_of(kind.as_str());
         let created = http
             .post(api_types::json::submit_path(kind), sent.clone())

@@ -1,60 +1,36 @@
 //! The codes of all findings, each with its part, its severity and its texts. A new code is a new
 //! row here, and the module that notices the problem raises it.
 
-/// The severity of a finding.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum FindingSeverity {
-    /// Worth knowing. It ends by itself, or is intended.
-    Note,
-    /// An operator has to act. Clients notice nothing yet.
-    NeedsAttention,
-    /// Clients are refused: the node should get no traffic, or the cluster cannot take all writes
-    /// or answer all reads.
-    RefusesTraffic,
-}
-
-impl FindingSeverity {
-    /// All severities, in ascending order.
-    pub const ALL: [Self; 3] = [Self::Note, Self::NeedsAttention, Self::RefusesTraffic];
-
-    /// The severity's name in responses, metrics and messages between nodes.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Note => "note",
-            Self::NeedsAttention => "needs_attention",
-            Self::RefusesTraffic => "refuses_traffic",
-        }
+model::named_enum! {
+    /// The severity of a finding.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum FindingSeverity {
+        /// Worth knowing. It ends by itself, or is intended.
+        Note = "note",
+        /// An operator has to act. Clients notice nothing yet.
+        NeedsAttention = "needs_attention",
+        /// Clients are refused: the node should get no traffic, or the cluster cannot take all
+        /// writes or answer all reads.
+        RefusesTraffic = "refuses_traffic",
     }
 }
 
-/// The part of a node, or the cluster, that a finding is about.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum NodePart {
-    /// The claim log and its data on disk.
-    Log,
-    /// The node's index of its records.
-    Index,
-    /// The wall clock.
-    Clock,
-    /// The node's connection to the others, or the cluster as a whole.
-    Cluster,
-    /// Free space on the disks.
-    Disk,
-    /// The process: its tasks and its system resources.
-    Process,
-}
-
-impl NodePart {
-    /// The part's name in `/v1/ready`.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Log => "log",
-            Self::Index => "index",
-            Self::Clock => "clock",
-            Self::Cluster => "cluster",
-            Self::Disk => "disk",
-            Self::Process => "process",
-        }
+model::named_enum! {
+    /// The part of a node, or the cluster, that a finding is about.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum NodePart {
+        /// The claim log and its data on disk.
+        Log = "log",
+        /// The node's index of its records.
+        Index = "index",
+        /// The wall clock.
+        Clock = "clock",
+        /// The node's connection to the others, or the cluster as a whole.
+        Cluster = "cluster",
+        /// Free space on the disks.
+        Disk = "disk",
+        /// The process: its tasks and its system resources.
+        Process = "process",
     }
 }
 

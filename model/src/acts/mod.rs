@@ -38,23 +38,25 @@ use crate::record::{
 use crate::{AgentId, InputRefusal, Timestamp};
 use question::AgentView;
 
-/// The kind of edit that an act makes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ActKind {
-    /// Like `Correct`, but keeps the earlier values if the predicate's cardinality is `many`.
-    Say,
-    /// Replaces the agent's earlier values. The correction of a decision is also a decision.
-    Correct,
-    /// States a curator's decision, in place of its earlier one.
-    Decide,
-    /// Adds values to the question's list.
-    Add,
-    /// Takes values out of the agent's list.
-    Remove,
-    /// Retracts the agent's claims, whether they count or not.
-    Forget,
-    /// Like `Forget`, but restores any claim that a retracted claim had replaced.
-    Retract,
+crate::named_enum! {
+    /// The kind of edit that an act makes.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum ActKind {
+        /// Like `Correct`, but keeps the earlier values if the predicate's cardinality is `many`.
+        Say = "say",
+        /// Replaces the agent's earlier values. The correction of a decision is also a decision.
+        Correct = "correct",
+        /// States a curator's decision, in place of its earlier one.
+        Decide = "decide",
+        /// Adds values to the question's list.
+        Add = "add",
+        /// Takes values out of the agent's list.
+        Remove = "remove",
+        /// Retracts the agent's claims, whether they count or not.
+        Forget = "forget",
+        /// Like `Forget`, but restores any claim that a retracted claim had replaced.
+        Retract = "retract",
+    }
 }
 
 /// An edit that an agent requests, from which claims and retractions are drafted.
@@ -129,33 +131,6 @@ pub enum ActRefusal {
 }
 
 impl ActKind {
-    /// The kind's name in requests.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Say => "say",
-            Self::Correct => "correct",
-            Self::Decide => "decide",
-            Self::Add => "add",
-            Self::Remove => "remove",
-            Self::Forget => "forget",
-            Self::Retract => "retract",
-        }
-    }
-
-    /// Parses a name from [`ActKind::as_str`], such as `say`; `None` if unknown.
-    pub fn from_word(word: &str) -> Option<Self> {
-        let all = [
-            Self::Say,
-            Self::Correct,
-            Self::Decide,
-            Self::Add,
-            Self::Remove,
-            Self::Forget,
-            Self::Retract,
-        ];
-        all.into_iter().find(|kind| kind.as_str() == word)
-    }
-
     /// Whether acts of this kind create claims.
     pub fn states(self) -> bool {
         !matches!(self, Self::Remove | Self::Forget | Self::Retract)

@@ -11,33 +11,16 @@ const NEAR: Tolerance = Tolerance::Relative(10_000);
 /// Integers below this may be years or counts, so they are not treated as near each other.
 const YEAR_MAX: f64 = 10_000.0;
 
-/// How the values on a question differ, from the least to the most serious.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum ConflictKind {
-    /// The values are spellings of one text, date or amount, or names of one thing.
-    Spelling,
-    /// The values are numbers within the tolerance, or within 1 % if none is set.
-    NearNumbers,
-    /// The values mean different things.
-    Substance,
-}
-
-impl ConflictKind {
-    /// All kinds, from the least to the most serious.
-    pub const ALL: &[Self] = &[Self::Spelling, Self::NearNumbers, Self::Substance];
-
-    /// The kind's name in JSON.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Spelling => "spelling",
-            Self::NearNumbers => "near_numbers",
-            Self::Substance => "substance",
-        }
-    }
-
-    /// Parses a conflict kind's JSON name, such as `spelling`; `None` if unknown.
-    pub fn from_word(word: &str) -> Option<Self> {
-        Self::ALL.iter().copied().find(|kind| kind.as_str() == word)
+crate::named_enum! {
+    /// How the values on a question differ, from the least to the most serious.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    pub enum ConflictKind {
+        /// The values are spellings of one text, date or amount, or names of one thing.
+        Spelling = "spelling",
+        /// The values are numbers within the tolerance, or within 1 % if none is set.
+        NearNumbers = "near_numbers",
+        /// The values mean different things.
+        Substance = "substance",
     }
 }
 

@@ -44,25 +44,16 @@ pub struct KnownLink {
     pub link: KeyLink,
 }
 
-/// Whether a key is still used.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum KeyState {
-    /// The key is in use.
-    Active,
-    /// The key has a successor. Its records still count.
-    Retired,
-    /// The records that the key signed after its revocation do not count.
-    Revoked,
-}
-
-impl KeyState {
-    /// The state's name in answers.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Active => "active",
-            Self::Retired => "retired",
-            Self::Revoked => "revoked",
-        }
+crate::named_enum! {
+    /// Whether a key is still used.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum KeyState {
+        /// The key is in use.
+        Active = "active",
+        /// The key has a successor. Its records still count.
+        Retired = "retired",
+        /// The records that the key signed after its revocation do not count.
+        Revoked = "revoked",
     }
 }
 

@@ -2,28 +2,29 @@
 
 use crate::lens::LensVersion;
 
-/// The algorithm that learns, encodes and applies a model of author reliability. Each learning run
-/// records its method, so that it can be repeated.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LearningMethod {
-    /// The older way to learn authors' reliability, used by lens versions 4 and 5.
-    ///
-    /// An author gains weight by agreeing with others, even if there are too few authors for that
-    /// to be meaningful. Curators' decisions are used as if they were an unbiased sample of true
-    /// values. An answer's probability does not depend on which authors support it.
-    Agreement2,
-    /// The way to learn authors' reliability under lens version 6. Agreeing with others raises an
-    /// author's weight only where enough authors answer the same questions. Accuracy is checked
-    /// only against gold standards.
-    Agreement3,
-    /// The way to learn authors' reliability since lens version 7. Agreement counts for more with
-    /// each author beyond the third, and an author of moderate size counts like a large one.
-    Agreement4,
+crate::named_enum! {
+    /// The algorithm that learns, encodes and applies a model of author reliability. Each learning
+    /// run records its method, so that it can be repeated.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum LearningMethod {
+        /// The older way to learn authors' reliability, used by lens versions 4 and 5.
+        ///
+        /// An author gains weight by agreeing with others, even if there are too few authors for
+        /// that to be meaningful. Curators' decisions are used as if they were an unbiased sample
+        /// of true values. An answer's probability does not depend on which authors support it.
+        Agreement2 = "agreement-2",
+        /// The way to learn authors' reliability under lens version 6. Agreeing with others raises
+        /// an author's weight only where enough authors answer the same questions. Accuracy is
+        /// checked only against gold standards.
+        Agreement3 = "agreement-3",
+        /// The way to learn authors' reliability since lens version 7. Agreement counts for more
+        /// with each author beyond the third, and an author of moderate size counts like a large
+        /// one.
+        Agreement4 = "agreement-4",
+    }
 }
 
 impl LearningMethod {
-    pub(super) const ALL: [Self; 3] = [Self::Agreement2, Self::Agreement3, Self::Agreement4];
-
     /// The newest method whose models all nodes of a cluster can read.
     pub fn under(version: LensVersion) -> Self {
         match version {
@@ -31,20 +32,6 @@ impl LearningMethod {
             LensVersion::V6 => Self::Agreement3,
             LensVersion::V7 => Self::Agreement4,
         }
-    }
-
-    /// The name that is stored with a run.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Agreement2 => "agreement-2",
-            Self::Agreement3 => "agreement-3",
-            Self::Agreement4 => "agreement-4",
-        }
-    }
-
-    /// Parses a learning method's name from [`Self::as_str`]; `None` if unknown.
-    pub fn from_word(word: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|one| one.as_str() == word)
     }
 
     /// The first byte of the models that this method encodes.

@@ -144,30 +144,15 @@ impl LensContext {
     }
 }
 
-/// How many values an author may hold on a question, over time.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Cardinality {
-    /// Only the values of the author's newest statement count.
-    #[default]
-    One,
-    /// Every value counts until it is retracted or superseded.
-    Many,
-}
-
-impl Cardinality {
-    /// The cardinality's name in records and answers.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::One => "one",
-            Self::Many => "many",
-        }
-    }
-
-    /// Parses a cardinality's name from [`Cardinality::as_str`]; `None` if unknown.
-    pub fn from_word(word: &str) -> Option<Self> {
-        [Self::One, Self::Many]
-            .into_iter()
-            .find(|cardinality| cardinality.as_str() == word)
+crate::named_enum! {
+    /// How many values an author may hold on a question, over time.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum Cardinality {
+        /// Only the values of the author's newest statement count.
+        #[default]
+        One = "one",
+        /// Every value counts until it is retracted or superseded.
+        Many = "many",
     }
 }
 

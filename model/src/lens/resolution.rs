@@ -224,53 +224,56 @@ pub struct RankedClaim {
     pub weight: Millionths,
 }
 
-/// Why the winning claim won.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DecidingReason {
-    /// No other candidate competed with the winner.
-    OnlyCandidate,
-    /// The winner has the newest timestamp.
-    Newest,
-    /// The winner has the highest confidence, after decay.
-    HighestConfidence,
-    /// More authors state the winning value than any other.
-    MostAuthors,
-    /// The winning value has the most support from authors and votes together.
-    MostSupport,
-    /// The winner has a stronger tier.
-    HigherTier,
-    /// The winner has the highest confidence times trust in the deciding tier.
-    HigherWeightInTier,
-    /// The winner has the highest confidence times trust, regardless of tier.
-    HighestWeight,
-    /// All candidates support the winning value, or a value that holds along with it.
-    Unanimous,
-    /// The winning value's authors have the most weight in the deciding tier.
-    MostEvidence,
-    /// The winner is the weighted median of the deciding tier.
-    WeightedMedian,
-    /// A curator decided on the value.
-    Decided,
-    /// A curator's rule prefers the winner's source.
-    PreferredSource,
-    /// The fallback of a curator's rule prefers the winning value.
-    RuleFallback,
-    /// A curator's rule takes the value from the same source as related predicates.
-    SameSource,
-    /// Only additions differ from the winner, and their tier or their weight is too low.
-    WeakAddition,
-    /// Scores and timestamps tied, and more authors state the winning value.
-    TieMoreAuthors,
-    /// Scores tied, and the winner is newer.
-    TieNewer,
-    /// Scores and timestamps tied, and the rule for ties passes over the next value as an outlier.
-    TieNoOutlier,
-    /// Scores and timestamps tied, and the rule for ties lists the winner's source first.
-    TieFirstSource,
-    /// Everything else tied between lists, and the winner comes first by position and value.
-    TieFirstValue,
-    /// Everything else tied, and the winner has the smaller id.
-    TieSmallerId,
+crate::named_enum! {
+    /// Why the winning claim won.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum DecidingReason {
+        /// No other candidate competed with the winner.
+        OnlyCandidate = "only_candidate",
+        /// The winner has the newest timestamp.
+        Newest = "newest",
+        /// The winner has the highest confidence, after decay.
+        HighestConfidence = "highest_confidence",
+        /// More authors state the winning value than any other.
+        MostAuthors = "most_authors",
+        /// The winning value has the most support from authors and votes together.
+        MostSupport = "most_support",
+        /// The winner has a stronger tier.
+        HigherTier = "higher_tier",
+        /// The winner has the highest confidence times trust in the deciding tier.
+        HigherWeightInTier = "higher_weight_in_tier",
+        /// The winner has the highest confidence times trust, regardless of tier.
+        HighestWeight = "highest_weight",
+        /// All candidates support the winning value, or a value that holds along with it.
+        Unanimous = "unanimous",
+        /// The winning value's authors have the most weight in the deciding tier.
+        MostEvidence = "most_evidence",
+        /// The winner is the weighted median of the deciding tier.
+        WeightedMedian = "weighted_median",
+        /// A curator decided on the value.
+        Decided = "decided",
+        /// A curator's rule prefers the winner's source.
+        PreferredSource = "preferred_source",
+        /// The fallback of a curator's rule prefers the winning value.
+        RuleFallback = "rule_fallback",
+        /// A curator's rule takes the value from the same source as related predicates.
+        SameSource = "same_source",
+        /// Only additions differ from the winner, and their tier or their weight is too low.
+        WeakAddition = "weak_addition",
+        /// Scores and timestamps tied, and more authors state the winning value.
+        TieMoreAuthors = "tie_more_authors",
+        /// Scores tied, and the winner is newer.
+        TieNewer = "tie_newer",
+        /// Scores and timestamps tied, and the rule for ties passes over the next value as an
+        /// outlier.
+        TieNoOutlier = "tie_no_outlier",
+        /// Scores and timestamps tied, and the rule for ties lists the winner's source first.
+        TieFirstSource = "tie_first_source",
+        /// Everything else tied between lists, and the winner comes first by position and value.
+        TieFirstValue = "tie_first_value",
+        /// Everything else tied, and the winner has the smaller id.
+        TieSmallerId = "tie_smaller_id",
+    }
 }
 
 /// How contested a question is.
@@ -304,70 +307,22 @@ pub struct HeldValue {
     pub share: Option<Millionths>,
 }
 
-/// A one-word summary of how contested a question is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ConflictVerdict {
-    /// No author states a value.
-    Silent,
-    /// All authors state the same value, or the same set of values.
-    Unanimous,
-    /// A conflict score under one half.
-    Agreed,
-    /// A conflict score of one half or more, or several values without any weight.
-    Contested,
-}
-
-impl ConflictVerdict {
-    /// All verdicts.
-    pub const ALL: [Self; 4] = [Self::Silent, Self::Unanimous, Self::Agreed, Self::Contested];
-
-    /// Parses a verdict's name.
-    pub fn from_word(word: &str) -> Option<Self> {
-        Self::ALL
-            .into_iter()
-            .find(|verdict| verdict.as_str() == word)
-    }
-
-    /// The verdict's name in answers.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Silent => "silent",
-            Self::Unanimous => "unanimous",
-            Self::Agreed => "agreed",
-            Self::Contested => "contested",
-        }
+crate::named_enum! {
+    /// A one-word summary of how contested a question is.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum ConflictVerdict {
+        /// No author states a value.
+        Silent = "silent",
+        /// All authors state the same value, or the same set of values.
+        Unanimous = "unanimous",
+        /// A conflict score under one half.
+        Agreed = "agreed",
+        /// A conflict score of one half or more, or several values without any weight.
+        Contested = "contested",
     }
 }
 
 impl DecidingReason {
-    /// The reason's name in answers.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::OnlyCandidate => "only_candidate",
-            Self::Newest => "newest",
-            Self::HighestConfidence => "highest_confidence",
-            Self::MostAuthors => "most_authors",
-            Self::MostSupport => "most_support",
-            Self::HigherTier => "higher_tier",
-            Self::HigherWeightInTier => "higher_weight_in_tier",
-            Self::HighestWeight => "highest_weight",
-            Self::Unanimous => "unanimous",
-            Self::MostEvidence => "most_evidence",
-            Self::WeightedMedian => "weighted_median",
-            Self::Decided => "decided",
-            Self::PreferredSource => "preferred_source",
-            Self::SameSource => "same_source",
-            Self::RuleFallback => "rule_fallback",
-            Self::WeakAddition => "weak_addition",
-            Self::TieMoreAuthors => "tie_more_authors",
-            Self::TieNewer => "tie_newer",
-            Self::TieNoOutlier => "tie_no_outlier",
-            Self::TieFirstSource => "tie_first_source",
-            Self::TieFirstValue => "tie_first_value",
-            Self::TieSmallerId => "tie_smaller_id",
-        }
-    }
-
     /// Whether the claims were level in all that a lens considers, their time included.
     pub fn is_last_resort(self) -> bool {
         matches!(

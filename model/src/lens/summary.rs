@@ -104,28 +104,18 @@ pub struct ValueWeight {
     pub share: Option<Millionths>,
 }
 
-/// The meaning of an answer's confidence figure.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ConfidenceKind {
-    /// The winner's share of the total support.
-    Share,
-    /// The chance that the winner is right, calibrated by gold standards.
-    Probability,
-    /// The confidence that the winner's authors state.
-    Stated,
-    /// The answer comes from a curator's decision.
-    Decided,
-}
-
-impl ConfidenceKind {
-    /// The kind's name in answers.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Share => "share",
-            Self::Probability => "probability",
-            Self::Stated => "stated",
-            Self::Decided => "decided",
-        }
+crate::named_enum! {
+    /// The meaning of an answer's confidence figure.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum ConfidenceKind {
+        /// The winner's share of the total support.
+        Share = "share",
+        /// The chance that the winner is right, calibrated by gold standards.
+        Probability = "probability",
+        /// The confidence that the winner's authors state.
+        Stated = "stated",
+        /// The answer comes from a curator's decision.
+        Decided = "decided",
     }
 }
 

@@ -6,64 +6,66 @@ use super::{
     PredicateDefinition, PredicateRule, TableEdition,
 };
 
-/// The kinds of records that this release knows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum RecordKind {
-    /// A claim, which gives a value to a subject and predicate.
-    Assertion,
-    /// An agent's rating of a claim.
-    Vote,
-    /// Two subjects that name one thing.
-    Alias,
-    /// The withdrawal of a claim or a source.
-    Retraction,
-    /// A document or data set that claims cite.
-    Source,
-    /// A named revision that claims can belong to, such as a version of a standard.
-    Epoch,
-    /// A known true value, against which claims are judged.
-    GoldStandard,
-    /// A record of whether a claim agrees with a gold standard.
-    Outcome,
-    /// The definition of a predicate: its meaning and cardinality.
-    Predicate,
-    /// A chunk of an encoded model of author reliability.
-    LearnedPart,
-    /// One run of learning authors' reliability. It lists the records that store the resulting
-    /// model.
-    LearnedRun,
-    /// Two predicates that have the same meaning.
-    PredicateAlias,
-    /// A new edition of a source, which confirms its earlier claims at a new date without repeating
-    /// them.
-    Edition,
-    /// Which source to believe on a predicate, and which of its values mean the same.
-    PredicateRule,
-    /// Two subjects that name different things.
-    DistinctSubjects,
-    /// Two predicates that have different meanings.
-    DistinctPredicates,
-    /// A change to the keys that speak as one source or agent.
-    KeyLink,
-    /// The beginning of one source's import.
-    Import,
-    /// The table that an import was an edition of, and the cells that it has.
-    TableEdition,
-    /// The records that an import created before format version 4.
-    ImportedRecords,
-    /// The aliases that a merge made.
-    MergeAliases,
-    /// The result of a run of a merge.
-    MergeRun,
-    /// The beginning of a run of a merge.
-    MergeStart,
-    /// A vector that was added to a claim later.
-    Embedding,
+crate::named_enum! {
+    /// The kinds of records that this release knows.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum RecordKind {
+        /// A claim, which gives a value to a subject and predicate.
+        Assertion = "assertion",
+        /// An agent's rating of a claim.
+        Vote = "vote",
+        /// Two subjects that name one thing.
+        Alias = "alias",
+        /// The withdrawal of a claim or a source.
+        Retraction = "retraction",
+        /// A document or data set that claims cite.
+        Source = "source",
+        /// A named revision that claims can belong to, such as a version of a standard.
+        Epoch = "epoch",
+        /// A known true value, against which claims are judged.
+        GoldStandard = "gold_standard",
+        /// A record of whether a claim agrees with a gold standard.
+        Outcome = "outcome",
+        /// The definition of a predicate: its meaning and cardinality.
+        Predicate = PredicateDefinition::KIND,
+        /// A chunk of an encoded model of author reliability.
+        LearnedPart = LearnedPart::KIND,
+        /// One run of learning authors' reliability. It lists the records that store the resulting
+        /// model.
+        LearnedRun = LearnedRun::KIND,
+        /// Two predicates that have the same meaning.
+        PredicateAlias = PredicateAlias::KIND,
+        /// A new edition of a source, which confirms its earlier claims at a new date without
+        /// repeating them.
+        Edition = Edition::KIND,
+        /// Which source to believe on a predicate, and which of its values mean the same.
+        PredicateRule = PredicateRule::KIND,
+        /// Two subjects that name different things.
+        DistinctSubjects = DistinctSubjects::KIND,
+        /// Two predicates that have different meanings.
+        DistinctPredicates = DistinctPredicates::KIND,
+        /// A change to the keys that speak as one source or agent.
+        KeyLink = KeyLink::KIND,
+        /// The beginning of one source's import.
+        Import = Import::KIND,
+        /// The table that an import was an edition of, and the cells that it has.
+        TableEdition = TableEdition::KIND,
+        /// The records that an import created before format version 4.
+        ImportedRecords = ImportedRecords::KIND,
+        /// The aliases that a merge made.
+        MergeAliases = MergeAliases::KIND,
+        /// The result of a run of a merge.
+        MergeRun = MergeRun::KIND,
+        /// The beginning of a run of a merge.
+        MergeStart = MergeStart::KIND,
+        /// A vector that was added to a claim later.
+        Embedding = Embedding::KIND,
+    }
 }
 
 impl RecordKind {
     /// The kinds that have a typed archive in the log. The others are stored as canonical bytes.
-    pub const ALL: [Self; 8] = [
+    pub const TYPED: [Self; 8] = [
         Self::Assertion,
         Self::Vote,
         Self::Alias,
@@ -73,59 +75,4 @@ impl RecordKind {
         Self::GoldStandard,
         Self::Outcome,
     ];
-
-    /// The value of a body's `kind` field.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Assertion => "assertion",
-            Self::Vote => "vote",
-            Self::Alias => "alias",
-            Self::Retraction => "retraction",
-            Self::Source => "source",
-            Self::Epoch => "epoch",
-            Self::GoldStandard => "gold_standard",
-            Self::Outcome => "outcome",
-            Self::Predicate => PredicateDefinition::KIND,
-            Self::LearnedPart => LearnedPart::KIND,
-            Self::LearnedRun => LearnedRun::KIND,
-            Self::PredicateAlias => PredicateAlias::KIND,
-            Self::Edition => Edition::KIND,
-            Self::PredicateRule => PredicateRule::KIND,
-            Self::DistinctSubjects => DistinctSubjects::KIND,
-            Self::DistinctPredicates => DistinctPredicates::KIND,
-            Self::KeyLink => KeyLink::KIND,
-            Self::Import => Import::KIND,
-            Self::TableEdition => TableEdition::KIND,
-            Self::ImportedRecords => ImportedRecords::KIND,
-            Self::MergeAliases => MergeAliases::KIND,
-            Self::MergeRun => MergeRun::KIND,
-            Self::MergeStart => MergeStart::KIND,
-            Self::Embedding => Embedding::KIND,
-        }
-    }
-
-    /// Parses the value of a body's `kind` field.
-    pub fn from_word(word: &str) -> Option<Self> {
-        Self::ALL
-            .into_iter()
-            .chain([
-                Self::Predicate,
-                Self::LearnedPart,
-                Self::LearnedRun,
-                Self::PredicateAlias,
-                Self::Edition,
-                Self::PredicateRule,
-                Self::DistinctSubjects,
-                Self::DistinctPredicates,
-                Self::KeyLink,
-                Self::Import,
-                Self::TableEdition,
-                Self::ImportedRecords,
-                Self::MergeAliases,
-                Self::MergeRun,
-                Self::MergeStart,
-                Self::Embedding,
-            ])
-            .find(|kind| kind.as_str() == word)
-    }
 }

@@ -32,13 +32,15 @@ pub enum StatementRole {
     Whole(u64),
 }
 
-/// The periods in which an undated claim gives way to the claims for those periods.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SparedPeriods {
-    /// The periods that had ended when the claim was made.
-    Past,
-    /// The periods that had ended, and those that had not begun.
-    PastAndFuture,
+crate::named_enum! {
+    /// The periods in which an undated claim gives way to the claims for those periods.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum SparedPeriods {
+        /// The periods that had ended when the claim was made.
+        Past = "past",
+        /// The periods that had ended, and those that had not begun.
+        PastAndFuture = "past_and_future",
+    }
 }
 
 impl ClaimMarks {
@@ -51,7 +53,7 @@ impl ClaimMarks {
         for (key, text) in meta {
             match key {
                 STATEMENT_META_KEY => marks.role = StatementRole::parse(text),
-                SPARES_META_KEY => marks.spares = SparedPeriods::parse(text),
+                SPARES_META_KEY => marks.spares = SparedPeriods::from_word(text),
                 _ => {}
             }
         }
@@ -102,27 +104,12 @@ impl StatementRole {
 }
 
 impl SparedPeriods {
-    /// Both choices, the narrower one first.
-    pub const ALL: [Self; 2] = [Self::Past, Self::PastAndFuture];
-
-    /// The name in records and answers.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Past => "past",
-            Self::PastAndFuture => "past_and_future",
-        }
-    }
-
     /// Whether a claim that was made at `stated_at` leaves `period` alone.
     pub fn include(self, period: Validity, stated_at: ValidTime) -> bool {
         match self {
             Self::Past => period.to().is_some_and(|end| end <= stated_at),
             Self::PastAndFuture => !period.contains(stated_at),
         }
-    }
-
-    fn parse(text: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|it| it.as_str() == text)
     }
 }
 

@@ -11,36 +11,18 @@ use crate::comparison::ValueComparison;
 use crate::lens::{Cardinality, PredicatePolicy};
 use crate::time::Timestamp;
 
-/// The types that a value may have.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ObjectType {
-    /// A text.
-    Text,
-    /// A number.
-    Number,
-    /// True or false.
-    Boolean,
-    /// The value is a link to another subject.
-    Reference,
-}
-
-impl ObjectType {
-    /// All value types.
-    pub const ALL: [Self; 4] = [Self::Text, Self::Number, Self::Boolean, Self::Reference];
-
-    /// The type's name in records.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Text => "Text",
-            Self::Number => "Number",
-            Self::Boolean => "Boolean",
-            Self::Reference => "Reference",
-        }
-    }
-
-    /// Parses a name from [`ObjectType::as_str`], such as `Text`; `None` if unknown.
-    pub fn from_word(word: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|one| one.as_str() == word)
+crate::named_enum! {
+    /// The types that a value may have.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum ObjectType {
+        /// A text.
+        Text = "Text",
+        /// A number.
+        Number = "Number",
+        /// True or false.
+        Boolean = "Boolean",
+        /// The value is a link to another subject.
+        Reference = "Reference",
     }
 }
 

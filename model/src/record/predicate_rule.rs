@@ -47,36 +47,18 @@ pub struct RuleTerms {
     pub together: Vec<Predicate>,
 }
 
-/// How a rule chooses between values when its preferred sources do not decide.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RuleFallback {
-    /// Prefers the value with the newest claim.
-    Newest,
-    /// Prefers the largest number, or the latest date.
-    Largest,
-    /// Prefers the smallest number, or the earliest date.
-    Smallest,
-    /// Prefers the text with the most characters.
-    Longest,
-}
-
-impl RuleFallback {
-    /// All fallbacks.
-    pub const ALL: [Self; 4] = [Self::Newest, Self::Largest, Self::Smallest, Self::Longest];
-
-    /// The fallback's name in records.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Newest => "newest",
-            Self::Largest => "largest",
-            Self::Smallest => "smallest",
-            Self::Longest => "longest",
-        }
-    }
-
-    /// Parses a name from [`RuleFallback::as_str`], such as `newest`; `None` if unknown.
-    pub fn from_word(word: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|one| one.as_str() == word)
+crate::named_enum! {
+    /// How a rule chooses between values when its preferred sources do not decide.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum RuleFallback {
+        /// Prefers the value with the newest claim.
+        Newest = "newest",
+        /// Prefers the largest number, or the latest date.
+        Largest = "largest",
+        /// Prefers the smallest number, or the earliest date.
+        Smallest = "smallest",
+        /// Prefers the text with the most characters.
+        Longest = "longest",
     }
 }
 

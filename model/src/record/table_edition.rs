@@ -84,24 +84,28 @@ pub enum EditionDating {
     PerClaim,
 }
 
-/// Which cells an edition keeps without signing their claims again.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum KeptCells {
-    /// Only the cells in [`EditionLists::kept`].
-    Listed,
-    /// Also all cells of the table that lie in the edition's scope and are not lacking.
-    Scope,
+crate::named_enum! {
+    /// Which cells an edition keeps without signing their claims again.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum KeptCells {
+        /// Only the cells in [`EditionLists::kept`].
+        Listed = "listed",
+        /// Also all cells of the table that lie in the edition's scope and are not lacking.
+        Scope = "scope",
+    }
 }
 
-/// Where an edition ends the source's earlier claims in cells that it does not have.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PrunedCells {
-    /// Only in [`EditionLists::ended`].
-    Listed,
-    /// Also in the edition's scope.
-    Scope,
-    /// Also under the edition's prefixes, for any predicate and period.
-    Prefixes,
+crate::named_enum! {
+    /// Where an edition ends the source's earlier claims in cells that it does not have.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum PrunedCells {
+        /// Only in [`EditionLists::ended`].
+        Listed = "listed",
+        /// Also in the edition's scope.
+        Scope = "scope",
+        /// Also under the edition's prefixes, for any predicate and period.
+        Prefixes = "prefixes",
+    }
 }
 
 impl TableEdition {
@@ -243,38 +247,5 @@ impl EditionDating {
     pub fn from_word(word: &str, date: Option<Timestamp>) -> Option<Self> {
         let mut all = (date.map(Self::Dated).into_iter()).chain([Self::Undated, Self::PerClaim]);
         all.find(|it| it.as_str() == word && it.date() == date)
-    }
-}
-
-impl KeptCells {
-    /// The value of the field `keeping`.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Listed => "listed",
-            Self::Scope => "scope",
-        }
-    }
-
-    /// Parses the value of the field `keeping`.
-    pub fn from_word(word: &str) -> Option<Self> {
-        let all = [Self::Listed, Self::Scope];
-        all.into_iter().find(|it| it.as_str() == word)
-    }
-}
-
-impl PrunedCells {
-    /// The value of the field `pruning`.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Listed => "listed",
-            Self::Scope => "scope",
-            Self::Prefixes => "prefixes",
-        }
-    }
-
-    /// Parses the value of the field `pruning`.
-    pub fn from_word(word: &str) -> Option<Self> {
-        let all = [Self::Listed, Self::Scope, Self::Prefixes];
-        all.into_iter().find(|it| it.as_str() == word)
     }
 }

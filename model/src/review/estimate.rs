@@ -59,25 +59,16 @@ pub struct AccuracyInterval {
     pub high: f64,
 }
 
-/// Whether a curator should continue a review.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ReviewAdvice {
-    /// More judgements would improve the estimate.
-    JudgeMore,
-    /// More judgements would hardly narrow the confidence interval.
-    Enough,
-    /// Every question is decided.
-    NothingLeft,
-}
-
-impl ReviewAdvice {
-    /// The advice's name in responses.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::JudgeMore => "judge_more",
-            Self::Enough => "enough",
-            Self::NothingLeft => "nothing_left",
-        }
+crate::named_enum! {
+    /// Whether a curator should continue a review.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum ReviewAdvice {
+        /// More judgements would improve the estimate.
+        JudgeMore = "judge_more",
+        /// More judgements would hardly narrow the confidence interval.
+        Enough = "enough",
+        /// Every question is decided.
+        NothingLeft = "nothing_left",
     }
 }
 

@@ -50,26 +50,17 @@ pub struct AcceptanceStep {
     pub claims: Vec<usize>,
 }
 
-/// The kind of event that caused a step in an answer's history.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum StepCause {
-    /// The step has a cause other than a new claim or a retraction, such as a release from
-    /// quarantine or the end of a period.
-    Other,
-    /// Claims were retracted or quarantined, or their source was withdrawn.
-    Retraction,
-    /// Claims were made.
-    Claim,
-}
-
-impl StepCause {
-    /// The cause's name in responses.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Other => "other",
-            Self::Retraction => "retraction",
-            Self::Claim => "claim",
-        }
+crate::named_enum! {
+    /// The kind of event that caused a step in an answer's history.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum StepCause {
+        /// The step has a cause other than a new claim or a retraction, such as a release from
+        /// quarantine or the end of a period.
+        Other = "other",
+        /// Claims were retracted or quarantined, or their source was withdrawn.
+        Retraction = "retraction",
+        /// Claims were made.
+        Claim = "claim",
     }
 }
 

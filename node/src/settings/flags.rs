@@ -89,30 +89,12 @@ impl Args for GivenFlags {
                 .value_name(value_name(setting.kind))
                 .help_heading("Settings")
                 .help(format!("{docs}{default}"));
-            command.arg(match setting.kind {
-                SettingKind::Switch => flag
+            command.arg(match setting.kind == SettingKind::Switch {
+                true => flag
                     .num_args(0..=1)
                     .require_equals(true)
                     .default_missing_value("true"),
-                SettingKind::Path
-                | SettingKind::Address
-                | SettingKind::Word(_)
-                | SettingKind::Bytes { .. }
-                | SettingKind::Millis { .. }
-                | SettingKind::Count { .. }
-                | SettingKind::Host
-                | SettingKind::Seeds
-                | SettingKind::Name
-                | SettingKind::Cluster
-                | SettingKind::Origins
-                | SettingKind::Hosts
-                | SettingKind::Networks
-                | SettingKind::Issuer
-                | SettingKind::Redirects
-                | SettingKind::Grants
-                | SettingKind::Url
-                | SettingKind::Time
-                | SettingKind::Text => flag,
+                false => flag,
             })
         })
     }

@@ -144,28 +144,9 @@ impl SettingKind {
 
     /// Whether the value `text` of this kind must be quoted in TOML.
     pub(super) fn quoted(self, text: &str) -> bool {
-        match self {
-            Self::Path
-            | Self::Address
-            | Self::Word(_)
-            | Self::Host
-            | Self::Seeds
-            | Self::Name
-            | Self::Cluster
-            | Self::Origins
-            | Self::Hosts
-            | Self::Networks
-            | Self::Issuer
-            | Self::Redirects
-            | Self::Grants
-            | Self::Url
-            | Self::Time
-            | Self::Text => true,
-            Self::Switch | Self::Count { .. } => false,
-            Self::Bytes { .. } | Self::Millis { .. } => {
-                text.bytes().any(|byte| !byte.is_ascii_digit())
-            }
-        }
+        let has_unit = matches!(self, Self::Bytes { .. } | Self::Millis { .. })
+            && text.bytes().any(|byte| !byte.is_ascii_digit());
+        has_unit || !self.takes_bare()
     }
 
     /// Whether a TOML file may hold a value of this kind as something other than a string.
@@ -337,6 +318,7 @@ impl SettingValue for ClusterId {
     }
 }
 
+#[expect(clippy::wildcard_enum_match_arm, reason = "few kinds are numbers")]
 impl SettingValue for u64 {
     const BLANK: Self = 0;
 
@@ -345,23 +327,7 @@ impl SettingValue for u64 {
             SettingKind::Bytes { min, max } => (read_scaled(text, BYTE_UNITS)?, min, max),
             SettingKind::Millis { min, max } => (read_scaled(text, MILLI_UNITS)?, min, max),
             SettingKind::Count { min, max } => (read_scaled(text, &[("", 1)])?, min, max),
-            SettingKind::Path
-            | SettingKind::Address
-            | SettingKind::Switch
-            | SettingKind::Word(_)
-            | SettingKind::Host
-            | SettingKind::Seeds
-            | SettingKind::Name
-            | SettingKind::Cluster
-            | SettingKind::Origins
-            | SettingKind::Hosts
-            | SettingKind::Networks
-            | SettingKind::Issuer
-            | SettingKind::Redirects
-            | SettingKind::Grants
-            | SettingKind::Url
-            | SettingKind::Time
-            | SettingKind::Text => return None,
+            _ => return None,
         };
         (min..=max).contains(&number).then_some(number)
     }
@@ -370,24 +336,7 @@ impl SettingValue for u64 {
         match kind {
             SettingKind::Bytes { .. } => show_bytes(*self),
             SettingKind::Millis { .. } => show_millis(*self),
-            SettingKind::Path
-            | SettingKind::Address
-            | SettingKind::Switch
-            | SettingKind::Word(_)
-            | SettingKind::Host
-            | SettingKind::Seeds
-            | SettingKind::Name
-            | SettingKind::Cluster
-            | SettingKind::Origins
-            | SettingKind::Hosts
-            | SettingKind::Networks
-            | SettingKind::Issuer
-            | SettingKind::Redirects
-            | SettingKind::Grants
-            | SettingKind::Url
-            | SettingKind::Time
-            | SettingKind::Text
-            | SettingKind::Count { .. } => self.to_string(),
+            _ => self.to_string(),
         }
     }
 }
@@ -438,27 +387,22 @@ macro_rules! words {
         $(#[$doc:meta])*
         $name:ident { $($(#[$variant_doc:meta])* $variant:ident = $word:literal;)+ }
     ) => {
-        $(#[$doc])*
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum $name {
-            $($(#[$variant_doc])* $variant,)+
+        model::named_enum! {
+            $(#[$doc])*
+            #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+            pub enum $name { $($(#[$variant_doc])* $variant = $word,)+ }
         }
 
         impl $name {
             /// The names of all values, as written in settings.
             pub const WORDS: &[&str] = &[$($word),+];
-
-            /// Returns this value's name, as written in settings.
-            pub fn as_str(self) -> &'static str {
-                match self { $(Self::$variant => $word,)+ }
-            }
         }
 
         impl SettingValue for $name {
             const BLANK: Self = [$(Self::$variant),+][0];
 
             fn read(text: &str, _kind: SettingKind) -> Option<Self> {
-                match text { $($word => Some(Self::$variant),)+ _ => None }
+                Self::from_word(text)
             }
 
             fn show(&self, _kind: SettingKind) -> String {

@@ -19,15 +19,7 @@ pub fn to_toml(loaded: &LoadedSettings) -> String {
             section = this;
             line(&mut out, format_args!("\n[{section}]"));
         }
-        line(&mut out, format_args!(""));
-        setting
-            .docs
-            .iter()
-            .for_each(|doc| line(&mut out, format_args!("#{doc}")));
-        line(
-            &mut out,
-            format_args!("# {}.", capitalised(&setting.kind.accepts())),
-        );
+        describe(&mut out, setting);
         line(
             &mut out,
             format_args!("# {}, --{}", setting.variable(), setting.flag()),
@@ -35,6 +27,18 @@ pub fn to_toml(loaded: &LoadedSettings) -> String {
         assignment(&mut out, setting, name, loaded);
     }
     out
+}
+
+/// Adds a blank line, and comments on what a setting does and accepts.
+fn describe(out: &mut String, setting: &SettingRow) {
+    line(out, format_args!(""));
+    for doc in setting.docs {
+        line(out, format_args!("#{doc}"));
+    }
+    line(
+        out,
+        format_args!("# {}.", capitalised(&setting.kind.accepts())),
+    );
 }
 
 fn assignment(out: &mut String, setting: &SettingRow, name: &str, loaded: &LoadedSettings) {
@@ -67,15 +71,7 @@ pub fn to_env() -> String {
     let mut out =
         String::from("# Environment of a StemeDB node. Uncomment what you want to change.\n");
     for setting in ALL {
-        line(&mut out, format_args!(""));
-        setting
-            .docs
-            .iter()
-            .for_each(|doc| line(&mut out, format_args!("#{doc}")));
-        line(
-            &mut out,
-            format_args!("# {}.", capitalised(&setting.kind.accepts())),
-        );
+        describe(&mut out, setting);
         line(
             &mut out,
             format_args!("#{}={}", setting.variable(), setting.default),

@@ -60,7 +60,7 @@ fn sign(py: Python<'_>, envelope: &str, seeds: Vec<[u8; 32]>) -> PyResult<(Strin
 #[pyfunction]
 #[pyo3(signature = (envelope, kind = None))]
 fn accept(py: Python<'_>, envelope: &str, kind: Option<&str>) -> PyResult<String> {
-    let mut kinds = RecordKind::ALL.into_iter();
+    let mut kinds = RecordKind::TYPED.into_iter();
     let kind = kind.and_then(|word| kinds.find(|kind| kind.as_str() == word));
     let accepted = py.detach(|| {
         let envelope = parse_envelope(envelope.as_bytes(), kind)?;

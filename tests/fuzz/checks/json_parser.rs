@@ -12,7 +12,7 @@ use model::{Envelope, RecordKind, RefusalCode};
 pub(crate) fn check(bytes: &[u8]) {
     drop(ErasureRequest::parse(bytes));
     drop(NewKeyRequest::parse(bytes));
-    for expected in RecordKind::ALL.into_iter().map(Some).chain([None]) {
+    for expected in RecordKind::TYPED.into_iter().map(Some).chain([None]) {
         if let Ok(envelope) = parse_envelope(bytes, expected) {
             assert!(
                 serde_json::from_slice::<serde_json::Value>(bytes).is_ok(),
@@ -41,7 +41,7 @@ fn check_taken(envelope: &Envelope, expected: Option<RecordKind>) {
         assert_eq!(*envelope, again);
         assert_eq!(printed, envelope_json(&again));
     }
-    for other in RecordKind::ALL.into_iter().filter(|other| *other != kind) {
+    for other in RecordKind::TYPED.into_iter().filter(|other| *other != kind) {
         let refusal = parse_envelope(&printed, Some(other)).err();
         assert_eq!(
             refusal.map(|refusal| refusal.code),

@@ -3,20 +3,23 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// How many different nodes must have synced a record before it is acknowledged.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-pub enum AckLevel {
-    /// A write waits for as many nodes as the cluster's settings require.
-    #[default]
-    Default,
-    /// A write waits for one node.
-    One,
-    /// A write waits for every copy that the cluster keeps.
-    All,
-    /// A write waits for the default number of nodes, spread over two zones.
-    Zones,
-    /// A write waits for the default number of nodes, in the coordinator's zone if it has enough.
-    Local,
+model::named_enum! {
+    /// How many different nodes must have synced a record before it is acknowledged.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+    pub enum AckLevel {
+        /// A write waits for as many nodes as the cluster's settings require.
+        #[default]
+        Default = "default",
+        /// A write waits for one node.
+        One = "1",
+        /// A write waits for every copy that the cluster keeps.
+        All = "all",
+        /// A write waits for the default number of nodes, spread over two zones.
+        Zones = "zones",
+        /// A write waits for the default number of nodes, in the coordinator's zone if it has
+        /// enough.
+        Local = "local",
+    }
 }
 
 /// Where a record must be stored before it is acknowledged. `zones`: in at least two zones.
@@ -45,26 +48,4 @@ pub struct AckChange {
     pub copies: Option<u8>,
     /// How long a record may be in one zone alone, in seconds.
     pub zone_lag_max_s: Option<u16>,
-}
-
-impl AckLevel {
-    /// Every acknowledgement level.
-    pub const ALL: [Self; 5] = [
-        Self::Default,
-        Self::One,
-        Self::All,
-        Self::Zones,
-        Self::Local,
-    ];
-
-    /// The level's name in query strings and metrics.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Default => "default",
-            Self::One => "1",
-            Self::All => "all",
-            Self::Zones => "zones",
-            Self::Local => "local",
-        }
-    }
 }

@@ -197,31 +197,21 @@ pub struct NodeView {
     pub figures: Option<NodeFigures>,
 }
 
-/// Whether a node is alive, according to gossip. This is advisory and never causes data to move.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-#[schema(rename_all = "snake_case")]
-pub enum NodeState {
-    /// The node responds.
-    Alive,
-    /// The node seems to be running, but does not answer the queried node's calls.
-    Suspect,
-    /// No other node can reach the node.
-    Down,
-    /// The queried node has heard nothing about this node since starting.
-    #[serde(other)]
-    Unknown,
-}
-
-impl NodeState {
-    /// The state's name in responses.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Alive => "alive",
-            Self::Suspect => "suspect",
-            Self::Down => "down",
-            Self::Unknown => "unknown",
-        }
+model::named_enum! {
+    /// Whether a node is alive, according to gossip. This is advisory and never causes data to move.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+    #[serde(rename_all = "snake_case")]
+    #[schema(rename_all = "snake_case")]
+    pub enum NodeState {
+        /// The node responds.
+        Alive = "alive",
+        /// The node seems to be running, but does not answer the queried node's calls.
+        Suspect = "suspect",
+        /// No other node can reach the node.
+        Down = "down",
+        /// The queried node has heard nothing about this node since starting.
+        #[serde(other)]
+        Unknown = "unknown",
     }
 }
 

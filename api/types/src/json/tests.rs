@@ -20,7 +20,7 @@ fn cases(file: &str) -> Vec<Value> {
 }
 
 fn kind_of(path: &str) -> Option<RecordKind> {
-    let kind = RecordKind::ALL
+    let kind = RecordKind::TYPED
         .into_iter()
         .find(|kind| submit_path(*kind) == path);
     assert!(
