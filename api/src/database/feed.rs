@@ -77,6 +77,8 @@ pub enum FeedNotice {
     Restarted,
     /// The subscriber fell behind. The feed resumes from its cursor, so some records are repeated.
     Behind,
+    /// A followed feed has sent the records from before it was opened. Only sent if there were any.
+    Current,
     /// This many of the 257 partitions have no responding owner, so their records are delayed. 0
     /// means that all have recovered.
     Waiting(u16),

@@ -36,10 +36,10 @@ const RETRY: &[u8] = b"retry: 500\n\n";
 /// In NDJSON, each object is a record (`id`, `received_at`, `record`), or has one of these keys:
 /// `cursor`, `erased` (the id of a record whose body was erased; forget it), `missing` (the id of a
 /// record that no node can read), `notice` with `detail` (`restarted`, `behind`, `waiting`,
-/// `limited`). Server-sent events carry the same objects as their data; records are messages, and
-/// for the others the key is the name of the event. The stream ends when the node stops: resume on
-/// another node. While a node has lost records, the response has the header
-/// `stemedb-may-be-incomplete: true`.
+/// `limited`, and `current` once a followed feed has caught up with the past). Server-sent events
+/// carry the same objects as their data; records are messages, and for the others the key is the
+/// name of the event. The stream ends when the node stops: resume on another node. While a node has
+/// lost records, the response has the header `stemedb-may-be-incomplete: true`.
 #[utoipa::path(
     get, path = "/v1/feed", tag = "read", params(FeedQuery),
     responses(
@@ -228,6 +228,10 @@ fn notice_text(notice: FeedNotice) -> (&'static str, String) {
             "records arrived faster than they were read; some are sent again from the last cursor \
              on"
                 .to_owned(),
+        ),
+        FeedNotice::Current => (
+            "current",
+            "the feed has caught up, and waits for new records".to_owned(),
         ),
         FeedNotice::Waiting(0) => (
             "waiting",

@@ -116,6 +116,7 @@ fn unsigned(number: u64, line: InputLine) -> Result<UnsignedClaim, RefusedLine> 
                 ImportLine::Envelope
                 | ImportLine::Fed(..)
                 | ImportLine::Limited
+                | ImportLine::Current
                 | ImportLine::Erased
                 | ImportLine::Missing
                 | ImportLine::Nothing,

@@ -25,6 +25,8 @@ use terminal::failure::CommandFailure;
 pub const LINE_BYTES_MAX: usize = 2400 * 1024;
 /// Size of each chunk read from standard input.
 const PART_BYTES: usize = 64 * 1024;
+/// How much of a stream tells its kind, unless a line ends sooner.
+const HEAD_BYTES_MIN: usize = 64;
 /// Maximum chunks read ahead of the import.
 const PARTS_MAX: usize = 4;
 /// How often a reader that waits for input checks whether to stop.
@@ -43,7 +45,7 @@ pub struct ImportInput {
     renamed: Vec<RenamedPredicate>,
     /// Whether the input is UTF-8; `None` until the first non-ASCII line.
     is_utf_8: Option<bool>,
-    /// While this is set, a read of standard input gives up after [`FEED_HOLD`].
+    /// While this is set, a read of a stream gives up after [`FEED_HOLD`].
     gives_up: Arc<AtomicBool>,
 }
 
@@ -71,12 +73,7 @@ impl ImportInput {
     ///
     /// [`CommandFailure::Failed`] if standard input cannot be read.
     pub fn standard(stop: &Arc<StopRequest>) -> Result<Self, CommandFailure> {
-        let input = SlowInput::new(io::stdin(), stop).and_then(|input| {
-            Ok(Self {
-                gives_up: Arc::clone(&input.gives_up),
-                ..Self::new(input, None)?
-            })
-        });
+        let input = Self::of_stream(io::stdin(), stop);
         input.map_err(|error| CommandFailure::of("cannot read the input", &error))
     }
 
@@ -97,10 +94,13 @@ impl ImportInput {
                 path.display()
             )));
         }
+        if !metadata.is_file() {
+            return Self::of_stream(file, &Arc::default()).map_err(unreadable);
+        }
         let mut head = [0; 4];
         let is_parquet = file.read_exact_at(&mut head, 0).is_ok() && intake::is_parquet(&head);
         let parquet = is_parquet.then(|| file.try_clone()).transpose();
-        let bytes_total = metadata.is_file().then_some(metadata.len());
+        let bytes_total = Some(metadata.len());
         let file = WatchedFile {
             file,
             opened: metadata,
@@ -108,6 +108,24 @@ impl ImportInput {
         Ok(Self {
             parquet: parquet.map_err(unreadable)?,
             ..Self::new(file, bytes_total).map_err(unreadable)?
+        })
+    }
+
+    fn of_stream(source: impl Read + Send + 'static, stop: &Arc<StopRequest>) -> io::Result<Self> {
+        let mut input = SlowInput::new(source, stop)?;
+        let gives_up = Arc::clone(&input.gives_up);
+        // The kind of input is told from the first read, and a pipe may bring single bytes.
+        let mut head = Vec::new();
+        let mut part = vec![0; PART_BYTES];
+        while head.len() < HEAD_BYTES_MIN && !head.contains(&b'\n') {
+            match input.read(&mut part)? {
+                0 => break,
+                count => head.extend(part.iter().take(count)),
+            }
+        }
+        Ok(Self {
+            gives_up,
+            ..Self::new(io::Cursor::new(head).chain(input), None)?
         })
     }
 
@@ -245,7 +263,7 @@ impl ImportInput {
         self.bytes_total
     }
 
-    /// Waits for the next line, and returns `true` if standard input brings none for a while.
+    /// Waits for the next line, and returns `true` if a stream brings none for a while.
     ///
     /// # Errors
     ///
@@ -410,7 +428,7 @@ struct WatchedFile {
 impl Read for WatchedFile {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let count = self.file.read(buffer)?;
-        if count == 0 && !buffer.is_empty() && self.opened.is_file() && self.opened.len() > 0 {
+        if count == 0 && !buffer.is_empty() && self.opened.len() > 0 {
             let now = self.file.metadata()?;
             let is_rewritten = match now.len().cmp(&self.opened.len()) {
                 std::cmp::Ordering::Less => true,
@@ -527,7 +545,11 @@ mod tests {
         gzip.write_all(text).unwrap();
         let expected = [line(1, "a"), line(4, "b")];
         assert_eq!(lines(text.to_vec()), expected);
-        assert_eq!(lines(gzip.finish().unwrap()), expected);
+        let mut gzip = gzip.finish().unwrap();
+        assert_eq!(lines(gzip.clone()), expected);
+        let rest = Cursor::new(gzip.split_off(1));
+        let slow = ImportInput::of_stream(Cursor::new(gzip).chain(rest), &Arc::default());
+        assert_eq!(slow.unwrap().next_line().unwrap(), Some(line(1, "a")));
         assert_eq!(lines(Vec::new()), []);
         assert_eq!(lines(b"a\rb\r".to_vec()), [line(1, "a"), line(2, "b")]);
     }

@@ -348,12 +348,15 @@ impl ImportRun<'_, '_> {
         let began_ms = self.console.now.ms();
         while !self.sender.stop.is_asked() {
             // A stream may have no end, so its records do not wait for a batch to fill.
-            if input.bytes_total().is_none()
-                && ((self.signer.feed_copy).is_due(began_ms, self.progress.elapsed())
-                    || input.pauses().map_err(unreadable)?)
-            {
-                self.hand_over(queue, std::mem::take(&mut batch))?;
-                self.send_fed()?;
+            if input.bytes_total().is_none() {
+                if (self.signer.feed_copy).is_due(began_ms, self.progress.elapsed()) {
+                    self.hand_over(queue, std::mem::take(&mut batch))?;
+                    self.send_fed()?;
+                }
+                if input.pauses().map_err(unreadable)? {
+                    self.hand_over(queue, std::mem::take(&mut batch))?;
+                    continue;
+                }
             }
             let Some((line, content)) = self.next_line(input)? else {
                 return self.hand_over(queue, batch);
@@ -520,10 +523,7 @@ fn unreadable(error: std::io::Error) -> CommandFailure {
 }
 
 fn is_signed_edition(payload: &SendPayload) -> bool {
-    let SendPayload::Envelope(line) = payload else {
-        return false;
-    };
-    str::from_utf8(line).is_ok_and(|line| line.contains(r#""kind":"edition""#))
+    matches!(payload, SendPayload::Envelope(line) if super::feed_copy::is_edition(line))
 }
 
 fn send_all(

@@ -107,6 +107,10 @@ impl LineSigner {
                 self.feed_copy.is_limited = true;
                 return Ok(Vec::new());
             }
+            ImportLine::Current => {
+                self.feed_copy.catch_up();
+                return Ok(Vec::new());
+            }
             ImportLine::Erased => {
                 self.feed_copy.erased += 1;
                 return Ok(Vec::new());

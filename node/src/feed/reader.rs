@@ -7,7 +7,7 @@
 use super::relays::{FeedRelays, RelayPlace};
 use crate::feed::subscriber_slots::SubscriberSlot;
 use ::cluster::feed::{FeedEntry, FeedMarks, WindowStep};
-use api::database::{DatabaseFuture, Feed, FeedItem, FeedNotice, FeedPlan};
+use api::database::{DatabaseFuture, Feed, FeedItem, FeedNotice, FeedPlan, FeedStart};
 use model::Home;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -37,11 +37,21 @@ pub(super) struct FeedReader {
     sent_cursor: Option<String>,
     /// Number of partitions without a responding owner, as last reported to the subscriber.
     waiting: u16,
+    backlog: BacklogState,
     is_over: bool,
     /// Whether the feed ended because all existing records were delivered.
     is_complete: bool,
     stop: watch::Receiver<bool>,
     slot: SubscriberSlot,
+}
+
+/// How far a subscriber has come with the records from before its subscription.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum BacklogState {
+    /// It has not received any.
+    Untouched,
+    Begun,
+    Done,
 }
 
 /// The result of a subscriber's read from a relay's record buffer.
@@ -64,6 +74,10 @@ impl FeedReader {
         (slot, stop): (SubscriberSlot, watch::Receiver<bool>),
     ) -> Self {
         let notices = notice.into_iter().collect();
+        let backlog = match plan.follow && plan.from != FeedStart::Now {
+            true => BacklogState::Untouched,
+            false => BacklogState::Done,
+        };
         Self {
             relays,
             plan,
@@ -72,6 +86,7 @@ impl FeedReader {
             notices,
             sent_cursor: None,
             waiting: 0,
+            backlog,
             is_over: false,
             is_complete: false,
             stop,
@@ -93,7 +108,9 @@ impl FeedReader {
                 return None;
             }
             let mut updates = self.place.relay.updates.subscribe();
-            match self.look(&mut items) {
+            let look = self.look(&mut items);
+            self.tell_of_backlog(&look, &mut items);
+            match look {
                 WindowLook::Taken { .. } | WindowLook::Partial if !items.is_empty() => {}
                 // The filter skipped all these entries, but later ones may match.
                 WindowLook::Partial => {
@@ -188,6 +205,20 @@ impl FeedReader {
             self.send_cursor(items);
         }
         outcome
+    }
+
+    /// Adds the notice that the subscriber has caught up, if `look` has taken the last of its
+    /// backlog. A copy must not store any of it before then, as it comes in no order.
+    fn tell_of_backlog(&mut self, look: &WindowLook, items: &mut Vec<FeedItem>) {
+        let is_record = |item: &FeedItem| matches!(item, FeedItem::Record(_));
+        if self.backlog == BacklogState::Untouched && items.iter().any(is_record) {
+            self.backlog = BacklogState::Begun;
+        }
+        if matches!(look, WindowLook::Taken { is_level: true })
+            && std::mem::replace(&mut self.backlog, BacklogState::Done) == BacklogState::Begun
+        {
+            items.push(FeedItem::Notice(FeedNotice::Current));
+        }
     }
 
     /// Adds the cursor up to which everything was sent, if it has changed.

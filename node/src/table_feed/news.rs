@@ -109,7 +109,7 @@ impl TableNews {
                 }
             }
             FeedItem::Notice(FeedNotice::Waiting(partitions)) => self.is_waiting = *partitions > 0,
-            FeedItem::Notice(FeedNotice::Behind | FeedNotice::Restarted | FeedNotice::Limited)
+            FeedItem::Notice(_)
             | FeedItem::Erased(_)
             | FeedItem::Missing(_)
             | FeedItem::Changes(_) => {}

@@ -198,7 +198,8 @@ pub struct NodeView {
 }
 
 model::named_enum! {
-    /// Whether a node is alive, according to gossip. This is advisory and never causes data to move.
+    /// Whether a node is alive, according to gossip. This is advisory and never causes data to
+    /// move.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
     #[serde(rename_all = "snake_case")]
     #[schema(rename_all = "snake_case")]

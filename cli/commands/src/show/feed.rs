@@ -140,7 +140,7 @@ impl ShownRecords {
                 &format!("missing  {id}: no node can read it"),
             ));
         }
-        if let Some(detail) = text("detail") {
+        if let Some(detail) = text("detail").filter(|_| text("notice") != Some("current")) {
             return Some(console.paint(TextTone::Warning, &harmless(detail)));
         }
         let record = value.get("record")?;

@@ -32,6 +32,8 @@ pub enum ImportLine {
     Fed(Stamp, Vec<u8>),
     /// A feed's word that its access key does not get every record that a copy needs.
     Limited,
+    /// A feed's word that it has sent all records from before it was opened.
+    Current,
     /// A feed's word that a record was erased.
     Erased,
     /// A feed's word that no node can read a record.
@@ -153,9 +155,12 @@ fn fed(fields: &JsonFields<'_>) -> Option<ImportLine> {
             Some(ImportLine::Fed(accepted.unwrap_or(Stamp::MAX), record))
         }
         ["detail", "notice"] if word("notice") == Some("limited") => Some(ImportLine::Limited),
+        ["detail", "notice"] if word("notice") == Some("current") => Some(ImportLine::Current),
         ["erased"] => Some(ImportLine::Erased),
         ["missing"] => Some(ImportLine::Missing),
-        ["cursor"] | ["detail", "notice"] => Some(ImportLine::Nothing),
+        ["cursor"] | ["detail", "notice"] | ["detail", "kind", "notice"] => {
+            Some(ImportLine::Nothing)
+        }
         _ => None,
     }
 }

@@ -13,7 +13,11 @@ fn canonical_of(line: &str) -> Result<String, InputRefusal> {
         ImportLine::Fed(_, record) => {
             return Ok(format!("envelope {}", String::from_utf8(record).unwrap()));
         }
-        ImportLine::Limited | ImportLine::Erased | ImportLine::Missing | ImportLine::Nothing => {
+        ImportLine::Limited
+        | ImportLine::Current
+        | ImportLine::Erased
+        | ImportLine::Missing
+        | ImportLine::Nothing => {
             return Ok("nothing".to_owned());
         }
     };
