@@ -275,7 +275,7 @@ fn a_restore_to_an_earlier_time_brings_no_erased_record_back() {
         true,
     );
     let manifest = fs::read_to_string(path("new/wal/MANIFEST")).unwrap();
-    let has_rows = manifest.starts_with("stemedb-log-manifest 4\n");
+    let has_rows = manifest.starts_with("stemedb-log-manifest 5\n");
     assert!(has_rows, "the restored log would have to be converted");
     let server = NodeServer::start(path("new").as_ref(), &[]);
     let status = |id: &Value| {

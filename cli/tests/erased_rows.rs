@@ -142,7 +142,7 @@ fn a_joined_row_is_erased_without_a_strangers_alias_and_no_merge_brings_it_back(
 }
 
 #[test]
-fn a_claim_that_was_erased_by_its_id_is_refused_in_the_next_import_of_its_file() {
+fn a_claim_that_was_erased_by_its_id_is_left_out_of_the_next_import_of_its_file() {
     for date in ["", " --date 2025-01-01"] {
         let node = NodeFolder::start();
         let import = format!("import people.csv --subject p://{{id}} --header 1{date}");
@@ -152,8 +152,8 @@ fn a_claim_that_was_erased_by_its_id_is_refused_in_the_next_import_of_its_file()
         let id = answer["result"]["answers"][0]["winner"]["id"].as_str();
         node.run(&format!("record erase {} --yes", id.unwrap()));
 
-        let output = node.output(&import);
-        assert_eq!(output.status.code(), Some(3), "{output:?}");
+        let said = node.run(&import);
+        assert!(said.contains("p://ada city"), "{said}");
         assert_eq!(rows_with(&node, "p://"), ["p://bob"]);
         node.write("people.csv", "id,city\nada,Graz\nbob,Oslo\n");
         node.run(&import);

@@ -35,6 +35,7 @@ mod editions;
 mod effects;
 mod environment;
 mod erased_bytes;
+mod erased_editions;
 mod erased_rows;
 mod erasure;
 mod evidence;

@@ -328,7 +328,7 @@ fn a_question_with_a_damaged_claim_is_not_answered_without_it_and_the_claim_can_
         assert!(last.starts_with("the export is incomplete: "), "{response}");
     }
     let (_, body) = ask("/v1/records?scope=cluster&damaged=skip");
-    let counts = r#"{"records":2,"rulings":0,"damaged":1}"#;
+    let counts = r#"{"records":2,"rulings":0,"damaged":1,"erasures":0}"#;
     assert!(body.lines().last().unwrap().contains(counts), "{body}");
 
     let again = envelope_json(newer.envelope());

@@ -13,6 +13,7 @@ pub mod clock;
 pub mod comparison;
 mod curators;
 pub mod editions;
+pub mod erasure;
 pub mod hex;
 pub mod home;
 pub mod id;

@@ -1,5 +1,6 @@
 //! The state of a record on a replica, shared by the store and the protocol between nodes.
 
+use crate::set::SetLeaf;
 use crate::{AgentId, Home, RecordId, Stamp, Timestamp};
 
 /// The role in which a node stores a record. It may hold one record in both roles.
@@ -22,10 +23,29 @@ pub struct ErasedRecord {
     pub home: Home,
     /// When a node accepted the record.
     pub stamp: Stamp,
-    /// The BLAKE3 hash of the record's signatures.
+    /// The BLAKE3 hash of the record's signatures; in a short tombstone, its leaf.
     pub signatures: [u8; 32],
     /// The key that ordered the erasure.
     pub eraser: AgentId,
     /// When the record was erased.
     pub at: Timestamp,
+}
+
+impl ErasedRecord {
+    /// The hash that represents the record in its partition's set.
+    pub fn leaf(&self) -> SetLeaf {
+        SetLeaf::of(&self.id, self.stamp, &self.signatures)
+    }
+
+    /// The short form of the tombstone, which a rule leaves. It takes less than half the space.
+    #[must_use]
+    pub fn shortened(self) -> Self {
+        let signatures = self.leaf().as_digest();
+        Self { signatures, ..self }
+    }
+
+    /// Whether the tombstone has the short form.
+    pub fn is_short(&self) -> bool {
+        SetLeaf::kept_in(&self.signatures).is_some()
+    }
 }

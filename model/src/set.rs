@@ -26,16 +26,33 @@ pub struct SetLeaf(pub [u8; 16]);
 impl SetLeaf {
     /// The length of a leaf in bytes.
     pub const LENGTH: usize = 16;
+    const KEPT: &[u8; 16] = b"stemedb-set-leaf";
 
     /// Computes the hash that represents a record when replicas compare their sets. It must be the
     /// same on every node and in every release. Cost: one hash of 72 bytes, about 150 ns.
     pub fn of(id: &RecordId, stamp: Stamp, signatures_digest: &[u8; 32]) -> Self {
+        if let Some(kept) = Self::kept_in(signatures_digest) {
+            return kept;
+        }
         let mut hasher = blake3::Hasher::new();
         hasher
             .update(&id.0)
             .update(&stamp.to_bits().to_le_bytes())
             .update(signatures_digest);
         Self(first_16(&hasher.finalize()))
+    }
+
+    /// The value that a short tombstone has in place of the digest of its record's signatures: the
+    /// leaf itself, and then a constant that no digest ends with.
+    pub fn as_digest(self) -> [u8; 32] {
+        let mut bytes = self.0.into_iter().chain(*Self::KEPT);
+        [(); 32].map(|()| bytes.next().unwrap_or(0))
+    }
+
+    /// The inverse of [`Self::as_digest`]; `None` for the digest of signatures.
+    pub fn kept_in(digest: &[u8; 32]) -> Option<Self> {
+        let (leaf, end) = digest.split_first_chunk()?;
+        (end == Self::KEPT).then_some(Self(*leaf))
     }
 }
 

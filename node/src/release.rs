@@ -31,7 +31,7 @@ impl ProgramBuild {
     }
 }
 
-/// The release, its commit and its format versions: `0.4.0 (commit 69532800, formats 1 to 4)`.
+/// The release, its commit and its format versions: `0.4.0 (commit 69532800, formats 1 to 5)`.
 pub fn describe() -> String {
     let VersionRange { min, max } = VersionRange::SHIPPED;
     let commit = ProgramBuild::current().commit.unwrap_or("unknown");

@@ -87,8 +87,9 @@ impl NodeServices {
                 Arc::clone(&node),
                 Arc::clone(&consensus),
                 Arc::clone(&gatherer),
+                Arc::clone(&writes),
                 audit,
-                secret.agent(),
+                secret,
             )),
             repair: Arc::new(AntiEntropy::new(
                 Arc::clone(&node),

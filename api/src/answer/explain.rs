@@ -602,7 +602,9 @@ pub(super) fn exclusion(
         }
         ExclusionReason::Dropped => excuse(
             "dropped",
-            "A later edition of its source's table no longer has it.".into(),
+            "A later edition of its source's table no longer has it, or the claim that replaced it \
+             is erased."
+                .into(),
         ),
         ExclusionReason::Lapsed => excuse(
             "lapsed",

@@ -2,6 +2,8 @@
 
 use super::{DatabaseFuture, FeedRecord, ReadError};
 use model::RecordId;
+use model::erasure::ErasureNote;
+use std::collections::BTreeSet;
 use std::fmt;
 
 /// Pages through the records that the cluster had accepted when the snapshot was opened.
@@ -25,6 +27,8 @@ pub struct SnapshotPage {
 pub struct ClusterExport {
     /// Every acknowledged record, once, in the order of acceptance.
     pub records: Box<dyn RecordSnapshot>,
+    /// What the cluster remembers of its erasures, as it holds in another cluster.
+    pub erasures: BTreeSet<ErasureNote>,
     /// Whether records are lost, or in a zone that is cut off.
     pub may_be_incomplete: bool,
 }

@@ -402,6 +402,8 @@ parameters! {
         "Whose records to export; `node` by default.";
     DAMAGED = "damaged", Kept, Takes::Words("`refuse` or `skip`"),
         "How to handle damaged records; `refuse` by default.";
+    ERASURES = "erasures", Kept, Takes::Switch,
+        "With `scope=cluster`: also exports the notes by which the cluster remembers its erasures.";
     ACK = "ack", Kept, Takes::Pattern("^(default|1|all|zones|local)$"),
         "How many copies must be durable: `1`, `all`, or `default`, which the cluster's settings \
          define. `zones` asks for the default number in two zones, `local` in the node's own.",

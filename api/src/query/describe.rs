@@ -130,7 +130,7 @@ parameters_of! {
     /// The parameters that `GET /v1/table/changes` has besides those of its table.
     StreamQuery: START FOLLOW FORMAT;
     /// The parameters of `GET /v1/records`.
-    ExportQuery: SCOPE DAMAGED;
+    ExportQuery: SCOPE DAMAGED ERASURES;
     /// The parameters of a single write.
     WriteQuery: ACK EFFECT SIGNED;
     /// The parameters of `POST /v1/records`.

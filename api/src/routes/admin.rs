@@ -39,6 +39,8 @@ pub(super) fn routes() -> DescribedRoutes {
 
 /// Permanently erase the body of a record.
 ///
+/// The claims that the record has replaced, pruned or undone do not count again.
+///
 /// The record's id and stamp remain, so that it can never be stored again. Each node then purges
 /// its files, and is listed in `in_files_of` until it has finished. Nodes that are down catch up
 /// when they return: until then the status is `under_way`, and repeating the request lists the
@@ -59,6 +61,7 @@ pub(crate) async fn erase(
     let database = app.database()?.operate()?;
     let order = body::order::<ErasureRequest>(&app, &headers, body).await?;
     let learned_records = database.erase_in_models(order.id).await?;
+    let related = database.erase_related(order.id).await?;
     let (status, still_at) = match database.erase(order.id).await? {
         ErasureReceipt::Erased => ("erased", Vec::new()),
         ErasureReceipt::AlreadyErased => ("already_erased", Vec::new()),
@@ -78,6 +81,8 @@ pub(crate) async fn erase(
         id: order.id.to_string(),
         status: status.to_owned(),
         still_at,
+        also_erased: related.also_erased,
+        same_value: related.same_value,
         learned_records: Some(learned_records).filter(|count| *count > 0),
         in_files_of: files.nodes,
         not_purged_at: files.earlier_release,

@@ -1,8 +1,8 @@
 //! The lines of a cluster's export.
 //!
 //! An export has one signed record per line, in the order of acceptance. Notices between them carry
-//! what is not a record. They have the shape of a feed's notices, which importers of earlier
-//! releases skip.
+//! what is not a record. Each has the `kind` `notice`, so that a program which goes by the kind of
+//! each line passes over them.
 
 use crate::admin::DatedRuling;
 use serde::{Deserialize, Serialize};
@@ -13,6 +13,9 @@ pub const EXPORT_VERSION: u32 = 1;
 /// The beginning of the last line of an export that the node had to abort. The reason follows. The
 /// line is not JSON and has no line feed, so that no reader takes the export for complete.
 pub const ABORTED_LINE: &str = "the export is incomplete: ";
+
+/// Maximum number of notes in one [`ExportNotice::Erasures`].
+pub const ERASURES_A_LINE: usize = 500;
 
 /// A line of an export that is not a record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,6 +28,10 @@ pub enum ExportNotice {
     /// count. All other rulings follow the last record.
     #[serde(rename = "export_ruling")]
     Ruling(DatedRuling),
+    /// Up to [`ERASURES_A_LINE`] notes of what the cluster has erased. They follow the last record,
+    /// if they were asked for.
+    #[serde(rename = "export_erasures")]
+    Erasures(Vec<String>),
     /// The last line.
     #[serde(rename = "export_end")]
     End(ExportCounts),
@@ -64,6 +71,9 @@ pub struct ExportCounts {
     pub rulings: u64,
     /// The number of damaged records that were left out on request.
     pub damaged: u64,
+    /// The number of notes of erasures that the cluster has, whether or not the export has them.
+    #[serde(default)]
+    pub erasures: u64,
 }
 
 /// Why some lines are not a complete export.
@@ -115,7 +125,17 @@ impl ExportNotice {
 
     /// Appends the notice to `out` as one line, with its line feed.
     pub fn write(&self, out: &mut Vec<u8>) {
-        serde_json::to_writer(&mut *out, self)
+        #[derive(Serialize)]
+        struct NoticeLine<'a> {
+            #[serde(flatten)]
+            notice: &'a ExportNotice,
+            kind: &'a str,
+        }
+        let line = NoticeLine {
+            notice: self,
+            kind: "notice",
+        };
+        serde_json::to_writer(&mut *out, &line)
             .unwrap_or_else(|error| unreachable!("a notice always serialises: {error}"));
         out.push(b'\n');
     }
@@ -147,6 +167,7 @@ impl ExportCheck {
             ExportNotice::Ruling(_) => {
                 self.open.as_mut().ok_or(ExportFault::Headless)?.rulings += 1;
             }
+            ExportNotice::Erasures(_) => _ = self.open.ok_or(ExportFault::Headless)?,
             &ExportNotice::End(stated) => {
                 let found = self.open.take().ok_or(ExportFault::Headless)?;
                 if (found.records, found.rulings) != (stated.records, stated.rulings) {

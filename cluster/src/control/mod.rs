@@ -68,7 +68,7 @@ pub use redundancy::CopyWait;
 pub use ruled_settings::{ChosenSettings, PrefixAppointment, RuledSetting};
 pub use state::{CommandHistory, CommandOutcome, CommandRefusal, ControlState};
 pub use transfer::{StateTransfer, TransferProgress};
-pub use version::{FormatVersion, LIFELONG_SINCE, TYPED_SINCE, VersionRange};
+pub use version::{FormatVersion, LIFELONG_SINCE, RULES_SINCE, TYPED_SINCE, VersionRange};
 pub use voters::{VOTERS_MAX, voters};
 
 use crate::id::NodeKey;

@@ -543,6 +543,9 @@ impl ControlState {
                     return Err(CommandRefusal::Time);
                 }
                 next.authorities.inherit(rulings)?;
+                for version in rulings.iter().map(|it| it.ruling.since()) {
+                    next.activate(version.max(next.active))?;
+                }
             }
         }
         check_settings(next.settings)?;

@@ -14,6 +14,9 @@ pub const TYPED_SINCE: FormatVersion = FormatVersion(model::legacy::TYPED_SINCE)
 /// state in parts, so that it can grow over the life of a cluster.
 pub const LIFELONG_SINCE: FormatVersion = FormatVersion(4);
 
+/// The format version from which nodes erase a subject, a prefix or an import by one rule.
+pub const RULES_SINCE: FormatVersion = FormatVersion(model::erasure::RULES_SINCE);
+
 /// A version of formats and protocol, from 1. Nodes write and send only what the active version
 /// defines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -38,7 +41,7 @@ impl VersionRange {
     /// The format versions that this release supports.
     pub const SHIPPED: Self = Self {
         min: FormatVersion(1),
-        max: LIFELONG_SINCE,
+        max: RULES_SINCE,
     };
 
     /// The smallest range that a build with the newest version `max` supports: `max` and the

@@ -120,7 +120,10 @@ impl HistoryEntry {
     }
 
     fn state(&self) -> &'static str {
+        let is_erased = self.sources.iter().any(|it| it.is_erased);
         match (self.undone, self.is_undo_begun, self.finished) {
+            (true, ..) if is_erased => "undone, erased",
+            _ if is_erased => "erased",
             (true, ..) => "undone",
             (false, true, _) => "undone in part",
             (false, false, false) => "unfinished",

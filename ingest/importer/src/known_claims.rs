@@ -1,8 +1,9 @@
 //! Fetches one agent's claims on a question or a subject from a node, whether they count or not.
 
-use api_types::answer::{Answer, Claim, QueryAnswer};
+use api_types::answer::{Answer, Claim, ImportShare, QueryAnswer};
 use host::text_input::composed;
 use intake::PERIOD_META_KEY;
+use model::editions::{EditionId, EditionMark};
 use model::record::Subject;
 use model::{AgentId, RecordId, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,6 +15,8 @@ use terminal::failure::CommandFailure;
 
 /// Maximum concurrent requests when fetching an agent's stored claims.
 const ASKING: usize = 8;
+/// Number of answers that one request for a whole table asks for.
+const ANSWERS_A_PAGE: usize = 1_000;
 
 /// A claim that one agent signed alone.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -100,6 +103,44 @@ pub(crate) fn confirmed_claims(
         cursor = page.meta.cursor;
         if cursor.is_none() {
             return Ok(confirmed);
+        }
+    }
+}
+
+/// Counts the claims of a share of an import that count for any time. `edition` is the share's.
+pub(crate) fn counting_claims_of(
+    client: &NodeClient,
+    share: &ImportShare,
+    edition: EditionId,
+) -> Result<u64, CommandFailure> {
+    let is_own = |claim: &&Claim| {
+        let mark = claim.edition.as_deref().and_then(EditionMark::parse);
+        mark.is_some_and(|it| it.edition == edition)
+    };
+    let mut counting = BTreeSet::new();
+    let mut cursor = None;
+    loop {
+        let mut parameters = vec![
+            ("lens", "none".to_owned()),
+            ("agent", share.agent.clone()),
+            ("valid_at", "each".to_owned()),
+            ("aliases", "ignore".to_owned()),
+            ("limit", ANSWERS_A_PAGE.to_string()),
+        ];
+        if let [prefix] = share.prefixes.as_slice() {
+            parameters.push(("prefix", prefix.clone()));
+        }
+        parameters.extend(cursor.map(|it| ("cursor", it)));
+        let page = undamaged_page(client, &parameters)?;
+        let claims = page.result.answers.iter().flat_map(Answer::candidates);
+        counting.extend(
+            claims
+                .filter(is_own)
+                .filter_map(|it| RecordId::from_hex(&it.id)),
+        );
+        cursor = page.meta.cursor;
+        if cursor.is_none() {
+            return Ok(counting.len() as u64);
         }
     }
 }

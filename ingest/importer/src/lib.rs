@@ -72,7 +72,7 @@ pub use table::{HeaderLine, TableOptions};
 use terminal::console::{CommandConsole, TextTone, tell};
 use terminal::failure::CommandFailure;
 use terminal::text::{grouped, harmless, shell_word};
-pub use undo::ImportsCommand;
+pub use undo::{ImportsCommand, find_import, no_such_import};
 use units::UnitConverter;
 
 /// A batch is sent once it has this many lines.
@@ -267,6 +267,8 @@ impl ImportCommand {
             add: self.add,
             whole: self.whole,
             dry_run: self.dry_run,
+            allow_erased: self.allow_erased,
+            lists_replaced: format >= model::erasure::RULES_SINCE,
         };
         let mut signer = LineSigner {
             sources: sources.unwrap_or_default(),

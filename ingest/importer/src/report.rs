@@ -161,7 +161,7 @@ pub struct ImportSummary {
     pub overruled: u64,
     /// Lines whose value is an empty text: nothing is stored for them.
     pub without_value: u64,
-    /// Records that were left out because an operator has erased their subject.
+    /// Records that were left out because an operator has erased their subject or value.
     pub erased: u64,
 }
 
@@ -216,6 +216,8 @@ pub struct ImportReport {
     pub(super) converted: u64,
     /// The erased subjects whose records were left out.
     pub(super) erased_subjects: BTreeSet<String>,
+    /// The first cells whose erased values were left out.
+    erased_cells: BTreeSet<String>,
     /// The numbers of the last refused lines.
     refused_lines: BTreeSet<u64>,
     unprinted: Vec<RefusedLine>,
@@ -231,11 +233,20 @@ impl ImportReport {
         }
     }
 
-    /// Says which erased subjects the input still has; `None` if it has none.
+    /// Counts a claim that was left out because its value was erased in `cell`.
+    pub(super) fn leave_out_value(&mut self, cell: String) {
+        self.summary.erased += 1;
+        if self.erased_cells.len() <= ERASED_SHOWN_MAX {
+            self.erased_cells.insert(cell);
+        }
+    }
+
+    /// Says which erased subjects and values the input still has; `None` if it has none.
     pub(super) fn erased_note(&self) -> Option<String> {
-        let shown = self.erased_subjects.iter().take(ERASED_SHOWN_MAX);
+        let mut all = self.erased_subjects.iter().chain(&self.erased_cells);
+        let shown = all.by_ref().take(ERASED_SHOWN_MAX);
         let mut subjects = Vec::from_iter(shown.map(|subject| harmless(subject)));
-        subjects.extend((self.erased_subjects.len() > ERASED_SHOWN_MAX).then(|| "…".to_owned()));
+        subjects.extend(all.next().map(|_| "…".to_owned()));
         (self.summary.erased > 0).then(|| {
             format!(
                 "left out {} about what an operator has erased: {}. Remove it from the input, or \

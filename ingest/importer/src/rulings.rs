@@ -5,14 +5,17 @@
 //! only on the operator's request, with the operator's rights, and after the whole export was read.
 
 use super::report::AcceptanceOrder;
-use api_types::admin::{ClusterReport, ClusterSettings, CurrentAuthorities, DatedRuling};
-use api_types::export::{ExportNotice, ExportedSettings};
-use api_types::request::{RulingKind, RulingRequest, SettingsChange};
+use api_types::admin::{
+    ClusterReport, ClusterSettings, CurrentAuthorities, DatedRuling, SubjectErasure,
+};
+use api_types::export::{ERASURES_A_LINE, ExportNotice, ExportedSettings};
+use api_types::request::{RulingKind, RulingRequest, SettingsChange, SubjectErasureRequest};
 use model::Stamp;
+use model::erasure::{ErasureNote, ErasureRule};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use stemedb_client::NodeClient;
-use stemedb_client::typed::{get, post};
+use stemedb_client::typed::{get, post, understood};
+use stemedb_client::{ClientError, NodeClient};
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, grouped, harmless};
 
@@ -29,6 +32,8 @@ pub(super) struct ExportedRulings {
     settings: Option<ExportedSettings>,
     /// Each ruling, with the latest stamp that this cluster gave to the records before it.
     rulings: Vec<(DatedRuling, Option<Stamp>)>,
+    /// The notes of erasures, in the groups in which they were exported.
+    erasures: Vec<Vec<String>>,
     /// The gaps that the exports report.
     gaps: BTreeSet<String>,
 }
@@ -46,6 +51,8 @@ pub(super) struct ClusterAdmin<'a> {
 pub(super) struct RulingChanges {
     rulings: Vec<RulingRequest>,
     settings: SettingsChange,
+    /// The groups of notes of erasures of which the cluster may lack one.
+    erasures: Vec<Vec<String>>,
     /// Whether the cluster's own rulings were read. Otherwise it may have some of these already.
     is_compared: bool,
     are_applied: bool,
@@ -60,6 +67,17 @@ impl<'a> ClusterAdmin<'a> {
             settings: cluster.settings,
             authorities: get(admin, AUTHORITIES)?,
         })
+    }
+
+    /// Gives the cluster notes of erasures, unless this is a dry run. Returns how many it lacked.
+    fn give_notes(&self, notes: &[String], dry_run: bool) -> Result<u64, ClientError> {
+        let request = SubjectErasureRequest {
+            notes: notes.to_vec(),
+            dry_run,
+            ..SubjectErasureRequest::default()
+        };
+        let report = post(self.client, "/v1/admin/erase/subject", &request)?;
+        Ok(understood::<SubjectErasure>(report)?.records)
     }
 }
 
@@ -83,23 +101,35 @@ impl ExportedRulings {
                 }
                 self.settings = head.settings.or(self.settings.take());
             }
-            ExportNotice::Ruling(_) if self.rulings.len() == RULINGS_MAX => {
+            ExportNotice::Ruling(_) | ExportNotice::Erasures(_) if self.count() >= RULINGS_MAX => {
                 let why = format!("an import takes at most {RULINGS_MAX} rulings");
                 return Err(CommandFailure::Refused(why));
             }
             ExportNotice::Ruling(ruling) => self.rulings.push((ruling, latest)),
-            ExportNotice::End(counts) if counts.damaged > 0 => {
-                let damaged = counted(counts.damaged, "damaged record");
-                self.gaps.insert(format!("the export lacks {damaged}"));
+            ExportNotice::Erasures(notes) => self.erasures.push(notes),
+            ExportNotice::End(counts) => {
+                if counts.damaged > 0 {
+                    let damaged = counted(counts.damaged, "damaged record");
+                    self.gaps.insert(format!("the export lacks {damaged}"));
+                }
+                if counts.erasures > 0 && self.erasures.is_empty() {
+                    let gap = "the export does not say what its cluster has erased, so replaced \
+                               values may count here, and imports may store erased ones";
+                    self.gaps.insert(gap.to_owned());
+                }
             }
-            ExportNotice::End(_) => {}
         }
         Ok(())
     }
 
+    /// An upper bound on the number of rulings and notes.
+    fn count(&self) -> usize {
+        self.rulings.len() + self.erasures.len() * ERASURES_A_LINE
+    }
+
     /// Whether the input had an export with rulings or settings.
     pub(super) fn are_any(&self) -> bool {
-        self.settings.is_some() || !self.rulings.is_empty()
+        self.settings.is_some() || self.count() > 0
     }
 
     /// Lists the reasons, other than missing rulings, why the table here may differ from that of
@@ -187,7 +217,12 @@ impl ExportedRulings {
             default_lens: Some(there.default_lens.clone()).filter(|it| *it != here.default_lens),
             ..SettingsChange::default()
         });
+        // A key that may not ask is told of all notes.
+        let is_known = |notes: &&Vec<String>| {
+            admin.is_some_and(|admin| admin.give_notes(notes, true).is_ok_and(|new| new == 0))
+        };
         Ok(RulingChanges {
+            erasures: (self.erasures.iter().filter(|it| !is_known(it)).cloned()).collect(),
             rulings,
             settings: settings.unwrap_or_default(),
             is_compared: admin.is_some(),
@@ -218,6 +253,10 @@ impl RulingChanges {
             let changed = post(admin.client, "/v1/admin/settings", &self.settings);
             changed.map_err(|error| failed("the change of settings".to_owned(), error))?;
         }
+        for notes in &self.erasures {
+            let given = admin.give_notes(notes, false);
+            given.map_err(|error| failed("what the export says of erasures".to_owned(), error))?;
+        }
         self.are_applied = true;
         Ok(())
     }
@@ -225,7 +264,12 @@ impl RulingChanges {
     /// The changes as the requests that make them; `None` if there are none.
     pub(super) fn json(&self) -> Option<Value> {
         (!self.lines().is_empty()).then(|| {
-            json!({"applied": self.are_applied, "agents": self.rulings, "settings": self.settings})
+            json!({
+                "applied": self.are_applied,
+                "agents": self.rulings,
+                "settings": self.settings,
+                "erasures": self.erasures.iter().map(Vec::len).sum::<usize>(),
+            })
         })
     }
 
@@ -271,7 +315,30 @@ impl RulingChanges {
         let lens = lens.map(|lens| format!("the default lens is {lens}"));
         let settings = tiers.into_iter().chain(agents).map(str::to_owned);
         let rulings = self.rulings.iter().map(effect);
-        settings.chain(lens).chain(rulings).collect()
+        let others = settings.chain(lens).chain(rulings);
+        self.erasure_lines().into_iter().chain(others).collect()
+    }
+
+    fn erasure_lines(&self) -> Vec<String> {
+        let notes = self
+            .erasures
+            .iter()
+            .flatten()
+            .filter_map(|it| ErasureNote::parse(it));
+        let imports =
+            notes.filter(|it| matches!(it, ErasureNote::Rule(ErasureRule::Import { .. })));
+        let imports = Some(imports.count() as u64)
+            .filter(|count| *count > 0)
+            .map(|count| {
+                let count = counted(count, "erased import");
+                format!("the claims of {count} are erased here too, if there are any")
+            });
+        let all = (!self.erasures.is_empty()).then(|| {
+            "imports leave out what was erased, and the claims that erased or left-out ones \
+             replaced stay ended"
+                .to_owned()
+        });
+        all.into_iter().chain(imports).collect()
     }
 }
 

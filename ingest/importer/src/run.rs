@@ -255,6 +255,7 @@ impl ImportRun<'_, '_> {
         let terms = ClosingTerms {
             prune: prune.filter(|_| refused == 0),
             were_all_taken: refused == refused_before,
+            has_left_out: lock(report).summary.erased > 0,
         };
         self.close(compared, terms)
     }

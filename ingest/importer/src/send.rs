@@ -365,6 +365,15 @@ impl BatchSender<'_> {
                     field,
                     expected,
                 }) => {
+                    // With editions, each import signs new records, so it is the value that was
+                    // erased.
+                    if let SignedRecord::Claim(record) = &signed.record
+                        && let Some(claim) = record.body().assertion()
+                        && (self.sends_rows && code == "erased")
+                    {
+                        report.leave_out_value(format!("{} {}", claim.subject, claim.predicate));
+                        return false;
+                    }
                     report.refuse(RefusedLine {
                         line: signed.line,
                         code,

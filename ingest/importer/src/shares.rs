@@ -45,6 +45,8 @@ pub(crate) struct SourceShare {
     pub has_past: bool,
     /// The latest edition of each of the source's tables, the latest first.
     pub tables: Vec<TableHead>,
+    /// The latest edition of each table whose claims an operator has erased.
+    pub erased_tables: Vec<TableHead>,
     /// The id of the source's latest import, as the node spells it.
     pub latest_import: Option<String>,
     pub sequence: u64,
@@ -88,7 +90,12 @@ impl ImportShares {
         if self.shares.contains_key(&source.identity) {
             return Ok(());
         }
-        let NextImport { latest, tables, .. } = match source.has_past && self.takes_editions {
+        let NextImport {
+            latest,
+            tables,
+            erased_tables,
+            ..
+        } = match source.has_past && self.takes_editions {
             true => next_import(&self.client, &self.stem, Some(source.identity))?,
             false => NextImport::default(),
         };
@@ -111,6 +118,7 @@ impl ImportShares {
             key: Arc::clone(&source.key),
             has_past: source.has_past,
             tables,
+            erased_tables,
             latest_import: latest.as_ref().map(|it| it.id.clone()),
             sequence: after_latest.max(self.began.ms()),
             import: None,

@@ -6,11 +6,13 @@
 use crate::access_rights::AccessRights;
 use crate::compat::journals::{MigratedUndo, OwnShare, migrate, undo_from_journal};
 use crate::history::list_imports;
+use crate::known_claims::counting_claims_of;
 use crate::report::ImportReport;
 use crate::send::{BatchSender, SendItem, SendPayload};
 use crate::{BATCH_LINES_MAX, lock};
 use api_types::answer::{ImportShare, ListedImport};
 use host::stop::StopRequest;
+use model::editions::EditionId;
 use model::record::{Brief, Import, OpaqueKind as _, Retraction, Subject};
 use model::{RecordId, Timestamp};
 use serde_json::json;
@@ -52,13 +54,8 @@ pub(crate) struct UndoOutcome {
     pub kept: Option<u64>,
 }
 
-/// The reason and the time that the retractions of one undo share.
-#[derive(Clone, Copy)]
-pub(crate) struct UndoTerms<'a> {
-    /// The name of the import.
-    pub name: &'a str,
-    pub at: Timestamp,
-}
+/// The reason of every undo. It has no name, since that of a file may have to be erased.
+const UNDO_REASON: &str = "the import is undone";
 
 impl ImportsCommand {
     /// Lists the database's imports, or undoes one with a key from the folder `keys`.
@@ -81,21 +78,25 @@ impl ImportsCommand {
             return list_imports(client, keys, has_history, console);
         };
         let now = console.now;
-        let stored = has_history.then(|| find(client, name, now));
+        let stored = has_history.then(|| find_import(client, name, now));
         let outcome = match stored.transpose()?.flatten() {
             Some(import) => {
                 let signers = choose_signers(client, keys, key.as_deref(), &import)?;
                 let stop = &StopRequest::default();
-                Some(stop.on_interrupt(|| undo(client, stop, &import, &signers, now))?)
+                let mut outcome =
+                    stop.on_interrupt(|| undo(client, stop, &import, &signers, now))?;
+                // Counting reads the whole table, and only the JSON has the number.
+                for share in import.sources.iter().filter(|_| console.is_json) {
+                    let kept = kept_claims(client, &import, share)?;
+                    outcome.retracted = outcome.retracted.saturating_sub(kept);
+                    *outcome.kept.get_or_insert(0) += kept;
+                }
+                Some(outcome)
             }
             None => undo_from_journal(client, keys, name, now)?,
         };
         let shown = harmless(name);
-        let Some(UndoOutcome { retracted, kept }) = outcome else {
-            return Err(CommandFailure::Refused(format!(
-                "there is no import {shown}: `stemedb import --history` lists them"
-            )));
-        };
+        let UndoOutcome { retracted, kept } = outcome.ok_or_else(|| no_such_import(name))?;
         let mut json = json!({"import": name, "retracted": retracted});
         if let (Some(fields), Some(kept @ 1..)) = (json.as_object_mut(), kept) {
             fields.insert("kept".to_owned(), kept.into());
@@ -120,28 +121,25 @@ impl ImportsCommand {
     }
 }
 
-impl UndoTerms<'_> {
-    /// Signs the retraction of the record `target`, and returns it as a line of JSON.
-    pub(crate) fn retraction(
-        self,
-        key: &NamedKey,
-        target: RecordId,
-        subject: Option<Subject>,
-    ) -> Result<Vec<u8>, CommandFailure> {
-        // An import's name may take all the room that a reason has.
-        let reason = Brief::new(format!("the import {} is undone", self.name));
-        let signed = || {
-            let retraction = Retraction {
-                authors: sole_author(key.agent_id())?,
-                timestamp: self.at,
-                target,
-                scope: subject.into(),
-                reason: reason.or_else(|_| Brief::new("the import is undone"))?,
-            };
-            signed_line(retraction.into(), key)
+/// Signs the retraction with which an undo `at` that time withdraws the record `target`, and
+/// returns it as a line of JSON.
+pub(crate) fn undoing_line(
+    key: &NamedKey,
+    target: RecordId,
+    subject: Option<Subject>,
+    at: Timestamp,
+) -> Result<Vec<u8>, CommandFailure> {
+    let signed = || {
+        let retraction = Retraction {
+            authors: sole_author(key.agent_id())?,
+            timestamp: at,
+            target,
+            scope: subject.into(),
+            reason: Brief::new(UNDO_REASON)?,
         };
-        Ok(signed().map_err(|refusal| refused(&refusal))?.1)
-    }
+        signed_line(retraction.into(), key)
+    };
+    Ok(signed().map_err(|refusal| refused(&refusal))?.1)
 }
 
 /// Stores one batch of signed records, and returns how many were new. Fails if any is refused.
@@ -181,8 +179,21 @@ pub(crate) fn interrupted() -> CommandFailure {
     CommandFailure::Failed("interrupted; run the same command again to resume".to_owned())
 }
 
+/// The refusal of a name that no import has.
+pub fn no_such_import(name: &str) -> CommandFailure {
+    CommandFailure::Refused(format!(
+        "there is no import {}: `stemedb import --history` lists them",
+        harmless(name)
+    ))
+}
+
 /// Finds an import by its name, or by the id of one of its records.
-fn find(
+///
+/// # Errors
+///
+/// [`CommandFailure::Refused`] if several imports have that name; another failure if the node does
+/// not answer.
+pub fn find_import(
     client: &NodeClient,
     name: &str,
     now: Timestamp,
@@ -272,24 +283,20 @@ fn undo(
         stop,
         readable,
     };
-    let terms = UndoTerms {
-        name: &import.name,
-        at: now,
-    };
     let mut listed = BTreeMap::new();
     let mut lines = Vec::new();
     for own in own_shares(import, signers) {
         listed.insert(own.share.id.as_str(), migrated.prepare(own)?);
         let standing = RecordId::from_hex(&own.share.id).filter(|_| own.share.undone_by.is_none());
         if let Some(target) = standing {
-            lines.push(terms.retraction(own.key, target, None)?);
+            lines.push(undoing_line(own.key, target, None, now)?);
         }
     }
     for batch in lines.chunks(BATCH_LINES_MAX) {
         send_signed(client, stop, batch.to_vec())?;
     }
     let id = import.sources.first().map_or("", |it| &it.id);
-    let Some(undone) = find(client, id, now)?.filter(|it| it.is_undone) else {
+    let Some(undone) = find_import(client, id, now)?.filter(|it| it.is_undone) else {
         return Err(CommandFailure::Refused(format!(
             "the retraction of {} is stored, but does not count, as its key is blocked or not \
              admitted: name a curator's key with --key",
@@ -313,6 +320,30 @@ fn undo(
         outcome.retracted += migrated.release(own)?;
     }
     Ok(outcome)
+}
+
+/// Counts the claims of an undone share that still count, because a later edition keeps them. An
+/// access key that cannot read them counts none.
+fn kept_claims(
+    client: &NodeClient,
+    import: &ListedImport,
+    share: &ImportShare,
+) -> Result<u64, CommandFailure> {
+    let edition = share.edition.as_deref().and_then(EditionId::parse);
+    let others = client.imports(&[("agent", share.agent.clone())])?;
+    let has_later = others
+        .iter()
+        .any(|it| it.timestamp > import.timestamp && !it.is_undone);
+    let readable = AccessRights::fetch(client, None)?.read;
+    let prefixes = share
+        .prefixes
+        .iter()
+        .flat_map(|it| Subject::new(it.as_str()));
+    let is_readable = readable.contains_table(&prefixes.collect());
+    match edition.filter(|_| has_later && is_readable) {
+        Some(edition) => counting_claims_of(client, share, edition),
+        None => Ok(0),
+    }
 }
 
 fn own_shares<'a>(

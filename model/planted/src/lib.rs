@@ -26,6 +26,8 @@ pub enum PlantedBug {
     CeilingForgotten,
     /// The index forgets hints that the node kept before a restart.
     HintDroppedAtRestart,
+    /// The sweep of an erasure leaves one record of each partition.
+    SweepMissesARecord,
     /// A hint is dropped once one owner has confirmed it.
     HintDischargedByOneOwner,
     /// If two valid envelopes have the same id, the first to arrive is kept.
@@ -122,6 +124,7 @@ impl PlantedBug {
         Self::SyncTriedAgain,
         Self::CeilingForgotten,
         Self::HintDroppedAtRestart,
+        Self::SweepMissesARecord,
         Self::HintDischargedByOneOwner,
         Self::FirstEnvelopeStays,
         Self::ReadRepairSkipsOneSide,
@@ -168,6 +171,7 @@ impl PlantedBug {
             Self::SyncTriedAgain => "sync_tried_again",
             Self::CeilingForgotten => "ceiling_forgotten",
             Self::HintDroppedAtRestart => "hint_dropped_at_restart",
+            Self::SweepMissesARecord => "sweep_misses_a_record",
             Self::HintDischargedByOneOwner => "hint_discharged_by_one_owner",
             Self::FirstEnvelopeStays => "first_envelope_stays",
             Self::ReadRepairSkipsOneSide => "read_repair_skips_one_side",

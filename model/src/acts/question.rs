@@ -38,6 +38,8 @@ pub(super) struct AgentView<'a> {
     pub signed: ClaimSet,
     /// The unretracted claims that the agent signed alone.
     pub own: ClaimSet,
+    /// The agent's unretracted claims that only an edition or an undo keeps from counting.
+    pub dormant: ClaimSet,
     /// The additions of items that their authors already state.
     pub repeated: ClaimSet,
 }
@@ -49,6 +51,7 @@ impl<'a> AgentView<'a> {
             upheld: (0..question.claims.len()).collect(),
             signed: ClaimSet::new(),
             own: ClaimSet::new(),
+            dormant: ClaimSet::new(),
             repeated: ClaimSet::new(),
         };
         let agent = question.context.standing.identities.identity(agent);
@@ -56,6 +59,11 @@ impl<'a> AgentView<'a> {
             |claim: &StoredClaim<'_>| claim.authors.iter().any(|it| AgentId::from(it) == agent);
         view.signed = view.those(&view.upheld, is_signed);
         view.own = view.those(&view.signed, |claim| claim.authors.len() == 1);
+        let context = question.context;
+        let retracted = BTreeSet::from_iter(context.retractions.iter().map(|it| it.target));
+        view.dormant = view.those(&view.own, |claim| {
+            context.editions.excluded.contains_key(&claim.id) && !retracted.contains(&claim.id)
+        });
         let terms = LensTerms::at(question.as_of);
         let sifted = lens::resolve(Rule::None.into(), question.claims, &terms, question.context);
         for excluded in sifted.excluded {

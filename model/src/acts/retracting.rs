@@ -13,7 +13,7 @@ use super::rounds::ActTargets;
 use super::{Act, ActDraft, ActKind, ActRefusal, PeriodChoices};
 use crate::lens::StoredClaim;
 use crate::record::Validity;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefusal> {
     let named = act.period.on(view)?;
@@ -41,8 +41,9 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
         must_lie_in(period, view, &counting)?;
     }
     let holding = &before - &left_to_closed_periods(view, &ending, &before);
+    let replaced = &replaced_by(act.kind, view, &ending, &holding) - &holding;
     let targets = ActTargets {
-        all: &(&targets | &(&replaced_by(act.kind, view, &ending, &holding) - &holding)),
+        all: &(&(&targets | &replaced) | &dormant(act, view, &ending, period)),
         before: &before,
         // A round finds replaced claims through those that count, and may be refused without one.
         last: match act.values.is_empty() {
@@ -87,6 +88,21 @@ fn meant(act: &Act, view: &AgentView<'_>, counting: &ClaimSet) -> ClaimSet {
         if act.kind != ActKind::Remove || !claims.is_disjoint(counting) {
             meant.extend(claims);
         }
+    }
+    meant
+}
+
+/// Finds the claims that would bring back what the act ends, once an import is undone.
+fn dormant(act: &Act, view: &AgentView<'_>, ending: &ClaimSet, period: Validity) -> ClaimSet {
+    let within = view.those(&view.dormant, |claim| covers(period, claim.validity));
+    if act.kind == ActKind::Forget && act.values.is_empty() {
+        return within;
+    }
+    let index = ValueIndex::of(view, &within);
+    let ended = BTreeSet::from_iter(view.each(ending).map(|(_, it)| it.value.key()));
+    let mut meant = view.those(&within, |claim| ended.contains(&claim.value.key()));
+    for value in act.values.iter().filter(|_| act.kind == ActKind::Forget) {
+        meant.extend(index.meant(value, &ClaimSet::new()));
     }
     meant
 }

@@ -21,9 +21,9 @@ pub struct ValueKey(pub [u8; 6]);
 #[derive(Debug)]
 pub struct ClaimArchive(AlignedVec);
 
-/// The id of the tombstone that notes the erasure of an imported claim; `None` if the claim names
-/// neither an edition nor a source. Unlike the claim's own id, it is the same in each import of a
-/// file, and for each key of the source.
+/// The hash by which nodes below format version 5 remember the erasure of an imported claim; `None`
+/// if the claim names neither an edition nor a source. Unlike [`crate::erasure::value_note`], it
+/// depends on the claim's date.
 pub fn erased_claim_note(claim: &Assertion) -> Option<RecordId> {
     let archive = ClaimArchive::of(claim);
     let mark = EditionMark::of(archive.claim());

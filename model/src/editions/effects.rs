@@ -6,7 +6,7 @@
 //! retraction.
 
 use super::holders::{CellClaims, CellHolder, CellState};
-use super::{ClaimRole, Confirmation, SourceClaim, SourceEditions};
+use super::{ClaimRole, Confirmation, EditionId, SourceClaim, SourceEditions};
 use crate::lens::{Cardinality, ExclusionReason, StoredClaim, clamped};
 use crate::record::{EditionDating, Lifecycle, TableEdition};
 use crate::{RecordId, Stamp, Timestamp, ValidTime};
@@ -40,6 +40,8 @@ pub struct EditedQuestion<'q, 'a> {
 /// One source's claims in a cell, and the state of that cell.
 pub(super) struct DecidedCell<'c, 's, 'a> {
     pub claims: &'c [SourceClaim<'a>],
+    /// The editions that replaced the cell's claims, and whose own are missing, ascending.
+    pub missing: Vec<EditionId>,
     pub state: CellState<'s>,
 }
 
@@ -85,9 +87,13 @@ impl<'s> SourceEditions<'s> {
         own.sort_unstable_by_key(|it| (it.cell, it.mark, it.claim.id));
         let own: &'c [SourceClaim<'a>] = own;
         let cells = own.chunk_by(|one, next| one.cell == next.cell);
-        let mut cells = Vec::from_iter(cells.map(|claims| DecidedCell {
-            claims,
-            state: self.state_of(claims),
+        let mut cells = Vec::from_iter(cells.map(|claims| {
+            let missing = self.missing_in(claims);
+            DecidedCell {
+                claims,
+                state: self.state_of(CellClaims::new(claims, &missing, self.lineage)),
+                missing,
+            }
         }));
         let name = |it: &DecidedCell<'_, '_, 'a>| {
             (it.claims.first()).map(|it| (it.cell.subject, it.cell.predicate))
@@ -169,13 +175,17 @@ impl<'s> SourceEditions<'s> {
             let earliest = outdating.entry(period(held)).or_insert(time);
             *earliest = time.min(*earliest);
         }
-        let last_pruned = CellClaims::new(cell.claims, self.lineage).last_pruned();
+        let last_pruned = CellClaims::new(cell.claims, &cell.missing, self.lineage).last_pruned();
+        // Retracting the held claims must not bring back one that a missing claim had replaced.
+        let mut missing = cell.missing.iter().rev().copied();
+        let last_ended = last_pruned.max(missing.find(|id| self.stands(*id, &[])));
         let restated = cell.restated();
         for own in cell.others() {
-            let undo = own.edition().and_then(|it| self.undo_of(it));
+            let undoable = own.edition().filter(|_| !own.is_relied_on);
+            let undo = undoable.and_then(|it| self.undo_of(it));
             let is_earlier = own.is_marked() || own.is_adopted(state.adopts_until);
             let is_outdated = is_active(own)
-                && own.edition() >= last_pruned
+                && own.edition() >= last_ended
                 && !restated.contains(&own.signed)
                 && outdating.get(&period(own)) > Some(&own.signed);
             let is_dropped = undo.is_none() && is_earlier && !is_outdated;

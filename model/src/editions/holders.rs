@@ -4,13 +4,17 @@
 //! it. An edition that keeps a cell holds the claims of the nearest edition that it follows and
 //! that signed any. Undoing that earlier edition therefore takes nothing from the later one.
 //!
+//! An edition's claims may be missing: erased, left out of an export, or signed by a key that no
+//! longer counts. The edition has then still signed in the cell, and holds nothing there.
+//!
 //! A **loose** claim names no edition. If an edition adopts it, it counts as the work of an edition
 //! before all others.
 
 use super::lineage::{CellList, CellMention, CompleteEdition, ScopeEffect};
 use super::{ClaimRole, EditionId, EditionLineage, EditionMark, cell_of};
+use crate::erasure::{ClaimPlace, SourceNotes};
 use crate::lens::{StoredClaim, clamped};
-use crate::record::{ArchivedAssertion, ClaimCell, PrunedCells};
+use crate::record::{ArchivedAssertion, CellKey, ClaimCell, PrunedCells};
 use crate::{RecordId, Timestamp};
 use std::collections::BTreeSet;
 
@@ -25,6 +29,8 @@ pub struct SourceClaim<'a> {
     pub(super) mark: Option<EditionMark>,
     /// The timestamp as it was signed.
     pub(super) signed: Timestamp,
+    /// Whether a later file relies on the claim, so that undoing its own import leaves it.
+    pub(super) is_relied_on: bool,
 }
 
 /// One source's editions, and which of them are in force.
@@ -34,6 +40,9 @@ pub struct SourceEditions<'s> {
     /// Given an `Import` record and the source record that its edition names, returns the
     /// retraction in force of either.
     pub withdrawal: &'s mut dyn FnMut(RecordId, Option<RecordId>) -> Option<RecordId>,
+    /// The cells of the question in which [barred](EditionLineage::barred) editions have claims
+    /// that replace earlier ones.
+    pub barred_cells: Vec<(CellKey, EditionId)>,
 }
 
 /// The state of one cell after all editions in force.
@@ -68,6 +77,15 @@ pub(super) struct Inheritance {
     pub claims: Vec<usize>,
     /// The index of the edition since which the table lacks the cell, if it does.
     pub lacking_since: Option<usize>,
+    /// Whether the claims that the editions would keep are missing.
+    pub is_missing: bool,
+}
+
+impl Inheritance {
+    /// Whether one of the editions has signed or adopted claims in the cell.
+    pub(super) fn has_cell(&self) -> bool {
+        !self.claims.is_empty() || self.is_missing
+    }
 }
 
 /// One source's claims in one cell, sorted by mark, and the editions' entries for that cell.
@@ -76,6 +94,8 @@ pub(super) struct CellClaims<'c, 's, 'a> {
     claims: &'c [SourceClaim<'a>],
     lineage: &'s EditionLineage,
     mentions: &'s [CellMention],
+    /// The editions that replaced the cell's claims, and whose own are missing, ascending.
+    missing: &'c [EditionId],
 }
 
 /// The editions after `after` and before `before`.
@@ -95,7 +115,27 @@ impl<'a> SourceClaim<'a> {
             cell: cell_of(archive),
             mark: EditionMark::of(archive),
             signed: Timestamp::from(&archive.timestamp),
+            is_relied_on: false,
         }
+    }
+
+    /// The claim, and its signed body.
+    pub fn parts(&self) -> (&StoredClaim<'a>, &'a ArchivedAssertion) {
+        (&self.claim, self.archive)
+    }
+
+    /// Notes that a later file relies on the claim, although no later table edition keeps it.
+    pub fn rely_on(&mut self) {
+        self.is_relied_on = true;
+    }
+
+    /// Whether an erased claim had replaced this one.
+    pub fn is_ended_by(&self, notes: &SourceNotes) -> bool {
+        let ClaimCell {
+            subject, predicate, ..
+        } = self.cell;
+        let place = || ClaimPlace::of(subject, predicate, self.claim.validity);
+        notes.ends_claims() && notes.ends(place(), ClaimPlace::order_of(self.mark, self.signed))
     }
 
     /// Whether the claim names an edition.
@@ -103,7 +143,8 @@ impl<'a> SourceClaim<'a> {
         self.mark.is_some()
     }
 
-    pub(super) fn edition(&self) -> Option<EditionId> {
+    /// The edition that the claim names.
+    pub fn edition(&self) -> Option<EditionId> {
         self.mark.map(|it| it.edition)
     }
 
@@ -130,25 +171,49 @@ impl<'a> SourceClaim<'a> {
 impl<'s> SourceEditions<'s> {
     /// The retraction that undid the import of edition `id`, if any.
     pub(super) fn undo_of(&mut self, id: EditionId) -> Option<RecordId> {
-        (self.withdrawal)(self.lineage.import(id)?, None)
+        let noted = self.lineage.notes.undone.get(&id).copied();
+        noted.or_else(|| (self.withdrawal)(self.lineage.import(id)?, None))
     }
 
-    pub(super) fn is_in_force(
-        &mut self,
-        CompleteEdition { edition, .. }: &CompleteEdition,
-    ) -> bool {
-        (self.withdrawal)(edition.import, edition.source_hash).is_none()
+    pub(super) fn is_in_force(&mut self, complete: &CompleteEdition) -> bool {
+        let edition = &complete.edition;
+        complete.counts && (self.withdrawal)(edition.import, edition.source_hash).is_none()
     }
 
-    /// Replays the editions in force on one cell, from the latest back. `claims` must be sorted by
-    /// mark.
-    pub(super) fn state_of(&mut self, claims: &[SourceClaim<'_>]) -> CellState<'s> {
+    /// Finds the editions that replaced the claims in a cell, and that have none among `claims`.
+    /// These must be sorted by mark.
+    pub(super) fn missing_in(&self, claims: &[SourceClaim<'_>]) -> Vec<EditionId> {
+        let Some(SourceClaim { cell, .. }) = claims.first() else {
+            return Vec::new();
+        };
+        let mut missing = self.lineage.replacing(*cell);
+        let barred = self.barred_cells.iter().filter(|(it, _)| *it == cell.key());
+        missing.extend(barred.map(|(_, id)| *id));
+        missing
+            .retain(|id| (claims.binary_search_by_key(&Some(*id), SourceClaim::edition)).is_err());
+        missing.sort_unstable();
+        missing.dedup();
+        missing
+    }
+
+    /// Whether an edition that signed `own` in a cell decides it, unless a later one does.
+    pub(super) fn stands(&mut self, id: EditionId, own: &[SourceClaim<'_>]) -> bool {
+        let is_barred = own.is_empty() && self.lineage.barred(id).is_some();
+        own.iter().any(|it| it.is_relied_on) || (!is_barred && self.undo_of(id).is_none())
+    }
+
+    /// Replays the editions in force on one cell, from the latest back.
+    pub(super) fn state_of(&mut self, cell: CellClaims<'_, 's, '_>) -> CellState<'s> {
         let mut state = CellState::default();
-        let cell = CellClaims::new(claims, self.lineage);
         let mut signers = cell.signers();
         let mut before = None;
         loop {
-            let signer = signers.find(|(mark, _)| self.undo_of(mark.edition).is_none());
+            let signer = signers.find(|(mark, own)| {
+                self.stands(
+                    mark.edition,
+                    cell.claims.get(own.clone()).unwrap_or_default(),
+                )
+            });
             let mut range = EditionRange {
                 after: signer.as_ref().map(|(mark, _)| mark.edition),
                 before,
@@ -207,8 +272,8 @@ impl<'s> SourceEditions<'s> {
         let listing = cell.listing(CellList::Kept);
         let mut listing = listing.filter(|it| range.contains(it.id));
         if let Some(edition) = listing.find(|it| self.is_in_force(it)) {
-            let kept = cell.inheritance(Some(edition), edition.adopts_until).claims;
-            latest = (!kept.is_empty()).then_some((edition, kept));
+            let kept = cell.inheritance(Some(edition), edition.adopts_until);
+            latest = kept.has_cell().then_some((edition, kept.claims));
         }
         let groups = self.lineage.scopes(cell.claims.first()?.cell);
         for (_, mut group) in groups.filter(|(effect, _)| *effect == ScopeEffect::Keeps) {
@@ -216,8 +281,8 @@ impl<'s> SourceEditions<'s> {
             while let Some(edition) = self.latest_of(group, range) {
                 let inherited = cell.inheritance(Some(edition), edition.adopts_until);
                 let Some(lacking) = inherited.lacking_since else {
-                    let kept = Some(inherited.claims).filter(|it| !it.is_empty());
-                    latest = kept.map(|it| (edition, it)).or(latest);
+                    let kept = Some(inherited).filter(Inheritance::has_cell);
+                    latest = kept.map(|it| (edition, it.claims)).or(latest);
                     break;
                 };
                 group = group.split_at(group.partition_point(|it| *it < lacking)).0;
@@ -292,12 +357,18 @@ impl<'s> CellState<'s> {
 }
 
 impl<'c, 's, 'a> CellClaims<'c, 's, 'a> {
-    pub(super) fn new(claims: &'c [SourceClaim<'a>], lineage: &'s EditionLineage) -> Self {
+    /// `claims` must be sorted by mark, and `missing` come from [`SourceEditions::missing_in`].
+    pub(super) fn new(
+        claims: &'c [SourceClaim<'a>],
+        missing: &'c [EditionId],
+        lineage: &'s EditionLineage,
+    ) -> Self {
         let mentions = claims.first().map(|it| lineage.mentions(it.cell));
         Self {
             claims,
             lineage,
             mentions: mentions.unwrap_or_default(),
+            missing,
         }
     }
 
@@ -325,6 +396,7 @@ impl<'c, 's, 'a> CellClaims<'c, 's, 'a> {
             } else if lacking.is_some() {
                 break;
             }
+            inheritance.is_missing = mark.is_some() && own.is_empty();
             inheritance.claims.extend(own);
             if mark.is_none_or(|it| it.role == ClaimRole::Replaces) {
                 break;
@@ -368,13 +440,24 @@ impl<'c, 's, 'a> CellClaims<'c, 's, 'a> {
         statement.map(|(at, _)| at).collect()
     }
 
-    /// Yields each edition that signed claims in the cell with their indices, the latest first.
+    /// Yields each edition that signed claims in the cell with their indices, the latest first. The
+    /// range is empty if the claims are missing.
     fn signers(self) -> impl Iterator<Item = (EditionMark, std::ops::Range<usize>)> {
         let mut end = self.claims.len();
         let groups = (self.claims).chunk_by(|one, next| one.edition() == next.edition());
-        groups.rev().map_while(move |own| {
+        let present = groups.rev().map_while(move |own| {
             end -= own.len();
             Some((own.first()?.mark?, end..end + own.len()))
+        });
+        let mut present = present.peekable();
+        let mut missing = self.missing.iter().rev().copied().peekable();
+        std::iter::from_fn(move || {
+            let next = present.peek().map(|(mark, _)| mark.edition);
+            let Some(edition) = missing.next_if(|id| Some(*id) > next) else {
+                return present.next();
+            };
+            let role = ClaimRole::Replaces;
+            Some((EditionMark { edition, role }, 0..0))
         })
     }
 

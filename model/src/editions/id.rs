@@ -1,7 +1,7 @@
 //! The id of an edition, and the mark by which a claim names the edition that signed it.
 
 use crate::record::ArchivedAssertion;
-use crate::{RecordId, hex};
+use crate::{Assertion, RecordId, hex};
 use std::fmt;
 
 /// The meta key under which a claim carries its [`EditionMark`].
@@ -63,6 +63,11 @@ impl EditionMark {
     pub fn of(claim: &ArchivedAssertion) -> Option<Self> {
         let mut pairs = claim.meta.pairs();
         Self::parse(pairs.find(|(key, _)| *key == EDITION_META_KEY)?.1)
+    }
+
+    /// Like [`Self::of`], for a decoded claim.
+    pub fn of_claim(claim: &Assertion) -> Option<Self> {
+        Self::parse(claim.meta.get(EDITION_META_KEY)?)
     }
 
     /// Parses the `Display` form.

@@ -4,6 +4,7 @@
 
 use super::EditionId;
 use super::recent::EditionReach;
+use crate::erasure::SourceNotes;
 use crate::record::{CellKey, ClaimCell, KeptCells, Predicate, PrunedCells, TableEdition};
 use crate::{RecordId, Stamp, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,6 +20,9 @@ pub struct KnownPart {
     pub received_at: Stamp,
     /// The signed content of the part.
     pub part: Arc<TableEdition>,
+    /// False if its key is blocked, or has left the source. Such an edition is never in force. It
+    /// only tells the editions that follow it what their files had.
+    pub counts: bool,
 }
 
 /// All imports and complete editions of one source. The default has none.
@@ -28,7 +32,7 @@ pub struct EditionLineage {
     imports: BTreeMap<EditionId, RecordId>,
     /// The complete editions, ascending by id. Other fields refer to them by index.
     editions: Vec<CompleteEdition>,
-    /// The editions that follow each missing one: it was erased, or its key no longer counts.
+    /// The editions that follow each one that is not stored.
     orphans: BTreeMap<EditionId, Vec<usize>>,
     /// The cells that editions list, sorted.
     mentions: Vec<CellMention>,
@@ -38,6 +42,14 @@ pub struct EditionLineage {
     prefix_lengths: BTreeSet<usize>,
     /// The imports without a complete edition, ascending.
     unfinished: Vec<EditionId>,
+    /// The cells in which editions have replaced claims, as far as that is known, sorted.
+    replaced: Vec<(CellKey, EditionId)>,
+    /// The indices of the editions whose claims are erased, and that do not say what they replaced.
+    erased_unlisted: Vec<usize>,
+    /// What the cluster remembers of the source's erased records.
+    pub notes: SourceNotes,
+    /// Whether one of `editions` does not count.
+    has_barred: bool,
     pub(super) reach: EditionReach,
 }
 
@@ -47,6 +59,8 @@ pub(super) struct CompleteEdition {
     pub id: EditionId,
     /// The edition, with the lists of all its parts.
     pub edition: Arc<TableEdition>,
+    /// Whether all parts [count](KnownPart::counts).
+    pub counts: bool,
     /// When the last part was accepted.
     pub completed_at: Stamp,
     /// The latest `adopts_until` of this edition and of those that it follows.
@@ -93,10 +107,14 @@ struct ScopeGroup {
 impl EditionLineage {
     /// Indexes a source's records, which may be in any order. `imports` has the id and the sequence
     /// of each `Import` record. Cost: O(n log n) in the size of the records.
-    pub fn new(imports: impl Iterator<Item = (RecordId, u64)>, mut parts: Vec<KnownPart>) -> Self {
-        parts.sort_by_cached_key(|it| (it.part.id(), it.part.part, it.id));
+    pub fn new(
+        imports: impl Iterator<Item = (RecordId, u64)>,
+        mut parts: Vec<KnownPart>,
+        notes: SourceNotes,
+    ) -> Self {
+        parts.sort_by_cached_key(|it| (it.part.id(), it.part.part, !it.counts, it.id));
         let editions = parts.chunk_by(|one, next| one.part.id() == next.part.id());
-        let editions = Vec::from_iter(editions.filter_map(CompleteEdition::of));
+        let editions = counting_or_followed(editions.filter_map(CompleteEdition::of));
         let finished = editions
             .iter()
             .map(|it| (it.edition.import, it.id.sequence));
@@ -105,11 +123,14 @@ impl EditionLineage {
         let by_id = |(import, sequence)| (EditionId::of(import, sequence), import);
         let mut lineage = Self {
             imports: imports.into_iter().map(by_id).collect(),
+            has_barred: editions.iter().any(|it| !it.counts),
             editions,
+            notes,
             ..Self::default()
         };
         lineage.link();
         lineage.index_mentions();
+        lineage.index_replaced();
         lineage.index_scopes();
         lineage.reach = EditionReach::of(&lineage.editions);
         let begun = lineage.imports.keys().copied();
@@ -117,9 +138,42 @@ impl EditionLineage {
         lineage
     }
 
-    /// The complete editions, ascending by id, each with the lists of all its parts.
+    /// The complete editions that count, ascending by id, each with the lists of all its parts.
     pub fn editions(&self) -> impl DoubleEndedIterator<Item = &TableEdition> {
-        self.editions.iter().map(|it| &*it.edition)
+        let counting = self.editions.iter().filter(|it| it.counts);
+        counting.map(|it| &*it.edition)
+    }
+
+    /// Whether an edition follows one that does not count.
+    pub fn has_barred(&self) -> bool {
+        self.has_barred
+    }
+
+    /// The edition `id`, if it does not count and an edition that does follows it.
+    pub fn barred(&self, id: EditionId) -> Option<&TableEdition> {
+        self.find(id).filter(|it| !it.counts).map(|it| &*it.edition)
+    }
+
+    /// The editions that are known to have replaced the claims in a cell, ascending. One whose
+    /// claims are erased, and that lists no cells, is taken to have replaced all of its scope.
+    pub(super) fn replacing(&self, cell: ClaimCell<'_>) -> Vec<EditionId> {
+        let mut found = Vec::new();
+        if !self.replaced.is_empty() {
+            let key = cell.key();
+            let first = self.replaced.partition_point(|(it, _)| *it < key);
+            let listed = self.replaced.iter().skip(first);
+            found.extend(listed.map_while(|(it, id)| (*it == key).then_some(*id)));
+        }
+        let erased = (self.erased_unlisted.iter()).filter_map(|at| self.editions.get(*at));
+        let has_cell = |it: &TableEdition| {
+            it.covers(cell.subject)
+                && it.lists.predicates.contains(cell.predicate)
+                && it.lists.periods.contains(cell.period)
+                && !it.lists.lacking.contains(&cell.key())
+                && !it.lists.kept.contains(&cell.key())
+        };
+        found.extend(erased.filter(|it| has_cell(&it.edition)).map(|it| it.id));
+        found
     }
 
     /// Whether the source has no complete edition.
@@ -128,7 +182,7 @@ impl EditionLineage {
     }
 
     /// The record that began the edition `id`, if it is known.
-    pub(super) fn import(&self, id: EditionId) -> Option<RecordId> {
+    pub fn import(&self, id: EditionId) -> Option<RecordId> {
         self.imports.get(&id).copied()
     }
 
@@ -251,6 +305,18 @@ impl EditionLineage {
         self.mentions.sort_unstable();
     }
 
+    fn index_replaced(&mut self) {
+        self.replaced.extend(&self.notes.replaced);
+        for (at, CompleteEdition { id, edition, .. }) in self.editions.iter().enumerate() {
+            let listed = edition.lists.replaced.iter().flatten();
+            self.replaced.extend(listed.map(|key| (*key, *id)));
+            if self.notes.erased.contains(id) && edition.may_replace_unlisted() {
+                self.erased_unlisted.push(at);
+            }
+        }
+        self.replaced.sort_unstable();
+    }
+
     fn index_scopes(&mut self) {
         let mut groups = BTreeMap::<_, BTreeMap<&str, Vec<usize>>>::new();
         let no_predicates = BTreeSet::new();
@@ -297,6 +363,22 @@ impl EditionLineage {
     }
 }
 
+/// Selects the editions that count, and those that they follow. `editions` must ascend.
+fn counting_or_followed(
+    editions: impl DoubleEndedIterator<Item = CompleteEdition>,
+) -> Vec<CompleteEdition> {
+    let mut followed = BTreeSet::new();
+    let mut selected = Vec::new();
+    for complete in editions.rev() {
+        if complete.counts || followed.contains(&complete.id) {
+            followed.extend(complete.edition.follows);
+            selected.push(complete);
+        }
+    }
+    selected.reverse();
+    selected
+}
+
 impl CompleteEdition {
     /// Joins the parts of one edition, which are sorted by number; `None` if one is missing. Of two
     /// records with the same number, only the first counts.
@@ -306,15 +388,18 @@ impl CompleteEdition {
         let mut numbered = numbered.flat_map(<[KnownPart]>::first).skip(1);
         let mut edition = Arc::clone(&first.part);
         let mut completed_at = first.received_at;
+        let mut counts = first.counts;
         for number in 2..=first.part.parts {
             let next = numbered.next().filter(|it| it.part.part == number)?;
             Arc::make_mut(&mut edition).lists.join(&next.part.lists);
             completed_at = completed_at.max(next.received_at);
+            counts &= next.counts;
         }
         (edition.part == 1).then(|| Self {
             id: edition.id(),
             adopts_until: edition.adopts_until,
             edition,
+            counts,
             completed_at,
             family: 0..0,
         })

@@ -26,6 +26,7 @@ impl TableEdition {
             bytes_max: (BODY_BYTES_MAX - FIELDS_BYTES_MAX).saturating_sub(prefixes.sum()),
         };
         let lists = std::mem::take(&mut self.lists);
+        let lists_replaced = lists.replaced.is_some();
         for predicate in lists.predicates {
             let part = parts.with_room(json_bytes(predicate.as_str()));
             part.predicates.insert(predicate);
@@ -42,7 +43,14 @@ impl TableEdition {
         for key in lists.ended {
             parts.with_room(KEY_BYTES).ended.insert(key);
         }
+        for key in lists.replaced.into_iter().flatten() {
+            let part = parts.with_room(KEY_BYTES);
+            part.replaced.get_or_insert_default().insert(key);
+        }
         parts.full.push(parts.last);
+        for part in parts.full.iter_mut().filter(|_| lists_replaced) {
+            part.replaced.get_or_insert_default();
+        }
         self.parts = parts.full.len() as u64;
         let numbered = parts.full.into_iter().zip(1..);
         Vec::from_iter(numbered.map(|(lists, part)| Self {
@@ -61,6 +69,9 @@ impl EditionLists {
         self.kept.extend(&other.kept);
         self.lacking.extend(&other.lacking);
         self.ended.extend(&other.ended);
+        if let Some(replaced) = &other.replaced {
+            self.replaced.get_or_insert_default().extend(replaced);
+        }
     }
 }
 

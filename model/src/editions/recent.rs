@@ -55,7 +55,8 @@ impl SourceEditions<'_> {
         own: &mut [SourceClaim<'_>],
         read_from: Timestamp,
     ) -> Option<(EditionId, Vec<usize>)> {
-        if own.iter().any(|it| !it.cell.period.is_empty()) {
+        // The claims of a barred edition are another author's, and may not have been read.
+        if self.lineage.has_barred() || own.iter().any(|it| !it.cell.period.is_empty()) {
             return None;
         }
         let cell = self.decide(own).pop()?;

@@ -50,6 +50,8 @@ struct ReadCell {
     digest: Option<ContentDigest>,
     timestamp: u64,
     is_in_table: bool,
+    /// Whether an importer is told of the cell.
+    is_listed: bool,
 }
 
 fn places() -> impl Iterator<Item = Place> {
@@ -115,11 +117,13 @@ impl Database {
                         id: import_id(number),
                         received_at: self.stamp(number),
                         part: Arc::new(part.clone()),
+                        counts: true,
                     }),
             );
         parts.sort_by_key(|it| it.received_at);
         read(&mut SourceEditions {
-            lineage: &EditionLineage::new(std::iter::empty(), parts),
+            lineage: &EditionLineage::new(std::iter::empty(), parts, Default::default()),
+            barred_cells: Vec::new(),
             withdrawal: &mut |import, _| self.undone.get(&import).copied(),
         })
     }
@@ -173,6 +177,7 @@ impl Database {
             cell.digest = described.statement.digest;
             cell.timestamp = described.statement.timestamp.ms();
             cell.is_in_table = described.is_in_table;
+            cell.is_listed = true;
         }
         cell
     }
@@ -195,6 +200,7 @@ impl Database {
             role: ClaimRole::Replaces,
         };
         let mut signed = Vec::new();
+        let mut replaced = BTreeSet::new();
         for place in places() {
             let stored = self.read(place, edition.follows);
             let is_implied = file.keeping == KeptCells::Scope && stored.is_in_table;
@@ -211,10 +217,12 @@ impl Database {
                     .iter_mut()
                     .for_each(|it| it.meta.set_mark(Some(mark)));
                 signed.extend(claims);
+                replaced.extend(stored.is_listed.then(|| key(place)));
             } else if !is_implied {
                 edition.lists.kept.insert(key(place));
             }
         }
+        edition.lists.replaced = Some(replaced);
         self.parts.extend(edition.into_parts());
         self.claims.extend_from_slice(&signed);
         signed.len()
@@ -287,6 +295,39 @@ proptest! {
         for arrival in arrivals {
             database.arrival = arrival;
             prop_assert_eq!(database.table(), replayed(standing.values().copied()));
+        }
+    }
+
+    #[test]
+    fn an_edition_whose_claims_are_missing_states_only_values_of_its_file(
+        steps in prop::collection::vec((file(), prop::option::weighted(0.3, 0..12_u64)), 1..12),
+        missing in prop::collection::vec(any::<prop::sample::Index>(), 1..4),
+    ) {
+        let mut database = Database::default();
+        let mut standing = BTreeMap::new();
+        for (number, (file, undo)) in (0..).zip(&steps) {
+            database.import(number, file);
+            standing.insert(number, file);
+            if let Some(undone) = undo.map(|it| it % (number + 1)) {
+                database.undone.insert(import_id(undone));
+                standing.remove(&undone);
+            }
+        }
+        let removed = Vec::from_iter(missing.iter().filter_map(|index| {
+            let count = Some(database.claims.len()).filter(|it| *it > 0)?;
+            Some(database.claims.remove(index.index(count)))
+        }));
+        let right = replayed(standing.values().copied());
+        let table = database.table();
+        for place in places() {
+            let sample = stated(place, 0, 0);
+            let is_here =
+                |it: &Assertion| it.subject == sample.subject && it.predicate == sample.predicate;
+            if !removed.iter().any(is_here) {
+                prop_assert_eq!(table.get(&place), right.get(&place));
+            } else if let Some((values, _)) = table.get(&place) {
+                prop_assert!(right.get(&place).is_some_and(|(had, _)| values.is_subset(had)));
+            }
         }
     }
 }

@@ -5,6 +5,7 @@
 
 use super::effects::DecidedCell;
 use super::holders::CellClaims;
+use super::lineage::CompleteEdition;
 use super::{CellStatement, ContentDigest, EditionId, SourceClaim, SourceEditions, ValueKey};
 use crate::lens::{self, ExclusionReason, LensContext, LensTerms, Rule, StoredClaim};
 use crate::{AgentId, RecordId, Stamp, Timestamp};
@@ -18,6 +19,8 @@ pub struct TableCell<'a> {
     /// Whether an edition that has the cell in its scope would keep claims there without listing
     /// the cell. If its file lacks the cell, the edition must say so.
     pub is_in_table: bool,
+    /// Whether the table has never had the cell, and the source's claims there are another table's.
+    pub is_of_other_table: bool,
     /// When the latest of the claims that name no edition was made.
     pub loose_until: Option<Timestamp>,
     /// The values of the statement's claims that count.
@@ -126,7 +129,8 @@ impl SourceEditions<'_> {
     ) -> Option<TableCell<'a>> {
         let first = cell.claims.first()?;
         let author = AgentId::from(first.claim.authors.first()?);
-        let claims = CellClaims::new(cell.claims, self.lineage);
+        let missing = std::mem::take(&mut cell.missing);
+        let claims = CellClaims::new(cell.claims, &missing, self.lineage);
         let loose = cell.claims.iter().filter(|it| !it.is_marked());
         let loose_until = loose.map(SourceClaim::made_at).max();
         let inherited = claims.inheritance(head.and_then(|it| self.lineage.find(it)), loose_until);
@@ -163,6 +167,11 @@ impl SourceEditions<'_> {
         }
         let stated = held.clone().filter(counts).chain(later);
         let overruled = cell.claims.iter().filter(is_overruled);
+        let holder = cell.state.holder.and_then(|it| it.complete);
+        let table = head
+            .and_then(|it| self.lineage.find(it))
+            .map(|it| &it.edition.table);
+        let is_of_other_table = |it: &CompleteEdition| Some(&it.edition.table) != table;
         let described = TableCell {
             statement: CellStatement {
                 author,
@@ -175,7 +184,8 @@ impl SourceEditions<'_> {
                 date: (held.map(|it| exclusions.date(it)).min()).unwrap_or(latest.signed),
                 source: latest.claim.source,
             },
-            is_in_table: !inherited.claims.is_empty() && inherited.lacking_since.is_none(),
+            is_in_table: inherited.has_cell() && inherited.lacking_since.is_none(),
+            is_of_other_table: !inherited.has_cell() && holder.is_some_and(is_of_other_table),
             loose_until,
             values: stated.map(|it| ValueKey::of(it.claim.value)).collect(),
             series,

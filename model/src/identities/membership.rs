@@ -37,6 +37,13 @@ pub(super) fn linked_keys(links: &[KnownLink], standing: &AuthorStanding) -> Lin
     for (identity, own) in &by_identity {
         let in_force = judge.in_force(own, Stamp::MAX);
         let members = judge.members(*identity, &in_force);
+        if in_force.len() < own.len() {
+            let ever = judge.members(*identity, own);
+            if ever != members {
+                (linked.left).extend(ever.difference(&members).map(|key| (*key, *identity)));
+                linked.ever_admitted.insert(*identity, ever);
+            }
+        }
         for (key, rank) in consents(&in_force) {
             if members.contains(&key) {
                 let first = admitted.entry(key).or_insert((rank, *identity));

@@ -70,6 +70,10 @@ struct LinkedKeys {
     retired: BTreeSet<AgentId>,
     /// For each revoked key, the stamp after which its records no longer count.
     revoked: BTreeMap<AgentId, Stamp>,
+    /// All keys that were ever admitted to each identity that has lost one.
+    ever_admitted: BTreeMap<AgentId, BTreeSet<AgentId>>,
+    /// The identity that each of the lost keys was last found in.
+    left: BTreeMap<AgentId, AgentId>,
     /// The identities that each key has asked to join, without being authorised yet.
     requests: BTreeMap<AgentId, BTreeSet<AgentId>>,
     digest: u64,
@@ -99,6 +103,21 @@ impl Identities {
         let identity = self.identity(key);
         let others = self.0.as_ref().and_then(|it| it.other_keys.get(&identity));
         std::iter::once(identity).chain(others.into_iter().flatten().copied())
+    }
+
+    /// The keys that once shared an identity with `key`, and no longer do.
+    pub fn former_keys(&self, key: AgentId) -> BTreeSet<AgentId> {
+        let Some(linked) = &self.0 else {
+            return BTreeSet::new();
+        };
+        let identity = self.identity(key);
+        let left = self
+            .keys(key)
+            .filter_map(|it| linked.left.get(&it).copied());
+        let shared = left.chain([identity]);
+        let ever = shared.filter_map(|it| linked.ever_admitted.get(&it));
+        let others = ever.flatten().filter(|it| self.identity(**it) != identity);
+        others.copied().collect()
     }
 
     /// Whether the identity of `key` has more than one key.

@@ -202,6 +202,9 @@ impl RecordBody {
 
     /// The format version that must be active before a client may send this body.
     pub fn since(&self) -> u16 {
+        if (self.view::<TableEdition>()).is_some_and(|it| it.lists.replaced.is_some()) {
+            return crate::erasure::RULES_SINCE;
+        }
         if let Self::Opaque(opaque) = self {
             return KnownKind::read(&opaque.canonical).map_or(1, |(kind, _)| kind.since);
         }

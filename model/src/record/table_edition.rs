@@ -71,6 +71,9 @@ pub struct EditionLists {
     pub lacking: BTreeSet<CellKey>,
     /// Cells whose earlier claims the edition ends, whatever its `pruning`.
     pub ended: BTreeSet<CellKey>,
+    /// Cells in which the edition's claims replace earlier ones, so that those stay ended if the
+    /// edition's are missing. `None` if the edition does not say, as before format version 5.
+    pub replaced: Option<BTreeSet<CellKey>>,
 }
 
 /// How a file dates the claims of one source.
@@ -113,6 +116,8 @@ impl TableEdition {
     pub const PARTS_MAX: u64 = 100_000;
     /// Maximum number of prefixes of one edition.
     pub const PREFIXES_MAX: usize = 32;
+    /// The table of each copy that a node signs in place of an erased part.
+    pub const STAND_IN_TABLE: &str = "erased";
 
     /// The id by which claims and later editions name this edition.
     pub fn id(&self) -> EditionId {
@@ -132,6 +137,11 @@ impl TableEdition {
             true => subject.starts_with(prefix),
             false => SubjectPrefix::text_covers(prefix, subject),
         }
+    }
+
+    /// Whether the edition may have replaced claims in cells that it does not list.
+    pub fn may_replace_unlisted(&self) -> bool {
+        self.lists.replaced.is_none() && (self.follows.is_some() || self.adopts_until.is_some())
     }
 
     /// Whether the edition can change an answer in which none of its own claims takes part, or in
@@ -178,6 +188,10 @@ impl OpaqueKind for TableEdition {
         members.put("kept", &self.lists.kept);
         members.put("lacking", &self.lists.lacking);
         members.put("ended", &self.lists.ended);
+        if let Some(replaced) = &self.lists.replaced {
+            members.put_word("replacing", "listed");
+            members.put("replaced", replaced);
+        }
     }
 
     fn read(members: &MemberReader) -> Option<Self> {
@@ -205,6 +219,8 @@ impl OpaqueKind for TableEdition {
                 kept: members.get("kept")?,
                 lacking: members.get("lacking")?,
                 ended: members.get("ended")?,
+                replaced: Some(members.get("replaced")?)
+                    .filter(|_| members.word("replacing") == "listed"),
             },
         })
     }

@@ -5,6 +5,7 @@
 use api::{named_subjects, without_cursor, without_words};
 use api_types::admin::{AuditedAnswer, AuditedRequest, HIDDEN};
 use host::text_input::composed;
+use model::record::{Edition, TableEdition};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -31,6 +32,11 @@ pub(super) trait ScrubbedEntry: Serialize + DeserializeOwned {
 impl SubjectDigest {
     pub(crate) fn of(subject: &str) -> Self {
         Self(blake3::derive_key(DIGEST_CONTEXT, subject.as_bytes()))
+    }
+
+    /// The digest that stands for all subjects under `prefix`. No subject contains a zero byte.
+    pub(crate) fn of_prefix(prefix: &str) -> Self {
+        Self::of(&format!("{prefix}\0"))
     }
 }
 
@@ -97,7 +103,16 @@ fn scrub_request(request: &mut String, subjects: &ErasedSubjects) -> bool {
 /// Whether `text` names an erased subject. Also matches a trailing separator or decomposed Unicode
 /// letters, as a query does.
 fn is_among(text: &str, subjects: &ErasedSubjects) -> bool {
-    let is_erased = |name: &str| subjects.contains(&SubjectDigest::of(name));
+    let is_erased = |name: &str| {
+        let separators = name.match_indices(Edition::SEPARATORS);
+        let ends = separators
+            .flat_map(|(at, _)| [at, at + 1])
+            .chain([name.len()]);
+        let prefixes = ends.filter_map(|end| name.get(..end));
+        let covering = prefixes.filter(|prefix| TableEdition::prefix_covers(prefix, name));
+        let mut digests = (covering.map(SubjectDigest::of_prefix)).chain([SubjectDigest::of(name)]);
+        digests.any(|digest| subjects.contains(&digest))
+    };
     let mut names = [text].into_iter().chain(text.strip_suffix(SEPARATORS));
     !subjects.is_empty()
         && names.any(|name| is_erased(name) || (!name.is_ascii() && is_erased(&composed(name))))

@@ -28,8 +28,7 @@ use std::fmt::Debug;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use storage::log::Frame;
-use storage::store::{ReadError, StoreReader};
+use storage::store::StoreReader;
 use tokio::sync::{mpsc, oneshot, watch};
 
 /// How often small pieces are merged, and old snapshots and unused pieces are removed.
@@ -232,8 +231,15 @@ impl BackupTask {
         if !self.has_pins || now < self.erase_in_pins_at || count == self.erased_in_pins {
             return;
         }
-        let Ok(Ok(Some(erased))) = local.read(erased_frames).await else {
+        if !matches!(
+            local.read(StoreReader::has_erased_bodies).await,
+            Ok(Ok(false))
+        ) {
             return;
+        }
+        let erased = ErasedFrames {
+            store: Some(local.reader().clone()),
+            ..ErasedFrames::default()
         };
         match self.erase(self.backups.node, Arc::new(erased)).await {
             Ok(()) => {
@@ -456,14 +462,4 @@ impl NodeBackups {
         }
         Ok(has_pins)
     }
-}
-
-/// The tombstones of all erased records; `None` while the log still holds one of their bodies.
-fn erased_frames(reader: &StoreReader) -> Result<Option<ErasedFrames>, ReadError> {
-    let mut frames = ErasedFrames::new();
-    for home in homes() {
-        let erased = reader.erased_in(home)?;
-        frames.extend(erased.iter().map(|it| (it.id, Frame::from(it))));
-    }
-    Ok((!reader.has_erased_bodies()?).then_some(frames))
 }

@@ -11,13 +11,58 @@ use super::repository::ReadLists;
 use super::retention::discard;
 use super::{BackupRepository, RepositoryError, SnapshotFile, SnapshotPiece};
 use crate::store::blocking_pool::BlockingPool;
-use model::RecordId;
+use model::{ErasedRecord, RecordId};
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::error::Error;
 use std::sync::Arc;
-use storage::log::{CopyError, Frame, erase_in_copy};
+use storage::log::{CopiedErasures, Frame, RecordFrame, erase_in_copy};
+use storage::store::{IdLookup, ReadError, StoreReader};
 
-/// The tombstone frame of each erased record.
-pub(crate) type ErasedFrames = BTreeMap<RecordId, Frame<'static>>;
+/// Knows the tombstone of each record that is to leave the backups.
+#[derive(Debug, Default)]
+pub(crate) struct ErasedFrames {
+    /// Tombstones from orders, which the store lacks if it does not own their partitions.
+    pub(crate) ordered: BTreeMap<RecordId, Frame<'static>>,
+    /// The store whose tombstones and rules apply too.
+    pub(crate) store: Option<StoreReader>,
+}
+
+/// A segment is damaged, or the store cannot tell which of its records are erased.
+type RewriteFailure = Box<dyn Error + Send + Sync>;
+
+/// Looks up tombstones for one segment, and remembers whether the store failed.
+struct TombstoneLookup<'a> {
+    erased: &'a ErasedFrames,
+    failure: OnceCell<ReadError>,
+}
+
+impl TombstoneLookup<'_> {
+    fn find(
+        &self,
+        id: &RecordId,
+        in_store: impl FnOnce(&StoreReader) -> Result<Option<ErasedRecord>, ReadError>,
+    ) -> Option<Frame<'static>> {
+        self.erased.ordered.get(id).copied().or_else(|| {
+            let found = in_store(self.erased.store.as_ref()?);
+            let found = found.map_err(|error| self.failure.set(error)).ok()?;
+            found.as_ref().map(Frame::from)
+        })
+    }
+}
+
+impl CopiedErasures for TombstoneLookup<'_> {
+    fn of_id(&self, id: &RecordId) -> Option<Frame<'static>> {
+        self.find(id, |store| match store.get(id)? {
+            IdLookup::Erased(tombstone) => Ok(Some(tombstone)),
+            IdLookup::Found(_) | IdLookup::Absent | IdLookup::Damaged(_) => Ok(None),
+        })
+    }
+
+    fn of_record(&self, record: &RecordFrame<'_>) -> Option<Frame<'static>> {
+        self.find(&record.id, |store| store.tombstone_of(record))
+    }
+}
 
 /// Erases records from one node's backups.
 #[derive(Debug)]
@@ -148,8 +193,14 @@ fn rewritten(
     mut bytes: Vec<u8>,
     erased: &ErasedFrames,
     key: Option<&BackupKey>,
-) -> Result<Vec<(SnapshotPiece, Vec<u8>)>, CopyError> {
-    if !erase_in_copy(&mut bytes, erased)? {
+) -> Result<Vec<(SnapshotPiece, Vec<u8>)>, RewriteFailure> {
+    let failure = OnceCell::new();
+    let lookup = TombstoneLookup { erased, failure };
+    let is_changed = erase_in_copy(&mut bytes, &lookup)?;
+    if let Some(failure) = lookup.failure.into_inner() {
+        return Err(failure.into());
+    }
+    if !is_changed {
         let same = file.pieces.iter().map(|piece| (piece.clone(), Vec::new()));
         return Ok(same.collect());
     }

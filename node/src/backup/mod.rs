@@ -14,7 +14,7 @@ mod bucket;
 pub(crate) mod choice;
 mod copier;
 pub(crate) mod coverage;
-mod erasure;
+pub(crate) mod erasure;
 pub(crate) mod fetch;
 mod inventory;
 mod key;

@@ -7,6 +7,7 @@
 //!
 //! Without an order, backups hold the body until they expire.
 
+use crate::backup::erasure::ErasedFrames;
 use crate::backup::{BackupOrder, kept_for_ms};
 use crate::consensus::entries::EntryChange;
 use crate::erasure::Erasures;
@@ -16,10 +17,11 @@ use crate::erasure::records::{
 use ::cluster::control::ControlState;
 use ::cluster::{Millis, NodeId};
 use api::database::EraseError;
-use model::{ErasedRecord, Home, RecordId};
+use model::{ErasedRecord, RecordId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
+use storage::log::Frame;
 use storage::store::StoreReader;
 use tokio::sync::{mpsc, oneshot};
 
@@ -131,25 +133,13 @@ impl Erasures {
         (until > now_ms).then_some(until)
     }
 
-    /// Removes all of a partition's erased records from this node's backups. Returns `false` if
-    /// that must be retried later.
-    pub(super) async fn rewrite_own_backups(
-        &self,
-        home: Home,
-        backups: &mpsc::Sender<BackupOrder>,
-    ) -> Result<bool, String> {
-        let erased = self.read(move |reader| reader.erased_in(home)).await;
-        let erased = erased.map_err(|error| error.to_string())?;
-        self.rewrite_backups(self.node.id, erased, backups).await
-    }
-
-    /// Removes these records from the backups of `node`, along with the other erased records of
-    /// their partitions and the global one, since embeddings and learned models are erased with a
-    /// claim. Returns `false` if it must be retried because this node's log holds erased bodies.
-    async fn rewrite_backups(
+    /// Removes the `ordered` records from the backups of `node`, and all others that this node
+    /// knows to be erased. Returns `false` if it must be retried because this node's log holds
+    /// erased bodies.
+    pub(super) async fn rewrite_backups(
         &self,
         node: NodeId,
-        mut erased: Vec<ErasedRecord>,
+        ordered: Vec<ErasedRecord>,
         backups: &mpsc::Sender<BackupOrder>,
     ) -> Result<bool, String> {
         if self
@@ -160,7 +150,7 @@ impl Erasures {
             return Ok(false);
         }
         if node == self.node.id {
-            let erasures = erased
+            let erasures = ordered
                 .iter()
                 .map(|erasure| (*erasure, self.stores_tombstones_of(erasure.home)));
             let carried_out = self.node.store.carry_out_erasures(erasures.collect()).await;
@@ -171,21 +161,17 @@ impl Erasures {
                 return Ok(false);
             }
         }
-        let mut homes = BTreeSet::from_iter(erased.iter().map(|erasure| erasure.home));
-        homes.insert(Home::GLOBAL);
         // A node that does not own a partition knows its erasures only from their orders.
         let state = self.node.control_state();
-        erased.extend(super::records::orders(&state).filter(|it| homes.contains(&it.home)));
-        for home in homes {
-            let others = self.read(move |reader| reader.erased_in(home)).await;
-            erased.extend(others.map_err(|error| error.to_string())?);
-        }
-        let erased = erased.iter();
-        let erased = erased.map(|erasure| (erasure.id, storage::log::Frame::from(erasure)));
+        let ordered = ordered.into_iter().chain(super::records::orders(&state));
+        let erased = ErasedFrames {
+            ordered: ordered.map(|it| (it.id, Frame::from(&it))).collect(),
+            store: Some(self.node.store.reader().clone()),
+        };
         let (reply, done) = oneshot::channel();
         let order = BackupOrder::Erase {
             node,
-            erased: Arc::new(erased.collect()),
+            erased: Arc::new(erased),
             reply,
         };
         backups
@@ -342,7 +328,7 @@ fn orders(state: &ControlState) -> impl Iterator<Item = BackupErasureOrder> {
 fn an_order_reads_back() {
     let erasure = ErasedRecord {
         id: RecordId([1; 32]),
-        home: Home::GLOBAL,
+        home: model::Home::GLOBAL,
         stamp: model::Stamp::from_bits(7),
         signatures: [2; 32],
         eraser: model::AgentId([3; 32]),

@@ -62,6 +62,10 @@ pub(crate) async fn erase_orphans(this: Arc<Erasures>) {
     let mut from = LogPosition::START;
     loop {
         tokio::time::sleep(CHECK_EVERY).await;
+        // A sweep erases the embeddings of its claims itself, without an order for each.
+        if this.node.store.reader().has_unswept_rules() {
+            continue;
+        }
         if let Err(error) = this.erase_orphans_from(&mut from).await {
             tracing::warn!(
                 ?error,

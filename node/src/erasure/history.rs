@@ -1,8 +1,7 @@
 //! Finds the records of imports and merges whose texts may name an erased subject.
 //!
 //! They hold no subject and no value, but a file, a table or a prefix can be named after a person.
-//! Such records are reported and not erased. A similar name proves nothing, and an edition also
-//! decides about other subjects: without it, rows that it pruned would return.
+//! Such records are reported and not erased, since a similar name proves nothing.
 
 use crate::erasure::Erasures;
 use api::database::EraseError;
@@ -50,28 +49,36 @@ impl Erasures {
         let found = self.read(move |reader| {
             let mut listed = BTreeMap::new();
             let mut unlisted = 0;
-            for (kind, list) in HISTORY {
-                let mut take = |record: StoredRecord| {
-                    let mut texts = texts_of(&record).into_iter();
-                    let Some(text) = texts.find(|text| sought.iter().any(|it| it.is_in(text)))
-                    else {
-                        return;
-                    };
-                    if listed.len() == MENTIONS_MAX {
-                        unlisted += 1;
-                        return;
-                    }
-                    let mention = HistoryMention {
-                        id: record.id().to_string(),
-                        kind: kind.as_str().to_owned(),
-                        text,
-                    };
-                    listed.insert((kind, record.id()), mention);
-                };
-                let (relation, from) = (ReferenceKind::Opaque, LogPosition::START);
-                if let Some(list) = list.map(ReferenceAnchor::list) {
-                    reader.visit_referring(list, relation, from, Stamp::MAX, &mut take)?;
+            let mut take = |kind: RecordKind, record: &StoredRecord| {
+                let mut texts = texts_of(record).into_iter();
+                let text = texts.find(|text| sought.iter().any(|it| it.is_in(text)))?;
+                if listed.len() == MENTIONS_MAX {
+                    unlisted += 1;
+                    return None;
                 }
+                let mention = HistoryMention {
+                    id: record.id().to_string(),
+                    kind: kind.as_str().to_owned(),
+                    text,
+                };
+                listed.insert((kind, record.id()), mention);
+                Some(record.id())
+            };
+            let from = LogPosition::START;
+            let mut imports = Vec::new();
+            for (kind, list) in HISTORY {
+                let visit = &mut |record| {
+                    imports.extend(take(kind, &record).filter(|_| kind == RecordKind::Import));
+                };
+                if let Some(list) = list.map(ReferenceAnchor::list) {
+                    reader.visit_referring(list, ReferenceKind::Opaque, from, Stamp::MAX, visit)?;
+                }
+            }
+            // Earlier releases put the name of an import into the reason of its undo.
+            for import in &imports {
+                let visit = &mut |record| _ = take(RecordKind::Retraction, &record);
+                let relation = ReferenceKind::Retraction;
+                reader.visit_referring(import.into(), relation, from, Stamp::MAX, visit)?;
             }
             Ok(HistoryMentions {
                 records: listed.into_values().collect(),
@@ -112,7 +119,9 @@ fn words(text: &str) -> String {
 /// The texts of a record of the history that a user chose.
 fn texts_of(record: &StoredRecord) -> Vec<String> {
     let mut texts = Vec::new();
-    if let Some(import) = record.view::<Import>() {
+    if let Some(undo) = record.retraction() {
+        texts.push(undo.body.reason.as_str().to_owned());
+    } else if let Some(import) = record.view::<Import>() {
         texts.extend([import.file, import.name].map(|it| it.to_string()));
     } else if let Some(edition) = record.view::<TableEdition>() {
         texts.push(edition.table.to_string());

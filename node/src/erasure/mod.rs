@@ -3,6 +3,8 @@
 //! Erasure orders are control-plane entries, so a node that is down executes them later.
 
 pub(crate) mod backups;
+mod bulk;
+mod effects;
 pub(crate) mod embeddings;
 mod files;
 mod history;
@@ -10,7 +12,9 @@ pub(crate) mod mark;
 mod models;
 mod notes;
 pub(crate) mod records;
+mod rules;
 mod set_aside;
+mod stand_in;
 pub(crate) mod subject;
 pub(crate) mod subject_orders;
 
@@ -19,11 +23,17 @@ use crate::consensus::ConsensusMember;
 use crate::membership::LocalNode;
 use crate::read::gather::ClaimGatherer;
 use crate::set_aside::SetAsideData;
+use crate::write::WriteCoordinator;
 use api::database::EraseError;
+use ed25519_dalek::SigningKey;
 use model::AgentId;
+use node_transport::identity::NodeSecret;
 use records::not_ready;
 use std::sync::{Arc, Mutex};
 use storage::store::{ReadError, StoreReader};
+
+/// The context from which a node derives its key for stand-ins.
+const KEY_CONTEXT: &str = "stemedb key for the stand-ins of erased editions";
 
 /// Issues erasure orders, and executes those issued by any node.
 #[derive(Debug)]
@@ -31,7 +41,10 @@ pub(crate) struct Erasures {
     node: Arc<LocalNode>,
     consensus: Arc<ConsensusMember>,
     gatherer: Arc<ClaimGatherer>,
+    writes: Arc<WriteCoordinator>,
     audit: AuditSender,
+    /// The key with which this node signs the stand-ins for erased editions.
+    key: SigningKey,
     /// This node's public key, which its orders name as the eraser.
     agent: AgentId,
     /// The files of the previous node in this data folder, until they are deleted.
@@ -39,20 +52,23 @@ pub(crate) struct Erasures {
 }
 
 impl Erasures {
-    /// Creates the erasure service of a node whose public key is `agent`.
+    /// Creates the erasure service of the node with this `secret`.
     pub(crate) fn new(
         node: Arc<LocalNode>,
         consensus: Arc<ConsensusMember>,
         gatherer: Arc<ClaimGatherer>,
+        writes: Arc<WriteCoordinator>,
         audit: AuditSender,
-        agent: AgentId,
+        secret: &NodeSecret,
     ) -> Self {
         Self {
             node,
             consensus,
             gatherer,
+            writes,
             audit,
-            agent,
+            key: SigningKey::from_bytes(&secret.derived_key(KEY_CONTEXT)),
+            agent: secret.agent(),
             set_aside: Mutex::default(),
         }
     }

@@ -13,22 +13,19 @@ use model::comparison::comparison_key;
 use model::learning::ReliabilityModel;
 use model::lens::Rule;
 use model::record::{
-    DistinctSubjects, Edition, LearnedPart, LearnedRun, MergeRun, Object, OpaqueKind as _,
-    Predicate, PredicateRule, Subject,
+    Edition, LearnedPart, LearnedRun, Object, Predicate, PredicateRule, Subject, TableEdition,
 };
 use model::{RecordBody, RecordId, Stamp};
-use resolve::curation::aliases::refusals::DISTINCT_SUBJECTS;
 use resolve::curation::editions::ALL_EDITIONS;
 use resolve::curation::learned::ALL_RUNS;
 use resolve::curation::rules::ALL_RULES;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use storage::log::LogPosition;
-use storage::reference::{ReferenceAnchor, ReferenceKind};
+use storage::reference::ReferenceKind;
 use storage::store::{IdLookup, ReadError, StoreReader};
 use storage::stored::StoredRecord;
 
-const MERGE_RUNS: ReferenceAnchor = ReferenceAnchor::list(MergeRun::LIST.unwrap());
 /// Page size, in questions, when searching for another claim with the same text.
 const QUESTIONS_AT_ONCE: NonZeroUsize = NonZeroUsize::new(256).unwrap();
 
@@ -45,6 +42,16 @@ pub(super) struct ModelText {
 pub(super) enum ErasedClaims<'a> {
     One(RecordId),
     About(&'a [Subject]),
+    /// Those under these prefixes, or those of an import. No other claim has the given texts.
+    Under(&'a [Subject]),
+}
+
+/// The learned models that a store has.
+#[derive(Debug)]
+pub(super) struct StoredModels {
+    whole: Vec<ReliabilityModel>,
+    /// The bytes of the models that lack a part, and so cannot be decoded.
+    remains: Vec<Vec<u8>>,
 }
 
 /// The readable parts of a learned run, in order.
@@ -79,7 +86,33 @@ impl ErasedClaims<'_> {
         match self {
             Self::One(id) => claim.id == id,
             Self::About(names) => names.contains(&claim.assertion.subject),
+            Self::Under(_) => true,
         }
+    }
+
+    /// Whether a subject, or a prefix that a record has, goes with the erased records. A prefix
+    /// that ends in a separator names no subject by itself.
+    fn name(self, name: &Subject) -> bool {
+        let bare = name.as_str().trim_end_matches(Edition::SEPARATORS);
+        let covers = |it: &Subject| TableEdition::prefix_covers(it.as_str(), bare);
+        match self {
+            Self::One(_) => false,
+            Self::About(names) => names.iter().any(|it| it == name || it.as_str() == bare),
+            Self::Under(prefixes) => prefixes.iter().any(covers),
+        }
+    }
+}
+
+impl StoredModels {
+    /// The texts of a record that one of the models may hold.
+    pub(super) fn texts_of(&self, body: &RecordBody) -> Vec<ModelText> {
+        let mut texts = ModelText::of(body);
+        texts.retain(|text| {
+            let sought = text.bytes();
+            let is_in = |bytes: &Vec<u8>| bytes.windows(sought.len()).any(|it| it == sought);
+            self.whole.iter().any(|it| text.is_in_model(it)) || self.remains.iter().any(is_in)
+        });
+        texts
     }
 }
 
@@ -113,15 +146,13 @@ impl Erasures {
         erased: ErasedClaims<'_>,
     ) -> Result<BTreeSet<RecordId>, EraseError> {
         let runs = self.learned_runs().await?;
-        let mut learned = BTreeSet::new();
-        if let ErasedClaims::About(names) = erased {
-            let is_named = |run: &LearnedRun| run.prefix.iter().any(|it| names.contains(it));
-            learned.extend(
-                runs.iter()
-                    .filter(|(_, run)| is_named(run))
-                    .map(|(id, _)| id),
-            );
-            learned.extend(self.records_naming(names.to_vec()).await?);
+        let named = runs
+            .iter()
+            .filter(|(_, run)| run.prefix.iter().any(|it| erased.name(it)));
+        let mut learned = BTreeSet::from_iter(named.map(|(id, _)| *id));
+        if !matches!(erased, ErasedClaims::One(_)) {
+            let prefixes = self.prefixes_of_records().await?.into_iter();
+            learned.extend(prefixes.filter(|(_, it)| erased.name(it)).map(|(id, _)| id));
         }
         let held = self.read(move |reader| {
             let mut held = BTreeMap::<_, BTreeSet<_>>::new();
@@ -133,43 +164,48 @@ impl Erasures {
             Ok(held)
         });
         for (text, parts) in held.await? {
-            if !Box::pin(self.is_said_elsewhere(&text, erased)).await? {
+            let is_unique = matches!(erased, ErasedClaims::Under(_));
+            if is_unique || !Box::pin(self.is_said_elsewhere(&text, erased)).await? {
                 learned.extend(parts);
             }
         }
         Ok(learned)
     }
 
-    /// Finds the editions and rules whose prefix is one of these subjects, and the refused aliases
-    /// and results of merges that name one.
-    async fn records_naming(&self, names: Vec<Subject>) -> Result<Vec<RecordId>, EraseError> {
+    /// Lists the prefixes of the rules, and of the editions from before format version 4.
+    async fn prefixes_of_records(&self) -> Result<Vec<(RecordId, Subject)>, EraseError> {
         let found = self.read(move |reader| {
             let mut found = Vec::new();
             let mut take = |record: StoredRecord| {
                 let prefix = record.view::<Edition>().and_then(|edition| edition.prefix);
                 let prefix = prefix.or_else(|| record.view::<PredicateRule>()?.prefix);
-                let is_named = |prefix: &Subject| {
-                    let bare = prefix.as_str().trim_end_matches(Edition::SEPARATORS);
-                    names.iter().any(|it| it == prefix || it.as_str() == bare)
-                };
-                let is_refused =
-                    |it: DistinctSubjects| names.contains(&it.from) || names.contains(&it.to);
-                let is_doubted =
-                    |it: MergeRun| it.pairs.iter().flatten().any(|it| names.contains(it));
-                if prefix.as_ref().is_some_and(is_named)
-                    || record.view().is_some_and(is_refused)
-                    || record.view().is_some_and(is_doubted)
-                {
-                    found.push(record.id());
-                }
+                found.extend(prefix.map(|it| (record.id(), it)));
             };
             let (relation, from) = (ReferenceKind::Opaque, LogPosition::START);
-            for list in [ALL_EDITIONS, ALL_RULES, DISTINCT_SUBJECTS, MERGE_RUNS] {
+            for list in [ALL_EDITIONS, ALL_RULES] {
                 reader.visit_referring(list, relation, from, Stamp::MAX, &mut take)?;
             }
             Ok(found)
         });
         found.await
+    }
+
+    /// Reads the models of all learned runs; `None` if there are none.
+    pub(super) async fn stored_models(&self) -> Result<Option<StoredModels>, EraseError> {
+        let runs = self.learned_runs().await?;
+        let models = self.read(move |reader| {
+            let (mut whole, mut remains) = (Vec::new(), Vec::new());
+            for run in runs.values() {
+                let parts = parts_of(reader, run)?.into_iter();
+                let encoded = Vec::from_iter(parts.flat_map(|(_, data)| data));
+                match ReliabilityModel::decode(&encoded) {
+                    Some(model) => whole.push(model),
+                    None => remains.push(encoded),
+                }
+            }
+            Ok((!runs.is_empty()).then_some(StoredModels { whole, remains }))
+        });
+        models.await
     }
 
     /// Lists all learned runs, whether in force or not.

@@ -1,106 +1,117 @@
-//! Remembers which subjects and imported claims were erased, so that an import does not bring them
-//! back.
-//!
-//! A note is a tombstone in the global partition, under an id that is a hash of the subject or the
-//! claim. So it holds no text, only an operator can create it, and every release replicates it and
-//! backs it up. There is no limit to the number of notes.
+//! Stores the [notes](model::erasure) that keep erased data from coming back, and checks imports
+//! against them.
 
 use crate::erasure::Erasures;
-use crate::erasure::subject::subjects_of;
-use crate::read::gather::lookup::find_record;
+use crate::erasure::records::{OPERATOR_TIMEOUT, PROGRESS_EVERY};
+use ::cluster::control::RULES_SINCE;
 use api::database::{EraseError, SubmitError};
 use model::editions::erased_claim_note;
-use model::record::Subject;
-use model::{Envelope, ErasedRecord, Home, RecordBody, RecordId, Stamp};
+use model::erasure::{ErasureNote, ErasureNotes, named_subjects, value_note};
+use model::identities::Identities;
+use model::{AgentId, Assertion, Envelope, Home, RecordBody, Stamp, Timestamp};
 use std::collections::BTreeSet;
-use storage::store::IdLookup;
+use std::sync::Arc;
 
 impl Erasures {
-    /// Notes on every node that a subject is erased, unless that is known.
-    pub(super) async fn note_erased(&self, subject: &Subject) -> Result<(), EraseError> {
-        self.note(RecordId::of_erased_subject(subject.as_str()))
-            .await
+    /// Whether every node carries out rules.
+    pub(super) fn has_rules(&self) -> bool {
+        self.node.control_state().active_version() >= Some(RULES_SINCE)
     }
 
-    /// Notes that a record is about to be erased, if an import may sign it again with another id.
-    pub(crate) async fn note_erased_claim(&self, id: RecordId) -> Result<(), EraseError> {
-        if self.is_being_erased(&id) {
-            return Ok(());
-        }
-        // If the record cannot be read, its own erasure reports why.
-        let record = find_record(&self.gatherer, id, None).await.ok();
-        match record.and_then(|it| claim_note(&it.envelope)) {
-            Some(note) => self.note(note).await,
-            None => Ok(()),
-        }
+    /// Returns the result of calling `read` on this node's notes.
+    pub(super) fn notes<T>(&self, read: impl FnOnce(&ErasureNotes) -> T) -> T {
+        self.node.store.reader().erasure_notes(read)
     }
 
-    async fn note(&self, id: RecordId) -> Result<(), EraseError> {
+    /// Orders all nodes to store a note, unless it is known. Costs one control-plane entry.
+    pub(super) async fn note(&self, note: ErasureNote) -> Result<(), EraseError> {
         // A second tombstone for the same id would differ from the first, and so would the nodes.
+        let id = note.id();
         if self.is_being_erased(&id) || self.holders(id, false).await.remains.is_some() {
             return Ok(());
         }
-        let stamps = self.node.store.stamps(1).await?;
         let (eraser, at) = self.eraser();
-        let note = ErasedRecord {
-            id,
-            home: Home::GLOBAL,
-            stamp: stamps.first().copied().unwrap_or(Stamp::ZERO),
-            signatures: id.0, // there are none, and zeros would mean that they are damaged
-            eraser,
-            at,
-        };
+        let tombstone = note.tombstone(self.stamp().await?, eraser, at);
         match self.node.is_alone() {
-            true => Ok(self.node.store.take_erasures(vec![note]).await?),
-            false => self.order_tombstone(&note).await,
+            true => Ok(self.node.store.take_erasures(vec![tombstone]).await?),
+            false => self.order_tombstone(&tombstone).await,
+        }
+    }
+
+    /// Stores the notes of another cluster, or only counts those that are new. There may be too
+    /// many for the control plane, so anti-entropy spreads them, and this waits briefly for that.
+    pub(crate) async fn take_notes(
+        &self,
+        notes: &[ErasureNote],
+        dry_run: bool,
+    ) -> Result<u64, EraseError> {
+        let mut new = BTreeSet::from_iter(notes.iter().map(|it| it.for_other_cluster()));
+        self.notes(|known| new.retain(|it| !known.all().contains(it)));
+        let Some(last) = new.last().filter(|_| !dry_run) else {
+            return Ok(new.len() as u64);
+        };
+        self.must_have_rules("notes")?;
+        // Every node that is given a note must make the same tombstone of it.
+        let stamp = Stamp::from_bits(1);
+        let tombstone = |it: &ErasureNote| it.tombstone(stamp, AgentId([0; 32]), Timestamp::EPOCH);
+        let store = &self.node.store;
+        (store.take_erasures(new.iter().map(tombstone).collect())).await?;
+        self.gatherer.replica.changed([Home::GLOBAL]);
+        self.until_noted(*last).await;
+        Ok(new.len() as u64)
+    }
+
+    /// Waits a few seconds at most, until all members that respond have a note.
+    pub(super) async fn until_noted(&self, note: ErasureNote) {
+        let until = self.node.now() + OPERATOR_TIMEOUT.into();
+        while !self.holders(note.id(), false).await.unaware.is_empty() && self.node.now() < until {
+            tokio::time::sleep(PROGRESS_EVERY).await;
         }
     }
 
     /// Returns a refusal for each envelope that is about an erased subject, or repeats an erased
-    /// claim. Retractions pass, since they can only hide claims.
+    /// value. Retractions pass, since they can only hide claims.
     pub(crate) async fn refusals_of(&self, envelopes: &[Envelope]) -> Vec<Option<SubmitError>> {
-        let has_erased = self.read(|reader| Ok(reader.counts().erased > 0)).await;
-        if matches!(has_erased, Ok(false)) {
+        if self.notes(|notes| notes.all().is_empty()) {
             return vec![None; envelopes.len()];
         }
-        let subject_note = |subject: &Subject| RecordId::of_erased_subject(subject.as_str());
-        let claims = Vec::from_iter(envelopes.iter().map(claim_note));
-        let subjects = envelopes
-            .iter()
-            .flat_map(stated_subjects)
-            .map(|it| subject_note(&it));
-        let notes = BTreeSet::from_iter(subjects.chain(claims.iter().flatten().copied()));
-        let erased = self.read(move |reader| {
-            let mut erased = BTreeSet::new();
-            for note in notes {
-                if matches!(reader.get(&note)?, IdLookup::Erased(_)) {
-                    erased.insert(note);
-                }
-            }
-            Ok(erased)
-        });
-        let erased = erased.await;
-        let refusal = |(envelope, claim): (&Envelope, Option<RecordId>)| match &erased {
-            Ok(erased) => stated_subjects(envelope)
-                .find(|subject| erased.contains(&subject_note(subject)))
-                .map(SubmitError::ErasedSubject)
-                .or_else(|| erased.contains(&claim?).then_some(SubmitError::Erased)),
-            Err(EraseError::Submit(error)) => Some(error.clone()),
-            Err(EraseError::NotFound) => None,
+        let ruled = self.node.standing(Stamp::MAX);
+        let caches = Arc::clone(&self.gatherer.caches);
+        let linked = self.read(move |reader| caches.identities.linked(reader, &ruled, Stamp::MAX));
+        let identities = match linked.await {
+            Ok(linked) => linked.map(|it| it.identities.clone()).unwrap_or_default(),
+            Err(EraseError::Submit(error)) => return vec![Some(error); envelopes.len()],
+            Err(EraseError::NotFound) => Identities::default(),
         };
-        envelopes.iter().zip(claims).map(refusal).collect()
+        let refusal = |it: &Envelope| self.notes(|notes| refusal_of(it.body(), notes, &identities));
+        envelopes.iter().map(refusal).collect()
+    }
+
+    /// Issues a stamp of this node.
+    pub(super) async fn stamp(&self) -> Result<Stamp, EraseError> {
+        let stamps = self.node.store.stamps(1).await?;
+        Ok(stamps.first().copied().unwrap_or(Stamp::ZERO))
     }
 }
 
-fn claim_note(envelope: &Envelope) -> Option<RecordId> {
-    let RecordBody::Assertion(claim) = envelope.body() else {
+fn refusal_of(
+    body: &RecordBody,
+    notes: &ErasureNotes,
+    identities: &Identities,
+) -> Option<SubmitError> {
+    if matches!(body, RecordBody::Retraction(_)) {
         return None;
-    };
-    erased_claim_note(claim)
+    }
+    if let Some(subject) = named_subjects(body).find(|it| notes.has_subject(it.as_str())) {
+        return Some(SubmitError::ErasedSubject(subject));
+    }
+    repeats_erased_value(body.assertion()?, notes, identities).then_some(SubmitError::Erased)
 }
 
-fn stated_subjects(envelope: &Envelope) -> impl Iterator<Item = Subject> {
-    let body = envelope.body();
-    let is_stated = !matches!(body, RecordBody::Retraction(_));
-    subjects_of(body).filter(move |_| is_stated)
+/// Whether the claim's value was erased in its cell, under any key that its source has had.
+fn repeats_erased_value(claim: &Assertion, notes: &ErasureNotes, identities: &Identities) -> bool {
+    let authors = claim.authors.as_slice().iter();
+    let keys = authors.flat_map(|it| identities.keys(*it).chain(identities.former_keys(*it)));
+    let mut hashes = (keys.map(|key| value_note(key, claim))).chain(erased_claim_note(claim));
+    hashes.any(|hash| notes.has_hash(hash))
 }

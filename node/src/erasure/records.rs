@@ -13,6 +13,7 @@ use ::cluster::control::ControlState;
 use ::cluster::{Millis, NodeId};
 use api::database::{ChangeError, EraseError, ErasureReceipt, ReadError, SubmitError};
 use futures_util::future::join_all;
+use model::erasure::ErasureNote;
 use model::{AgentId, ErasedRecord, Home, RecordId, Stamp, Timestamp};
 use node_transport::rpc::encoding;
 use proto::limits::FETCH_IDS_MAX;
@@ -57,6 +58,8 @@ pub(super) struct KnownHolders {
     have: BTreeSet<NodeId>,
     /// Members that did not respond, and so may hold the body.
     pub(super) silent: BTreeSet<NodeId>,
+    /// Members that know nothing of the record.
+    pub(super) unaware: BTreeSet<NodeId>,
     /// The record's tombstone, preferably from an owner; `None` if no member could supply one.
     pub(super) remains: Option<ErasedRecord>,
     /// Whether any member has already erased the record.
@@ -132,16 +135,20 @@ impl Erasures {
         self.node.control_state().entries(ENTRIES).count()
     }
 
-    /// Returns the members that may still hold the body of any record with an erasure order.
+    /// Returns the members that may still hold the body of any record with an erasure order, or
+    /// that lack an ordered note.
     pub(super) async fn holders_of_ordered(&self) -> BTreeSet<NodeId> {
-        let state = self.node.control_state();
-        let ids: Vec<_> = orders(&state).map(|order| order.id).collect();
+        let orders = Vec::from_iter(orders(&self.node.control_state()));
+        let is_done = |(held, order): (&HeldBody, &ErasedRecord)| match held {
+            HeldBody::Erased(_) => true,
+            HeldBody::None => ErasureNote::of(order).is_none(),
+            HeldBody::Damaged | HeldBody::Body(..) => false,
+        };
         let mut holders = BTreeSet::new();
-        for ids in ids.chunks(FETCH_IDS_MAX) {
-            for (node, held) in self.ask_all_for(ids.to_vec(), false).await {
-                let is_gone =
-                    |held: &HeldBody| matches!(held, HeldBody::None | HeldBody::Erased(_));
-                if !held.is_some_and(|held| held.iter().all(is_gone)) {
+        for orders in orders.chunks(FETCH_IDS_MAX) {
+            let ids = orders.iter().map(|order| order.id).collect();
+            for (node, held) in self.ask_all_for(ids, false).await {
+                if !held.is_some_and(|held| held.iter().zip(orders).all(is_done)) {
                     holders.insert(node);
                 }
             }
@@ -189,7 +196,10 @@ impl Erasures {
                 continue;
             };
             let (remains, is_hint) = match state {
-                HeldBody::None => continue,
+                HeldBody::None => {
+                    known.unaware.insert(node);
+                    continue;
+                }
                 HeldBody::Damaged => {
                     known.have.insert(node);
                     continue;

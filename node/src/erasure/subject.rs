@@ -1,25 +1,27 @@
 //! Erases all records about some subjects.
 //!
-//! Requests are stateless: each lists the records, and erases a batch of them in the usual way. The
-//! subjects are erased once a request finds none, and no node has work left.
+//! Requests are stateless: each lists the records, and orders a rule that covers those it finds.
+//! Below format version 5 it erases a batch of them by their ids instead. The subjects are erased
+//! once a request finds none, and no node has work left.
 //!
 //! Only the subjects that the request names are erased. An alias may be wrong, or newer than the
 //! operator's preview, so the subjects that aliases join to them are reported and left alone.
 //! So are the subjects of aliases that do not count, which may have shared the row earlier.
 
+use crate::audit::SubjectDigest;
 use crate::erasure::Erasures;
-use crate::erasure::models::{ErasedClaims, ModelText, statement};
+use crate::erasure::models::{ErasedClaims, ModelText, StoredModels, statement};
 use crate::erasure::records::{OPERATOR_TIMEOUT, not_ready};
 use crate::read::view::ReadView;
-use ::cluster::NodeId;
 use api::database::{EraseError, FeedRecord, ReadError, RecordSnapshot};
 use api_types::access::SubjectScope;
-use api_types::admin::{SubjectErasure, SubjectErasureOrder, SubjectErasureStatus};
+use api_types::admin::{SubjectErasure, SubjectErasureOrder};
 use futures_util::future::join_all;
-use model::record::{Embedding, Subject};
+use model::erasure::{ErasureNote, ErasureRule, named_subjects};
+use model::record::Subject;
 use model::{Home, RecordBody, RecordId, Stamp};
 use resolve::curation::aliases::composed_name;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of records that one request handles, and of names in a list it reports.
 const LISTED_MAX: usize = 1_000;
@@ -40,6 +42,9 @@ struct SubjectListing {
     aliased: BTreeSet<Subject>,
     /// The texts from those records that learned models may hold.
     texts: BTreeSet<ModelText>,
+    models: Option<StoredModels>,
+    /// The stamp of the last record about each of the erased subjects that has any.
+    latest: BTreeMap<Subject, Stamp>,
     /// The ids seen so far, since an owner of an earlier release may send a record twice.
     seen: BTreeSet<RecordId>,
 }
@@ -50,20 +55,13 @@ pub(crate) fn homes_of(subjects: &[Subject]) -> BTreeSet<Home> {
     names.iter().map(Home::of).chain([Home::GLOBAL]).collect()
 }
 
-/// Returns the subjects whose erasure also erases this record.
-pub(crate) fn subjects_of(body: &RecordBody) -> impl Iterator<Item = Subject> {
-    let embedded = body.view::<Embedding>().map(|it| it.subject);
-    let named = body.subjects().into_iter().flatten();
-    named.cloned().chain(embedded)
-}
-
 /// The error of an erasure whose records cannot be read.
 pub(crate) fn not_listed(error: ReadError) -> EraseError {
     not_ready(format!("erasure: not all records can be listed: {error}"))
 }
 
 /// Returns the spellings that queries for these subjects match, sorted.
-fn names_of(subjects: &[Subject]) -> Vec<Subject> {
+pub(super) fn names_of(subjects: &[Subject]) -> Vec<Subject> {
     let composed = subjects.iter().filter_map(composed_name);
     Vec::from_iter(BTreeSet::from_iter(composed.chain(subjects.to_vec())))
 }
@@ -77,11 +75,15 @@ impl Erasures {
     /// [`EraseError`] if the records cannot be listed or erased now. Retrying is harmless.
     pub(crate) async fn erase_subject(
         &self,
+        subjects: &[Subject],
         order: &SubjectErasureOrder,
         records: &mut dyn RecordSnapshot,
     ) -> Result<SubjectErasure, EraseError> {
-        let names = names_of(&order.subjects);
-        let mut listing = SubjectListing::default();
+        let names = names_of(subjects);
+        let mut listing = SubjectListing {
+            models: self.stored_models().await?,
+            ..SubjectListing::default()
+        };
         listing.read(records, &names).await.map_err(not_listed)?;
         match self.joined_to(&names).await {
             Ok(joined) => listing.report.joined = joined,
@@ -102,40 +104,53 @@ impl Erasures {
         if order.dry_run {
             return Ok(report);
         }
-        for name in &names {
-            self.note_erased(name).await?;
-        }
         // Models go first: once the claims are erased, their texts can no longer be looked up.
         for id in &learned {
             self.order(*id).await?;
         }
-        let ordered = self.order_some(&listing.ids, order.backups).await?;
-        report.ordered = learned.into_iter().chain(ordered).collect();
-        let mut left = BTreeSet::new();
-        for name in &names {
-            let is_changed = !report.ordered.is_empty();
-            left.extend(self.forget_subject(name, order.backups, is_changed).await?);
-        }
-        let printed = |nodes: BTreeSet<NodeId>| nodes.iter().map(ToString::to_string).collect();
-        report.still_at = printed(self.holders_of_ordered().await);
-        if order.backups {
-            report.in_backups_of = printed(self.backups_left());
-        }
-        // Purge only after the last record, so that each index is rewritten once.
-        if report.records == 0 && report.still_at.is_empty() {
-            let files = self.purge_everywhere().await;
-            let left = left.iter().map(ToString::to_string).chain(files.nodes);
-            let left = left.filter(|node| !files.earlier_release.contains(node));
-            report.in_files_of = left.collect::<BTreeSet<_>>().into_iter().collect();
-            report.not_purged_at = files.earlier_release;
-        }
-        let places = [&report.still_at, &report.in_files_of, &report.in_backups_of];
-        let is_done = report.records == 0 && places.iter().all(|nodes| nodes.is_empty());
-        report.status = match is_done {
-            true => SubjectErasureStatus::Erased,
-            false => SubjectErasureStatus::UnderWay,
+        let ordered = match self.has_rules() {
+            true => {
+                let rules = self.rules_for(&names, &listing.latest).await?;
+                self.order_rules(&rules, order.backups).await?;
+                listing.ids
+            }
+            false => self.order_some(&names, &listing.ids, order.backups).await?,
         };
+        report.ordered = learned.into_iter().chain(ordered).collect();
+        let mut scrubbing = BTreeSet::new();
+        for name in &names {
+            let digest = SubjectDigest::of(name.as_str());
+            let is_changed = !report.ordered.is_empty();
+            let left = self.forget_name(digest, Home::of(name), order.backups, is_changed);
+            scrubbing.extend(left.await?);
+        }
+        (self.report_progress(&mut report, scrubbing, order.backups)).await;
         Ok(report)
+    }
+
+    /// The rules for those of `names` that have records, or were never erased. `latest` has the
+    /// stamp of the last record about each.
+    async fn rules_for(
+        &self,
+        names: &[Subject],
+        latest: &BTreeMap<Subject, Stamp>,
+    ) -> Result<Vec<ErasureRule>, EraseError> {
+        let is_new = |name: &Subject| !self.notes(|notes| notes.has_subject(name.as_str()));
+        let due = Vec::from_iter(
+            names
+                .iter()
+                .filter(|it| latest.contains_key(*it) || is_new(it)),
+        );
+        if due.is_empty() {
+            return Ok(Vec::new());
+        }
+        let until = latest
+            .values()
+            .copied()
+            .fold(self.present().await?, Stamp::max);
+        Ok(Vec::from_iter(
+            due.iter().map(|it| ErasureRule::of_subject(it, until)),
+        ))
     }
 
     /// Returns the other subjects that share a row with one of `names`, which must be sorted. Only
@@ -149,13 +164,18 @@ impl Erasures {
         Ok(others.map(ToString::to_string).collect())
     }
 
-    /// Orders records erased until `ORDERS_MAX` or the timeout is reached. Returns the newly
-    /// ordered ids.
+    /// Notes that `names` are erased, and orders records erased until `ORDERS_MAX` or the timeout
+    /// is reached. Returns the newly ordered ids.
     async fn order_some(
         &self,
+        names: &[Subject],
         ids: &[RecordId],
         backups: bool,
     ) -> Result<Vec<RecordId>, EraseError> {
+        for name in names {
+            let hash = RecordId::of_erased_subject(name.as_str());
+            self.note(ErasureNote::Hash(hash)).await?;
+        }
         let until = self.node.now() + OPERATOR_TIMEOUT.into();
         let mut ordered = Vec::new();
         let ids = ids.iter().filter(|id| !self.is_being_erased(id));
@@ -192,14 +212,14 @@ impl SubjectListing {
     ) -> Result<(), ReadError> {
         while let Some(page) = records.next().await? {
             for record in &page.records {
-                let mut subjects = subjects_of(record.envelope.body());
-                if subjects.any(|subject| names.binary_search(&subject).is_ok()) {
+                let subjects = named_subjects(record.envelope.body());
+                for name in subjects.filter(|it| names.binary_search(it).is_ok()) {
+                    let latest = self.latest.entry(name).or_default();
+                    *latest = record.received_at.max(*latest);
                     self.take(record);
                 }
             }
-            let unreadable = &mut self.report.unreadable;
-            unreadable.extend(page.damaged.iter().map(ToString::to_string));
-            unreadable.truncate(LISTED_MAX);
+            self.report.note_unreadable(&page.damaged);
         }
         Ok(())
     }
@@ -221,15 +241,8 @@ impl SubjectListing {
             return;
         }
         let body = record.envelope.body();
-        let report = &mut self.report;
-        report.records += 1;
-        let kind = body.kind_word().unwrap_or("opaque");
-        *report.kinds.entry(kind.to_owned()).or_default() += 1;
-        if let Some(name) = statement(body).map(|(predicate, _)| predicate.as_str())
-            && (report.predicates.len() < LISTED_MAX || report.predicates.contains_key(name))
-        {
-            *report.predicates.entry(name.to_owned()).or_default() += 1;
-        }
+        count_record(&mut self.report, body);
+        (self.texts).extend(self.models.iter().flat_map(|it| it.texts_of(body)));
         let is_alias = matches!(body, RecordBody::Alias(_));
         if is_alias {
             let ends = body.subjects().into_iter().flatten();
@@ -241,7 +254,18 @@ impl SubjectListing {
         };
         if ids.len() < LISTED_MAX {
             ids.push(record.id);
-            self.texts.extend(ModelText::of(body));
         }
+    }
+}
+
+/// Adds a record to the counts of a report.
+pub(super) fn count_record(report: &mut SubjectErasure, body: &RecordBody) {
+    report.records += 1;
+    let kind = body.kind_word().unwrap_or("opaque");
+    *report.kinds.entry(kind.to_owned()).or_default() += 1;
+    if let Some(name) = statement(body).map(|(predicate, _)| predicate.as_str())
+        && (report.predicates.len() < LISTED_MAX || report.predicates.contains_key(name))
+    {
+        *report.predicates.entry(name.to_owned()).or_default() += 1;
     }
 }

@@ -12,7 +12,6 @@ use crate::erasure::records::{PROGRESS_EVERY, not_decided, not_ready};
 use ::cluster::control::ControlState;
 use ::cluster::{Millis, NodeId};
 use api::database::EraseError;
-use model::record::Subject;
 use model::{Home, RecordId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -33,8 +32,9 @@ const ATTEMPTS: usize = 16;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct SubjectOrder {
+    /// The subject's partition. Earlier releases rewrite only its records in their backups.
     home: Home,
-    /// Whether the partition's erased records must also be removed from backups.
+    /// Whether the erased records must also be removed from backups.
     backups: bool,
     /// Incremented when the subject's erasure is ordered again, so that nodes must repeat their
     /// cleanup.
@@ -43,15 +43,16 @@ struct SubjectOrder {
 }
 
 impl Erasures {
-    /// Orders all nodes to scrub a subject's name. An existing order is reused unless `is_changed`
-    /// is set or `backups` is newly requested. Returns the members that have not finished.
-    pub(super) async fn forget_subject(
+    /// Orders all nodes to scrub the name of a subject or a prefix. An existing order is reused
+    /// unless `is_changed` is set or `backups` is newly requested. Returns the members that have
+    /// not finished.
+    pub(super) async fn forget_name(
         &self,
-        subject: &Subject,
+        digest: SubjectDigest,
+        home: Home,
         backups: bool,
         is_changed: bool,
     ) -> Result<BTreeSet<NodeId>, EraseError> {
-        let digest = SubjectDigest::of(subject.as_str());
         // A named entry would stop a single node from downgrading to a release without entries.
         if self.node.is_alone() && !backups {
             let is_done = self.audit.scrub([digest].into()).await;
@@ -61,7 +62,7 @@ impl Erasures {
         let changed = self.change_order(digest, |standing| match standing {
             Some(order) if !is_changed && (order.backups || !backups) => Some(order),
             standing => Some(SubjectOrder {
-                home: Home::of(subject),
+                home,
                 backups: backups || standing.as_ref().is_some_and(|order| order.backups),
                 round: standing.map_or(0, |order| order.round.wrapping_add(1)),
                 left: members.clone(),
@@ -69,6 +70,13 @@ impl Erasures {
         });
         let left = changed.await?.map(|order| order.left).unwrap_or_default();
         Ok(&left & &members)
+    }
+
+    /// The members that have yet to scrub any name.
+    pub(super) fn scrubs_left(&self) -> BTreeSet<NodeId> {
+        let state = self.node.control_state();
+        let left = BTreeSet::from_iter(orders(&state).flat_map(|(_, order)| order.left));
+        &left & &self.node.member_ids()
     }
 
     /// Updates a subject's order, retrying on conflict, and returns the result. `None` means no
@@ -105,7 +113,9 @@ impl Erasures {
         backups: Option<&mpsc::Sender<BackupOrder>>,
     ) -> Result<(), String> {
         if let Some(backups) = backups.filter(|_| order.backups)
-            && !self.rewrite_own_backups(order.home, backups).await?
+            && !self
+                .rewrite_backups(self.node.id, Vec::new(), backups)
+                .await?
         {
             return Ok(());
         }

@@ -1,5 +1,5 @@
-//! Compacts the log and purges the store, in the background or on an operator's order: a small
-//! step, then a pause, so that clients hardly notice.
+//! Sweeps erased records, compacts the log and purges the store, in the background or on an
+//! operator's order: a small step, then a pause, so that clients hardly notice.
 
 use crate::store::blocking_pool::BlockingPool;
 use crate::store::local::LocalStore;
@@ -70,6 +70,7 @@ impl Compactor {
         loop {
             let due = tokio::time::timeout(EVERY, self.state.compaction_due.notified());
             due.await.ok();
+            self.sweep().await;
             let scope = match has_partitions_moving() {
                 true => CompactionScope::Routine,
                 false => CompactionScope::DroppedPartitions,
@@ -98,6 +99,7 @@ impl Compactor {
                 what: format!("a compaction, which needs the index: {shortage}"),
             });
         }
+        self.sweep().await;
         let mut report = CompactionReport::default();
         // The open segment comes second, since sealing it may need the space that the others free.
         self.compact_sealed(&mut report).await?;
@@ -144,6 +146,19 @@ impl Compactor {
             }
         }
         Ok(None)
+    }
+
+    /// Has the writer put tombstones in the place of the records that the store's rules cover.
+    async fn sweep(&self) {
+        let step = || async {
+            let (reply, has_more) = oneshot::channel();
+            // These fail only if the node is stopping.
+            let writer = self.writer.upgrade()?;
+            writer.send(WriterJob::Sweep { reply }).await.ok()?;
+            has_more.await.ok()
+        };
+        // Writes that wait get their turn between two steps.
+        while self.reader.has_unswept_rules() && step().await == Some(true) {}
     }
 
     /// Has the writer seal the open segment, if that is due. Returns what a new segment lacks.

@@ -4,12 +4,14 @@
 
 use crate::store::text_index::whole_id;
 use model::claim_text::searchable_notes;
+use model::erasure::ErasureRule;
 use model::near::own_model;
 use model::record::{ArchivedObject, Embedding};
 use model::{RecordId, Stamp};
 use resolve::embeddings::{embeddings_in_force, has_embeddings, read_embeddings};
 use search::{ClaimIndex, ClaimText, SearchError, SourceText, TextValue};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 use storage::log::LogPosition;
@@ -40,6 +42,8 @@ pub(super) struct FollowingIndex {
     filling: Option<LogPosition>,
     /// Whether there are uncommitted changes.
     is_changed: bool,
+    /// The rules of erasure whose claims were removed ahead of their sweep.
+    applied_rules: BTreeSet<ErasureRule>,
 }
 
 /// Metadata stored with each commit: the store and the log range that it reflects.
@@ -88,6 +92,7 @@ impl FollowingIndex {
             has_gaps: false,
             filling: Some(LogPosition::START),
             is_changed: true,
+            applied_rules: BTreeSet::new(),
         })
     }
 
@@ -125,6 +130,7 @@ impl FollowingIndex {
             has_gaps: note.has_gaps,
             filling: None,
             is_changed: note.erased > 0,
+            applied_rules: BTreeSet::new(),
         }))
     }
 
@@ -174,6 +180,7 @@ impl FollowingIndex {
     ) -> Result<bool, IndexFailure> {
         let erased = reader.counts().erased;
         let end = self.tail.end()?;
+        let may_defer = !self.apply_rules(reader)? && may_defer;
         let mut has_news = false;
         let mut erased_ids = Vec::new();
         while let Some(changes) = self.tail.next(end, &|_| true)? {
@@ -204,6 +211,25 @@ impl FollowingIndex {
             self.index
                 .commit(&serde_json::to_string(&note).unwrap_or_default())?;
         }
+        Ok(true)
+    }
+
+    /// Removes the claims that a new rule for a prefix or an import covers, since their sweep may
+    /// take minutes. Returns whether there was such a rule.
+    fn apply_rules(&mut self, reader: &StoreReader) -> Result<bool, IndexFailure> {
+        let mut rules = reader.unswept_rules();
+        rules.retain(|rule| rule.home().is_none());
+        if rules.is_subset(&self.applied_rules) {
+            return Ok(false);
+        }
+        let mut removed = Ok(());
+        reader.visit_covered(&mut |id| {
+            if removed.is_ok() {
+                removed = self.index.erase(&id);
+            }
+        })?;
+        removed?;
+        (self.applied_rules, self.is_changed) = (rules, true);
         Ok(true)
     }
 

@@ -91,6 +91,8 @@ pub(crate) enum WriterJob {
         orders: Vec<(ErasedRecord, bool)>,
         reply: oneshot::Sender<Result<(), SubmitError>>,
     },
+    /// Do one step of erasing what the store's rules cover, and say whether another can follow.
+    Sweep { reply: oneshot::Sender<bool> },
     /// Begin a new segment, if the open one is due for compaction in `scope`.
     Roll {
         scope: CompactionScope,
@@ -214,10 +216,18 @@ impl StoreWriterTask {
                     self.commit(&mut waiting).await;
                     let carried_out = self.appender.carry_out_erasures(&orders);
                     self.note(carried_out.as_ref().err());
+                    self.begin_sweep_if_due();
                     self.workers.settle().await;
                     reply
                         .send(carried_out.map_err(|error| refused(&error)))
                         .ok(); // the orders will be resent
+                }
+                WriterJob::Sweep { reply } => {
+                    self.commit(&mut waiting).await;
+                    let swept = self.appender.sweep();
+                    self.note(swept.as_ref().err());
+                    self.workers.settle().await;
+                    reply.send(swept.unwrap_or(false)).ok(); // the next round resumes the sweep
                 }
                 WriterJob::Roll { scope, reply } => {
                     self.commit(&mut waiting).await;
@@ -588,14 +598,23 @@ impl StoreWriterTask {
     }
 
     fn take_erasures(&mut self, mut erasures: Vec<ErasedRecord>) -> Result<(), SubmitError> {
-        // Only this node's own operators erase records that it holds.
+        // Only this node's own operators erase records that it holds. For a short tombstone, the
+        // store checks that one of their rules does.
         erasures.retain(|erasure| {
-            matches!(self.reader.get(&erasure.id), Ok(IdLookup::Absent))
-                && matches!(self.reader.hint(&erasure.id), Ok(None))
+            erasure.is_short()
+                || (matches!(self.reader.get(&erasure.id), Ok(IdLookup::Absent))
+                    && matches!(self.reader.hint(&erasure.id), Ok(None)))
         });
         let taken = self.appender.take_erasures(&erasures);
         self.note(taken.as_ref().err());
+        self.begin_sweep_if_due();
         taken.map_err(|error| refused(&error))
+    }
+
+    fn begin_sweep_if_due(&self) {
+        if self.reader.has_unswept_rules() {
+            self.state.compaction_due.notify_one();
+        }
     }
 
     fn erase(&mut self, id: RecordId) -> Result<ErasureReceipt, EraseError> {

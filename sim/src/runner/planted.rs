@@ -31,6 +31,7 @@ fn scenario_for(bug: PlantedBug) -> &'static str {
         PlantedBug::StampOfTheFutureAdopted => "clock_a_year_ahead",
         PlantedBug::NodesCountedAsZones => "a_region_is_destroyed",
         PlantedBug::PromiseNotSynced => "founding",
+        PlantedBug::SweepMissesARecord => "a_prefix_is_erased",
         PlantedBug::HintDroppedAtRestart | PlantedBug::StandInCountsWhenAsked => "kill_any_node",
         PlantedBug::HintDischargedByOneOwner => "disk_lost_while_another_is_away",
         PlantedBug::StaleEpochAccepted => "replication_factor_of_five",

@@ -178,6 +178,22 @@ impl MemoryDisk {
         durable.or(seen).is_some()
     }
 
+    /// The files that contain `bytes`, whether those are synced or not.
+    pub fn files_with(&self, bytes: &[u8]) -> Vec<PathBuf> {
+        let state = self.state();
+        let has = |content: &[u8]| content.windows(bytes.len()).any(|it| it == bytes);
+        let mut found = Vec::new();
+        for (folder, directory) in &state.directories {
+            for (name, file) in &directory.seen {
+                let file = state.files.get(file);
+                if file.is_some_and(|it| has(&it.seen) || has(&it.durable)) {
+                    found.push(folder.join(name));
+                }
+            }
+        }
+        found
+    }
+
     /// Returns an independent copy of this disk, including its unsynced changes.
     pub fn fork(&self) -> Self {
         self.fork_where(|_| true)

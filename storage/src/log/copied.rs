@@ -7,23 +7,21 @@
 use super::batch::{BATCH_HEADER, BatchHeader, BatchOwner};
 use super::bytes::wide;
 use super::copy_reader::{CopiedBytes, CopyError};
-use super::frame::{CheckedFrame, Frame};
+use super::frame::{CheckedFrame, CopiedErasures, Frame};
 use super::row::FrameContents;
 use super::walk::{BatchPiece, pieces};
 use model::RecordId;
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// The identity of a copied segment, and the records to erase in it.
 struct CopiedSegment<'e> {
     owner: BatchOwner,
     compacted: bool,
-    /// The `erased` frames, by the ids of the records.
-    erased: &'e BTreeMap<RecordId, Frame<'static>>,
+    erased: &'e dyn CopiedErasures,
 }
 
-/// Erases records in `bytes`, a copy of a segment from its start to the end of a batch. `erased`
-/// maps their ids to their `erased` frames. Returns whether anything was erased.
+/// Erases records in `bytes`, a copy of a segment from its start to the end of a batch. Returns
+/// whether anything was erased.
 ///
 /// A damaged range that contains one of the ids is zeroed, since it may hold that record's body.
 /// Scans all bytes once.
@@ -31,10 +29,7 @@ struct CopiedSegment<'e> {
 /// # Errors
 ///
 /// Returns a [`CopyError`] if the segment's header is damaged or too new.
-pub fn erase_in_copy(
-    bytes: &mut [u8],
-    erased: &BTreeMap<RecordId, Frame<'static>>,
-) -> Result<bool, CopyError> {
+pub fn erase_in_copy(bytes: &mut [u8], erased: &dyn CopiedErasures) -> Result<bool, CopyError> {
     let copy = CopiedBytes::whole(bytes)?;
     let segment = CopiedSegment {
         owner: copy.owner,
@@ -102,9 +97,9 @@ impl CopiedSegment<'_> {
                 frame: Frame::Record(record) | Frame::Hint(record),
                 ..
             } => record,
-            FrameContents::Plain { .. } => return None,
+            FrameContents::Plain { .. } | FrameContents::Tombstones(_) => return None,
         };
-        let erasure = self.erased.get(&record.id)?;
+        let erasure = self.erased.of_record(&record)?;
         let mut new = Vec::new();
         // A record includes a signature, so its frame is longer than its `erased` frame.
         if erasure.length() <= checked.bytes.len() {
@@ -117,7 +112,7 @@ impl CopiedSegment<'_> {
     /// Whether `bytes` contain the id of a record to erase.
     fn names_one(&self, bytes: &[u8]) -> bool {
         let mut ids = bytes.array_windows::<{ RecordId::LENGTH }>();
-        ids.any(|id| self.erased.contains_key(&RecordId(*id)))
+        ids.any(|id| self.erased.of_id(&RecordId(*id)).is_some())
     }
 }
 
@@ -140,6 +135,7 @@ mod tests {
     use super::*;
     use crate::disk::{Disk, MemoryDisk};
     use model::{AgentId, Home, Stamp, Timestamp};
+    use std::collections::BTreeMap;
     use std::ops::ControlFlow;
     use std::path::Path;
     use std::sync::Arc;

@@ -8,6 +8,7 @@ use super::bytes::{array, narrow, u16_at, u32_at, u64_at, wide};
 use super::position::LogPosition;
 use model::{AgentId, ErasedRecord, Home, RecordId, Stamp, Timestamp};
 use std::cmp::Ordering;
+use std::collections::BTreeMap;
 
 /// The length of a frame's header in bytes.
 pub const FRAME_HEADER: usize = 24;
@@ -27,6 +28,10 @@ pub(crate) const VERSION_SINCE: u8 = 3;
 pub(super) const ROW: u8 = 13;
 /// The format version from which the log stores claims in rows.
 pub const ROWS_SINCE: u8 = 4;
+/// The type number of a row of short tombstones, which readers see as `Frame::Erased`.
+pub(super) const TOMBSTONES: u8 = 14;
+/// The format version from which the log stores short tombstones in rows.
+pub(super) const TOMBSTONES_SINCE: u8 = 5;
 /// The length of a `lost` payload: segment, `at`, length, kind, id.
 const LOST_PAYLOAD: usize = 4 + 4 + 4 + RECORD_PREFIX;
 /// The frame types that belong to no partition: ceiling, seal, offsets and version. Their partition
@@ -40,6 +45,7 @@ fn version_of(number: u8) -> Option<u8> {
         1..=11 => Some(1),
         VERSION => Some(VERSION_SINCE),
         ROW => Some(ROWS_SINCE),
+        TOMBSTONES => Some(TOMBSTONES_SINCE),
         _ => None,
     }
 }
@@ -235,6 +241,23 @@ pub enum Frame<'a> {
     },
 }
 
+/// Says which records are to be erased in a copy of a segment.
+pub trait CopiedErasures {
+    /// The `erased` frame for the record with this id, if it is to be erased.
+    fn of_id(&self, id: &RecordId) -> Option<Frame<'static>>;
+
+    /// The same for a record that can be read.
+    fn of_record(&self, record: &RecordFrame<'_>) -> Option<Frame<'static>> {
+        self.of_id(&record.id)
+    }
+}
+
+impl CopiedErasures for BTreeMap<RecordId, Frame<'static>> {
+    fn of_id(&self, id: &RecordId) -> Option<Frame<'static>> {
+        self.get(id).copied()
+    }
+}
+
 /// A frame has a valid CRC but cannot be decoded, because a newer release wrote it. Use that
 /// release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -410,9 +433,11 @@ impl Frame<'_> {
     }
 }
 
-/// Appends the frame of a row to `buffer`. Its header describes its `first` claim.
-pub(super) fn encode_row(first: &RecordFrame<'_>, at: u32, payload: &[u8], buffer: &mut Vec<u8>) {
-    let header = FrameHeader::new(ROW, first.home, at, first.stamp);
+/// Appends the frame of a row to `buffer`. Its header describes its `first` claim or tombstone.
+pub(super) fn encode_row(first: &Frame<'_>, at: u32, payload: &[u8], buffer: &mut Vec<u8>) {
+    let (_, home, stamp) = first.header();
+    let number = first.erasure().map_or(ROW, |_| TOMBSTONES);
+    let header = FrameHeader::new(number, home, at, stamp);
     header.encode(payload.len(), buffer, |it| it.extend_from_slice(payload));
 }
 
@@ -464,8 +489,13 @@ impl FrameHeader {
         write_crc(buffer.get_mut(start..).unwrap_or_default());
     }
 
+    /// Whether the frame is a row of claims or of tombstones.
     pub(super) fn is_row(&self) -> bool {
-        (self.version, self.number) == (ROWS_SINCE, ROW)
+        (self.version, self.number) == (ROWS_SINCE, ROW) || self.has_tombstones()
+    }
+
+    pub(super) fn has_tombstones(&self) -> bool {
+        (self.version, self.number) == (TOMBSTONES_SINCE, TOMBSTONES)
     }
 
     /// The frame's partition; `None` if there is none of that number.

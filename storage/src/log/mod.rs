@@ -51,7 +51,8 @@ pub use error::{FrameReadError, LogError};
 pub use extent::SegmentExtent;
 pub(crate) use frame::VERSION_SINCE;
 pub use frame::{
-    ArchiveKind, FRAME_HEADER, Frame, FrameError, LostRecord, ROWS_SINCE, RecordFrame, SealReason,
+    ArchiveKind, CopiedErasures, FRAME_HEADER, Frame, FrameError, LostRecord, ROWS_SINCE,
+    RecordFrame, SealReason,
 };
 pub use position::LogPosition;
 pub use reader::{LogReader, OwnedFrame, ScanItem};

@@ -9,7 +9,7 @@ use super::batch::BatchOwner;
 use super::bytes::narrow;
 use super::density::FrameDensity;
 use super::error::LogError;
-use super::frame::{Frame, ROWS_SINCE};
+use super::frame::{Frame, ROWS_SINCE, TOMBSTONES_SINCE};
 use super::manifest::LogManifest;
 use super::offsets::{FrameOffset, SegmentOffsets};
 use super::position::LogPosition;
@@ -232,7 +232,13 @@ impl SharedLog {
         gap: &dyn Fn(usize) -> u32,
     ) -> Vec<PackedFrame<'a>> {
         if self.has_rows() {
-            row::pack(frames, self.settings.frame_bytes_max(), gap)
+            let takes_tombstones = self.version.load(Ordering::Acquire) >= TOMBSTONES_SINCE.into();
+            row::pack(
+                frames,
+                self.settings.frame_bytes_max(),
+                takes_tombstones,
+                gap,
+            )
         } else {
             row::plain(frames)
         }

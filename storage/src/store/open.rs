@@ -333,6 +333,9 @@ impl SharedStore {
         writer.is_doubted = !trusted;
         writer.check = (!trusted).then(|| CheckProgress::new(writer));
         self.publish_check(writer);
+        if let Err(ReadError::Index(error)) = self.load_notes(index.as_ref()) {
+            return Ok(Some(RebuildReason::Failed(error)));
+        }
         self.put(index);
         self.publish(&summary);
         Ok(None)

@@ -1,13 +1,24 @@
 //! The role [`DatabaseErasures`].
 
 use crate::database::{BackupCopies, DatabaseFuture, EraseError, ErasureReceipt, SubmitError};
-use api_types::admin::{ErasureOrder, FileCopies, SubjectErasure, SubjectErasureOrder};
+use api_types::admin::{
+    ErasureOrder, FileCopies, RelatedClaims, SubjectErasure, SubjectErasureOrder,
+};
 use model::RecordId;
 
 /// Erases records from stores, files and backups.
 pub trait DatabaseErasures: Send + Sync {
     /// Removes the body of a record for ever; its id and stamp remain.
     fn erase(&self, id: RecordId) -> DatabaseFuture<'_, Result<ErasureReceipt, EraseError>>;
+
+    /// Keeps ended what a record has replaced, pruned or undone, and erases the copies that imports
+    /// have made of a claim. Call this before erasing the record.
+    fn erase_related(
+        &self,
+        _id: RecordId,
+    ) -> DatabaseFuture<'_, Result<RelatedClaims, EraseError>> {
+        Box::pin(async { Ok(RelatedClaims::default()) })
+    }
 
     /// Erases the records of learned models that contain a record's predicate or value, unless
     /// another claim has it too. Returns the number erased. Call this before erasing the record.
@@ -21,7 +32,7 @@ pub trait DatabaseErasures: Send + Sync {
         Box::pin(async { FileCopies::default() })
     }
 
-    /// Erases records about a subject for a few seconds. Call again to continue.
+    /// Erases the records about subjects, under a prefix or of an import, or reports the progress.
     fn erase_subject(
         &self,
         _order: SubjectErasureOrder,

@@ -9,11 +9,14 @@ use crate::database::{ClusterExport, SnapshotPage};
 use crate::problem::RequestFault;
 use crate::routes::App;
 use api_types::admin::{CurrentAuthorities, DatedRuling};
-use api_types::export::{EXPORT_VERSION, ExportCounts, ExportHead, ExportNotice, ExportedSettings};
+use api_types::export::{
+    ERASURES_A_LINE, EXPORT_VERSION, ExportCounts, ExportHead, ExportNotice, ExportedSettings,
+};
 use api_types::json::write_envelope;
 use axum::body::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
 use model::Stamp;
+use model::erasure::ErasureNote;
 use std::collections::VecDeque;
 
 /// Maximum number of rulings that are printed at once after the last record.
@@ -27,6 +30,8 @@ struct ExportPrinter {
     damage: WhatOfDamage,
     /// The rulings still to be printed, each with the stamp of the last record that may precede it.
     rulings: VecDeque<(Stamp, DatedRuling)>,
+    /// The notes of erasures that are still to be printed.
+    erasures: Vec<ErasureNote>,
     counts: ExportCounts,
     has_ended: bool,
 }
@@ -35,14 +40,16 @@ struct ExportPrinter {
 pub(super) async fn lines(
     app: App,
     damage: WhatOfDamage,
+    with_erasures: bool,
 ) -> Result<impl Stream<Item = Result<Bytes, ExportAbort>>, RequestFault> {
-    let export = app.database()?.export_cluster().await?;
+    let mut export = app.database()?.export_cluster().await?;
     let mut head = ExportHead {
         version: EXPORT_VERSION,
         settings: None,
         may_be_incomplete: export.may_be_incomplete,
     };
     let mut rulings = VecDeque::new();
+    let mut erasures = Vec::new();
     if let Some(control) = app.database()?.exported_control()? {
         let settings = control.cluster().await?.settings;
         head.settings = Some(ExportedSettings {
@@ -52,7 +59,13 @@ pub(super) async fn lines(
             lens_version: settings.lens_version,
         });
         rulings = placed(control.authorities());
+        erasures.extend(std::mem::take(&mut export.erasures));
     }
+    let counts = ExportCounts {
+        erasures: erasures.len() as u64,
+        ..ExportCounts::default()
+    };
+    erasures.retain(|_| with_erasures);
     let mut first = Vec::new();
     ExportNotice::Begin(head).write(&mut first);
     let printer = ExportPrinter {
@@ -61,7 +74,8 @@ pub(super) async fn lines(
         export,
         damage,
         rulings,
-        counts: ExportCounts::default(),
+        erasures,
+        counts,
         has_ended: false,
     };
     let rest = stream::try_unfold(printer, |mut printer| async move {
@@ -83,6 +97,11 @@ impl ExportPrinter {
             .await?
         {
             Some(page) => self.print_page(page, &mut out)?,
+            None if !self.erasures.is_empty() => {
+                let first = self.erasures.len().saturating_sub(ERASURES_A_LINE);
+                let notes = self.erasures.drain(first..).map(|it| it.to_string());
+                ExportNotice::Erasures(notes.collect()).write(&mut out);
+            }
             None if self.rulings.is_empty() => {
                 ExportNotice::End(self.counts).write(&mut out);
                 self.has_ended = true;

@@ -25,10 +25,10 @@ const LAST_LINE_WAIT: Duration = Duration::from_millis(100);
 /// `POST /v1/records` accepts them on any node, byte for byte. Erased records are left out.
 ///
 /// **With `scope=cluster`** the export has every acknowledged record of the cluster once, in the
-/// order of acceptance, or the request fails. It also has lines with the keys `notice` and
-/// `detail`: `export_begin` first, with the settings that decide answers; `export_ruling` for each
-/// ruling in force; and `export_end` last, with the number of `records` and `rulings`. An export
-/// without that last line is incomplete.
+/// order of acceptance, or the request fails. It also has lines of the kind `notice`, with the keys
+/// `notice` and `detail`: `export_begin` first, with the settings that decide answers;
+/// `export_ruling` for each ruling in force; on request `export_erasures`; and `export_end` last,
+/// with the number of `records` and `rulings`. An export without that last line is incomplete.
 ///
 /// **By default** it has only the records that this node stores, in the order of its log.
 ///
@@ -62,9 +62,10 @@ pub(crate) async fn export(app: App, RawQuery(query): RawQuery) -> Result<Respon
         "cluster" => Some(true),
         _ => None,
     })?;
+    let with_erasures = parameters.is_wanted(declared::ERASURES)?;
     let lines = match is_of_cluster.unwrap_or(false) {
         false => body(node::lines(app.clone(), damage).await?),
-        true => body(cluster::lines(app.clone(), damage).await?),
+        true => body(cluster::lines(app.clone(), damage, with_erasures).await?),
     };
     let media_type = HeaderValue::from_static("application/x-ndjson");
     let headers = [(header::CONTENT_TYPE, media_type)];

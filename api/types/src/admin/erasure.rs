@@ -1,6 +1,7 @@
-//! Requests and reports for erasing a record or a subject.
+//! Requests and reports for erasing a record, a subject, a prefix or an import.
 
 use model::RecordId;
+use model::erasure::ErasureNote;
 use model::record::Subject;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -27,6 +28,13 @@ pub struct RecordErasure {
     /// The nodes that may still have the record.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub still_at: Vec<String>,
+    /// The claims that this request also erased: other imports of the same source had put the same
+    /// value into the cell with them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub also_erased: Vec<String>,
+    /// Up to 100 other claims on the question that have the erased value, and are not erased.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub same_value: Vec<String>,
     /// How many records of learned models this request also erased, because they contained
     /// something that no other claim states. If there were any, run learning again.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -51,11 +59,35 @@ pub struct RecordErasure {
     pub in_backups_until_ms: Option<u64>,
 }
 
-/// A request to erase all records about one or more subjects.
+/// The other claims that have the value of an erased one; see [`RecordErasure`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RelatedClaims {
+    /// The ids of those that are erased too.
+    pub also_erased: Vec<String>,
+    /// The ids of those that stay.
+    pub same_value: Vec<String>,
+}
+
+/// The records that one request erases.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ErasureTarget {
+    /// The records about these subjects, at least one. Subjects below them are not affected.
+    Subjects(Vec<Subject>),
+    /// The records about all subjects under this prefix.
+    Prefix(Subject),
+    /// The claims of the import that has this record.
+    Import(RecordId),
+    /// What another cluster remembers of its erasures.
+    Notes(Vec<ErasureNote>),
+    /// None: the request asks how far the earlier ones have come.
+    Progress,
+}
+
+/// A request to erase many records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SubjectErasureOrder {
-    /// The subjects to erase, at least one. Subjects below them are not affected.
-    pub subjects: Vec<Subject>,
+    /// The records to erase.
+    pub target: ErasureTarget,
     /// Only reports what would be erased.
     pub dry_run: bool,
     /// Whether backups are rewritten without the records.
@@ -69,7 +101,7 @@ pub enum SubjectErasureStatus {
     /// The erasure was only previewed; nothing was erased.
     #[default]
     Preview,
-    /// Records remain. Repeat the request: each one erases some of them.
+    /// Records remain. Repeat the request for a subject, or ask for the progress.
     UnderWay,
     /// No node has any records about the subject left.
     Erased,
@@ -83,8 +115,20 @@ pub enum SubjectErasureStatus {
 pub struct SubjectErasure {
     /// The progress of the erasure.
     pub status: SubjectErasureStatus,
-    /// How many records are about the subject.
+    /// How many records are about the subject, under the prefix or of the import. For `notes`, how
+    /// many of them are new.
     pub records: u64,
+    /// Whether the node stopped counting, so that the erasure could begin. A preview counts all.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_more_records: bool,
+    /// Whether the import does not say which cells it changed. The earlier claims in all of its
+    /// cells then end, until the table is imported again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ends_unchanged_cells: bool,
+    /// For a prefix, an import and `progress`: how many records the answering node has ever erased.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub erased_on_node: Option<u64>,
     /// The number of records by kind.
     pub kinds: BTreeMap<String, u64>,
     /// The number of claims and gold standards by predicate, for the first 1,000 predicates.
@@ -92,8 +136,7 @@ pub struct SubjectErasure {
     /// The ids of the first 1,000 records.
     pub ids: Vec<String>,
     /// How many records of learned models are also erased, because they contain something that no
-    /// other claim states. Includes editions and rules with the subject as their prefix, and the
-    /// subject's refused aliases.
+    /// other claim states. Includes editions and rules with the subject as their prefix.
     pub learned_records: usize,
     /// The subjects that are not erased, although aliases in force join them to an erased one.
     /// Their values stay in the table. The aliases are erased, so later requests do not list them.
@@ -140,6 +183,17 @@ pub struct SubjectErasure {
     /// The records that this request erased, for the audit.
     #[serde(skip)]
     pub ordered: Vec<RecordId>,
+}
+
+impl SubjectErasure {
+    /// Maximum length of `unreadable`.
+    const UNREADABLE_MAX: usize = 1_000;
+
+    /// Adds the ids of damaged records.
+    pub fn note_unreadable(&mut self, ids: &[RecordId]) {
+        self.unreadable.extend(ids.iter().map(ToString::to_string));
+        self.unreadable.truncate(Self::UNREADABLE_MAX);
+    }
 }
 
 /// The records of imports and merges that may name an erased subject.

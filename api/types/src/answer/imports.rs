@@ -16,6 +16,9 @@ pub struct NextImport {
     pub latest: Option<LatestImport>,
     /// The latest standing edition of each of the source's tables, the latest first.
     pub tables: Vec<TableHead>,
+    /// The latest edition of each table, if an operator has erased the claims of that edition.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub erased_tables: Vec<TableHead>,
     /// Whether the source has more tables than `tables` may list.
     pub has_more_tables: bool,
 }
@@ -132,6 +135,9 @@ pub struct ImportShare {
     pub is_finished: bool,
     /// The id of the retraction that undoes the share; null if it stands.
     pub undone_by: Option<String>,
+    /// Whether an operator has erased the share's claims.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_erased: bool,
     /// Null, unless the share was imported before format version 4.
     pub migrated: Option<MigratedShare>,
 }

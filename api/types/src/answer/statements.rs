@@ -92,6 +92,9 @@ pub struct ListedCell {
     /// that it lacks the cell.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub outside_table: bool,
+    /// With `table`: true if the table has never had the cell, and another table of the author has.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub other_table: bool,
     /// With `table`: the latest timestamp of the author's claims that name no edition.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]

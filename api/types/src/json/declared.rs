@@ -141,6 +141,8 @@ record_fields! {
     kept: BTreeSet<CellKey> = ascending(cell, ANY, CELLS), for TableEdition;
     lacking: BTreeSet<CellKey> = ascending(cell, ANY, CELLS), for TableEdition;
     ended: BTreeSet<CellKey> = ascending(cell, ANY, CELLS), for TableEdition;
+    replacing: () = marker("listed"), for TableEdition;
+    replaced: BTreeSet<CellKey> = ascending(cell, ANY, CELLS), for TableEdition;
     claim_ids: BTreeSet<RecordId> = ascending(id, ANY, IDS), for ImportedRecords;
     edition_ids: BTreeSet<RecordId> = ascending(id, ANY, IDS), for ImportedRecords;
 

@@ -238,6 +238,10 @@ impl RecordFields {
                 kept: self.kept.unwrap_or_default(),
                 lacking: self.lacking.unwrap_or_default(),
                 ended: self.ended.unwrap_or_default(),
+                replaced: match (self.replacing, self.replaced) {
+                    (None, Some(_)) => return Err(wrong("replacing", "`listed`, with `replaced`")),
+                    (replacing, replaced) => replacing.map(|()| replaced.unwrap_or_default()),
+                },
             },
         };
         if edition.is_well_formed() {

@@ -1,9 +1,10 @@
 //! Requests about stored records: to erase them, or to learn from them.
 
 use super::RequestBody;
-use crate::admin::{ErasureOrder, LearningMode, LearningOrder, SubjectErasureOrder};
+use crate::admin::{ErasureOrder, ErasureTarget, LearningMode, LearningOrder, SubjectErasureOrder};
 use crate::json::path::JsonPath;
 use crate::schema::Hex64;
+use model::erasure::ErasureNote;
 use model::record::Subject;
 use model::{InputRefusal, RecordId, RefusalCode};
 use serde::{Deserialize, Serialize};
@@ -40,17 +41,33 @@ impl RequestBody for ErasureRequest {
     }
 }
 
-/// Names the subject to erase.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+/// Says what to erase, with exactly one of `subject`, `prefix`, `import`, `notes` and `progress`.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SubjectErasureRequest {
     /// The subject to erase. Subjects below it are not affected.
-    #[schema(min_length = 1, examples("hr://team-a/ada"))]
-    pub subject: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(min_length = 1, nullable = false, examples("hr://team-a/ada"))]
+    pub subject: Option<String>,
     /// Further subjects to erase with it, such as those that a preview lists as `joined`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(max_items = 255)]
     pub also: Vec<String>,
+    /// Erases this subject and all below it: `hr://a` covers `hr://a/ada`, and not `hr://ab`. A
+    /// prefix that ends in `/`, `:` or `#` covers every subject that begins with it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(min_length = 1, nullable = false)]
+    pub prefix: Option<String>,
+    /// The id of an `import` record. The claims of all sources of its import are erased.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Hex64>, nullable = false)]
+    pub import: Option<String>,
+    /// The notes of an `export_erasures` line, which say what another cluster has erased.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
+    /// Erases nothing, and reports how far the earlier erasures have come.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub progress: bool,
     /// Only reports what would be erased.
     #[serde(default)]
     pub dry_run: bool,
@@ -62,16 +79,48 @@ pub struct SubjectErasureRequest {
 impl RequestBody for SubjectErasureRequest {
     type Checked = SubjectErasureOrder;
 
-    const EXPECTED: &[(&str, &str)] = &[("subject", "a subject"), ("also", "at most 255 subjects")];
+    const EXPECTED: &[(&str, &str)] = &[
+        (
+            "subject",
+            "a subject, or else one of `prefix`, `import`, `notes` and `progress`",
+        ),
+        ("also", "at most 255 subjects, with `subject`"),
+        ("prefix", "the prefix of the subjects"),
+        ("import", "64 lower-case hex digits"),
+        ("notes", "the notes of an export"),
+    ];
 
     fn check(self) -> Result<SubjectErasureOrder, InputRefusal> {
         if self.also.len() > ALSO_MAX {
             return Err(Self::refuse(RefusalCode::TooLarge, "also"));
         }
-        let first = subject("subject", self.subject);
-        let also = self.also.into_iter().map(|text| subject("also", text));
+        let mut targets = Vec::new();
+        if let Some(first) = self.subject {
+            let also = self.also.into_iter().map(|text| subject("also", text));
+            let subjects = [subject("subject", first)].into_iter().chain(also);
+            targets.push(ErasureTarget::Subjects(Result::from_iter(subjects)?));
+        } else if !self.also.is_empty() {
+            return Err(Self::refuse(RefusalCode::UnknownField, "also"));
+        }
+        if let Some(prefix) = self.prefix {
+            targets.push(ErasureTarget::Prefix(subject("prefix", prefix)?));
+        }
+        if let Some(id) = self.import {
+            let id = RecordId::from_hex(&id);
+            let id = id.ok_or_else(|| Self::refuse(RefusalCode::BadHex, "import"))?;
+            targets.push(ErasureTarget::Import(id));
+        }
+        if !self.notes.is_empty() {
+            let notes = Option::from_iter(self.notes.iter().map(|it| ErasureNote::parse(it)));
+            let notes = notes.ok_or_else(|| Self::refuse(RefusalCode::UnknownValue, "notes"))?;
+            targets.push(ErasureTarget::Notes(notes));
+        }
+        targets.extend(self.progress.then_some(ErasureTarget::Progress));
+        let Some(target) = targets.pop().filter(|_| targets.is_empty()) else {
+            return Err(Self::refuse(RefusalCode::MissingField, "subject"));
+        };
         Ok(SubjectErasureOrder {
-            subjects: Result::from_iter([first].into_iter().chain(also))?,
+            target,
             dry_run: self.dry_run,
             backups: self.backups,
         })

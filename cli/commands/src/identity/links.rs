@@ -296,7 +296,12 @@ impl<'a> KeyLinker<'a> {
             return Err(CommandFailure::Refused(why.to_owned()));
         }
         self.undo(&[KeyChange::Join])?;
-        self.must_be(self.key, None)
+        let key = self.must_be(self.key, None)?;
+        terminal::console::tell(
+            "if this key has imported files, the source lacks the cells that they changed: import \
+             the newest file of each table again",
+        );
+        Ok(key)
     }
 
     /// Takes back the key's request to join the identity, which has not admitted it.

@@ -21,8 +21,18 @@ use terminal::failure::CommandFailure;
 pub(crate) struct ClosingTerms {
     /// The cells to prune; `None` also if lines were refused.
     pub prune: Option<PruneScope>,
-    /// Whether the node accepted all changed claims.
+    /// Whether the node accepted all changed claims, or left them out as erased.
     pub were_all_taken: bool,
+    /// Whether it left any out.
+    pub has_left_out: bool,
+}
+
+/// Which of its cells an edition describes by its scope, and which by lists.
+#[derive(Clone, Copy)]
+struct EditionShape {
+    keeps_scope: bool,
+    pruning: PrunedCells,
+    lists_replaced: bool,
 }
 
 /// The subjects that an edition may speak about.
@@ -63,6 +73,11 @@ impl ComparedFile {
                 Some(PruneScope::All) => PrunedCells::Prefixes,
                 None => PrunedCells::Listed,
             };
+            // The first edition of a new source replaces nothing, and need not say so.
+            let lists_replaced = self.options.lists_replaced
+                && source.extent.is_compared
+                && self.end != ListingEnd::Refused
+                && terms.were_all_taken;
             let (share, beginning) = shares.begin(identity)?;
             beginning.into_iter().try_for_each(&mut send)?;
             let Some(import) = share.import else {
@@ -97,7 +112,14 @@ impl ComparedFile {
                     earliest: share.earliest,
                     part: 1,
                     parts: 1,
-                    lists: source.into_lists(keeps_scope, pruning, terms),
+                    lists: source.into_lists(
+                        EditionShape {
+                            keeps_scope,
+                            pruning,
+                            lists_replaced,
+                        },
+                        terms,
+                    ),
                 };
                 let parts = edition.into_parts().into_iter();
                 let lines = parts.map(|it| signed_line(it.into_opaque().into(), &share.key));
@@ -178,22 +200,18 @@ impl ComparedSource {
         !self.returning.is_empty() || (has_periods && !self.unchanged.is_empty())
     }
 
-    fn into_lists(
-        self,
-        keeps_scope: bool,
-        pruning: PrunedCells,
-        terms: ClosingTerms,
-    ) -> EditionLists {
+    fn into_lists(self, shape: EditionShape, terms: ClosingTerms) -> EditionLists {
         let mut lists = EditionLists {
             predicates: self.extent.predicates,
             periods: self.extent.periods,
             kept: self.returning.into_iter().collect(),
             lacking: BTreeSet::new(),
             ended: self.emptied.into_iter().collect(),
+            replaced: (shape.lists_replaced).then(|| self.replaced.into_iter().collect()),
         };
-        if !keeps_scope {
+        if !shape.keeps_scope {
             lists.kept.extend(self.unchanged);
-        } else if terms.were_all_taken {
+        } else if shape.lists_replaced || (terms.were_all_taken && !terms.has_left_out) {
             lists.lacking.extend(self.lacking);
         } else {
             // Where the node refused the new claim, the old one must not get the new date.
@@ -201,7 +219,7 @@ impl ComparedSource {
                 .lacking
                 .extend(self.lacking.into_iter().chain(self.changed));
         }
-        if terms.prune.is_some() && pruning == PrunedCells::Listed {
+        if terms.prune.is_some() && shape.pruning == PrunedCells::Listed {
             lists.ended.extend(self.dropped);
         }
         lists

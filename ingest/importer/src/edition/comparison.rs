@@ -72,7 +72,8 @@ pub(crate) enum ListingEnd {
 pub(super) struct ComparedSource {
     pub extent: SourceExtent,
     keeping: Keeping,
-    /// Whether only the cells of this table may be pruned: a merge retracts no claim of an import.
+    /// Whether the edition must list the cells that it prunes, since other tables have cells in its
+    /// scope.
     pub spares_other_tables: bool,
     /// The table's latest edition.
     pub follows: Option<EditionId>,
@@ -90,6 +91,8 @@ pub(super) struct ComparedSource {
     pub returning: Vec<CellKey>,
     /// The table's cells in which the file has new claims.
     pub changed: Vec<CellKey>,
+    /// The cells of any table in which the file's claims replace stored ones.
+    pub replaced: Vec<CellKey>,
     /// The table's cells within `extent` that the file lacks.
     pub lacking: Vec<CellKey>,
     /// The cells with claims that `--prune` drops.
@@ -126,6 +129,7 @@ impl FileEdition {
         stop: &StopRequest,
     ) -> Result<ComparedFile, CommandFailure> {
         let table = self.table(shares);
+        self.must_not_repeat_erased(&table, shares)?;
         self.cover_table(&table, shares);
         let terms = self.list_terms(shares);
         let early = self.early.and_then(|early| early.end(&terms));
@@ -502,6 +506,7 @@ impl ComparedFile {
             }
         } else if verdict.signs_any() {
             let is_new = !verdict.fates.contains(&HeldFate::Extending);
+            source.replaced.extend((is_new && replaces).then_some(key));
             source
                 .changed
                 .extend((is_new && !known.cell.outside_table).then_some(key));
@@ -533,7 +538,14 @@ impl ComparedFile {
         if is_in_extent && !known.cell.outside_table {
             source.lacking.push(cell.key());
         }
-        if known.cell.claims == 0 || (source.spares_other_tables && known.cell.outside_table) {
+        // A merge retracts no claim of an import.
+        let is_spared = self.options.is_merged && source.spares_other_tables;
+        if known.cell.claims == 0 || (is_spared && known.cell.outside_table) {
+            return Ok(false);
+        }
+        if known.cell.other_table && self.options.prune != Some(PruneScope::All) {
+            source.spares_other_tables |= is_in_extent;
+            self.summary.of_other_tables += u64::from(is_in_extent);
             return Ok(false);
         }
         if !is_in_extent && self.options.prune != Some(PruneScope::All) {
@@ -576,6 +588,7 @@ impl ComparedSource {
             unchanged: Vec::new(),
             returning: Vec::new(),
             changed: Vec::new(),
+            replaced: Vec::new(),
             lacking: Vec::new(),
             dropped: Vec::new(),
             emptied: Vec::new(),

@@ -14,6 +14,8 @@ pub(crate) struct DroppedSummary {
     /// Dropped cells of subjects that are still in the file.
     pub(crate) cells: Examples,
     pub(crate) claims: u64,
+    /// Number of cells in the file's scope that stay, because they belong to other tables.
+    pub(crate) of_other_tables: u64,
     /// Predicates and periods that the file lacks altogether, and whose claims stay.
     pub(crate) untouched: BTreeSet<String>,
 }
@@ -81,8 +83,12 @@ impl DroppedSummary {
                 names.join(", ")
             )
         });
+        let spared = (self.of_other_tables > 0 && is_pruned).then(|| {
+            let cells = counted(self.of_other_tables, "cell");
+            format!("not pruned, unless you give --prune=all: {cells} of the source's other tables")
+        });
         let dropped = [self.subjects.line("subject"), self.cells.line("cell")];
-        let notes = dropped.into_iter().chain([stay, untouched]);
+        let notes = dropped.into_iter().chain([stay, untouched, spared]);
         notes.flatten().collect()
     }
 }

@@ -65,6 +65,9 @@ pub(super) struct EditionOptions {
     pub dry_run: bool,
     /// Whether the file is part of a merge, which decides the table and its prefix.
     pub is_merged: bool,
+    pub allow_erased: bool,
+    /// Whether the cluster takes editions that list the cells which they replace.
+    pub lists_replaced: bool,
 }
 
 /// Collects a file's claims, for comparison with the node.
@@ -220,6 +223,26 @@ impl FileEdition {
         let best = alike.min_by_key(|(overlap, name)| (*name != new, Reverse(*overlap)));
         let guessed = || best.map_or(new, |(_, name)| name).to_owned();
         self.options.table.clone().unwrap_or_else(guessed)
+    }
+
+    /// Refuses the file if the latest import of its table was erased, or one with its contents.
+    fn must_not_repeat_erased(
+        &self,
+        table: &str,
+        shares: &ImportShares,
+    ) -> Result<(), CommandFailure> {
+        let erased = self.sources.iter().find_map(|(identity, extent)| {
+            let mut heads = shares.get(*identity)?.erased_tables.iter();
+            heads.find(|head| head.table == table || extent.is_that_of(head))
+        });
+        match erased.filter(|_| !self.options.allow_erased) {
+            Some(head) => Err(CommandFailure::Refused(harmless(&format!(
+                "an operator has erased the latest import of the table {}: make sure that this \
+                 file does not have the erased data, and add --allow-erased",
+                head.table
+            )))),
+            None => Ok(()),
+        }
     }
 
     /// Extends the comparison to all subjects of the table, if the user has named it. A file whose

@@ -4,6 +4,7 @@ use crate::derived::{Derived, DerivedValue};
 use crate::error::ContextError;
 use host::lock;
 use model::editions::{EditionLineage, KnownEdition, KnownPart};
+use model::erasure::{KeyStart, SourceNotes};
 use model::record::{Edition, Import, OpaqueKind as _, TableEdition};
 use model::{AgentId, RecordId, Stamp};
 use std::collections::BTreeMap;
@@ -42,9 +43,19 @@ pub(super) struct CachedSource {
 /// The editions of some of a source's records.
 #[derive(Clone, Debug)]
 struct EditionSubset {
-    /// Whether each record is among them, in the order of ids.
-    is_counted: Arc<[bool]>,
+    /// The standing of each record, in the order of ids.
+    standings: Arc<[RecordStanding]>,
     editions: Arc<AuthorEditions>,
+}
+
+/// How a read treats an import or an edition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum RecordStanding {
+    Counts,
+    /// Its key is blocked, or has left the source.
+    Barred,
+    /// It was accepted after the time of the read.
+    Later,
 }
 
 /// One source's editions, ready to be applied to its claims.
@@ -62,6 +73,7 @@ struct EditionRecords {
     /// The log position at which to resume reading each list.
     next: BTreeMap<ReferenceAnchor, LogPosition>,
     bytes: usize,
+    notes: SourceNotes,
 }
 
 #[derive(Clone, Debug)]
@@ -96,7 +108,7 @@ impl EditionCache {
             records.read_new(reader, keys)?;
             let stamps = records.by_id.values().map(|it| it.received_at);
             Ok(Arc::new(CachedSource {
-                all: Arc::new(records.editions(|_, _| true)),
+                all: Arc::new(records.editions(|_, _| RecordStanding::Counts)),
                 last_stamp: stamps.max().unwrap_or(Stamp::ZERO),
                 records,
                 last_subset: Mutex::default(),
@@ -113,21 +125,23 @@ impl DerivedValue for Arc<CachedSource> {
 }
 
 impl CachedSource {
-    /// The editions of the records that `counts` accepts, given their signers and their stamp.
-    pub(super) fn only(&self, counts: impl Fn(&[AgentId], Stamp) -> bool) -> Arc<AuthorEditions> {
+    /// The editions of the records as `judge` ranks them, given their signers and their stamp.
+    pub(super) fn only(
+        &self,
+        judge: impl Fn(&[AgentId], Stamp) -> RecordStanding,
+    ) -> Arc<AuthorEditions> {
         let records = self.records.by_id.values();
-        let is_counted: Arc<[bool]> =
-            (records.map(|it| counts(&it.signers, it.received_at))).collect();
-        if !is_counted.contains(&false) {
+        let standings: Arc<[_]> = (records.map(|it| judge(&it.signers, it.received_at))).collect();
+        if standings.iter().all(|it| *it == RecordStanding::Counts) {
             return Arc::clone(&self.all);
         }
         let last = lock(&self.last_subset).clone();
-        if let Some(same) = last.filter(|it| it.is_counted == is_counted) {
+        if let Some(same) = last.filter(|it| it.standings == standings) {
             return same.editions;
         }
-        let editions = Arc::new(self.records.editions(counts));
+        let editions = Arc::new(self.records.editions(judge));
         *lock(&self.last_subset) = Some(EditionSubset {
-            is_counted,
+            standings,
             editions: Arc::clone(&editions),
         });
         editions
@@ -137,13 +151,19 @@ impl CachedSource {
 impl EditionRecords {
     fn read_new(&mut self, reader: &StoreReader, keys: &[AgentId]) -> Result<(), ContextError> {
         let lists = [ALL_EDITIONS, ALL_IMPORTS, ALL_TABLE_EDITIONS];
-        for anchor in keys.iter().flat_map(|key| lists.map(|it| it.by_agent(key))) {
+        self.notes = reader.erasure_notes(|notes| notes.of_source(keys));
+        let own = keys.iter().flat_map(|key| lists.map(|it| it.by_agent(key)));
+        // Any node may have signed a stand-in.
+        for anchor in own.chain(self.notes.has_stand_ins().then_some(ALL_TABLE_EDITIONS)) {
             let from = self
                 .next
                 .get(&anchor)
                 .copied()
                 .unwrap_or(LogPosition::START);
-            let mut take = |record: StoredRecord| self.take(&record);
+            let mut take = |record: StoredRecord| match anchor == ALL_TABLE_EDITIONS {
+                true => self.take_stand_in(&record, keys),
+                false => self.take(&record),
+            };
             let visited = reader.visit_referring(
                 anchor,
                 ReferenceKind::Opaque,
@@ -180,31 +200,58 @@ impl EditionRecords {
             received_at: record.stamp(),
             body,
         };
+        self.insert(record, parsed);
+    }
+
+    /// Takes a record as a part by one of `keys`, if it stands in for one that was erased.
+    fn take_stand_in(&mut self, record: &StoredRecord, keys: &[AgentId]) {
+        let Some(start) = self.notes.stood_in_for(record.id()) else {
+            return;
+        };
+        let signer = keys.iter().find(|key| KeyStart::of(**key) == start);
+        if let Some((signer, part)) = signer.zip(record.view::<TableEdition>()) {
+            // Its timestamp says when the erased part was accepted.
+            let accepted = Stamp::new(part.timestamp.ms(), 0).unwrap_or(Stamp::MAX);
+            let parsed = EditionRecord {
+                signers: [*signer].into(),
+                received_at: record.stamp().min(accepted),
+                body: EditionBody::Part(Arc::new(part)),
+            };
+            self.insert(record, parsed);
+        }
+    }
+
+    fn insert(&mut self, record: &StoredRecord, parsed: EditionRecord) {
         if self.by_id.insert(record.id(), parsed).is_none() {
             self.bytes += record.opaque_bytes().map_or(0, <[u8]>::len);
         }
     }
 
-    fn editions(&self, counts: impl Fn(&[AgentId], Stamp) -> bool) -> AuthorEditions {
+    fn editions(&self, judge: impl Fn(&[AgentId], Stamp) -> RecordStanding) -> AuthorEditions {
         let mut confirming = Vec::new();
         let mut imports = Vec::new();
         let mut parts = Vec::new();
         for (&id, record) in &self.by_id {
+            let standing = judge(&record.signers, record.received_at);
+            let counts = standing == RecordStanding::Counts;
             match &record.body {
-                _ if !counts(&record.signers, record.received_at) => {}
-                EditionBody::Confirming(known) => confirming.push(Arc::clone(known)),
-                EditionBody::Import { sequence } => imports.push((id, *sequence)),
-                EditionBody::Part(part) => parts.push(KnownPart {
-                    id,
-                    received_at: record.received_at,
-                    part: Arc::clone(part),
-                }),
+                EditionBody::Confirming(known) if counts => confirming.push(Arc::clone(known)),
+                EditionBody::Import { sequence } if counts => imports.push((id, *sequence)),
+                EditionBody::Part(part) if standing != RecordStanding::Later => {
+                    parts.push(KnownPart {
+                        id,
+                        received_at: record.received_at,
+                        part: Arc::clone(part),
+                        counts,
+                    });
+                }
+                EditionBody::Confirming(_) | EditionBody::Import { .. } | EditionBody::Part(_) => {}
             }
         }
         confirming.sort_by_key(|it| (it.received_at, it.id));
         AuthorEditions {
             confirming,
-            lineage: EditionLineage::new(imports.into_iter(), parts),
+            lineage: EditionLineage::new(imports.into_iter(), parts, self.notes.clone()),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Applies the sources' editions, from this node's copy of the global partition, to their claims.
 
 use super::decisions::is_decision;
+use super::edition_cache::RecordStanding;
 use crate::curation::GlobalView;
 use crate::curation::curated::withdrawals;
 pub use crate::curation::edition_cache::{ALL_EDITIONS, ALL_TABLE_EDITIONS, AuthorEditions};
@@ -8,11 +9,12 @@ pub(crate) use crate::curation::edition_cache::{ALL_IMPORTS, EditionCache};
 use crate::error::ContextError;
 use model::basis::DecisionBasis;
 use model::editions::{
-    ConfirmableClaim, EditedQuestion, EditionEffects, EditionMark, KnownEdition, SourceClaim,
-    SourceEditions,
+    ClaimRole, ConfirmableClaim, EditedQuestion, EditionEffects, EditionId, EditionLineage,
+    EditionMark, KnownEdition, SourceClaim, SourceEditions, cell_of,
 };
-use model::lens::{AuthorStanding, LensFeature, StoredClaim};
-use model::record::{ArchivedAssertion, Subject};
+use model::erasure::ErasureNotes;
+use model::lens::{AuthorStanding, ExclusionReason, LensFeature, StoredClaim};
+use model::record::{ArchivedAssertion, CellKey, Subject};
 use model::{AgentId, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -42,17 +44,26 @@ impl EditionLookup {
     ) -> Result<(), ContextError> {
         let version = view.standing.lenses.version;
         let archives = || records.clone().filter_map(|it| Some(&it.assertion()?.body));
-        if version.has(LensFeature::TableEditions)
-            && (self.has_tables(view)? || archives().any(|it| EditionMark::of(it).is_some()))
-        {
+        let has_tables = version.has(LensFeature::TableEditions)
+            && (self.has_tables(view)? || archives().any(|it| EditionMark::of(it).is_some()));
+        if has_tables || view.reader.erasure_notes(ErasureNotes::has_sources) {
             let claims = question.claims.to_vec();
             for (author, mut own) in by_source(view.standing, &claims, archives()) {
-                self.with(view, author, |editions| {
-                    if !editions.lineage.has_no_editions() || own.iter().any(SourceClaim::is_marked)
-                    {
+                let known = self.of(view, author)?;
+                let lineage = &known.lineage;
+                if has_tables
+                    && (!lineage.has_no_editions() || own.iter().any(SourceClaim::is_marked))
+                {
+                    self.find_relied_on(view, author, &mut own)?;
+                    self.with(view, author, |editions| {
+                        editions.barred_cells = barred_cells(lineage, archives());
                         editions.apply(&mut own, question);
-                    }
-                })?;
+                    })?;
+                }
+                for ended in own.iter().filter(|it| it.is_ended_by(&lineage.notes)) {
+                    let exclusion = question.effects.excluded.entry(ended.parts().0.id);
+                    exclusion.or_insert(ExclusionReason::Dropped);
+                }
             }
             self.since = self.since.max(question.effects.since);
         }
@@ -80,6 +91,7 @@ impl EditionLookup {
         let result = read(&mut SourceEditions {
             lineage: &editions.lineage,
             withdrawal: &mut withdrawal,
+            barred_cells: Vec::new(),
         });
         failure.map_or(Ok(result), Err)
     }
@@ -93,12 +105,17 @@ impl EditionLookup {
         if let Some(known) = self.authors.get(&author) {
             return Ok(Arc::clone(known));
         }
-        let keys = Vec::from_iter(view.standing.identities.keys(author));
+        let identities = &view.standing.identities;
+        let keys = Vec::from_iter(
+            identities
+                .keys(author)
+                .chain(identities.former_keys(author)),
+        );
         let admission = &view.standing.admission;
         let may_be_barred = keys.len() > 1 || admission.bar::<AgentId>(&keys, Stamp::MAX).is_some();
         let cached = view.caches.editions.get(view.reader, &keys)?;
         let editions = match may_be_barred || cached.last_stamp > view.as_of {
-            true => cached.only(|signers, at| counts(view, signers, at)),
+            true => cached.only(|signers, at| standing_of(view, author, signers, at)),
             false => Arc::clone(&cached.all),
         };
         self.authors.insert(author, Arc::clone(&editions));
@@ -119,7 +136,10 @@ impl EditionLookup {
         if let Some(position) = found.damaged.first() {
             return Err(ContextError::Damaged(position.to_string()));
         }
-        let by = found.records.iter().map(StoredRecord::id).min();
+        let mut by = found.records.iter().map(StoredRecord::id).min();
+        if by.is_none() && view.reader.erasure_notes(ErasureNotes::has_sources) {
+            by = self.of(view, author)?.lineage.notes.undo_of(record);
+        }
         self.withdrawn.insert((record, author), by);
         Ok(by)
     }
@@ -183,6 +203,39 @@ impl EditionLookup {
         let found = view.caches.global.may_have(view.reader, list)?;
         self.lists.insert(list, found);
         Ok(found)
+    }
+
+    /// Finds the claims of undone imports that an importer from before format version 4 had
+    /// confirmed by then. Its file has them, and it did not sign them again.
+    fn find_relied_on(
+        &mut self,
+        view: GlobalView<'_>,
+        author: AgentId,
+        own: &mut [SourceClaim<'_>],
+    ) -> Result<(), ContextError> {
+        let editions = self.of(view, author)?;
+        if editions.confirming.is_empty() {
+            return Ok(());
+        }
+        let claims = own.to_vec();
+        for claim in ConfirmableClaim::all(claims.iter().map(SourceClaim::parts), |_| None) {
+            let Some(own) = own.iter_mut().find(|it| it.parts().0.id == claim.id) else {
+                continue;
+            };
+            let Some(import) = own.edition().and_then(|it| editions.lineage.import(it)) else {
+                continue;
+            };
+            let undo = self.undone_by(view, author, import)?;
+            let undo = undo.map(|id| view.caches.global.record(view.reader, id));
+            let undone_at = undo.transpose()?.flatten().map(|it| it.stamp());
+            let confirming = claim.confirming(&editions.confirming);
+            for known in confirming.filter(|it| Some(it.received_at) < undone_at) {
+                if self.is_in_force(view, author, known)? {
+                    own.rely_on();
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Applies the editions from before format version 4. Of two confirmations, the one with the
@@ -306,10 +359,35 @@ pub(crate) fn by_source<'a>(
     by_source
 }
 
-/// Whether a record that `signers` signed, and that was accepted `at` that time, counts.
-fn counts(view: GlobalView<'_>, signers: &[AgentId], at: Stamp) -> bool {
-    at <= view.as_of
-        && (view.standing.admission)
-            .bar::<AgentId>(signers, at)
-            .is_none()
+/// The cells in which the barred editions of a lineage have replaced claims, among those on a
+/// question.
+fn barred_cells<'a>(
+    lineage: &EditionLineage,
+    claims: impl Iterator<Item = &'a ArchivedAssertion>,
+) -> Vec<(CellKey, EditionId)> {
+    let replacing = |claim: &ArchivedAssertion| {
+        let mark = EditionMark::of(claim).filter(|it| it.role == ClaimRole::Replaces)?;
+        let signers = lineage.barred(mark.edition)?.authors.as_slice();
+        let mut authors = claim.authors.as_slice().iter().map(AgentId::from);
+        (authors.all(|it| signers.contains(&it))).then(|| (cell_of(claim).key(), mark.edition))
+    };
+    let claims = claims.take_while(|_| lineage.has_barred());
+    claims.filter_map(replacing).collect()
+}
+
+/// The standing of a record by `signers` that was accepted `at` that time, for the source `author`.
+fn standing_of(
+    view: GlobalView<'_>,
+    author: AgentId,
+    signers: &[AgentId],
+    at: Stamp,
+) -> RecordStanding {
+    let is_own = (view.standing.identities).share::<AgentId, AgentId>(signers, &[author]);
+    if at > view.as_of {
+        RecordStanding::Later
+    } else if is_own && (view.standing.admission.bar::<AgentId>(signers, at)).is_none() {
+        RecordStanding::Counts
+    } else {
+        RecordStanding::Barred
+    }
 }

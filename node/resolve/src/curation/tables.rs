@@ -7,7 +7,7 @@ use api_types::answer::TableHead;
 use model::AgentId;
 use model::editions::{EditionId, SourceEditions};
 use model::record::{EditionLists, Subject, TableEdition};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A table that has an edition in force.
 #[derive(Debug)]
@@ -39,6 +39,19 @@ pub fn tables_of(view: GlobalView<'_>, author: AgentId) -> Result<Vec<SourceTabl
         }
     }
     Ok(tables)
+}
+
+/// The latest edition of each table of `author`, if that edition's claims are erased. Its lists are
+/// those of [`SourceTable::head`].
+pub fn erased_tables_of(
+    view: GlobalView<'_>,
+    author: AgentId,
+) -> Result<Vec<SourceTable>, ContextError> {
+    let lineage = &EditionLookup::default().of(view, author)?.lineage;
+    let mut seen = BTreeSet::new();
+    let latest = lineage.editions().rev().filter(|it| seen.insert(&it.table));
+    let erased = latest.filter(|it| lineage.notes.erased.contains(&it.id()));
+    Ok(erased.map(SourceTable::of).collect())
 }
 
 /// The latest edition in force of the table whose name has this hash.

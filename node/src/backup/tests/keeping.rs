@@ -200,7 +200,7 @@ async fn records_that_moved_away_stay_for_the_retention_and_erased_ones_not_at_a
     append(&mut log, 1..13);
     let mut writer = start(folder.path(), &[], &log).await.unwrap();
     back_up_on(0, &mut writer, &log, HomeSet::all(), 12).await;
-    log.append(&[erased()[&RecordId([5; 32])]]).unwrap();
+    log.append(&[erased().ordered[&RecordId([5; 32])]]).unwrap();
     compact(&log, &mut |_, frame| {
         frame.record_id().is_none_or(|id| id.0[0] > 6)
     });

@@ -79,7 +79,10 @@ fn erased() -> Arc<ErasedFrames> {
         eraser: AgentId([2; 32]),
         erased_at: Timestamp::from_ms(3).unwrap(),
     };
-    Arc::new(ids.map(|id| (id, frame(id))).collect())
+    Arc::new(ErasedFrames {
+        ordered: ids.map(|id| (id, frame(id))).collect(),
+        store: None,
+    })
 }
 
 /// Restores each snapshot. Returns its record ids, and whether each is erased.

@@ -465,6 +465,7 @@ impl QuestionHistory {
                 periods: [name.to_owned()].into(),
                 kept,
                 lacking,
+                replaced: None,
                 ended,
             },
         };

@@ -8,6 +8,7 @@ use api_types::answer::{
     ImportList, ImportShare, LatestImport, ListedImport, MigratedShare, NextImport, TableHead,
 };
 use model::editions::EditionId;
+use model::erasure::{ErasureNote, ErasureRule, KeyStart};
 use model::identities::KeyState;
 use model::lens::LensFeature;
 use model::record::Subject;
@@ -15,7 +16,7 @@ use model::{AgentId, RecordId, Stamp};
 use resolve::curation::GlobalView;
 use resolve::curation::editions::EditionLookup;
 use resolve::curation::imports::{EndingKind, ImportRegister, KnownShare};
-use resolve::curation::tables::{SourceTable, tables_of};
+use resolve::curation::tables::{SourceTable, erased_tables_of, tables_of};
 use resolve::error::ContextError;
 use std::collections::BTreeSet;
 use std::ops::Bound;
@@ -86,8 +87,12 @@ pub(crate) async fn next_import(
             tables.retain(|it| within.contains_table(&it.head.prefixes));
             next.has_more_tables = tables.len() > NextImport::TABLES_MAX;
             tables.truncate(NextImport::TABLES_MAX);
-            next.tables = caches.imports.read(reader, |register| {
-                Ok(tables.iter().map(|it| table_head(it, register)).collect())
+            let mut erased = erased_tables_of(view, identity)?;
+            erased.retain(|it| within.contains_table(&it.head.prefixes));
+            erased.truncate(NextImport::TABLES_MAX);
+            [next.tables, next.erased_tables] = caches.imports.read(reader, |register| {
+                let heads = |of: &Vec<_>| of.iter().map(|it| table_head(it, register)).collect();
+                Ok([&tables, &erased].map(heads))
             })?;
         }
         Ok(next)
@@ -265,7 +270,11 @@ impl VisibleImports<'_> {
             }
         }
         if shown.migrated.is_none() {
-            shown.edition = Some(EditionId::of(id, share.import.sequence).to_string());
+            let edition = EditionId::of(id, share.import.sequence);
+            let signer = KeyStart::of(share.agent);
+            let rule = ErasureNote::Rule(ErasureRule::Import { signer, edition });
+            shown.is_erased = (self.view.reader).erasure_notes(|notes| notes.all().contains(&rule));
+            shown.edition = Some(edition.to_string());
         }
         Ok(shown)
     }

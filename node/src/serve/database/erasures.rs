@@ -3,9 +3,13 @@
 use super::SharedDatabase;
 use crate::erasure::subject::{homes_of, not_listed};
 use crate::feed::{ClusterSnapshot, SnapshotPlan};
+use ::cluster::placement::homes;
 use api::database::{BackupCopies, DatabaseErasures, DatabaseFuture, EraseError, ErasureReceipt};
-use api_types::admin::{ErasureOrder, FileCopies, SubjectErasure, SubjectErasureOrder};
-use model::{RecordId, Stamp};
+use api_types::admin::{
+    ErasureOrder, ErasureTarget, FileCopies, RelatedClaims, SubjectErasure, SubjectErasureOrder,
+    SubjectErasureStatus,
+};
+use model::{Home, RecordId, Stamp};
 use std::collections::BTreeSet;
 
 #[deny(clippy::missing_trait_methods)]
@@ -13,13 +17,16 @@ impl DatabaseErasures for SharedDatabase {
     fn erase(&self, id: RecordId) -> DatabaseFuture<'_, Result<ErasureReceipt, EraseError>> {
         Box::pin(async move {
             let erasures = &self.0.services.erasures;
-            Box::pin(erasures.note_erased_claim(id)).await?;
             Box::pin(erasures.erase_embeddings(id)).await?;
             let receipt = erasures.erase_everywhere(id).await?;
             // An embedding may have been stored between the two steps.
             Box::pin(erasures.erase_embeddings(id)).await?;
             Ok(receipt)
         })
+    }
+
+    fn erase_related(&self, id: RecordId) -> DatabaseFuture<'_, Result<RelatedClaims, EraseError>> {
+        Box::pin(self.0.services.erasures.erase_related(id))
     }
 
     fn erase_in_models(&self, id: RecordId) -> DatabaseFuture<'_, Result<usize, EraseError>> {
@@ -35,16 +42,30 @@ impl DatabaseErasures for SharedDatabase {
         order: SubjectErasureOrder,
     ) -> DatabaseFuture<'_, Result<SubjectErasure, EraseError>> {
         Box::pin(async move {
-            let plan = SnapshotPlan {
-                homes: homes_of(&order.subjects),
-                until: Stamp::MAX,
-                avoided: BTreeSet::new(),
-                is_ordered: false,
-            };
-            let records = ClusterSnapshot::open(self.0.services.clone(), plan).await;
-            let mut records = records.map_err(not_listed)?;
             let erasures = &self.0.services.erasures;
-            let mut erasure = erasures.erase_subject(&order, &mut records).await?;
+            let mut erasure = match &order.target {
+                ErasureTarget::Subjects(subjects) => {
+                    let mut records = self.records_in(homes_of(subjects)).await?;
+                    Box::pin(erasures.erase_subject(subjects, &order, &mut records)).await?
+                }
+                ErasureTarget::Prefix(prefix) => {
+                    let mut records = self.records_in(homes().collect()).await?;
+                    Box::pin(erasures.erase_prefix(prefix, &order, &mut records)).await?
+                }
+                ErasureTarget::Import(id) => {
+                    let mut records = self.records_in(homes().collect()).await?;
+                    Box::pin(erasures.erase_import(*id, &order, &mut records)).await?
+                }
+                ErasureTarget::Progress => erasures.progress(order.backups).await,
+                ErasureTarget::Notes(notes) => SubjectErasure {
+                    records: erasures.take_notes(notes, order.dry_run).await?,
+                    status: match order.dry_run {
+                        true => SubjectErasureStatus::Preview,
+                        false => SubjectErasureStatus::Erased,
+                    },
+                    ..SubjectErasure::default()
+                },
+            };
             let left_alone = self.0.backups.as_ref().filter(|_| !order.backups);
             erasure.in_backups_until_ms =
                 left_alone.map(|backups| erasures.backups_expire_ms(backups.keep_days));
@@ -66,5 +87,19 @@ impl DatabaseErasures for SharedDatabase {
             }
             Ok(copies)
         })
+    }
+}
+
+impl SharedDatabase {
+    /// Opens the records of these partitions, in any order.
+    async fn records_in(&self, homes: BTreeSet<Home>) -> Result<ClusterSnapshot, EraseError> {
+        let plan = SnapshotPlan {
+            homes,
+            until: Stamp::MAX,
+            avoided: BTreeSet::new(),
+            is_ordered: false,
+        };
+        let records = ClusterSnapshot::open(self.0.services.clone(), plan).await;
+        records.map_err(not_listed)
     }
 }

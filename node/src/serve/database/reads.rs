@@ -343,6 +343,10 @@ impl DatabaseReads for SharedDatabase {
             let records = ClusterSnapshot::open(self.0.services.clone(), plan).await?;
             Ok(ClusterExport {
                 records: Box::new(records),
+                erasures: (gatherer.node.store.reader()).erasure_notes(|notes| {
+                    let all = notes.all().iter();
+                    all.map(|note| note.for_other_cluster()).collect()
+                }),
                 may_be_incomplete: self.has_lost_records()
                     || gatherer.node.zone_silence().is_some(),
             })

@@ -353,8 +353,9 @@ impl<'a> NodeRestoration<'a> {
         let mut setup = setup.map_err(|error| cannot(&error))?;
         setup.settings.open_frames_max = u64::MAX;
         let (mut store, ..) = Store::open(setup).map_err(|error| cannot(&error))?;
-        if (control.rulings.iter()).any(|it| it.ruling.since() >= LIFELONG_SINCE) {
-            (store.raise_version(LIFELONG_SINCE.0)).map_err(|error| cannot(&error))?;
+        let version = control.rulings.iter().map(|it| it.ruling.since()).max();
+        if let Some(version) = version.filter(|it| *it >= LIFELONG_SINCE) {
+            (store.raise_version(version.0)).map_err(|error| cannot(&error))?;
         }
         Ok(store)
     }

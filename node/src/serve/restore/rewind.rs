@@ -5,16 +5,20 @@
 
 use crate::backup::{BackupPin, ControlCopy};
 use ::cluster::control::{
-    AuthorityRuling, ENROLMENT_ENTRIES, FormatVersion, LIFELONG_SINCE, TYPED_SINCE, TimedRuling,
+    AuthorityRuling, ENROLMENT_ENTRIES, FormatVersion, LIFELONG_SINCE, TimedRuling,
 };
 use model::{AgentId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Removes what was decided after `until`. `pins` are those of the backed-up cluster.
 pub(super) fn rewind(control: &mut ControlCopy, until: Stamp, pins: &[BackupPin]) {
-    let Some(version) = earlier_version(&control.rulings, until, pins) else {
+    let earlier = earlier_version(&control.rulings, until, pins);
+    let Some(version) = earlier.filter(|it| *it < LIFELONG_SINCE) else {
         // Enrolments belong with the access keys.
-        (control.rulings).retain(|ruled| ruled.ruling.is_bookkeeping() || ruled.at <= until);
+        control.rulings.retain(|TimedRuling { at, ruling }| {
+            (ruling.is_bookkeeping() || *at <= until)
+                && earlier.is_none_or(|it| ruling.since() <= it)
+        });
         return;
     };
     let mut enrolled = enrolments(&control.rulings);
@@ -28,17 +32,21 @@ pub(super) fn rewind(control: &mut ControlCopy, until: Stamp, pins: &[BackupPin]
 
 /// The format version that was active at `until`, if a later one is known to have followed.
 ///
-/// The ruling that activates version 4 may be stamped earlier than it was made, and earlier
-/// versions have no such ruling. The pin of an activation has the exact time.
+/// The ruling that activates a version may be stamped earlier than it was made, and those before
+/// version 4 have none. The pin of an activation has the exact time.
 fn earlier_version(
     rulings: &[TimedRuling],
     until: Stamp,
     pins: &[BackupPin],
 ) -> Option<FormatVersion> {
     let later_pins = pins.iter().filter(|pin| pin.at_ms >= until.ms());
-    let is_activation = |it: &&TimedRuling| it.ruling == AuthorityRuling::Activated(LIFELONG_SINCE);
-    let activation = rulings.iter().find(is_activation);
-    let by_ruling = activation.filter(|it| it.at > until).map(|_| TYPED_SINCE);
+    let later = rulings.iter().filter(|it| it.at > until);
+    let by_ruling = later.filter_map(|it| {
+        let AuthorityRuling::Activated(version) = it.ruling else {
+            return None;
+        };
+        Some(FormatVersion(version.0 - 1))
+    });
     let by_pins = later_pins.filter_map(BackupPin::format_version);
     by_pins.chain(by_ruling).min()
 }
@@ -68,7 +76,7 @@ fn admitted_agents(rulings: &[TimedRuling]) -> BTreeSet<AgentId> {
 
 #[test]
 fn a_restore_to_before_an_activation_has_the_earlier_format_and_keeps_the_enrolments() {
-    use ::cluster::control::KeyFamily;
+    use ::cluster::control::{KeyFamily, TYPED_SINCE};
     let [early, late] = [AgentId([1; 32]), AgentId([2; 32])];
     let family = KeyFamily([7; 8]);
     let rulings = [

@@ -6,10 +6,10 @@
 use super::RestoreFault;
 use super::download::DownloadedSegment;
 use crate::backup::reading::BackupReading;
-use crate::erasure::subject::subjects_of;
 use crate::settings::Settings;
 use model::acceptance::{KeyCache, accept_batch_with};
 use model::canonical::signatures_digest;
+use model::erasure::named_subjects;
 use model::{Envelope, ErasedRecord, Record, RecordId, Stamp, StoreRole};
 use node_world::World;
 use std::sync::Arc;
@@ -63,7 +63,9 @@ impl<'a> RestoredUnion<'a> {
         ordered: &[ErasedRecord],
         progress: &mut dyn FnMut(&str),
     ) -> Result<(), RestoreFault> {
-        let tombstones = Vec::from_iter(self.reading.survey.tombstones.values().copied());
+        let mut tombstones = Vec::from_iter(self.reading.survey.tombstones.values().copied());
+        // Short tombstones share a frame only within a partition.
+        tombstones.sort_by_key(|it| (it.home, it.stamp));
         for some in ordered.chunks(PAGE).chain(tombstones.chunks(PAGE)) {
             self.store.take_erasures(some)?;
         }
@@ -152,7 +154,8 @@ impl<'a> RestoredUnion<'a> {
     /// that erased the subject has no tombstones for the records that it lacked.
     fn erasure_of_subject(&self, envelope: &Envelope, stamp: Stamp) -> Option<&'a ErasedRecord> {
         let tombstones = Some(&self.reading.survey.tombstones).filter(|it| !it.is_empty())?;
-        let ids = subjects_of(envelope.body()).map(|it| RecordId::of_erased_subject(it.as_str()));
+        let ids =
+            named_subjects(envelope.body()).map(|it| RecordId::of_erased_subject(it.as_str()));
         ids.filter_map(|id| tombstones.get(&id))
             .find(|note| note.stamp > stamp)
     }

@@ -480,7 +480,7 @@ mod tests {
                     protocol_max: 9,
                     ..header
                 },
-                CallRefusal::WrongProtocol(1, 4),
+                CallRefusal::WrongProtocol(1, 5),
             ),
             (neighbour.header(Some(B)), CallRefusal::WrongCluster(HERE.0)),
             (fresh(A).header(Some(B)), CallRefusal::WrongCluster(HERE.0)),

@@ -5,6 +5,7 @@
 //! So no answer and no limit depends on how a node's claims happened to be grouped.
 
 mod pack;
+mod tombstones;
 mod unpack;
 
 pub(super) use pack::{PackedFrame, pack, plain};

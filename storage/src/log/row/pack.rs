@@ -1,6 +1,6 @@
 //! Groups frames into rows, and encodes these. The order of the frames never changes.
 
-use super::{CELLS_MAX, ROW_BYTES_MAX, TOMBSTONE_BYTES};
+use super::{CELLS_MAX, ROW_BYTES_MAX, TOMBSTONE_BYTES, tombstones};
 use crate::log::bytes::wide;
 use crate::log::frame::{ArchiveKind, FRAME_HEADER, Frame, RecordFrame, encode_row};
 use model::AgentId;
@@ -37,9 +37,9 @@ impl<'a> PackedFrame<'a> {
     /// Appends the frame to `buffer`; `at` is the position of the first of `frames`.
     pub(in crate::log) fn encode(&self, at: u32, buffer: &mut Vec<u8>) {
         match (&self.row, self.frames) {
-            (Some(payload), [Frame::Record(first), ..]) => encode_row(first, at, payload, buffer),
+            (Some(payload), [first, ..]) => encode_row(first, at, payload, buffer),
             (None, [frame]) => frame.encode(at, buffer),
-            _ => unreachable!("a row begins with a record, and other frames stand alone"),
+            _ => unreachable!("a row is not empty, and other frames stand alone"),
         }
     }
 }
@@ -50,10 +50,12 @@ pub(in crate::log) fn plain<'a>(frames: &'a [Frame<'a>]) -> Vec<PackedFrame<'a>>
 }
 
 /// Packs the claims among `frames` into rows of at most `bytes_max` bytes, wherever that is
-/// shorter. `gap(n)` is the distance between the positions of the frames `n - 1` and `n`.
+/// shorter, and the short tombstones too if the log `takes_tombstones`. `gap(n)` is the distance
+/// between the positions of the frames `n - 1` and `n`.
 pub(in crate::log) fn pack<'a>(
     frames: &'a [Frame<'a>],
     bytes_max: usize,
+    takes_tombstones: bool,
     gap: &dyn Fn(usize) -> u32,
 ) -> Vec<PackedFrame<'a>> {
     let mut packed = Vec::new();
@@ -70,6 +72,14 @@ pub(in crate::log) fn pack<'a>(
         };
         let claims = leading_claims(rest, bytes_max.min(ROW_BYTES_MAX));
         let row = as_row(&claims).or_else(|| as_row(claims.get(..1)?));
+        let row = row.or_else(|| {
+            let erased = takes_tombstones.then(|| tombstones::leading(rest, bytes_max))?;
+            let row = PackedFrame {
+                frames: rest.get(..erased.len())?,
+                row: Some(tombstones::payload(&erased, &gap)?),
+            };
+            Some(row)
+        });
         let next = row.unwrap_or_else(|| PackedFrame::plain(first));
         rest = rest.split_at(next.frames.len()).1;
         packed.push(next);

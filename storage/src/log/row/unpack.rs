@@ -1,14 +1,15 @@
 //! Decodes a frame on disk into the frames that readers see, and erases the cells of a row.
 
-use super::{CELLS_MAX, ERASED, ROW_BYTES_MAX, TOMBSTONE_BYTES};
+use super::{CELLS_MAX, ERASED, ROW_BYTES_MAX, TOMBSTONE_BYTES, tombstones};
 use crate::log::bytes::{array, u64_at};
+use crate::log::frame::CopiedErasures;
 use crate::log::frame::{
-    ArchiveKind, CheckedFrame, FRAME_HEADER, Frame, FrameError, ROW, RecordFrame, write_crc,
+    ArchiveKind, CheckedFrame, FRAME_HEADER, Frame, FrameError, ROW, RecordFrame, TOMBSTONES,
+    write_crc,
 };
 use model::row_template::RowTemplate;
 use model::varint;
 use model::{AgentId, Home, RecordId, Stamp, Timestamp};
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// The frames that one intact frame on disk stands for, each with the `at` of its position.
@@ -16,6 +17,7 @@ use std::ops::Range;
 pub(in crate::log) enum FrameContents<'a> {
     Plain { at: u32, frame: Frame<'a> },
     Row(StoredRow<'a>),
+    Tombstones(Vec<(u32, Frame<'static>)>),
 }
 
 /// A well-formed row.
@@ -45,6 +47,10 @@ struct StoredCell {
 impl<'a> FrameContents<'a> {
     /// Decodes `checked`. The archives of a row are restored only when they are asked for.
     pub(in crate::log) fn of(checked: CheckedFrame<'a>) -> Result<Self, FrameError> {
+        if checked.header.has_tombstones() {
+            let frames = tombstones::parse(checked);
+            return (frames.map(Self::Tombstones)).ok_or(FrameError::Payload(TOMBSTONES));
+        }
         if checked.header.is_row() {
             let row = StoredRow::parse(checked);
             return row.map(Self::Row).ok_or(FrameError::Payload(ROW));
@@ -62,6 +68,7 @@ impl<'a> FrameContents<'a> {
         match self {
             Self::Plain { at, frame } => (*at == wanted).then_some(*frame),
             Self::Row(row) => row.frame(row.cells.iter().find(|cell| cell.at == wanted)?, archive),
+            Self::Tombstones(frames) => frames.iter().find(|(at, _)| *at == wanted).map(|it| it.1),
         }
     }
 
@@ -69,6 +76,7 @@ impl<'a> FrameContents<'a> {
     pub(in crate::log) fn each(&self, mut visit: impl FnMut(u32, Frame<'_>)) {
         match self {
             Self::Plain { at, frame } => visit(*at, *frame),
+            Self::Tombstones(frames) => frames.iter().for_each(|(at, frame)| visit(*at, *frame)),
             Self::Row(row) => {
                 let mut archive = Vec::new();
                 for cell in &row.cells {
@@ -154,14 +162,16 @@ impl<'a> StoredRow<'a> {
 
     /// Returns a frame of the same length, in which the claims that `erased` lists are tombstones.
     /// The template goes with the last claim. Returns `None` if the row has no such claim.
-    pub(in crate::log) fn erasing(
-        &self,
-        erased: &BTreeMap<RecordId, Frame<'static>>,
-    ) -> Option<Vec<u8>> {
+    pub(in crate::log) fn erasing(&self, erased: &dyn CopiedErasures) -> Option<Vec<u8>> {
+        let mut archive = Vec::new();
         let mut copy = None;
         let mut has_claims = false;
         for cell in self.cells.iter().filter(|cell| !cell.is_erased) {
-            let Some(mut tombstone) = erased.get(&cell.id).and_then(encode_tombstone) else {
+            let Frame::Record(claim) = self.frame(cell, &mut archive)? else {
+                continue;
+            };
+            let erasure = erased.of_record(&claim);
+            let Some(mut tombstone) = erasure.as_ref().and_then(encode_tombstone) else {
                 has_claims = true;
                 continue;
             };

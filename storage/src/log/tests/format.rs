@@ -105,7 +105,8 @@ fn write_rows(disk: Arc<dyn Disk>, dir: &Path) {
     log.seal(Stamp::ZERO).unwrap();
     let third = dir.join(segment::file_name(3, 0));
     let mut bytes = fs::read(&third).unwrap();
-    assert!(erase_in_copy(&mut bytes, &[rows::erasure(4)].into()).unwrap());
+    let erased = BTreeMap::from([rows::erasure(4)]);
+    assert!(erase_in_copy(&mut bytes, &erased).unwrap());
     fs::write(third, bytes).unwrap();
 }
 

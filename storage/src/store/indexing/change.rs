@@ -23,7 +23,7 @@ use crate::store::error::ReadError;
 use crate::store::sums::set_sums::{SetChange, SetSums};
 use crate::stored::StoredRecord;
 use model::set::SetKey;
-use model::{Home, RecordId, Stamp};
+use model::{ErasedRecord, RecordId, Stamp};
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::MutexGuard;
@@ -159,7 +159,9 @@ impl<'a> IndexChanges<'a> {
                 self.set_element(known, &digest);
             }
             // Both copies of an erasure hold the signatures digest.
-            (Frame::Erased { signatures, .. }, entry) if entry.erased => {
+            (Frame::Erased { signatures, .. }, entry)
+                if entry.erased && entry.position <= position =>
+            {
                 self.set_element(known, signatures);
             }
             (Frame::Lost(lost), entry) if entry.position == lost.position => {
@@ -180,9 +182,9 @@ impl<'a> IndexChanges<'a> {
         match frame {
             Frame::Record(record) => self.note_record(position, length, record, filed),
             Frame::Stamp { id, stamp, .. } => self.note_stamp(id, *stamp, filed),
-            Frame::Erased {
-                id, home, stamp, ..
-            } => self.note_erased(position, length, (*id, *home, *stamp), filed),
+            Frame::Erased { .. } => frame.erasure().map_or(Ok(()), |tombstone| {
+                self.note_erased(position, length, &tombstone, filed)
+            }),
             Frame::Close { .. }
             | Frame::Ceiling { .. }
             | Frame::Seal { .. }
@@ -295,12 +297,19 @@ impl<'a> IndexChanges<'a> {
         &mut self,
         position: LogPosition,
         length: u32,
-        (id, home, stamp): (RecordId, Home, Stamp),
+        tombstone: &ErasedRecord,
         filed: bool,
     ) -> Result<(), ReadError> {
+        let ErasedRecord {
+            id, home, stamp, ..
+        } = *tombstone;
         let known = self.record(&id)?;
         let old = known.map(|known| known.entry);
         match old {
+            // A later short tombstone is written only to replace one on which the owners differed.
+            Some(old) if old.erased && tombstone.is_short() && old.position < position => {
+                self.counts.erased = self.counts.erased.saturating_sub(1);
+            }
             Some(old) if old.erased => return Ok(()),
             Some(old) => {
                 if filed {

@@ -206,6 +206,8 @@ impl IndexCheck<'_> {
         match frame {
             Frame::Record(record) => self.record(position, frame, record, seen),
             Frame::Erased { id, signatures, .. } => match self.id_entry(id)? {
+                // A short tombstone has taken the place of this one.
+                Some(entry) if entry.erased && entry.position > position => Ok(()),
                 Some(entry) if entry.erased => {
                     seen.counts.erased += u64::from(entry.position == position);
                     self.has_element(id, &entry, Some(signatures))

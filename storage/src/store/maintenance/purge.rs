@@ -29,12 +29,16 @@ impl StoreReader {
         Ok(!self.has_erased_bodies()? && self.shared.due_purge()?.is_none())
     }
 
-    /// Whether erased bodies are left in the log: compaction has yet to rewrite their segments.
+    /// Whether erased bodies may be left in the log: a sweep has yet to find them, or compaction to
+    /// rewrite their segments.
     ///
     /// # Errors
     ///
     /// Returns a [`ReadError`] if the index is unavailable.
     pub fn has_erased_bodies(&self) -> Result<bool, ReadError> {
+        if self.has_unswept_rules() {
+            return Ok(true);
+        }
         self.shared.index_with(IndexNeeds::Postings, |index, _| {
             let mut found = false;
             index.scan(&SegmentGarbage::prefix(), &[], &mut |_, value| {

@@ -51,6 +51,7 @@ impl SharedStore {
         writer.summary = IndexSummary::EMPTY;
         self.discard_index();
         self.sums().clear();
+        self.notes.forget_sweeps();
         if place.engine.has_folder() {
             let unused = folder::set_aside_all(&place.db_dir)
                 .map_err(failed("set the index folder aside"))?;
@@ -189,6 +190,7 @@ impl SharedStore {
                 }
                 ScanItem::Frame(position, frame) => {
                     frames += 1;
+                    frame.erasure().iter().for_each(|it| self.take_note(it));
                     failed = take(&mut changes, position, &frame).err();
                 }
                 ScanItem::Damage(damage) => {

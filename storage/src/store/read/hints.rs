@@ -153,6 +153,7 @@ impl StoreReader {
         };
         for ((home, id), entry) in entries {
             match self.shared.read_hint(&id, &entry)? {
+                Some(record) if self.shared.notes.hides(&record) => {}
                 Some(record) => page.hints.push(Hint { home, record }),
                 // The hint was delivered and compacted away since the scan.
                 None if self.shared.hint_entry(home, &id)? != Some(entry) => {}

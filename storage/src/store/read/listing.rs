@@ -232,9 +232,10 @@ impl StoreReader {
                 claims.push(record);
             }
         });
-        let checked = |(listed, claims): (ListedQuestion, Vec<_>)| {
+        let checked = |(listed, mut claims): (ListedQuestion, Vec<_>)| {
             let is_whole = listed.postings.is_some_and(|it| it.len() == claims.len())
                 && claims.iter().all(answers(&listed.question));
+            claims.retain(|claim| !self.shared.notes.hides(claim));
             (listed.question, is_whole.then_some(claims))
         };
         batch.into_iter().zip(claims).map(checked).collect()

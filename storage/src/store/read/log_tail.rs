@@ -201,6 +201,7 @@ impl SharedStore {
         let with_stamp = |stamp| {
             let stored = StoredRecord::new(record, stamp).ok_or(ReadError::Archive(position))?;
             match self.is_named_right(position, &stored) {
+                true if self.notes.hides(&stored) => Ok(None),
                 true => Ok(Some(StoreChange::Record(stored))),
                 false => Err(TailError::Lost),
             }

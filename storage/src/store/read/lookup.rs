@@ -51,7 +51,19 @@ impl SharedStore {
         self.index_with(IndexNeeds::Ids, |index, _| id_entry_in(index, id))
     }
 
-    pub(super) fn lookup(&self, id: &RecordId) -> Result<IdLookup, ReadError> {
+    /// Looks up an id. A record that a rule covers is erased, even before it is swept.
+    pub(crate) fn lookup(&self, id: &RecordId) -> Result<IdLookup, ReadError> {
+        let found = self.lookup_stored(id)?;
+        if let IdLookup::Found(record) = &found
+            && let Some(tombstone) = self.notes.unswept_tombstone(record)
+        {
+            return Ok(IdLookup::Erased(tombstone));
+        }
+        Ok(found)
+    }
+
+    /// Looks up what the log holds for an id.
+    pub(crate) fn lookup_stored(&self, id: &RecordId) -> Result<IdLookup, ReadError> {
         match self.id_entry(id)? {
             None => Ok(IdLookup::Absent),
             Some(entry) => self.lookup_at(id, &entry),
@@ -78,7 +90,11 @@ impl SharedStore {
 
     /// Reads the frame that `entry` points to. Returns `None` if it is gone or holds something
     /// else.
-    fn read_entry(&self, id: &RecordId, entry: &IdEntry) -> Result<Option<IdLookup>, ReadError> {
+    pub(super) fn read_entry(
+        &self,
+        id: &RecordId,
+        entry: &IdEntry,
+    ) -> Result<Option<IdLookup>, ReadError> {
         let position = entry.position;
         let owned = match self.log.read(position, entry.length) {
             Err(log::FrameReadError::Gone(_)) => return Ok(None),
@@ -135,7 +151,7 @@ impl SharedStore {
             {
                 StoredRecord::new(record, entry.stamp)
                     .ok_or(ReadError::Archive(position))
-                    .map(Some)
+                    .map(|record| Some(record).filter(|it| !self.notes.hides(it)))
             }
             _ => Ok(None),
         }

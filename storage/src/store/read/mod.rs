@@ -2,6 +2,7 @@
 //!
 //! Nothing here writes to the log or waits for a sync. [`reader::StoreReader`] is the handle.
 
+mod erased;
 mod fair_share;
 pub(super) mod hints;
 pub(super) mod last_words;

@@ -77,7 +77,7 @@ fn in_log_order(mut found: Vec<KeyedPosting>) -> Vec<KeyedPosting> {
 pub(super) enum FiledPosting {
     Record(StoredRecord),
     Damaged(LogPosition),
-    /// The posting is stale: its record was rewritten and is now indexed elsewhere.
+    /// The posting is stale: its record is now indexed elsewhere, or a rule has erased it.
     Nothing,
     /// The record was moved or erased concurrently.
     Changed,
@@ -520,6 +520,7 @@ impl StoreReader {
                     FiledPosting::Nothing
                 })
             }
+            Ok(record) if self.shared.notes.hides(&record) => Ok(FiledPosting::Nothing),
             Ok(record) if fits(&record) => Ok(FiledPosting::Record(record)),
             Err(ReadError::Log(log::FrameReadError::Damaged(position))) => {
                 Ok(FiledPosting::Damaged(position))

@@ -7,13 +7,12 @@ use crate::store::entries::dropped_home::STEP;
 use crate::store::entries::element::{HomeElement, behind, from_stamp, page, scan};
 use crate::store::entries::id::id_entry_in;
 use crate::store::error::ReadError;
-use crate::store::read::lookup::IdLookup;
 use crate::store::read::reader::StoreReader;
 use crate::store::shared::state::{IndexNeeds, SharedStore};
 use crate::store::sums::hourly_sums::hour_of;
 use crate::store::sums::set_sums::CutoffSum;
 use model::set::SetSum;
-use model::{ErasedRecord, Home, RecordId, Stamp};
+use model::{Home, RecordId, Stamp};
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
@@ -108,29 +107,6 @@ impl StoreReader {
     /// Fails in the same cases as [`StoreReader::root`].
     pub fn holds_records(&self, home: Home) -> Result<bool, ReadError> {
         self.shared.holds_records(home)
-    }
-
-    /// The tombstones of a partition's erased records. Scans all its elements.
-    ///
-    /// # Errors
-    ///
-    /// Returns a [`ReadError`] if the index or the log is unavailable.
-    pub fn erased_in(&self, home: Home) -> Result<Vec<ErasedRecord>, ReadError> {
-        const PAGE: usize = 1_024;
-        let mut erased = Vec::new();
-        let mut after = None;
-        loop {
-            let page = self.elements(home, after, Stamp::MAX, PAGE)?;
-            for element in page.iter().filter(|element| element.erased) {
-                if let IdLookup::Erased(remains) = self.get(&element.id)? {
-                    erased.push(remains);
-                }
-            }
-            match page.last().filter(|_| page.len() == PAGE) {
-                Some(last) => after = Some((last.stamp, last.id)),
-                None => return Ok(erased),
-            }
-        }
     }
 }
 

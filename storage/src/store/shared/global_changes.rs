@@ -53,6 +53,13 @@ impl GlobalChanges {
         self.applied = self.begun;
     }
 
+    /// Notes a change that may concern any record, between two batches.
+    pub(super) fn forget(&mut self) {
+        self.begun += 1;
+        self.last_removal = self.begun;
+        self.finish();
+    }
+
     /// Returns ascending, disjoint spans that hold every element that changed after `batch`. `None`
     /// if a record has been removed since.
     pub(crate) fn after(&self, batch: u64) -> Option<Vec<RangeInclusive<Stamp>>> {

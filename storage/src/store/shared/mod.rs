@@ -7,6 +7,7 @@ mod claim_arrivals;
 mod fresh_records;
 mod global_changes;
 pub(super) mod index_state_file;
+pub(crate) mod notes;
 mod read_timestamp;
 pub(super) mod settings;
 pub(super) mod state;

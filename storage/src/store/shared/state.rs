@@ -12,6 +12,7 @@ use super::check_progress::CheckProgress;
 use super::claim_arrivals::ClaimArrivals;
 use super::fresh_records::FreshRecords;
 use super::index_state_file::{IndexCondition, IndexNote};
+use super::notes::StoreNotes;
 use super::read_timestamp::ReadTimestamp;
 use super::settings::StoreSettings;
 use super::verified_ids::NamedRecords;
@@ -27,8 +28,9 @@ use crate::store::error::{ReadError, RebuildProgress, StoreError};
 use crate::store::sums::set_sums::SetSums;
 use crate::stored::StoredRecord;
 use model::clock::HybridClock;
+use model::erasure::ErasureNote;
 use model::set::SetKey;
-use model::{Home, Stamp};
+use model::{ErasedRecord, Home, Stamp};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -164,6 +166,8 @@ pub(crate) struct SharedStore {
     pub(crate) watches: WatchList,
     /// How late each question can have received a claim.
     pub(crate) arrivals: ClaimArrivals,
+    /// What the store remembers of erasures. No other lock is taken under its own.
+    pub(crate) notes: StoreNotes,
 }
 
 impl IndexWriter {
@@ -241,7 +245,21 @@ impl SharedStore {
             fresh: FreshRecords::default(),
             mended: Mutex::default(),
             watches: WatchList::default(),
+            notes: StoreNotes::default(),
         }
+    }
+
+    /// Takes the note that a tombstone of this store holds, if it holds one. The caller has the
+    /// writer lock.
+    pub(crate) fn take_note(&self, tombstone: &ErasedRecord) {
+        let Some(note) = self.notes.add(tombstone) else {
+            return;
+        };
+        if let ErasureNote::Rule(rule) = note {
+            // A clock that lags must not give a new record a stamp that the rule covers.
+            self.clock().raise(rule.until().unwrap_or_default());
+        }
+        self.watches.global().forget();
     }
 
     /// Takes the writer lock, which is required to change the index.

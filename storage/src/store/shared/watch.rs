@@ -25,12 +25,15 @@ pub struct ReadWatch {
     inherited: Mutex<Vec<Arc<Self>>>,
     /// The index generation when the watch was created.
     index: u64,
+    /// The number of notes of erasures at that time, each of which may change any result.
+    notes: u64,
 }
 
 impl ReadWatch {
     pub(crate) fn new(shared: Arc<SharedStore>) -> Self {
         Self {
             index: shared.generation(),
+            notes: shared.notes.changes(),
             shared,
             state: Arc::default(),
             prefixes: Mutex::default(),
@@ -94,6 +97,7 @@ impl ReadWatch {
     fn is_at_most(&self, state: u8) -> bool {
         self.state.load(Ordering::Acquire) <= state
             && self.index == self.shared.generation()
+            && self.notes == self.shared.notes.changes()
             && self.inherited().iter().all(|other| other.is_at_most(state))
     }
 }

@@ -23,5 +23,6 @@ mod rows;
 mod sets;
 mod space;
 mod stamps;
+mod sweep;
 mod watch;
 mod world;

@@ -118,5 +118,8 @@ fn a_former_owner_purges_though_it_knows_the_record_no_more() {
     };
     appender.carry_out_erasures(&[(order, false)]).unwrap();
     purge(&appender, &reader);
-    assert_eq!(reader.erased_in(home).unwrap(), [order]);
+    assert_eq!(
+        reader.get(&order.id).unwrap(),
+        crate::store::IdLookup::Erased(order)
+    );
 }

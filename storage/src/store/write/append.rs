@@ -6,6 +6,7 @@
 
 use super::merge_terms::MergeTerms;
 use super::plan::{MergePlan, RecordVerdict};
+use super::sweep::Sweep;
 use crate::log::{Frame, LogError, LogWriter, SpareJob};
 use crate::store::entries::summary::IndexSummary;
 use crate::store::error::{AppendError, ReadError, StoreError};
@@ -15,7 +16,8 @@ use crate::store::maintenance::tasks::StoreMaintenance;
 use crate::store::read::reader::StoreReader;
 use crate::store::shared::state::{IndexWriter, SharedStore, StoreState};
 use model::clock::{ClockError, HybridClock};
-use model::{Record, RecordId, Stamp, StoreRole};
+use model::erasure::CoveredRecord;
+use model::{ErasedRecord, Record, RecordId, Stamp, StoreRole};
 use std::collections::BTreeSet;
 use std::sync::{Arc, MutexGuard};
 
@@ -43,11 +45,13 @@ pub enum AppendOutcome {
 pub struct StoreWriter {
     log: LogWriter,
     shared: Arc<SharedStore>,
+    pub(super) sweep: Option<Sweep>,
 }
 
 impl StoreWriter {
     pub(crate) fn new(log: LogWriter, shared: Arc<SharedStore>) -> Self {
-        Self { log, shared }
+        let sweep = None;
+        Self { log, shared, sweep }
     }
 
     /// Stamps and stores the records that are new. `wall_ms` is milliseconds since the Unix epoch.
@@ -74,7 +78,10 @@ impl StoreWriter {
         let terms = MergeTerms::new(shared.closed());
         let verdicts = records
             .iter()
-            .map(|record| plan.admit(&shared, (record, None), StoreRole::Owned, terms));
+            .map(|record| match shared.rule_for(record, Stamp::MAX) {
+                Some(_) => Ok(RecordVerdict::Erased),
+                None => plan.admit(&shared, (record, None), StoreRole::Owned, terms),
+            });
         let verdicts = verdicts.collect::<Result<Vec<_>, _>>()?;
         if !plan.is_empty() {
             let ceiling = self.stamp(&mut plan, wall_ms)?;
@@ -239,6 +246,8 @@ impl StoreWriter {
             }
         };
         let end = self.log.end();
+        let tombstones = frames.iter().filter_map(Frame::erasure);
+        tombstones.for_each(|it| shared.take_note(&it));
         let changes_nothing_stored = |frame: &Frame<'_>| {
             matches!(frame, Frame::Record(record) if unknown.contains(&record.id))
                 || matches!(frame, Frame::Ceiling { .. } | Frame::Close { .. })
@@ -304,6 +313,12 @@ impl StoreWriter {
 }
 
 impl SharedStore {
+    /// The tombstone of the rule that covers a record which arrives with `stamp`, if there is one.
+    pub(super) fn rule_for(&self, record: &Record, stamp: Stamp) -> Option<ErasedRecord> {
+        let parts = CoveredRecord::Body(record.body());
+        self.notes.known().rule_for(parts, stamp).copied()
+    }
+
     pub(super) fn must_be_ready(&self) -> Result<(), AppendError> {
         match self.state() {
             StoreState::Ready => Ok(()),

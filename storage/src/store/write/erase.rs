@@ -14,6 +14,7 @@ use crate::store::error::{AppendError, EraseError, ReadError};
 use crate::store::read::lookup::IdLookup;
 use crate::store::shared::state::{IndexWriter, SharedStore};
 use crate::stored::StoredRecord;
+use model::erasure::ErasureNote;
 use model::{AgentId, ErasedRecord, Home, RecordId, Stamp, Timestamp};
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -174,8 +175,10 @@ impl StoreWriter {
         let shared = Arc::clone(self.shared());
         let mut writer = shared.writer();
         shared.must_be_ready()?;
-        let mut frames = Vec::with_capacity(erasures.len());
-        for erasure in erasures {
+        let (short, others): (Vec<_>, Vec<_>) =
+            erasures.iter().copied().partition(ErasedRecord::is_short);
+        let mut frames = Vec::with_capacity(others.len());
+        for erasure in &others {
             if !matches!(
                 shared
                     .lookup_left(&erasure.id)
@@ -189,7 +192,34 @@ impl StoreWriter {
         for _ in 0..if frames.is_empty() { 0 } else { 2 } {
             self.write(&mut writer, &frames, &BTreeSet::new())?;
         }
-        Ok(())
+        self.take_short(&mut writer, &short)
+    }
+
+    /// Stores short tombstones from other stores. One erases a stored record only if a rule covers
+    /// that record at the tombstone's stamp.
+    ///
+    /// Two owners may have swept a record before they agreed on its stamp and signatures. Both then
+    /// keep the tombstone with the smaller stamp and leaf.
+    pub(super) fn take_short(
+        &mut self,
+        writer: &mut IndexWriter,
+        tombstones: &[ErasedRecord],
+    ) -> Result<(), AppendError> {
+        let shared = Arc::clone(self.shared());
+        let rank = |it: &ErasedRecord| (it.stamp, it.leaf());
+        let mut seen = BTreeSet::new();
+        let mut new = Vec::new();
+        for tombstone in tombstones.iter().filter(|it| seen.insert(it.id)) {
+            let is_new = match (shared.lookup_left(&tombstone.id)).map_err(AppendError::Index)? {
+                IdLookup::Absent | IdLookup::Damaged(_) => true,
+                IdLookup::Found(record) => shared.notes.covers(&record.with_stamp(tombstone.stamp)),
+                IdLookup::Erased(known) => {
+                    ErasureNote::of(&known).is_none() && rank(tombstone) < rank(&known)
+                }
+            };
+            new.extend(is_new.then_some(*tombstone));
+        }
+        self.write_short(writer, &new)
     }
 
     /// Seals the open segment if it holds a body of `id`, since only sealed segments can be
@@ -275,12 +305,10 @@ impl SharedStore {
     }
 
     /// The record in a frame that is not needed any more; `None` if the frame is damaged or gone.
-    fn read_retired(
+    pub(super) fn read_retired(
         &self,
-        id: &RecordId,
         position: LogPosition,
-        length: u32,
-        stamp: Stamp,
+        RetiredHint { stamp, length, .. }: RetiredHint,
     ) -> Result<Option<StoredRecord>, ReadError> {
         let owned = match self.log.read(position, length) {
             Err(log::FrameReadError::Damaged(_) | log::FrameReadError::Gone(_)) => return Ok(None),
@@ -289,7 +317,7 @@ impl SharedStore {
         let (Frame::Hint(record) | Frame::Record(record)) = owned.frame() else {
             return Ok(None);
         };
-        Ok(StoredRecord::new(&record, stamp).filter(|record| record.id() == *id))
+        Ok(StoredRecord::new(&record, stamp))
     }
 
     /// Returns the tombstone metadata for a record that exists only as a hint, a delivered hint or
@@ -321,21 +349,19 @@ impl SharedStore {
             .into_iter()
             .rev()
             .find_map(|(position, retired)| Some((position, retired?)));
-        let Some((
-            position,
-            RetiredHint {
-                home,
-                stamp,
-                length,
-            },
-        )) = kept.or(retired)
-        else {
+        let Some((position, retired)) = kept.or(retired) else {
             return Err(EraseError::NotFound);
         };
+        let RetiredHint {
+            home,
+            stamp,
+            length,
+        } = retired;
+        let read = self.read_retired(position, retired);
         Ok(
-            match self
-                .read_retired(id, position, length, stamp)
+            match read
                 .map_err(AppendError::Index)?
+                .filter(|it| it.id() == *id)
             {
                 Some(record) => ErasedRemains::of(&record),
                 None => {

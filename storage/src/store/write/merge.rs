@@ -10,8 +10,9 @@ use super::plan::{MergePlan, RecordVerdict};
 use crate::log::Frame;
 use crate::store::error::AppendError;
 use crate::stored::RecordArchive;
+use model::canonical::signatures_digest;
 use model::clock::ClockError;
-use model::{Home, Record, RecordId, Stamp, StoreRole};
+use model::{ErasedRecord, Home, Record, RecordId, Stamp, StoreRole};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -79,6 +80,7 @@ impl StoreWriter {
         shared.close_what_was(wall_ms);
         let mut plan = MergePlan::new(self.frame_bytes_max());
         let mut verdicts = Vec::with_capacity(entries.len());
+        let mut tombstones = Vec::new();
         for IncomingRecord {
             record,
             archive,
@@ -97,6 +99,12 @@ impl StoreWriter {
             let terms = MergeTerms::of(*stamp, *role, *source, shared.closed());
             verdicts.push(if is_ahead {
                 None
+            } else if let Some(rule) = shared.rule_for(record, *stamp) {
+                // Another owner has the record in its set, so this one needs the tombstone.
+                if *role == StoreRole::Owned && matches!(source, RecordSource::Owner { .. }) {
+                    tombstones.push(tombstone_of(record, *stamp, &rule));
+                }
+                Some(RecordVerdict::Erased)
             } else {
                 Some(plan.admit(&shared, (record, archive.as_ref()), *role, terms)?)
             });
@@ -114,6 +122,7 @@ impl StoreWriter {
                 .for_each(|ceiling| shared.clock().reserved(ceiling));
             shared.publish_stamp(shared.clock().last());
         }
+        self.take_short(&mut writer, &tombstones)?;
         Ok(verdicts
             .into_iter()
             .map(|verdict| answer(&plan, verdict))
@@ -186,6 +195,17 @@ impl StoreWriter {
         );
         Ok(ceiling)
     }
+}
+
+fn tombstone_of(record: &Record, stamp: Stamp, rule: &ErasedRecord) -> ErasedRecord {
+    let tombstone = ErasedRecord {
+        id: record.id(),
+        home: record.home(),
+        stamp,
+        signatures: signatures_digest(record.envelope().signatures()),
+        ..*rule
+    };
+    tombstone.shortened()
 }
 
 fn answer(plan: &MergePlan, verdict: Option<RecordVerdict>) -> MergeOutcome {

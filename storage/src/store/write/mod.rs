@@ -11,3 +11,4 @@ pub(super) mod merge_terms;
 mod plan;
 mod raise_version;
 pub(super) mod stamper;
+pub(crate) mod sweep;

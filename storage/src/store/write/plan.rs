@@ -331,6 +331,7 @@ impl SharedStore {
         }
         let stamp = entry.stamp;
         Ok(match self.lookup_at(id, &entry) {
+            Ok(IdLookup::Found(record)) if self.notes.hides(&record) => KnownId::Erased,
             Ok(IdLookup::Found(record)) => KnownId::Sound {
                 stamp,
                 signatures: record.signatures(),

@@ -2,7 +2,7 @@
 //! and files outside the database.
 
 use crate::local::target::NodeTarget;
-use api_types::admin::{HistoryMentions, SubjectErasure};
+use api_types::admin::{HistoryMentions, RelatedClaims, SubjectErasure};
 use serde_json::Value;
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader};
@@ -92,12 +92,26 @@ pub(super) fn history_note(mentions: &HistoryMentions, more_flags: &str) -> Opti
     (count > 0).then(|| {
         format!(
             "The history of imports keeps {} with a similar name, and no values:\n  {}\nTo erase \
-             one: stemedb record erase ID --yes{more_flags}\nWithout a table_edition, the rows \
-             that it pruned can return: import its table again with --prune.",
+             one: stemedb record erase ID --yes{more_flags}",
             counted(count, "record"),
             lines.join("\n  ")
         )
     })
+}
+
+/// Names the other claims that have the value of an erased one.
+pub(super) fn same_value_notes(related: &RelatedClaims) -> Vec<String> {
+    let note = |ids: &[String], fate: &str| {
+        let count = counted(ids.len() as u64, "other claim");
+        let list = String::from_iter(ids.iter().map(|id| format!("\n  {}", harmless(id))));
+        (!ids.is_empty()).then(|| format!("{fate} {count} with the same value:{list}"))
+    };
+    let erased = note(
+        &related.also_erased,
+        "also erased, as copies by other imports:",
+    );
+    let staying = note(&related.same_value, "NOT erased:");
+    erased.into_iter().chain(staying).collect()
 }
 
 /// Says what else may still name the subjects. `history` lists the files that are known to.

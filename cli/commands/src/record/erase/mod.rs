@@ -1,14 +1,17 @@
-//! `stemedb record erase`: erases a record, or all records about a subject, and waits until the
+//! `stemedb record erase`: erases a record, a subject, a prefix or an import, and waits until the
 //! data is purged from every node's files.
 
+mod bulk;
 mod leftovers;
 
 use crate::local::target::NodeTarget;
 use crate::restore::time;
 use api_types::admin::{
-    RecordErasure, ReportedFinding, StatusReport, SubjectErasure, SubjectErasureStatus,
+    RecordErasure, RelatedClaims, ReportedFinding, StatusReport, SubjectErasure,
+    SubjectErasureStatus,
 };
 use api_types::request::{ErasureRequest, SubjectErasureRequest};
+use bulk::BulkTarget;
 use comfy_table::{Cell, CellAlignment};
 use model::RecordId;
 use serde_json::{Value, json};
@@ -27,8 +30,12 @@ const PAUSE_MIN: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// JSON fields that describe the erased records. They are kept from the first erasure response,
 /// because later polls no longer find those records.
-const FOUND: [&str; 9] = [
+const FOUND: [&str; 13] = [
     "records",
+    "has_more_records",
+    "ends_unchanged_cells",
+    "also_erased",
+    "same_value",
     "kinds",
     "predicates",
     "ids",
@@ -38,23 +45,33 @@ const FOUND: [&str; 9] = [
     "also_aliased",
     "also_aliased_unlisted",
 ];
+/// The last line of a preview.
+const NOTHING_ERASED: &str = "Nothing was erased. To erase these records permanently, use --yes.";
 /// The notice on backups that `--backups` cannot rewrite.
 const NOT_REWRITTEN: &str = "not rewritten: backups of a cluster that this one was restored from, \
                              backups in a location that their node no longer uses, and lost \
                              records that only backups still have";
 
-/// Permanently removes the body of a record, or of all records about a subject.
+/// Permanently removes a record, or all records about a subject, under a prefix or of an import.
 #[derive(Clone, Debug, clap::Args)]
 pub struct EraseCommand {
     /// The id of the record
-    #[arg(value_name = "ID", value_parser = record_id, required_unless_present = "subject")]
+    #[arg(value_name = "ID", value_parser = record_id)]
+    #[arg(required_unless_present_any = ["subject", "prefix", "import"])]
     pub id: Option<RecordId>,
     /// Erases all claims, votes, retractions, gold standards and aliases about this subject;
     /// repeatable. Without --yes, shows what they are
     #[arg(long, value_name = "SUBJECT", conflicts_with_all = ["id", "no_wait"])]
     pub subject: Vec<String>,
+    /// Erases this subject and all below it, however many. Without --yes, counts their records
+    #[arg(long, value_name = "PREFIX", conflicts_with_all = ["id", "subject"])]
+    pub prefix: Option<String>,
+    /// Erases all claims that this import signed; `import --history` has the names. Without --yes,
+    /// counts them
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["id", "subject", "prefix"])]
+    pub import: Option<String>,
     /// Erases the subject's whole row: also the subjects that aliases join to it
-    #[arg(long, conflicts_with = "id")]
+    #[arg(long, conflicts_with_all = ["id", "prefix", "import"])]
     pub joined: bool,
     /// Only shows what would be erased, even with --yes
     #[arg(long, conflicts_with = "id")]
@@ -84,6 +101,13 @@ impl EraseCommand {
         target: &NodeTarget,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
+        if let Some(prefix) = &self.prefix {
+            return self.erase_all(&BulkTarget::Prefix(prefix.clone()), client, console);
+        }
+        if let Some(name) = &self.import {
+            let import = BulkTarget::import(&target.reader_beside_admin()?, name, console.now)?;
+            return self.erase_all(&import, client, console);
+        }
         let subjects = self.subjects(client)?;
         let is_subject = !subjects.is_empty();
         let is_preview = is_subject && (self.dry_run || !self.yes);
@@ -92,10 +116,11 @@ impl EraseCommand {
                 SUBJECT_PATH,
                 harmless(&subjects.join(", ")),
                 json!(SubjectErasureRequest {
-                    subject: subject.clone(),
+                    subject: Some(subject.clone()),
                     also: also.to_vec(),
                     dry_run: is_preview,
                     backups: self.backups,
+                    ..SubjectErasureRequest::default()
                 }),
             ),
             (None, Some(id)) if self.yes => (
@@ -118,9 +143,10 @@ impl EraseCommand {
         };
         let mut answer = match is_preview || self.no_wait {
             true => ask()?,
-            false => {
-                ErasureAnswer::read(until_done(ask, || obstacles(client), console)?, is_subject)?
-            }
+            false => ErasureAnswer::read(
+                until_done(ask()?, ask, || obstacles(client), console)?,
+                is_subject,
+            )?,
         };
         let history = leftovers::history_files(target, &subjects);
         if console.is_json {
@@ -147,9 +173,52 @@ impl EraseCommand {
             }
         }
         if is_preview {
-            console.line("Nothing was erased. To erase these records permanently, use --yes.")?;
+            console.line(NOTHING_ERASED)?;
         }
         Ok(())
+    }
+
+    /// Runs or previews the erasure of a prefix or an import.
+    fn erase_all(
+        &self,
+        target: &BulkTarget,
+        client: &NodeClient,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let is_preview = self.dry_run || !self.yes;
+        let ask = |mut request: SubjectErasureRequest| {
+            (request.dry_run, request.backups) = (is_preview, self.backups);
+            let reply = client.post_and_wait(SUBJECT_PATH, json!(request).to_string().as_bytes());
+            ErasureAnswer::read(reply?.taken()?, true)
+        };
+        let mut answer = ask(target.request())?;
+        let named =
+            leftovers::history_note(&answer.report.named_in_history, &self.more_flags(client));
+        if !is_preview && !self.no_wait {
+            let poll = || {
+                ask(SubjectErasureRequest {
+                    progress: true,
+                    ..SubjectErasureRequest::default()
+                })
+            };
+            answer = ErasureAnswer::read(
+                until_done(answer, poll, || obstacles(client), console)?,
+                true,
+            )?;
+        }
+        if console.is_json {
+            return Ok(console.json(&answer.json)?);
+        }
+        match is_preview {
+            true => show_preview(&target.name(), &answer.report, console)?,
+            false => self.show(&target.name(), &answer, console)?,
+        }
+        let last = is_preview.then(|| NOTHING_ERASED.to_owned());
+        let mut notes = named
+            .into_iter()
+            .chain(target.notes(&answer.report))
+            .chain(last);
+        Ok(notes.try_for_each(|line| console.line(line))?)
     }
 
     /// The flags that make another erasure reach the same cluster and the same backups.
@@ -167,10 +236,10 @@ impl EraseCommand {
             return Ok(self.subject.clone());
         };
         let preview = json!(SubjectErasureRequest {
-            subject: subject.clone(),
+            subject: Some(subject.clone()),
             also: also.to_vec(),
             dry_run: true,
-            backups: false,
+            ..SubjectErasureRequest::default()
         });
         let preview = client.post_and_wait(SUBJECT_PATH, preview.to_string().as_bytes())?;
         let preview = preview.taken()?;
@@ -193,13 +262,20 @@ impl EraseCommand {
         console: &mut CommandConsole<'_>,
     ) -> std::io::Result<()> {
         let status = answer.status.replace('_', " ");
+        let related = leftovers::same_value_notes(&answer.related);
         let answer = &answer.report;
-        if !self.subject.is_empty() {
+        if self.id.is_none() {
+            let at_least = if answer.has_more_records {
+                "at least "
+            } else {
+                ""
+            };
             let records = counted(answer.records, "record");
-            console.line(format_args!("{name}  {status}: {records}"))?;
+            console.line(format_args!("{name}  {status}: {at_least}{records}"))?;
         } else {
             console.line(format_args!("{name}  {status}"))?;
         }
+        related.iter().try_for_each(|line| console.line(line))?;
         if let learned @ 1.. = answer.learned_records as u64 {
             console.line(format_args!(
                 "{} of learned models, editions or rules held data found in no other claim, and \
@@ -233,10 +309,12 @@ struct ErasureAnswer {
     /// The parsed erasure response. If one record was erased rather than a subject, it only says
     /// where the data may remain, and how many learned records were erased too.
     report: SubjectErasure,
+    related: RelatedClaims,
 }
 
 impl ErasureAnswer {
     fn read(json: Value, is_subject: bool) -> Result<Self, CommandFailure> {
+        let mut related = RelatedClaims::default();
         let (status, report) = if is_subject {
             let report: SubjectErasure = understood(json.clone())?;
             let is_under_way = report.status == SubjectErasureStatus::UnderWay;
@@ -244,6 +322,7 @@ impl ErasureAnswer {
             (status.to_owned(), report)
         } else {
             let record: RecordErasure = understood(json.clone())?;
+            (related.also_erased, related.same_value) = (record.also_erased, record.same_value);
             let report = SubjectErasure {
                 learned_records: record.learned_records.unwrap_or(0),
                 still_at: record.still_at,
@@ -259,19 +338,20 @@ impl ErasureAnswer {
             json,
             status,
             report,
+            related,
         })
     }
 }
 
-/// Repeats the request until the erasure is complete everywhere. Returns the last response, with
-/// the counts from the first. Also shows the `obstacles`, if purging is slow.
+/// Asks until the erasure is complete everywhere. Returns the last response, with the counts from
+/// the `first`. Also shows the `obstacles`, if purging is slow.
 fn until_done(
+    first: ErasureAnswer,
     ask: impl Fn() -> Result<ErasureAnswer, CommandFailure>,
     obstacles: impl Fn() -> Vec<String>,
     console: &CommandConsole<'_>,
 ) -> Result<Value, CommandFailure> {
     let bar = console.progress.then(|| console.spinner(""));
-    let first = ask()?;
     let mut answer = first.clone();
     let mut reported = Vec::new();
     let mut pause = PAUSE_MIN;
@@ -282,7 +362,15 @@ fn until_done(
         if left.is_empty() && answer.status != "under_way" {
             break;
         }
-        if let records @ 1.. = answer.report.records {
+        if let Some((before, now)) = first
+            .report
+            .erased_on_node
+            .zip(answer.report.erased_on_node)
+        {
+            let erased = now.saturating_sub(before);
+            let records = counted(erased, "record");
+            left.extend((erased > 1).then(|| format!("the node has erased {records} so far")));
+        } else if let records @ 1.. = answer.report.records {
             // While the count is falling, no node is blocking the erasure, so list none.
             if records < std::mem::replace(&mut records_before, records) {
                 left.clear();

@@ -122,13 +122,10 @@ impl<'a> ExportWriter<'a> {
             ExportLine::Notice(notice) => notice,
         };
         match &mut notice {
-            ExportNotice::Begin(_) => {}
+            ExportNotice::Begin(_) | ExportNotice::Erasures(_) => {}
             ExportNotice::Ruling(_) => self.counts.rulings += 1,
             ExportNotice::End(counts) => {
-                *counts = ExportCounts {
-                    damaged: counts.damaged,
-                    ..self.counts
-                };
+                (counts.records, counts.rulings) = (self.counts.records, self.counts.rulings);
             }
         }
         let mut bytes = Vec::new();

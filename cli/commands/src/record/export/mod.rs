@@ -5,6 +5,7 @@
 
 mod lines;
 mod part;
+mod replaced;
 mod selection;
 
 use api_types::export::ExportNotice;
@@ -26,6 +27,9 @@ use terminal::text::counted;
 const STANDARD_OUTPUT: [&str; 2] = ["-", "/dev/stdout"];
 /// Permissions of a new export file, before the umask. A replaced file keeps its permissions.
 const MODE: u32 = 0o666;
+/// The warning for an export from a node that cannot say what was erased.
+const NO_ERASURES: &str = "this node runs an earlier release, so the export does not say what was \
+                           erased, and an import into its copy may store that again";
 /// How long the command waits for a cluster that has just lost a node, or has just started.
 const RETRIES: RetryPolicy = RetryPolicy {
     attempts_max: 6,
@@ -113,7 +117,17 @@ impl ExportCommand {
         let of_node = Vec::from_iter(self.skip_damaged.then(|| ("damaged", "skip".to_owned())));
         if !self.node_only {
             let of_cluster = [of_node.as_slice(), &[("scope", "cluster".to_owned())]].concat();
-            let attempt = || match client.stream("/v1/records", &of_cluster) {
+            let with_erasures =
+                [of_cluster.as_slice(), &[("erasures", "true".to_owned())]].concat();
+            let open = || match client.stream("/v1/records", &with_erasures) {
+                // Release 0.3.0 does not know that parameter.
+                Err(ClientError::Problem { status: 400, .. }) => {
+                    let opened = client.stream("/v1/records", &of_cluster);
+                    opened.inspect(|_| tell(NO_ERASURES))
+                }
+                opened => opened,
+            };
+            let attempt = || match open() {
                 busy @ Err(ClientError::Problem { status: 503, .. }) => Attempt::failed(busy, None),
                 opened => Attempt::Final(opened),
             };
@@ -162,8 +176,8 @@ fn must_be_alone(client: &NodeClient) -> Result<(), CommandFailure> {
 fn warn_of_gaps(line: &Result<ExportLine, CommandFailure>) {
     match line {
         Ok(ExportLine::Notice(ExportNotice::Begin(head))) if head.settings.is_none() => tell(
-            "the access key reads only some prefixes, so the export lacks the rulings, and the \
-             editions, rules and other records that reach beyond those prefixes",
+            "the access key reads only some prefixes, so the export lacks the rulings, what was \
+             erased, and the records that all teams share",
         ),
         Ok(ExportLine::Notice(ExportNotice::End(counts))) if counts.damaged > 0 => {
             let damaged = counted(counts.damaged, "damaged record");

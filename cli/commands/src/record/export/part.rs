@@ -4,9 +4,10 @@
 //! and the order of the lines must not change.
 
 use super::lines::{ExportLine, ExportLines, ExportWriter};
+use super::replaced::ReplacedCells;
 use super::selection::PartSelection;
 use answers::record_name::{RecordName, whole_id};
-use api_types::export::ExportNotice;
+use api_types::export::{ERASURES_A_LINE, ExportNotice};
 use host::text_input::composed;
 use merging::aliases::names;
 use merging::aliases::{AliasKind, NameRelation, listed};
@@ -98,14 +99,25 @@ impl ExportPart {
 
         selection.add_context();
         let mut fetched = fetch(client, selection.missing())?;
+        let mut replaced = ReplacedCells::default();
         for (number, line) in (0..).zip(ExportLines::of_node(spool)) {
             let line = line?;
+            // The other filters take all of a source's claims in a cell, or none.
+            if let (ExportLine::Record(envelope), Some(_)) = (&line, &self.source) {
+                replaced.take(envelope, selection.has_line(number));
+            } else if matches!(line, ExportLine::Notice(ExportNotice::End(_))) {
+                for notes in replaced.notes().chunks(ERASURES_A_LINE) {
+                    writer.write(ExportLine::Notice(ExportNotice::Erasures(notes.to_vec())))?;
+                }
+            }
             let is_kept = match &line {
                 ExportLine::Record(_) => selection.has_line(number),
                 ExportLine::Notice(ExportNotice::Ruling(ruling)) => {
                     ruling.agent_id.iter().all(|it| selection.has_author(it))
                 }
-                ExportLine::Notice(ExportNotice::Begin(_) | ExportNotice::End(_)) => true,
+                ExportLine::Notice(
+                    ExportNotice::Begin(_) | ExportNotice::Erasures(_) | ExportNotice::End(_),
+                ) => true,
             };
             if !matches!(line, ExportLine::Notice(ExportNotice::Begin(_))) {
                 writer.copy(fetched.drain(..).map(Ok))?;

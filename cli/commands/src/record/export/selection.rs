@@ -8,7 +8,7 @@ use api_types::json::parse_envelope;
 use matching::JoinedNames;
 use model::canonical::{canonical_bytes, id_of};
 use model::editions::{EDITION_META_KEY, EditionId, EditionMark};
-use model::record::PredicateRule;
+use model::record::{PredicateRule, TableEdition};
 use model::{RecordId, RecordKind};
 use serde::Deserialize;
 use serde_json::Value;
@@ -70,6 +70,7 @@ struct ExportedRecord {
     meta: Value,
     import: Option<String>,
     sequence: u64,
+    table: String,
     follows: Option<String>,
     prefixes: Vec<String>,
     identity: Option<String>,
@@ -263,7 +264,9 @@ impl<'a> PartSelection<'a> {
             RecordKind::TableEdition => {
                 let mut prefixes = record.prefixes.iter();
                 let is_met = record.prefixes.is_empty() || prefixes.any(|it| self.meets(it));
-                is_named() || (is_of_selected_source() && is_met)
+                // The stand-in for an erased edition has a node's key.
+                let is_stand_in = record.table == TableEdition::STAND_IN_TABLE;
+                is_named() || ((is_of_selected_source() || is_stand_in) && is_met)
             }
             // The claims of such an import are undone by retractions of their own.
             RecordKind::ImportedRecords => false,

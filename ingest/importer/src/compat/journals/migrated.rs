@@ -6,7 +6,6 @@
 use super::retractions::{RecordRetractor, RetractionTally};
 use super::{OwnRecord, may_be_relied_on};
 use crate::known_claims::ask_each;
-use crate::undo::UndoTerms;
 use api_types::access::SubjectScope;
 use api_types::answer::{ImportShare, ListedImport, TableHead};
 use api_types::json::parse_envelope;
@@ -41,9 +40,6 @@ impl MigratedUndo<'_> {
     /// one: none unless it is migrated.
     pub(crate) fn prepare(&self, own: OwnShare<'_>) -> Result<Vec<OwnRecord>, CommandFailure> {
         let OwnShare { import, share, .. } = own;
-        if share.migrated.is_none() {
-            return Ok(Vec::new());
-        }
         let relies = |later: &ListedImport| {
             later.timestamp > import.timestamp
                 && later.sources.iter().any(|it| {
@@ -51,7 +47,12 @@ impl MigratedUndo<'_> {
                 })
         };
         let others = share.undone_by.is_none().then(|| self.imports_of(share));
-        let Some(later) = others.transpose()?.into_iter().flatten().find(relies) else {
+        let later = others.transpose()?.into_iter().flatten().find(relies);
+        if share.migrated.is_none() {
+            later.map_or(Ok(()), |later| self.must_be_followed(own, &later))?;
+            return Ok(Vec::new());
+        }
+        let Some(later) = later else {
             return self.records(own, |_| Ok(()));
         };
         // Only a table that has an edition says which of its claims it relies on.
@@ -65,6 +66,25 @@ impl MigratedUndo<'_> {
             let way_on = format!("import the newest file again that has {subject} {predicate},");
             Err(may_be_relied_on(&import.name, &later.name, &way_on))
         })
+    }
+
+    /// Refuses to undo a share on which `later` may rely, unless an edition has taken the place of
+    /// both.
+    fn must_be_followed(
+        &self,
+        OwnShare { import, share, .. }: OwnShare<'_>,
+        later: &ListedImport,
+    ) -> Result<(), CommandFailure> {
+        let of_source = self.client.imports(&[("agent", share.agent.clone())])?;
+        let newer = of_source.iter().filter(|it| it.timestamp > later.timestamp);
+        let mut standing = (newer.flat_map(|it| &it.sources)).filter(|it| it.undone_by.is_none());
+        match share.table.is_none() || standing.any(|it| it.table == share.table) {
+            true => Ok(()),
+            false => {
+                let way_on = "import the newest file again with this release,";
+                Err(may_be_relied_on(&import.name, &later.name, way_on))
+            }
+        }
     }
 
     /// Retracts `records`, once the share is marked as undone. Returns how many of them stay,
@@ -119,10 +139,7 @@ impl MigratedUndo<'_> {
             client: self.client,
             stop: self.stop,
             keys: [(first.agent, Arc::clone(own.key))].into(),
-            terms: UndoTerms {
-                name: &own.import.name,
-                at: undo.timestamp,
-            },
+            at: undo.timestamp,
             readable: self.readable,
         };
         retractor.run(records.into_iter().map(Ok))

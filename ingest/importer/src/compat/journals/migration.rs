@@ -7,7 +7,7 @@ use super::file::JournalHeading;
 use super::{OwnRecord, PastImport, journals, unreadable};
 use crate::access_rights::AccessRights;
 use crate::known_claims::ask_each;
-use crate::undo::{UndoTerms, send_signed};
+use crate::undo::{send_signed, undoing_line};
 use api_types::access::SubjectScope;
 use host::stop::StopRequest;
 use model::record::{Brief, Import, ImportedRecords, OpaqueKind as _, Subject};
@@ -205,8 +205,7 @@ impl JournalMigration<'_> {
         }
         lines.push(line);
         if let Some(at) = import.undo.filter(|_| import.is_undone) {
-            let name = import.name.as_str();
-            lines.push(UndoTerms { name, at }.retraction(key, id, None)?);
+            lines.push(undoing_line(key, id, None, at)?);
         }
         send(lines).map(drop)
     }

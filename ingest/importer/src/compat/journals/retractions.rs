@@ -7,11 +7,11 @@ use super::OwnRecord;
 use crate::BATCH_LINES_MAX;
 use crate::known_claims::{ask_each, confirmed_claims};
 use crate::temporary::no_temporary_file;
-use crate::undo::{UndoTerms, send_signed};
+use crate::undo::{send_signed, undoing_line};
 use api_types::access::SubjectScope;
 use host::stop::StopRequest;
 use model::record::Subject;
-use model::{AgentId, RecordId};
+use model::{AgentId, RecordId, Timestamp};
 use signing::key_folder::NamedKey;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -26,7 +26,8 @@ pub(super) struct RecordRetractor<'a> {
     pub stop: &'a StopRequest,
     /// The key that retracts the records of each author.
     pub keys: BTreeMap<AgentId, Arc<NamedKey>>,
-    pub terms: UndoTerms<'a>,
+    /// The time of the undo, which all its retractions have.
+    pub at: Timestamp,
     /// The subjects that the access key may read. Claims on others count as unconfirmed.
     pub readable: &'a SubjectScope,
 }
@@ -104,7 +105,7 @@ impl RecordRetractor<'_> {
                     "the key of {agent}, which signed the import, is no longer in the key folder"
                 )));
             };
-            self.terms.retraction(key, *id, subject.clone())
+            undoing_line(key, *id, subject.clone(), self.at)
         });
         send_signed(self.client, self.stop, lines.collect::<Result<_, _>>()?)
     }

@@ -3,7 +3,7 @@
 use super::retractions::RecordRetractor;
 use super::{OwnRecord, PastImport, may_be_relied_on, unreadable};
 use crate::access_rights::AccessRights;
-use crate::undo::{UndoOutcome, UndoTerms};
+use crate::undo::UndoOutcome;
 use api_types::access::SubjectScope;
 use host::stop::StopRequest;
 use model::Timestamp;
@@ -51,10 +51,7 @@ pub(crate) fn undo_from_journal(
             client,
             stop,
             keys: KeyFolder::new(keys, false).all_by_agent(),
-            terms: UndoTerms {
-                name: &import.name,
-                at,
-            },
+            at,
             readable,
         };
         let records = import.own_records().map_err(|error| unreadable(&error))?;

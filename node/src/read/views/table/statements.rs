@@ -145,6 +145,7 @@ impl<'a> StatedCell<'a> {
         let values = in_table.iter().flat_map(|it| &it.values);
         ListedCell {
             outside_table: in_table.is_some_and(|it| !it.is_in_table),
+            other_table: in_table.is_some_and(|it| it.is_of_other_table),
             loose_until: in_table.and_then(|it| Some(it.loose_until?.ms())),
             value_keys: values.map(ToString::to_string).collect(),
             series: in_table.map(|it| listed(&it.series)).unwrap_or_default(),

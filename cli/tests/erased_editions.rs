@@ -1,0 +1,174 @@
+//! A source never states what its file did not have, and what is erased stays gone.
+
+use crate::support::folder::NodeFolder;
+use serde_json::Value;
+
+const IMPORT: &str = "import staff.csv --subject p://{id} --header 1 --source Shop";
+
+/// Imports rows of an id and a phone, which are separated by spaces.
+fn import(node: &NodeFolder, rows: &str, flags: &str) -> String {
+    node.write(
+        "staff.csv",
+        &format!("id,phone\n{}\n", rows.replace(' ', "\n")),
+    );
+    node.run(&format!("{IMPORT} {flags}"))
+}
+
+/// The table, in the form that `import` takes.
+fn table(node: &NodeFolder) -> String {
+    let table = node.prints("show table --prefix p:// --predicate phone");
+    let rows = table.lines().filter_map(|row| row.strip_prefix("p://"));
+    Vec::from_iter(rows).join(" ")
+}
+
+fn erase_phone(node: &NodeFolder, id: &str) -> String {
+    let answer = node.json(&format!("query p://{id} phone"));
+    let claim = answer["result"]["answers"][0]["winner"]["id"].as_str();
+    node.run(&format!("record erase {} --yes", claim.unwrap()))
+}
+
+/// Imports the export that `flags` select into a new database.
+fn copy_of(node: &NodeFolder, flags: &str) -> NodeFolder {
+    node.run(&format!("record export --out all.ndjson {flags}"));
+    let lines = std::fs::read_to_string(node.folder.path().join("all.ndjson")).unwrap();
+    for line in lines.lines() {
+        assert!(line.parse::<Value>().unwrap()["kind"].is_string(), "{line}");
+    }
+    let copy = NodeFolder::start();
+    let keys = [node, &copy].map(|it| it.folder.path().join("keys"));
+    crate::support::copy_folder(&keys[0], &keys[1]);
+    copy.write("all.ndjson", &lines);
+    copy.run("import all.ndjson --apply-rulings");
+    copy
+}
+
+#[test]
+fn an_erased_value_ends_the_one_it_replaced_and_no_import_or_copy_brings_either_back() {
+    let node = NodeFolder::start();
+    import(&node, "ada,old bob,b", "--date 2025-01-01");
+    import(&node, "ada,secret bob,b", "--date 2026-01-01");
+    import(&node, "ada,secret bob,b", "--date 2026-02-01 --whole");
+    let said = erase_phone(&node, "ada");
+    assert!(said.contains("also erased"), "{said}");
+    for node in [&node, &copy_of(&node, "")] {
+        assert_eq!(table(node), "bob,b");
+        let said = import(node, "ada,secret bob,c", "--date 2026-03-01");
+        assert!(said.contains("--allow-erased"), "{said}");
+        assert_eq!(table(node), "bob,c");
+        assert!(!node.prints("record export").contains("secret"));
+    }
+    import(
+        &node,
+        "ada,secret bob,c",
+        "--date 2026-03-01 --allow-erased",
+    );
+    assert_eq!(table(&node), "ada,secret bob,c");
+}
+
+#[test]
+fn an_erased_claim_without_an_edition_still_ends_the_one_it_replaced() {
+    let node = NodeFolder::start();
+    node.run("identity add");
+    node.run("assert p://bob phone b");
+    for phone in ["old", "secret"] {
+        node.run(&format!("assert p://ada phone {phone}"));
+    }
+    erase_phone(&node, "ada");
+    assert_eq!(table(&node), "bob,b");
+    node.run("assert p://ada phone new");
+    assert_eq!(table(&node), "ada,new bob,b");
+}
+
+#[test]
+fn erasing_the_history_revives_no_undone_import_and_no_pruned_row() {
+    let node = NodeFolder::start();
+    import(&node, "ada,a bob,b cy,c", "");
+    import(&node, "ada,a bob,b", "--prune");
+    import(&node, "ada,wrong bob,b", "");
+    node.run("import --undo staff-3");
+    for line in node.prints("record export").lines() {
+        let record: Value = line.parse().unwrap();
+        let kind = record["kind"].as_str().unwrap();
+        if ["import", "table_edition", "retraction"].contains(&kind) {
+            let envelope = api_types::json::parse_envelope(line.as_bytes(), None).unwrap();
+            let bytes = model::canonical::canonical_bytes(envelope.body());
+            let id = model::canonical::id_of(&bytes);
+            node.run(&format!("record erase {id} --yes"));
+            assert_eq!(table(&node), "ada,a bob,b", "{line}");
+        }
+    }
+    assert_eq!(table(&copy_of(&node, "")), "ada,a bob,b");
+}
+
+#[test]
+fn an_erased_import_is_refused_again_and_its_undo_brings_back_what_it_replaced() {
+    let node = NodeFolder::start();
+    import(&node, "ada,a bob,b", "");
+    import(&node, "ada,secret bob,b cy,secret", "");
+    let preview = node.json("record erase --import staff-2");
+    assert_eq!(preview["records"], 2, "{preview}");
+    assert_eq!(table(&node), "ada,secret bob,b cy,secret");
+
+    node.run("record erase --import staff-2 --yes");
+    assert_eq!(table(&node), "bob,b");
+    assert!(!node.prints("record export").contains("secret"));
+    assert!(node.prints("import --history").contains("erased"));
+    let again = node.warns(IMPORT);
+    assert!(again.contains("--allow-erased"), "{again}");
+    assert_eq!(table(&copy_of(&node, "")), "bob,b");
+    node.run("import --undo staff-2");
+    assert_eq!(table(&node), "ada,a bob,b");
+}
+
+#[test]
+fn an_erased_prefix_covers_the_subjects_below_it_and_keeps_them_out_of_a_copy() {
+    let node = NodeFolder::start();
+    let import = |node: &NodeFolder| {
+        node.write(
+            "staff.csv",
+            "team,id,phone\na,1,secret\na,2,secret\nab,1,x\n",
+        );
+        node.run("import staff.csv --subject p://{team}/{id} --header 1 --source Shop")
+    };
+    import(&node);
+    assert_eq!(table(&node), "a/1,secret a/2,secret ab/1,x");
+    node.run("record erase --prefix p://a --yes");
+    for node in [&node, &copy_of(&node, "")] {
+        import(node);
+        assert_eq!(table(node), "ab/1,x");
+        assert!(!node.prints("record export").contains("secret"));
+    }
+}
+
+#[test]
+fn a_forgotten_value_stays_forgotten_after_an_undo() {
+    let node = NodeFolder::start();
+    import(&node, "ada,secret bob,b", "--date 2026-01-01");
+    import(&node, "ada,secret bob,b", "--date 2026-02-01 --whole");
+    let keys = std::fs::read_dir(node.folder.path().join("keys")).unwrap();
+    let mut keys = keys.map(|it| it.unwrap().file_name().into_string().unwrap());
+    let key = keys.find(|name| name.starts_with("shop-")).unwrap();
+    node.run(&format!("record value forget p://ada --key keys/{key}"));
+    node.run("import --undo staff-2");
+    assert_eq!(table(&node), "bob,b");
+}
+
+#[test]
+fn a_prune_leaves_the_cells_of_the_sources_other_table() {
+    let node = NodeFolder::start();
+    import(&node, "ada,a bob,b", "--edition-of staff");
+    import(&node, "cy,c di,d", "--edition-of guests");
+    import(&node, "cy,c", "--edition-of guests --prune");
+    assert_eq!(table(&node), "ada,a bob,b cy,c");
+    import(&node, "ada,e", "--edition-of staff --prune");
+    assert_eq!(table(&node), "ada,e cy,c");
+}
+
+#[test]
+fn the_json_of_an_undo_counts_the_claims_that_a_later_edition_keeps() {
+    let node = NodeFolder::start();
+    import(&node, "ada,a bob,b", "--date 2026-01-01");
+    import(&node, "ada,c bob,b", "--date 2026-02-01");
+    let undone = node.json("import --undo staff-1");
+    assert_eq!([&undone["retracted"], &undone["kept"]], [1, 1], "{undone}");
+}

@@ -1,0 +1,232 @@
+//! All notes of a store, indexed by what they concern. The result does not depend on their order.
+
+use super::{ClaimPlace, CoveredRecord, ErasureNote, ErasureRule, KeyStart, NameDigest, start_of};
+use crate::editions::EditionId;
+use crate::record::{CellKey, TableEdition};
+use crate::{AgentId, ErasedRecord, RecordId, Stamp};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The notes that a store has. Each takes about 150 bytes of memory.
+#[derive(Clone, Debug, Default)]
+pub struct ErasureNotes {
+    all: BTreeSet<ErasureNote>,
+    /// The rule with the latest stamp for each subject.
+    subjects: BTreeMap<NameDigest, KnownRule>,
+    /// The same for prefixes, by their length.
+    prefixes: BTreeMap<usize, BTreeMap<NameDigest, KnownRule>>,
+    imports: BTreeMap<(KeyStart, EditionId), KnownRule>,
+    /// The latest stamp that a rule for a subject or a prefix covers.
+    until: Stamp,
+    sources: BTreeMap<KeyStart, SourceNotes>,
+}
+
+/// The notes that concern the editions and claims of one source.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SourceNotes {
+    /// The cells in which an edition had signed a claim that is erased.
+    pub replaced: BTreeSet<(CellKey, EditionId)>,
+    /// The editions whose claims are all erased.
+    pub erased: BTreeSet<EditionId>,
+    /// The editions that stay undone, each with the id of its note.
+    pub undone: BTreeMap<EditionId, RecordId>,
+    /// The ids of those notes, by the beginning of the id of the import's record.
+    undone_imports: BTreeMap<[u8; 12], RecordId>,
+    ended: BTreeMap<ClaimPlace, u64>,
+    /// The key for which each stand-in speaks, by the beginning of the stand-in's id.
+    stand_ins: BTreeMap<[u8; 19], KeyStart>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct KnownRule {
+    until: Stamp,
+    /// The tombstone that stores the rule.
+    stored: ErasedRecord,
+}
+
+impl ErasureNotes {
+    /// Adds the note that a tombstone stores. Returns it if there is one, and it is new.
+    pub fn add(&mut self, tombstone: &ErasedRecord) -> Option<ErasureNote> {
+        let note = ErasureNote::of(tombstone).filter(|note| self.all.insert(*note))?;
+        match note {
+            ErasureNote::Hash(_) => {}
+            ErasureNote::Rule(rule) => self.add_rule(rule, *tombstone),
+            ErasureNote::ReplacedCell {
+                signer,
+                edition,
+                cell,
+            } => drop(self.source(signer).replaced.insert((cell, edition))),
+            ErasureNote::EndedClaims {
+                signer,
+                place,
+                until,
+            } => self.source(signer).end(place, until),
+            ErasureNote::Undone {
+                signer,
+                sequence,
+                import,
+            } => {
+                let [first, second, third, fourth, ..] = import;
+                let tag = [first, second, third, fourth];
+                let source = self.source(signer);
+                source.undone_imports.insert(import, tombstone.id);
+                (source.undone).insert(EditionId { sequence, tag }, tombstone.id);
+            }
+            ErasureNote::StandIn { signer, record } => {
+                self.source(signer).stand_ins.insert(record, signer);
+            }
+        }
+        Some(note)
+    }
+
+    /// All notes, in their order.
+    pub fn all(&self) -> &BTreeSet<ErasureNote> {
+        &self.all
+    }
+
+    /// The tombstone of a rule that covers a record which was accepted at `stamp`, if there is one.
+    pub fn rule_for(&self, record: CoveredRecord<'_>, stamp: Stamp) -> Option<&ErasedRecord> {
+        let by_subject = || {
+            let is_early = stamp <= self.until && stamp > Stamp::ZERO;
+            let covering = |subject: &str| self.rules_on(subject).find(|it| stamp <= it.until);
+            is_early.then(|| record.find_by_subject(covering))?
+        };
+        let by_edition = || {
+            let imports = Some(&self.imports).filter(|it| !it.is_empty())?;
+            imports.get(&record.edition()?)
+        };
+        by_subject().or_else(by_edition).map(|it| &it.stored)
+    }
+
+    /// Whether the subject was ever erased, by itself or with a prefix.
+    pub fn has_subject(&self, subject: &str) -> bool {
+        self.has_hash(RecordId::of_erased_subject(subject))
+            || self.rules_on(subject).next().is_some()
+    }
+
+    /// Whether the subject or the value with this hash was erased.
+    pub fn has_hash(&self, hash: RecordId) -> bool {
+        self.all.contains(&ErasureNote::Hash(hash))
+    }
+
+    /// The notes on the source that has these keys.
+    pub fn of_source(&self, keys: &[AgentId]) -> SourceNotes {
+        let mut joined = SourceNotes::default();
+        for own in (keys.iter()).filter_map(|key| self.sources.get(&KeyStart::of(*key))) {
+            joined.replaced.extend(&own.replaced);
+            joined.erased.extend(&own.erased);
+            joined.undone.extend(&own.undone);
+            joined.undone_imports.extend(&own.undone_imports);
+            joined.stand_ins.extend(&own.stand_ins);
+            (own.ended.iter()).for_each(|(place, until)| joined.end(*place, *until));
+        }
+        joined
+    }
+
+    /// Whether any note concerns the editions or the claims of a source.
+    pub fn has_sources(&self) -> bool {
+        !self.sources.is_empty()
+    }
+
+    /// The key for which `record` speaks, if it stands in for an erased part of an edition.
+    pub fn stood_in_for(&self, record: RecordId) -> Option<KeyStart> {
+        (self.sources.values()).find_map(|source| source.stood_in_for(record))
+    }
+
+    fn source(&mut self, signer: KeyStart) -> &mut SourceNotes {
+        self.sources.entry(signer).or_default()
+    }
+
+    fn add_rule(&mut self, rule: ErasureRule, stored: ErasedRecord) {
+        let until = rule.until().unwrap_or(Stamp::MAX);
+        let new = KnownRule { until, stored };
+        let known = match rule {
+            ErasureRule::Subject { name, .. } => self.subjects.entry(name),
+            ErasureRule::Prefix { length, name, .. } => {
+                self.prefixes.entry(length.into()).or_default().entry(name)
+            }
+            ErasureRule::Import { signer, edition } => {
+                self.imports.insert((signer, edition), new);
+                self.source(signer).erased.insert(edition);
+                return;
+            }
+        };
+        let known = known.or_insert(new);
+        if known.until < until {
+            *known = new;
+        }
+        self.until = self.until.max(until);
+    }
+
+    /// Yields the rules for a subject, and for the prefixes that cover it.
+    fn rules_on<'s>(&'s self, subject: &str) -> impl Iterator<Item = &'s KnownRule> {
+        let own = Some(&self.subjects).filter(|it| !it.is_empty());
+        let own = own.and_then(|rules| rules.get(&NameDigest::of(subject)));
+        let prefixes = self.prefixes.range(..=subject.len());
+        let above = prefixes.filter_map(move |(length, rules)| {
+            let prefix = subject.get(..*length)?;
+            TableEdition::prefix_covers(prefix, subject)
+                .then(|| rules.get(&NameDigest::of(prefix)))?
+        });
+        own.into_iter().chain(above)
+    }
+}
+
+impl SourceNotes {
+    /// The id of the note that keeps the import with this record undone, if there is one.
+    pub fn undo_of(&self, import: RecordId) -> Option<RecordId> {
+        self.undone_imports.get(&start_of(&import.0)).copied()
+    }
+
+    /// Whether an erased claim may have ended any of the source's claims.
+    pub fn ends_claims(&self) -> bool {
+        !self.ended.is_empty()
+    }
+
+    /// Whether an erased claim has ended the claim in `place` with this [`ClaimPlace::order_of`].
+    pub fn ends(&self, place: ClaimPlace, order: u64) -> bool {
+        self.ended.get(&place).is_some_and(|until| order <= *until)
+    }
+
+    /// Whether any record stands in for an erased part of one of the source's editions.
+    pub fn has_stand_ins(&self) -> bool {
+        !self.stand_ins.is_empty()
+    }
+
+    /// The key for which `record` speaks, if it stands in for a part of one of those editions.
+    pub fn stood_in_for(&self, record: RecordId) -> Option<KeyStart> {
+        self.stand_ins.get(&start_of(&record.0)).copied()
+    }
+
+    fn end(&mut self, place: ClaimPlace, until: u64) {
+        let known = self.ended.entry(place).or_default();
+        *known = until.max(*known);
+    }
+}
+
+#[test]
+fn a_rule_covers_its_subject_or_the_subjects_under_its_prefix() {
+    let name = |text| crate::record::Subject::new(text).unwrap();
+    let until = Stamp::end_of_ms(9);
+    let mut notes = ErasureNotes::default();
+    for rule in [
+        ErasureRule::of_subject(&name("hr://ada"), until),
+        ErasureRule::of_prefix(&name("hr://bob"), until),
+        ErasureRule::of_prefix(&name("tmp:"), until),
+    ] {
+        let note = ErasureNote::Rule(rule);
+        let tombstone = note.tombstone(until, AgentId([1; 32]), crate::Timestamp::EPOCH);
+        assert_eq!(notes.add(&tombstone), Some(note));
+        assert_eq!(notes.add(&tombstone), None);
+    }
+    for (subject, is_erased) in [
+        ("hr://ada", true),
+        ("hr://ada/address", false),
+        ("hr://bob", true),
+        ("hr://bob/address", true),
+        ("hr://bobby", false),
+        ("tmp:é", true),
+        ("tmpé", false),
+    ] {
+        assert_eq!(notes.has_subject(subject), is_erased, "{subject}");
+    }
+}

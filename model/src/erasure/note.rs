@@ -1,0 +1,333 @@
+//! The kinds of notes, and their encoding as tombstones.
+//!
+//! A note has 32 bytes, which stand where a tombstone has the hash of its record's signatures. The
+//! tombstone's id follows from them, so no erased record can pass for a note.
+
+use super::{ErasureRule, NameDigest, start_of};
+use crate::editions::{EditionId, EditionMark};
+use crate::lens::ClaimValue;
+use crate::record::{CellKey, Validity};
+use crate::timeline::PERIOD_META_KEY;
+use crate::{AgentId, Assertion, ErasedRecord, Home, RecordId, Stamp, Timestamp, hex};
+use std::fmt;
+
+/// The beginning of an agent's key, which is too long for anybody to find a second key with it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct KeyStart([u8; 12]);
+
+/// The hash of a claim's subject, predicate and validity.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ClaimPlace([u8; 12]);
+
+/// One thing that a cluster remembers of an erasure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ErasureNote {
+    /// The subject or the value with this hash was erased, and imports leave it out.
+    Hash(RecordId),
+    /// The records that this rule covers are erased.
+    Rule(ErasureRule),
+    /// An edition replaced the claims in a cell by one that is erased.
+    ReplacedCell {
+        /// The key that signed the erased claim.
+        signer: KeyStart,
+        /// The edition that the claim named.
+        edition: EditionId,
+        /// The claim's cell.
+        cell: CellKey,
+    },
+    /// An erased claim that named no edition had replaced its source's claims in a place.
+    EndedClaims {
+        /// The key that signed the erased claim.
+        signer: KeyStart,
+        /// The subject, predicate and validity of the replaced claims.
+        place: ClaimPlace,
+        /// The latest [`ClaimPlace::order_of`] a replaced claim.
+        until: u64,
+    },
+    /// An import was undone when its record, or the retraction of that record, was erased.
+    Undone {
+        /// The key that signed the import.
+        signer: KeyStart,
+        /// The import's sequence.
+        sequence: u64,
+        /// The beginning of the id of the import's record.
+        import: [u8; 12],
+    },
+    /// A node has signed a copy of an erased part of an edition, without its names.
+    StandIn {
+        /// The key that signed the erased part.
+        signer: KeyStart,
+        /// The beginning of the id of the copy.
+        record: [u8; 19],
+    },
+}
+
+/// The number of bytes in which a note stores a sequence or a time, which are below 2^53.
+const NUMBER_BYTES: usize = 7;
+
+impl KeyStart {
+    /// The beginning of `key`.
+    pub fn of(key: AgentId) -> Self {
+        Self(start_of(&key.0))
+    }
+}
+
+impl ClaimPlace {
+    /// Hashes the place of a claim.
+    pub fn of(subject: &str, predicate: &str, validity: Validity) -> Self {
+        let mut hasher = blake3::Hasher::new_derive_key("stemedb place of a claim");
+        for text in [subject, predicate] {
+            hasher.update(text.as_bytes()).update(&[0]);
+        }
+        let from = validity.from().map_or(i64::MIN, |it| it.ms());
+        let to = validity.to().map_or(i64::MAX, |it| it.ms());
+        hasher.update(&from.to_le_bytes()).update(&to.to_le_bytes());
+        Self(start_of(hasher.finalize().as_bytes()))
+    }
+
+    /// When a source made a claim, in milliseconds. An imported claim has the time of its import,
+    /// whatever its date, so that importing a file again states its values again.
+    pub fn order_of(mark: Option<EditionMark>, timestamp: Timestamp) -> u64 {
+        mark.map_or(timestamp.ms(), |it| it.edition.sequence)
+    }
+}
+
+/// The hash by which a cluster remembers that the value of `claim` was erased in its cell, for the
+/// source that has the key `signer`.
+pub fn value_note(signer: AgentId, claim: &Assertion) -> RecordId {
+    let period = claim.meta.get(PERIOD_META_KEY).unwrap_or_default();
+    let value = ClaimValue::from(&claim.object).typed();
+    let mut hasher = blake3::Hasher::new_derive_key("stemedb erased value");
+    hasher.update(&signer.0);
+    for text in [
+        claim.subject.as_str(),
+        claim.predicate.as_str(),
+        period,
+        &value,
+    ] {
+        let length = text.len() as u64;
+        hasher.update(&length.to_le_bytes()).update(text.as_bytes());
+    }
+    RecordId(*hasher.finalize().as_bytes())
+}
+
+impl ErasureNote {
+    /// The note that the import with the record `import` stays undone.
+    pub fn undone(signer: AgentId, import: RecordId, sequence: u64) -> Self {
+        Self::Undone {
+            signer: KeyStart::of(signer),
+            sequence,
+            import: start_of(&import.0),
+        }
+    }
+
+    /// The note that `record` stands in for a part of an edition by `signer`.
+    pub fn stand_in(signer: KeyStart, record: RecordId) -> Self {
+        let record = start_of(&record.0);
+        Self::StandIn { signer, record }
+    }
+
+    /// The id of the note's tombstone.
+    pub fn id(self) -> RecordId {
+        if let Self::Hash(id) = self {
+            return id;
+        }
+        id_of(&self.to_bytes())
+    }
+
+    /// The tombstone that stores the note.
+    pub fn tombstone(self, stamp: Stamp, eraser: AgentId, at: Timestamp) -> ErasedRecord {
+        ErasedRecord {
+            id: self.id(),
+            home: Home::GLOBAL,
+            stamp,
+            signatures: self.to_bytes(),
+            eraser,
+            at,
+        }
+    }
+
+    /// The note that a tombstone stores; `None` if it is that of a record.
+    pub fn of(tombstone: &ErasedRecord) -> Option<Self> {
+        let ErasedRecord { id, signatures, .. } = *tombstone;
+        if tombstone.home != Home::GLOBAL {
+            return None;
+        }
+        match id.0 == signatures {
+            true => Some(Self::Hash(id)),
+            false => Self::from_bytes(&signatures).filter(|_| id == id_of(&signatures)),
+        }
+    }
+
+    /// The note as it holds in another cluster.
+    #[must_use]
+    pub fn for_other_cluster(self) -> Self {
+        if let Self::Rule(rule) = self {
+            return Self::Rule(rule.without_stamp());
+        }
+        self
+    }
+
+    /// Parses the `Display` form.
+    pub fn parse(text: &str) -> Option<Self> {
+        match text.split_once(':')? {
+            ("hash", digits) => RecordId::from_hex(digits).map(Self::Hash),
+            ("note", digits) => Self::from_bytes(&hex::parse(digits)?),
+            _ => None,
+        }
+    }
+
+    /// Encodes a note as its kind, and then its fields in their order. Numbers are little-endian.
+    fn to_bytes(self) -> [u8; 32] {
+        let short =
+            |number: u64| Vec::from_iter(number.to_le_bytes().into_iter().take(NUMBER_BYTES));
+        let of_edition = |id: EditionId| [short(id.sequence), id.tag.to_vec()].concat();
+        let of_name = |number: u16, name: NameDigest, until: Stamp| {
+            let until = until.to_bits().to_le_bytes();
+            [number.to_le_bytes().as_slice(), &name.0, &until].concat()
+        };
+        let (kind, fields) = match self {
+            Self::Hash(id) => return id.0,
+            Self::Rule(ErasureRule::Subject { home, name, until }) => {
+                (1, of_name(home.number(), name, until))
+            }
+            Self::Rule(ErasureRule::Prefix {
+                length,
+                name,
+                until,
+            }) => (2, of_name(length, name, until)),
+            Self::Rule(ErasureRule::Import { signer, edition }) => {
+                (3, [signer.0.as_slice(), &of_edition(edition)].concat())
+            }
+            Self::ReplacedCell {
+                signer,
+                edition,
+                cell,
+            } => (4, [&signer.0[..], &of_edition(edition), &cell.0].concat()),
+            Self::EndedClaims {
+                signer,
+                place,
+                until,
+            } => (5, [&signer.0[..], &place.0, &short(until)].concat()),
+            Self::Undone {
+                signer,
+                sequence,
+                import,
+            } => (6, [&signer.0[..], &short(sequence), &import].concat()),
+            Self::StandIn { signer, record } => (7, [&signer.0[..], &record].concat()),
+        };
+        let mut encoded = std::iter::once(kind).chain(fields);
+        [(); 32].map(|()| encoded.next().unwrap_or(0))
+    }
+
+    fn from_bytes(bytes: &[u8; 32]) -> Option<Self> {
+        let mut fields = NoteFields(bytes);
+        let [kind] = fields.take()?;
+        Some(match kind {
+            1 => Self::Rule(ErasureRule::Subject {
+                home: Home::from_number(u16::from_le_bytes(fields.take()?))?,
+                name: NameDigest(fields.take()?),
+                until: Stamp::from_bits(u64::from_le_bytes(fields.take()?)),
+            }),
+            2 => Self::Rule(ErasureRule::Prefix {
+                length: u16::from_le_bytes(fields.take()?),
+                name: NameDigest(fields.take()?),
+                until: Stamp::from_bits(u64::from_le_bytes(fields.take()?)),
+            }),
+            3 => Self::Rule(ErasureRule::Import {
+                signer: KeyStart(fields.take()?),
+                edition: fields.edition()?,
+            }),
+            4 => Self::ReplacedCell {
+                signer: KeyStart(fields.take()?),
+                edition: fields.edition()?,
+                cell: CellKey(fields.take()?),
+            },
+            5 => Self::EndedClaims {
+                signer: KeyStart(fields.take()?),
+                place: ClaimPlace(fields.take()?),
+                until: fields.number()?,
+            },
+            6 => Self::Undone {
+                signer: KeyStart(fields.take()?),
+                sequence: fields.number()?,
+                import: fields.take()?,
+            },
+            7 => Self::StandIn {
+                signer: KeyStart(fields.take()?),
+                record: fields.take()?,
+            },
+            _ => return None,
+        })
+    }
+}
+
+impl fmt::Display for ErasureNote {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let is_hash = matches!(self, Self::Hash(_));
+        f.write_str(if is_hash { "hash:" } else { "note:" })?;
+        hex::write(&self.to_bytes(), f)
+    }
+}
+
+fn id_of(note: &[u8; 32]) -> RecordId {
+    RecordId(blake3::derive_key("stemedb erasure note", note))
+}
+
+/// The bytes of a note that are not decoded yet.
+struct NoteFields<'a>(&'a [u8]);
+
+impl NoteFields<'_> {
+    fn take<const N: usize>(&mut self) -> Option<[u8; N]> {
+        self.0.split_off(..N)?.try_into().ok()
+    }
+
+    fn number(&mut self) -> Option<u64> {
+        let bytes = self.take::<NUMBER_BYTES>()?.into_iter().rev();
+        Some(bytes.fold(0, |number, byte| number << 8 | u64::from(byte)))
+    }
+
+    fn edition(&mut self) -> Option<EditionId> {
+        Some(EditionId {
+            sequence: self.number()?,
+            tag: self.take()?,
+        })
+    }
+}
+
+#[test]
+fn every_note_reads_back_from_its_tombstone_and_from_its_text() {
+    let key = AgentId([7; 32]);
+    let signer = KeyStart::of(key);
+    let subject = crate::record::Subject::new("hr://ada").unwrap();
+    let id = RecordId([9; 32]);
+    let edition = EditionId::of(id, EditionId::SEQUENCE_MAX);
+    let until = Stamp::end_of_ms(1_800_000_000_000);
+    for note in [
+        ErasureNote::Hash(id),
+        ErasureNote::Rule(ErasureRule::of_subject(&subject, until)),
+        ErasureNote::Rule(ErasureRule::of_prefix(&subject, until)),
+        ErasureNote::Rule(ErasureRule::Import { signer, edition }),
+        ErasureNote::ReplacedCell {
+            signer,
+            edition,
+            cell: CellKey([3; 8]),
+        },
+        ErasureNote::EndedClaims {
+            signer,
+            place: ClaimPlace::of("hr://ada", "phone", Validity::default()),
+            until: until.ms(),
+        },
+        ErasureNote::undone(key, id, 17),
+        ErasureNote::stand_in(signer, id),
+    ] {
+        let tombstone = note.tombstone(until, key, Timestamp::EPOCH);
+        assert_eq!(ErasureNote::of(&tombstone), Some(note));
+        assert_eq!(ErasureNote::parse(&note.to_string()), Some(note));
+        let of_a_record = ErasedRecord {
+            id: RecordId([1; 32]),
+            ..tombstone
+        };
+        assert_eq!(ErasureNote::of(&of_a_record), None);
+    }
+}

@@ -1,0 +1,241 @@
+//! Keeps the effect that a record has on others, before it is erased by its id.
+//!
+//! Without this, the claims that it had replaced, pruned or undone would count again.
+
+use crate::erasure::Erasures;
+use crate::erasure::records::not_ready;
+use crate::read::gather::lookup::find_record;
+use crate::read::view::ReadView;
+use crate::read::views::imports::list_imports;
+use api::database::{
+    ClaimView, EraseError, ImportsPlan, QueryPlan, ReadError, ResolvedQuestion, ValidAt,
+};
+use api_types::admin::RelatedClaims;
+use model::editions::{
+    ClaimArchive, ClaimRole, EditionId, EditionMark, cell_of, erased_claim_note,
+};
+use model::erasure::{ClaimPlace, ErasureNote, KeyStart, value_note};
+use model::lens::{ExclusionReason, Rule};
+use model::record::{CellKey, Import, TableEdition, Validity};
+use model::{AgentId, Assertion, Question, RecordBody, RecordId, Timestamp};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// Maximum number of other claims with the same value that a reply names.
+const NAMED_MAX: usize = 100;
+
+impl Erasures {
+    /// Notes what must outlast the record `id`, and erases the copies that imports have made of it.
+    pub(crate) async fn erase_related(&self, id: RecordId) -> Result<RelatedClaims, EraseError> {
+        // If the record cannot be read, its own erasure reports why.
+        let record = match self.is_being_erased(&id) {
+            true => None,
+            false => find_record(&self.gatherer, id, None).await.ok(),
+        };
+        let Some(record) = record else {
+            return Ok(RelatedClaims::default());
+        };
+        let body = record.envelope.body();
+        if let Some(claim) = body.assertion() {
+            return Box::pin(self.erase_related_claims(id, claim)).await;
+        }
+        if let Some(edition) = body.view::<TableEdition>() {
+            let accepted = Timestamp::from_ms(record.received_at.ms()).unwrap_or(edition.timestamp);
+            Box::pin(self.store_stand_in(id, edition, accepted)).await?;
+        } else if body.view::<Import>().is_some() {
+            self.keep_undone(id).await?;
+        } else if let RecordBody::Retraction(retraction) = body {
+            self.keep_undone(retraction.target).await?;
+        }
+        Ok(RelatedClaims::default())
+    }
+
+    async fn erase_related_claims(
+        &self,
+        id: RecordId,
+        claim: &Assertion,
+    ) -> Result<RelatedClaims, EraseError> {
+        let answer = self.claims_beside(claim).await.map_err(not_read)?;
+        let Some(erasure) = answer.as_deref().and_then(|it| ClaimErasure::of(it, id)) else {
+            return Ok(RelatedClaims::default());
+        };
+        let mut notes = erasure.notes();
+        if claim.source_hash.is_some() || EditionMark::of_claim(claim).is_some() {
+            notes.insert(ErasureNote::Hash(value_note(signer(erasure.erased), claim)));
+        }
+        let for_older_nodes = erased_claim_note(claim).filter(|_| !self.has_rules());
+        notes.extend(for_older_nodes.map(ErasureNote::Hash));
+        for note in notes {
+            self.note(note).await?;
+        }
+        for copy in erasure.copies() {
+            Box::pin(self.erase_embeddings(copy.id)).await?;
+            self.order(copy.id).await?;
+        }
+        let same_value = erasure.same_value().filter(|it| !erasure.is_copy(it));
+        Ok(RelatedClaims {
+            also_erased: erasure.copies().map(|it| it.id.to_string()).collect(),
+            same_value: (same_value.take(NAMED_MAX).map(|it| it.id.to_string())).collect(),
+        })
+    }
+
+    /// Reads all claims on the question of `claim`, with the lens's verdict on each.
+    async fn claims_beside(
+        &self,
+        claim: &Assertion,
+    ) -> Result<Option<Arc<ResolvedQuestion>>, ReadError> {
+        let question = Question {
+            subject: claim.subject.clone(),
+            predicate: claim.predicate.clone(),
+        };
+        let mut plan = QueryPlan {
+            valid_at: ValidAt::Any,
+            reads_past: true,
+            ..QueryPlan::about(question, Rule::None.into())
+        };
+        plan.selection.follow_aliases = true;
+        let view = ReadView::at_present(&self.gatherer).await?;
+        Ok(view.query(&plan).await?.answers.pop())
+    }
+
+    /// Notes that the import with the record `import` is undone, if there is one and it is.
+    async fn keep_undone(&self, import: RecordId) -> Result<(), EraseError> {
+        let plan = ImportsPlan {
+            id: Some(import),
+            limit: 1,
+            ..ImportsPlan::default()
+        };
+        let view = ReadView::as_is(&self.gatherer).map_err(not_read)?;
+        let listed = list_imports(&view, plan).await.map_err(not_read)?;
+        let mut shares = listed.imports.iter().flat_map(|it| &it.sources);
+        let undone = shares.find(|it| it.id == import.to_string() && it.undone_by.is_some());
+        let note = undone.and_then(|share| {
+            let edition = EditionId::parse(share.edition.as_deref()?)?;
+            let signer = AgentId::from_hex(&share.agent)?;
+            Some(ErasureNote::undone(signer, import, edition.sequence))
+        });
+        match note {
+            Some(note) => self.note(note).await,
+            None => Ok(()),
+        }
+    }
+}
+
+/// A claim that is about to be erased, among the others on its question.
+struct ClaimErasure<'a> {
+    answer: &'a ResolvedQuestion,
+    erased: &'a ClaimView,
+}
+
+impl<'a> ClaimErasure<'a> {
+    fn of(answer: &'a ResolvedQuestion, id: RecordId) -> Option<Self> {
+        let erased = answer.claims.iter().find(|it| it.id == id)?;
+        Some(Self { answer, erased })
+    }
+
+    fn others(&self) -> impl Iterator<Item = &'a ClaimView> {
+        (self.answer.claims.iter()).filter(|it| it.id != self.erased.id)
+    }
+
+    fn is_of_source(&self, claim: &ClaimView) -> bool {
+        claim.assertion.authors == self.erased.assertion.authors
+    }
+
+    fn same_value(&self) -> impl Iterator<Item = &'a ClaimView> {
+        (self.others()).filter(|it| it.assertion.object == self.erased.assertion.object)
+    }
+
+    /// The claims with which other imports of the same source have put the value into the cell.
+    fn copies(&self) -> impl Iterator<Item = &'a ClaimView> {
+        self.same_value().filter(|it| self.is_copy(it))
+    }
+
+    /// Whether a claim with the same value is one of the [`Self::copies`].
+    fn is_copy(&self, claim: &ClaimView) -> bool {
+        mark(claim).and(mark(self.erased)).is_some()
+            && self.is_of_source(claim)
+            && cell_key(claim) == cell_key(self.erased)
+    }
+
+    /// The notes that keep the claims ended which the erased claim or its copies have replaced.
+    fn notes(&self) -> BTreeSet<ErasureNote> {
+        if mark(self.erased).is_none() {
+            return self.ended_claims();
+        }
+        let mut staying = self.others().filter(|it| self.is_of_source(it));
+        let is_erased = |it: &ClaimView| self.copies().any(|copy| copy.id == it.id);
+        if staying.all(is_erased) {
+            return BTreeSet::new();
+        }
+        let replacing = self.copies().chain([self.erased]).filter_map(|claim| {
+            let mark = mark(claim).filter(|it| it.role == ClaimRole::Replaces)?;
+            Some(ErasureNote::ReplacedCell {
+                signer: KeyStart::of(signer(claim)),
+                edition: mark.edition,
+                cell: cell_key(claim),
+            })
+        });
+        replacing.collect()
+    }
+
+    /// Notes the claims that the lens finds outdated by the erased one for all of their validity.
+    fn ended_claims(&self) -> BTreeSet<ErasureNote> {
+        let by_erased = ExclusionReason::Outdated(self.erased.id);
+        let excluded = self.answer.resolution.excluded.iter();
+        let outdated = excluded.filter(|it| it.reason == by_erased);
+        let outdated = outdated.filter_map(|it| self.answer.claims.get(it.claim));
+        let mut latest = BTreeMap::<ClaimPlace, u64>::new();
+        for claim in outdated.filter(|it| self.spans(it.assertion.validity)) {
+            let until = latest.entry(place(claim)).or_default();
+            *until = order(claim).max(*until);
+        }
+        // Among many values, a claim replaces only its own, and the earlier others must stay.
+        let counting = self
+            .answer
+            .candidates()
+            .filter(|it| it.id != self.erased.id);
+        for claim in counting.filter(|it| self.is_of_source(it)) {
+            latest.retain(|ended, until| *ended != place(claim) || *until < order(claim));
+        }
+        let signer = KeyStart::of(signer(self.erased));
+        let note = |(place, until)| ErasureNote::EndedClaims {
+            signer,
+            place,
+            until,
+        };
+        latest.into_iter().map(note).collect()
+    }
+
+    /// Whether the erased claim is valid throughout `other`.
+    fn spans(&self, other: Validity) -> bool {
+        let shared = self.erased.assertion.validity.overlap(other);
+        shared.is_some_and(|it| (it.from(), it.to()) == (other.from(), other.to()))
+    }
+}
+
+fn mark(claim: &ClaimView) -> Option<EditionMark> {
+    EditionMark::of_claim(&claim.assertion)
+}
+
+/// The first key that signed a claim. Its authors are identities.
+fn signer(claim: &ClaimView) -> AgentId {
+    let mut keys = (claim.signed_by.iter()).chain(claim.assertion.authors.as_slice());
+    keys.next().copied().unwrap_or(AgentId([0; 32]))
+}
+
+fn cell_key(claim: &ClaimView) -> CellKey {
+    cell_of(ClaimArchive::of(&claim.assertion).claim()).key()
+}
+
+fn place(ClaimView { assertion, .. }: &ClaimView) -> ClaimPlace {
+    let (subject, predicate) = (assertion.subject.as_str(), assertion.predicate.as_str());
+    ClaimPlace::of(subject, predicate, assertion.validity)
+}
+
+fn order(claim: &ClaimView) -> u64 {
+    ClaimPlace::order_of(mark(claim), claim.assertion.timestamp)
+}
+
+pub(super) fn not_read(error: ReadError) -> EraseError {
+    not_ready(format!("erasure: {error}"))
+}
