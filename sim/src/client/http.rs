@@ -28,6 +28,8 @@ pub struct HttpRequest {
     pub key: Option<String>,
     /// Token of the writes that the response must include, if any.
     pub write_token: Option<String>,
+    /// Whether a bulk write is checked against the erasures, as that of an import is.
+    pub refuses_erased: bool,
 }
 
 impl HttpRequest {
@@ -39,6 +41,7 @@ impl HttpRequest {
             body: Vec::new(),
             key: None,
             write_token: None,
+            refuses_erased: false,
         }
     }
 
@@ -50,6 +53,7 @@ impl HttpRequest {
             body,
             key: None,
             write_token: None,
+            refuses_erased: false,
         }
     }
 
@@ -215,6 +219,9 @@ impl HttpClient {
         let mut head = hyper::Request::builder();
         if let Some(token) = request.write_token {
             head = head.header(api_types::WRITE_TOKEN, token);
+        }
+        if request.refuses_erased {
+            head = head.header(api_types::ERASED_HEADER, "refuse");
         }
         let request = head
             .method(request.method)

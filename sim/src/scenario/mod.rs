@@ -9,6 +9,7 @@ mod a_node_is_replaced;
 mod a_node_is_rolled_back;
 mod a_node_joins;
 mod a_peer_lies;
+mod a_prefix_is_erased;
 mod a_region_is_destroyed;
 mod a_region_runs_ahead;
 mod a_removed_node_returns;
@@ -124,6 +125,7 @@ pub const ALL: &[Scenario] = &[
     a_node_is_replaced::SCENARIO,
     a_node_is_rolled_back::SCENARIO,
     a_node_joins::SCENARIO,
+    a_prefix_is_erased::SCENARIO,
     a_peer_lies::SCENARIO,
     a_region_is_destroyed::SCENARIO,
     a_region_runs_ahead::SCENARIO,

@@ -7,7 +7,7 @@ use super::erased_while_an_owner_is_away::{until_erased, write};
 use super::keys::held;
 use super::{LIVENESS_MAX, Scenario};
 use crate::client::HttpRequest;
-use crate::cluster::{BACKUP_ADDRESS, ClusterShape, ClusterSite};
+use crate::cluster::{BACKUP_ADDRESS, ClusterShape, ClusterSite, RestoredDisk};
 use crate::invariants::of_a_cluster;
 use crate::run::{RunFailure, SimRun};
 use std::time::Duration;
@@ -59,26 +59,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     run.until_ready(SCENARIO.liveness_max)?;
     until_erased(run, &all, &erased, &["erased", "already_erased"])?;
 
-    let restore_began = run.cluster.elapsed();
-    run.cluster.put_restored(RESTORED, restored);
-    // A restored node cannot contact the cluster that it replaces.
-    run.cluster.isolate(RESTORED);
-    // Keep the clients away too: the restored node is discarded with any writes that it accepts.
-    let clients = (0..run.cluster.clients()).map(ClusterSite::Client);
-    let clients: Vec<_> = clients.collect();
-    run.cluster
-        .partition(&[ClusterSite::Node(RESTORED)], &clients);
-    run.cluster.start(RESTORED);
-    until_found(run, "the restored node is ready", CHANGE_MAX, |run| {
-        let answer = run.ask(RESTORED, HttpRequest::get("/v1/ready"))?;
-        Ok(match answer {
-            Ok(answer) if answer.status == 200 => Ok(()),
-            Ok(answer) => Err(answer.text()),
-            Err(lost) => Err(lost.to_string()),
-        })
-    })?;
-    let restore_took = run.cluster.elapsed() - restore_began;
-    run.figures.recovery.push(restore_took);
+    start_restored(run, RESTORED, restored)?;
     let written = acknowledged
         .iter()
         .map(|it| (it.record.id().to_string(), 200));
@@ -92,5 +73,33 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     // Long enough for the invariants to look at its disk, whatever the seed.
     run.pass(Duration::from_secs(3))?;
     run.cluster.lose_disk(RESTORED);
+    Ok(())
+}
+
+/// Starts `node` on a restored disk, apart from all others, and waits until it is ready.
+pub(super) fn start_restored(
+    run: &mut SimRun,
+    node: usize,
+    restored: RestoredDisk,
+) -> Result<(), RunFailure> {
+    let restore_began = run.cluster.elapsed();
+    run.cluster.put_restored(node, restored);
+    // A restored node cannot contact the cluster that it replaces.
+    run.cluster.isolate(node);
+    // Keep the clients away too: the restored node is discarded with any writes that it accepts.
+    let clients = (0..run.cluster.clients()).map(ClusterSite::Client);
+    let clients: Vec<_> = clients.collect();
+    run.cluster.partition(&[ClusterSite::Node(node)], &clients);
+    run.cluster.start(node);
+    until_found(run, "the restored node is ready", CHANGE_MAX, |run| {
+        let answer = run.ask(node, HttpRequest::get("/v1/ready"))?;
+        Ok(match answer {
+            Ok(answer) if answer.status == 200 => Ok(()),
+            Ok(answer) => Err(answer.text()),
+            Err(lost) => Err(lost.to_string()),
+        })
+    })?;
+    let restore_took = run.cluster.elapsed() - restore_began;
+    run.figures.recovery.push(restore_took);
     Ok(())
 }

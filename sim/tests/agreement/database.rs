@@ -118,9 +118,14 @@ impl TestDatabase {
         match order {
             Order::Store(record) => self.store(envelope_json(record.envelope()), team),
             Order::Rule(path, body) => drop(self.operate(path, body)),
-            Order::Erase(path, body) => self.until("the erasure is complete", |database| {
-                database.operate(path, body)["status"] != "under_way"
-            }),
+            Order::Repeat(record) => {
+                let mut request =
+                    HttpRequest::post("/v1/records", envelope_json(record.envelope()));
+                request.refuses_erased = true;
+                let receipt = self.run.ask(0, request).unwrap().unwrap().text();
+                assert!(receipt.contains(r#""erased""#), "{receipt}");
+            }
+            Order::Erase(path, body) => self.erase(path, body),
             Order::Wait(time) => self.pass(*time),
             Order::Sleep(time) => {
                 self.skipped += *time;
@@ -129,6 +134,19 @@ impl TestDatabase {
                 self.run.until_ready(WAIT_MAX).unwrap();
             }
         }
+    }
+
+    /// Orders an erasure, and waits until it has left all files.
+    fn erase(&mut self, path: &str, body: &Value) {
+        let progress = json!({"progress": true});
+        let is_sent_once = body.get("prefix").or(body.get("import")).is_some();
+        let mut next = body;
+        self.until("the erasure is complete", |database| {
+            let report = database.operate(path, next);
+            next = if is_sent_once { &progress } else { body };
+            report["status"] != "under_way"
+                && report.get("in_files_of").is_none_or(|it| *it == json!([]))
+        });
     }
 
     /// Stores one envelope.
@@ -154,7 +172,7 @@ impl TestDatabase {
                     .is_some_and(|it| kinds.contains(&it))
             }
             Order::Erase(..) => true,
-            Order::Rule(..) | Order::Wait(_) | Order::Sleep(_) => false,
+            Order::Repeat(_) | Order::Rule(..) | Order::Wait(_) | Order::Sleep(_) => false,
         };
         if orders.iter().any(changes_titles) {
             self.pass(TITLES_KEPT);

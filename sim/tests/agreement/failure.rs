@@ -83,7 +83,7 @@ fn describe(failed: &FailedHistory) -> String {
     for (step, orders) in failed.steps.iter().zip(&failed.orders) {
         lines.push(step.to_string());
         lines.extend(orders.iter().map(|order| match order {
-            Order::Store(record) => {
+            Order::Store(record) | Order::Repeat(record) => {
                 let body = canonical_bytes(record.body());
                 format!("    {} {}", record.id(), String::from_utf8_lossy(&body))
             }

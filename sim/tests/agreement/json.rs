@@ -28,6 +28,7 @@ pub(super) fn difference(seen: &Value, right: &Value) -> Option<String> {
             pairs.find_map(|(at, (seen, right))| Some(format!("/{at}{}", difference(seen, right)?)))
         }
         _ if seen == right || is_near(seen, right) || is_stamp(seen) && is_stamp(right) => None,
+        (Value::String(seen), Value::String(right)) if has_near_numbers(seen, right) => None,
         _ => Some(format!(
             " is {seen:.600}, not {right:.600}",
             seen = seen.to_string(),
@@ -39,6 +40,17 @@ pub(super) fn difference(seen: &Value, right: &Value) -> Option<String> {
 fn is_near(seen: &Value, right: &Value) -> bool {
     let numbers = seen.as_f64().zip(right.as_f64());
     (seen.is_f64() || right.is_f64()) && numbers.is_some_and(|(a, b)| (a - b).abs() < DECAY_MAX)
+}
+
+/// Whether two sentences differ only in weights that have decayed.
+fn has_near_numbers(seen: &str, right: &str) -> bool {
+    let number = |word: &str| word.trim_end_matches(['.', ',']).parse::<Value>().ok();
+    let is_alike = |(seen, right)| {
+        let numbers = number(seen).zip(number(right));
+        seen == right || numbers.is_some_and(|(seen, right)| is_near(&seen, &right))
+    };
+    let [seen, right] = [seen, right].map(|it| it.split(' '));
+    seen.clone().count() == right.clone().count() && seen.zip(right).all(is_alike)
 }
 
 /// Two databases that get the same records give them different stamps.

@@ -76,6 +76,8 @@ fn all_reads_agree_after_the_histories_of_fixed_faults() {
         "ours/dispute/1 ours/quarantine/1",
         // An idle node answered with a value that had ended.
         "ours/endingvalue/1 ours/wait/1",
+        // The value that an erased one had replaced counted again.
+        "ours/import/1 ours/importsecret/1 ours/erasesecret/1",
     ] {
         must_hold(ON_ONE_NODE, &history::parse(printed));
     }

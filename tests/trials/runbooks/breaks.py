@@ -295,8 +295,8 @@ def upgrade(trial):
         (site.folder(node) / "home/stemedb").symlink_to(trial.program)
     trial.follow(places, "Before", "The new release")
     trial.follow(places, "The new version")
-    if any(site.status(node)["cluster"]["active_version"] != 4 for node in range(3)):
-        raise Unheld("version 4 is not active everywhere")
+    if any(site.status(node)["cluster"]["active_version"] != 5 for node in range(3)):
+        raise Unheld("version 5 is not active everywhere")
     trial.settle()
 
 

@@ -1,6 +1,7 @@
 //! Compares the reads of a running database with the [reference](super::reference).
 
 mod answers;
+mod erased;
 mod past;
 mod search;
 mod streams;
@@ -106,6 +107,8 @@ impl<'a> Comparison<'a> {
     /// Makes the comparisons that need no state of their own.
     pub(super) fn reads(&mut self) {
         self.reference_has_all_claims();
+        self.erasures_revive_nothing();
+        self.no_file_has_an_erased_value();
         self.queries();
         self.changes();
         self.constraints();

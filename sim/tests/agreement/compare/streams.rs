@@ -49,10 +49,15 @@ impl PrefixCopy {
     }
 
     /// Takes the records that the feed has for the `orders` of one step. No feed carries rulings,
-    /// so they are taken from the orders themselves.
+    /// or says that an import is erased, so these are taken from the orders themselves.
     pub(crate) fn follow(&mut self, original: &mut TestDatabase, orders: &[Order]) {
         for order in orders {
-            if matches!(order, Order::Rule(..) | Order::Sleep(_)) {
+            let is_repeated = match order {
+                Order::Rule(..) | Order::Sleep(_) => true,
+                Order::Erase(_, body) => body["import"].as_str().is_some_and(|id| self.has(id)),
+                Order::Store(_) | Order::Repeat(_) | Order::Wait(_) => false,
+            };
+            if is_repeated {
                 self.database.carry_out(order, Team::Ours);
             }
         }
@@ -71,12 +76,14 @@ impl PrefixCopy {
         self.database.rest();
     }
 
+    fn has(&mut self, id: &str) -> bool {
+        let request = HttpRequest::get(format!("/v1/records/{id}"));
+        self.database.ask_all(&[request])[0]["code"] != "not_found"
+    }
+
     /// A feed names all erased records, also those that the copy never had.
     fn erase(&mut self, id: &str) {
-        let found = self
-            .database
-            .ask_all(&[HttpRequest::get(format!("/v1/records/{id}"))]);
-        if found[0]["code"] != "not_found" {
+        if self.has(id) {
             let erasure = Order::Erase("/v1/admin/erase", json!({"id": id}));
             self.database.carry_out(&erasure, Team::Ours);
         }

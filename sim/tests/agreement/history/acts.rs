@@ -48,6 +48,14 @@ pub(super) enum Act {
     EraseRecord,
     /// Erases a subject.
     EraseSubject,
+    /// Erases all subjects under a prefix.
+    ErasePrefix,
+    /// Erases the claims of an import.
+    EraseImport,
+    /// Imports an edition with a value that no other claim has.
+    ImportSecret,
+    /// Erases the claim with the latest such value, and tries to import the value again.
+    EraseSecret,
     /// Lets some seconds pass without a write.
     Wait,
     /// Lets days pass.
@@ -81,6 +89,10 @@ impl Act {
             | Self::DefaultLens
             | Self::EraseRecord
             | Self::EraseSubject
+            | Self::ErasePrefix
+            | Self::EraseImport
+            | Self::ImportSecret
+            | Self::EraseSecret
             | Self::Wait
             | Self::Sleep => format!("{self:?}"),
         }
@@ -140,6 +152,9 @@ pub(super) fn groups() -> Vec<Vec<Act>> {
         vec![Act::Withdrawal],
         vec![Act::EraseRecord],
         vec![Act::EraseSubject],
+        vec![Act::ErasePrefix],
+        vec![Act::ImportSecret, Act::EraseImport],
+        vec![Act::ImportSecret, Act::EraseSecret],
         vec![Act::Sleep],
     ];
     let listed = groups.concat();

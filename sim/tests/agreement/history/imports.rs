@@ -1,10 +1,10 @@
 //! Draws the imports of a team's one table, whose columns are `name` and `price`.
 
 use super::script::{IMPORTER, SUBJECTS, StepWriter, authors};
-use model::editions::{ClaimRole, ContentDigest, EditionId, EditionMark};
+use model::editions::{ClaimArchive, ClaimRole, ContentDigest, EditionId, EditionMark, cell_of};
 use model::record::{
-    Brief, ClaimCell, Edition, EditionDating, EditionLists, Import, ImportedRecords, KeptCells,
-    Object, OpaqueKind as _, Predicate, PrunedCells, RetractionScope, Subject, TableEdition,
+    Brief, Edition, EditionDating, EditionLists, Import, ImportedRecords, KeptCells, Object,
+    OpaqueKind as _, Predicate, PrunedCells, RetractionScope, Subject, TableEdition, Text,
 };
 use model::{Assertion, RecordId, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,6 +19,15 @@ pub(super) struct ImportedTable {
     sequence: u64,
     /// The finished imports that are not undone, the oldest first.
     editions: Vec<ImportedEdition>,
+    /// The values that only one claim each has had.
+    pub(super) secrets: Vec<String>,
+}
+
+impl ImportedTable {
+    /// The latest import that is finished and not undone.
+    pub(super) fn latest(&self) -> Option<BegunImport> {
+        self.editions.last().map(|it| it.import)
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -29,26 +38,32 @@ struct ImportedEdition {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct BegunImport {
-    id: RecordId,
+pub(super) struct BegunImport {
+    pub(super) id: RecordId,
     sequence: u64,
     date: Timestamp,
 }
 
 impl BegunImport {
-    fn edition(self) -> EditionId {
+    pub(super) fn edition(self) -> EditionId {
         EditionId::of(self.id, self.sequence)
     }
 }
 
 impl StepWriter<'_> {
     pub(super) fn import(&mut self) {
-        self.edition_without(None);
+        self.edition(None, None);
+    }
+
+    pub(super) fn import_secret(&mut self) {
+        let secret = format!("quillfeather{:?}{}x", self.team, self.past.table.sequence);
+        self.past.table.secrets.push(secret.clone());
+        self.edition(None, Some(Object::Text(Text::new(secret).unwrap())));
     }
 
     pub(super) fn prune(&mut self) {
         let row = self.chance.below(SUBJECTS);
-        self.edition_without(Some(row));
+        self.edition(Some(row), None);
     }
 
     /// Undoes the latest import, or sometimes an earlier one.
@@ -134,31 +149,30 @@ impl StepWriter<'_> {
     }
 
     /// Signs the cells that differ from the latest edition, and an edition that keeps the others.
-    fn edition_without(&mut self, pruned: Option<u64>) {
+    /// The file lacks the row `pruned`, and its first cell has the value `first`.
+    fn edition(&mut self, pruned: Option<u64>, mut first: Option<Object>) {
         let by = self.signer(IMPORTER);
         let latest = self.past.table.editions.last().cloned();
         let import = self.begin_import();
         let mut cells = BTreeMap::new();
         let mut lacking = BTreeSet::new();
-        let mut signed = 0;
+        let mut replaced = BTreeSet::new();
         for (row, column) in (0..SUBJECTS).flat_map(|row| COLUMNS.map(|it| (row, it))) {
-            let claim = self.cell(import, row, column);
+            let mut claim = self.cell(import, row, column);
+            claim.object = first.take().unwrap_or(claim.object);
+            let key = cell_of(ClaimArchive::of(&claim).claim()).key();
             if pruned == Some(row) {
-                let cell = ClaimCell {
-                    subject: claim.subject.as_str(),
-                    predicate: column,
-                    period: "",
-                };
-                lacking.insert(cell.key());
+                lacking.insert(key);
                 continue;
             }
             let cell = (claim.subject.clone(), column);
             cells.insert(cell.clone(), claim.object.clone());
             if latest.as_ref().and_then(|it| it.cells.get(&cell)) != Some(&claim.object) {
                 self.store(&by, claim);
-                signed += 1;
+                replaced.insert(key);
             }
         }
+        let signed = replaced.len() as u64;
         let edition = TableEdition {
             authors: authors(&by),
             timestamp: import.date,
@@ -181,6 +195,8 @@ impl StepWriter<'_> {
                 predicates: COLUMNS.map(|it| Predicate::new(it).unwrap()).into(),
                 periods: [String::new()].into(),
                 lacking,
+                // An importer of an earlier release does not list them.
+                replaced: Some(replaced).filter(|_| !self.one_in(3)),
                 ..EditionLists::default()
             },
         };

@@ -6,6 +6,7 @@
 mod acts;
 mod claims;
 mod curation;
+mod erasures;
 mod imports;
 mod records;
 mod rulings;

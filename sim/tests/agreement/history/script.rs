@@ -2,17 +2,16 @@
 //! never asks a database, so several databases can get the same orders.
 
 use super::acts::Act;
+use super::erasures::ErasedPast;
 use super::imports::ImportedTable;
 use super::trespass::trespass;
 use super::{Step, Team};
-use model::editions::erased_claim_note;
 use model::record::{Authors, Subject};
 use model::{Assertion, Record, RecordBody, RecordId, RecordKind, Timestamp};
 use serde_json::{Value, json};
 use sim::chance::SimRng;
 use sim::client::SigningAuthor;
 use sim::world::EPOCH_MS;
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Number of a team's agents, and of its subjects.
@@ -30,6 +29,8 @@ pub(super) const WAIT: Duration = Duration::from_secs(12);
 pub(crate) enum Order {
     /// Stores a record.
     Store(Box<Record>),
+    /// Sends a record that repeats an erased value, and must be refused.
+    Repeat(Box<Record>),
     /// Sends a ruling or a setting to this path of the admin port.
     Rule(&'static str, Value),
     /// Sends an erasure to this path of the admin port.
@@ -45,6 +46,8 @@ pub(crate) enum Order {
 pub(crate) struct Script {
     ours: TeamPast,
     theirs: TeamPast,
+    /// When the latest step began that may make an ended claim count again.
+    pub(crate) may_revive_at_ms: u64,
 }
 
 /// What one team has done so far.
@@ -57,10 +60,7 @@ pub(super) struct TeamPast {
     pub(super) table: ImportedTable,
     /// The times at which values end or begin, in milliseconds since the Unix epoch.
     pub(super) period_ends_ms: Vec<u64>,
-    /// The erased records, and the notes that keep an erased claim from being imported again.
-    erased: BTreeSet<RecordId>,
-    /// The numbers of the erased subjects, which nodes refuse from then on.
-    erased_subjects: BTreeSet<u64>,
+    pub(super) erased: ErasedPast,
     /// Number of timestamps given out.
     ticks: u64,
 }
@@ -72,11 +72,14 @@ pub(super) struct StepWriter<'a> {
     pub(super) chance: SimRng,
     pub(super) now_ms: u64,
     pub(super) orders: Vec<Order>,
+    /// Whether the step only erases records whose effects must outlast them.
+    pub(super) revives_nothing: bool,
 }
 
 impl Script {
     /// Returns the orders of the next step, which begins at `now_ms`.
     pub(crate) fn orders(&mut self, step: Step, now_ms: u64) -> Vec<Order> {
+        let earlier_ms = std::mem::replace(&mut self.may_revive_at_ms, now_ms);
         if step.act == Act::Trespass {
             return trespass(&self.ours.records);
         }
@@ -89,8 +92,12 @@ impl Script {
             chance: SimRng::of(step.number),
             now_ms,
             orders: Vec::new(),
+            revives_nothing: false,
         };
         writer.act(step.act);
+        if writer.revives_nothing {
+            self.may_revive_at_ms = earlier_ms;
+        }
         writer.orders
     }
 
@@ -106,6 +113,13 @@ impl Script {
     pub(crate) fn claims(&self) -> impl Iterator<Item = (RecordId, &Assertion)> {
         let records = self.ours.records.iter().chain(&self.theirs.records);
         records.filter_map(|it| Some((it.id(), it.body().assertion()?)))
+    }
+
+    /// The values that only erased claims had.
+    pub(crate) fn erased_secrets(&self) -> impl Iterator<Item = &str> {
+        self.ours
+            .erased_secrets()
+            .chain(self.theirs.erased_secrets())
     }
 
     /// The times at which values end or begin, in milliseconds since the Unix epoch.
@@ -146,7 +160,11 @@ impl StepWriter<'_> {
             Act::OpenAgents(is_open) => self.setting(json!({"agents_open": is_open})),
             Act::DefaultLens => self.default_lens(),
             Act::EraseRecord => self.erase_record(),
-            Act::EraseSubject => self.erase_subject(),
+            Act::EraseSubject => self.erase_row("subject"),
+            Act::ErasePrefix => self.erase_row("prefix"),
+            Act::EraseImport => self.erase_import(),
+            Act::ImportSecret => self.import_secret(),
+            Act::EraseSecret => self.erase_secret(),
             Act::Wait => self.orders.push(Order::Wait(WAIT)),
             Act::Sleep => self.orders.push(Order::Sleep(40 * DAY)),
         }
@@ -159,7 +177,7 @@ impl StepWriter<'_> {
 
     pub(super) fn store_signed(&mut self, record: Record) -> RecordId {
         let id = record.id();
-        if !ids_and_notes(&record).any(|it| self.past.erased.contains(&it)) {
+        if !self.past.erased.refuses(&record) {
             self.orders.push(Order::Store(Box::new(record.clone())));
             self.past.records.push(record);
         }
@@ -194,10 +212,10 @@ impl StepWriter<'_> {
         Subject::new(format!("{}/{number}", self.team.prefix())).unwrap()
     }
 
-    fn subject_number(&self, row: u64) -> u64 {
+    pub(super) fn subject_number(&self, row: u64) -> u64 {
         let mut numbers = (0..).map(|round| row + round * SUBJECTS);
         numbers
-            .find(|it| !self.past.erased_subjects.contains(it))
+            .find(|it| !self.past.erased.subjects.contains(it))
             .unwrap()
     }
 
@@ -229,30 +247,4 @@ impl StepWriter<'_> {
     pub(super) fn earlier_of(&mut self, kind: RecordKind) -> Option<Record> {
         self.earlier(|it| it.body().kind_word() == Some(kind.as_str()))
     }
-
-    fn erase_record(&mut self) {
-        if let Some(record) = self.earlier(|_| true) {
-            self.past.records.retain(|it| it.id() != record.id());
-            self.past.erased.extend(ids_and_notes(&record));
-            let body = json!({"id": record.id().to_string()});
-            self.orders.push(Order::Erase("/v1/admin/erase", body));
-        }
-    }
-
-    fn erase_subject(&mut self) {
-        let row = self.chance.below(SUBJECTS);
-        let subject = self.subject(row);
-        self.past.erased_subjects.insert(self.subject_number(row));
-        let is_on_it = |it: &Record| it.body().subjects().contains(&Some(&subject));
-        self.past.records.retain(|it| !is_on_it(it));
-        let body = json!({"subject": subject.as_str()});
-        let order = Order::Erase("/v1/admin/erase/subject", body);
-        self.orders.push(order);
-    }
-}
-
-/// The ids under which an erasure of the record is remembered.
-fn ids_and_notes(record: &Record) -> impl Iterator<Item = RecordId> {
-    let note = record.body().assertion().and_then(erased_claim_note);
-    [record.id()].into_iter().chain(note)
 }
