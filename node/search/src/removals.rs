@@ -5,6 +5,7 @@
 
 use crate::schema::KEY;
 use std::collections::BTreeMap;
+use std::fmt;
 use tantivy::query::{
     BitSetDocSet, ConstScorer, EnableScoring, Explanation, Query, Scorer, Weight,
 };
@@ -30,11 +31,11 @@ pub(crate) struct RemovalBatch {
 }
 
 /// Matches the documents that have one of some keys.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 struct KeysQuery {
     ascending: Vec<u64>,
-    /// Whether any key ends in the bits of each index. This rules out most documents at once.
-    slots: Vec<bool>,
+    /// The last bits of the keys. This rules out most documents at once.
+    slots: BitSet,
 }
 
 impl RemovalBatch {
@@ -89,23 +90,26 @@ fn text_bytes(document: &TantivyDocument) -> usize {
 impl KeysQuery {
     fn new(ascending: Vec<u64>) -> Self {
         let count = (ascending.len() * SLOTS_PER_KEY).next_power_of_two();
-        let mut slots = vec![false; count];
+        let mut slots = BitSet::with_max_value(u32::try_from(count).unwrap_or(1 << 31));
         for key in &ascending {
-            if let Some(is_used) = slots.get_mut(slot(*key, count)) {
-                *is_used = true;
-            }
+            slots.insert(slot(*key, &slots));
         }
         Self { ascending, slots }
     }
 
     fn has(&self, key: u64) -> bool {
-        self.slots.get(slot(key, self.slots.len())) == Some(&true)
-            && self.ascending.binary_search(&key).is_ok()
+        self.slots.contains(slot(key, &self.slots)) && self.ascending.binary_search(&key).is_ok()
     }
 }
 
-fn slot(key: u64, slots: usize) -> usize {
-    usize::try_from(key & (slots as u64 - 1)).unwrap_or(0)
+fn slot(key: u64, slots: &BitSet) -> u32 {
+    u32::try_from(key & u64::from(slots.max_value() - 1)).unwrap_or(0)
+}
+
+impl fmt::Debug for KeysQuery {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "one of {} keys", self.ascending.len())
+    }
 }
 
 impl Query for KeysQuery {

@@ -47,6 +47,14 @@ impl<Engine: Index> AbsenceFilter<Engine> {
             retractions: KeyBloom::new(IndexTable::Reference, is_retraction),
         }
     }
+
+    fn note(&self, batch: &IndexBatch) {
+        for bloom in [&self.ids, &self.retractions] {
+            for (key, _) in batch.changes_under(&[bloom.table.byte()]) {
+                bloom.note(key);
+            }
+        }
+    }
 }
 
 impl KeyBloom {
@@ -111,12 +119,17 @@ impl KeyBloom {
 
 impl<Engine: Index> Index for AbsenceFilter<Engine> {
     fn apply(&self, batch: IndexBatch) -> Result<(), IndexError> {
-        for bloom in [&self.ids, &self.retractions] {
-            for (key, _) in batch.changes_under(&[bloom.table.byte()]) {
-                bloom.note(key);
-            }
-        }
+        self.note(&batch);
         self.engine.apply(batch)
+    }
+
+    fn extend(&self, batch: IndexBatch) -> Result<(), IndexError> {
+        self.note(&batch);
+        self.engine.extend(batch)
+    }
+
+    fn free_memory(&self) -> Result<bool, IndexError> {
+        self.engine.free_memory()
     }
 
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, IndexError> {

@@ -75,7 +75,7 @@ impl IndexMirror {
             ControlFlow::Continue(())
         })?;
         copy.next = next;
-        copy.failure = copy.index.apply(page).err();
+        copy.failure = copy.index.extend(page).err();
         Ok(copy.next.is_some())
     }
 
@@ -134,6 +134,10 @@ impl Index for MirroredIndex<'_> {
             copy.failure = Some(IndexError::Disagrees(why));
         }
         applied
+    }
+
+    fn free_memory(&self) -> Result<bool, IndexError> {
+        self.original.free_memory()
     }
 
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, IndexError> {

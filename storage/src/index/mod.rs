@@ -41,6 +41,26 @@ pub trait Index: Send + Sync + fmt::Debug {
     /// Returns [`IndexError::Broken`] if the engine fails. The batch may still have been applied.
     fn apply(&self, batch: IndexBatch) -> Result<(), IndexError>;
 
+    /// Adds entries whose keys are greater than any that the index has ever had. Unlike
+    /// [`Index::apply`], this need not be atomic.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`Index::apply`].
+    fn extend(&self, batch: IndexBatch) -> Result<(), IndexError> {
+        self.apply(batch)
+    }
+
+    /// Writes out some of the changes that the engine buffers in memory. Returns whether another
+    /// call would free more.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`Index::apply`].
+    fn free_memory(&self) -> Result<bool, IndexError> {
+        Ok(false)
+    }
+
     /// Returns the value stored under `key`, or `None` if the index has no such key.
     ///
     /// # Errors

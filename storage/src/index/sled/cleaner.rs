@@ -18,6 +18,7 @@ const WRITES_PER_CONSOLIDATION: usize = 10;
 const BLOCKS_PER_MOVE: usize = 4;
 /// Number of nodes that are moved in a row: enough to fill a segment, in about a millisecond.
 const MOVES_AT_ONCE: usize = 32;
+const MOVES_IN_A_COPY: usize = 8 * MOVES_AT_ONCE;
 
 /// Cleans sled's file in proportion to the writes.
 #[derive(Debug)]
@@ -35,11 +36,21 @@ impl SegmentCleaner {
 
     /// Notes that `blocks` were written, and cleans if enough have added up.
     pub(super) fn note_written(&mut self, blocks: usize) -> io::Result<()> {
+        self.clean_after(blocks, MOVES_AT_ONCE)
+    }
+
+    /// Like [`Self::note_written`], for the pages of a copy. Nothing replaces those soon, so longer
+    /// pauses are worth the denser segments.
+    pub(super) fn note_copied(&mut self, blocks: usize) -> io::Result<()> {
+        self.clean_after(blocks, MOVES_IN_A_COPY)
+    }
+
+    fn clean_after(&mut self, blocks: usize, moves: usize) -> io::Result<()> {
         self.blocks += blocks;
-        while let Some(left) = self.blocks.checked_sub(MOVES_AT_ONCE * BLOCKS_PER_MOVE) {
+        while let Some(left) = self.blocks.checked_sub(moves * BLOCKS_PER_MOVE) {
             self.blocks = left;
             // sled skips a write that does not change the value.
-            for number in 0..MOVES_AT_ONCE * WRITES_PER_CONSOLIDATION {
+            for number in 0..moves * WRITES_PER_CONSOLIDATION {
                 let value = &number.to_le_bytes();
                 self.tree.insert([0], value).map_err(plain)?;
             }

@@ -55,6 +55,10 @@ const MEMTABLE_GROWTH_MAX: usize = 4;
 /// Limits the journal to one record per this many entries of memtable capacity. Repeated changes to
 /// the same keys grow the journal without filling the memtable.
 const ENTRIES_PER_RECORD: u64 = 4;
+/// Number of entries that a copy adds to its last page at once. sled only cleans a segment that is
+/// more than half garbage, and with so few, all are: the file takes 1.25 times its contents,
+/// instead of 1.75 times.
+const COPIED_ENTRIES_AT_ONCE: usize = 48;
 /// Number of entries that a scan visits before it releases the lock for writers.
 const VISITS_PER_LOCK: usize = 256;
 
@@ -151,6 +155,28 @@ impl SledIndex {
         Ok(())
     }
 
+    /// Writes entries that follow all others straight into pages. By way of the journal, a copy of
+    /// an index would take more than twice the space and the memory.
+    fn write_last_pages(&self, batch: &IndexBatch) -> io::Result<()> {
+        let mut writer = self.writer.lock().unwrap_or_else(PoisonError::into_inner);
+        let entries = Vec::from_iter(batch.changes_from(&[]));
+        for entries in entries.chunks(COPIED_ENTRIES_AT_ONCE) {
+            let mut writes = PageWrites::default();
+            let page = IndexPage::of(&self.tree, entries.first().map_or(&[], |(key, _)| key))?;
+            assert_eq!(page.bound(), None, "the keys must follow all others");
+            page.rewrite(entries.iter().copied(), self.page_bytes_max, &mut writes)?;
+            let memtable = self.memtable_mut();
+            self.tree.apply_batch(writes.batch).map_err(plain)?;
+            self.scanned_pages.forget(&writes.outdated);
+            drop(memtable);
+            writer.cleaner.note_copied(writes.pages)?;
+        }
+        if let Some(flusher) = &self.flusher {
+            flusher.note_change();
+        }
+        Ok(())
+    }
+
     /// Moves the next changes from the memtable into their pages, or ends the round.
     fn sweep(&self, writer: &mut SledWriter) -> io::Result<()> {
         let mut writes = PageWrites::default();
@@ -239,6 +265,20 @@ impl SledIndex {
 impl Index for SledIndex {
     fn apply(&self, batch: IndexBatch) -> Result<(), IndexError> {
         guarded(IndexEngine::Sled, "write", || self.write(batch))
+    }
+
+    fn extend(&self, batch: IndexBatch) -> Result<(), IndexError> {
+        guarded(IndexEngine::Sled, "write", || self.write_last_pages(&batch))
+    }
+
+    fn free_memory(&self) -> Result<bool, IndexError> {
+        guarded(IndexEngine::Sled, "write", || {
+            let mut writer = self.writer.lock().unwrap_or_else(PoisonError::into_inner);
+            if self.memtable().len() <= STEP_CHANGES_MAX {
+                return Ok(false);
+            }
+            self.sweep(&mut writer).map(|()| true)
+        })
     }
 
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, IndexError> {

@@ -216,3 +216,24 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn an_index_that_is_extended_in_order_has_all_entries_and_no_journal() {
+    let dir = tempfile::tempdir().unwrap();
+    let index = SledIndex::open(dir.path(), &SMALL).unwrap();
+    let mut expected = BTreeMap::new();
+    for first in (0..250_u8).step_by(10) {
+        let mut batch = IndexBatch::default();
+        for key in first..first + 10 {
+            batch.put(vec![key], vec![key; 9]);
+            expected.insert(vec![key], vec![key; 9]);
+        }
+        index.extend(batch).unwrap();
+        assert_eq!(everything(&index), expected);
+    }
+    assert_eq!(index.tree.scan_prefix(b"J").count(), 0);
+    index.flush().unwrap();
+    drop(index);
+    let reopened = SledIndex::open(dir.path(), &SMALL).unwrap();
+    assert_eq!(everything(&reopened), expected);
+}

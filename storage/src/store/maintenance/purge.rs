@@ -18,6 +18,10 @@ use std::io;
 use std::ops::ControlFlow;
 use std::sync::PoisonError;
 
+/// Maximum number of steps in which the index frees memory before it is copied. A step takes about
+/// a millisecond.
+const FREEING_STEPS_MAX: usize = 2_000;
+
 impl StoreReader {
     /// Whether all traces of erased records, except their tombstones, are gone from the store's
     /// files.
@@ -137,6 +141,13 @@ impl SharedStore {
             folder: path.display().to_string(),
             source,
         };
+        // The copy takes memory of its own. Writes may refill the buffer as fast as it empties.
+        for _ in 0..FREEING_STEPS_MAX {
+            if !self.with_same_index(due, |index| Ok(index.free_memory()?))? {
+                break;
+            }
+            rest();
+        }
         let empty = place.engine.open(&path, &place.settings.index);
         self.mirror.begin(empty.map_err(unusable)?);
         while self.with_same_index(due, |index| Ok(self.mirror.copy_page(index)?))? {

@@ -14,7 +14,6 @@ use crate::store::error::{AppendError, EraseError, ReadError};
 use crate::store::read::lookup::IdLookup;
 use crate::store::shared::state::{IndexWriter, SharedStore};
 use crate::stored::StoredRecord;
-use model::erasure::ErasureNote;
 use model::{AgentId, ErasedRecord, Home, RecordId, Stamp, Timestamp};
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -195,33 +194,6 @@ impl StoreWriter {
         self.take_short(&mut writer, &short)
     }
 
-    /// Stores short tombstones from other stores. One erases a stored record only if a rule covers
-    /// that record at the tombstone's stamp.
-    ///
-    /// Two owners may have swept a record before they agreed on its stamp and signatures. Both then
-    /// keep the tombstone with the smaller stamp and leaf.
-    pub(super) fn take_short(
-        &mut self,
-        writer: &mut IndexWriter,
-        tombstones: &[ErasedRecord],
-    ) -> Result<(), AppendError> {
-        let shared = Arc::clone(self.shared());
-        let rank = |it: &ErasedRecord| (it.stamp, it.leaf());
-        let mut seen = BTreeSet::new();
-        let mut new = Vec::new();
-        for tombstone in tombstones.iter().filter(|it| seen.insert(it.id)) {
-            let is_new = match (shared.lookup_left(&tombstone.id)).map_err(AppendError::Index)? {
-                IdLookup::Absent | IdLookup::Damaged(_) => true,
-                IdLookup::Found(record) => shared.notes.covers(&record.with_stamp(tombstone.stamp)),
-                IdLookup::Erased(known) => {
-                    ErasureNote::of(&known).is_none() && rank(tombstone) < rank(&known)
-                }
-            };
-            new.extend(is_new.then_some(*tombstone));
-        }
-        self.write_short(writer, &new)
-    }
-
     /// Seals the open segment if it holds a body of `id`, since only sealed segments can be
     /// compacted.
     fn free_for_compaction(
@@ -271,7 +243,7 @@ impl SharedStore {
     }
 
     /// Looks up an id, even if its record was dropped and is awaiting removal from the index.
-    fn lookup_left(&self, id: &RecordId) -> Result<IdLookup, ReadError> {
+    pub(super) fn lookup_left(&self, id: &RecordId) -> Result<IdLookup, ReadError> {
         self.id_entry_left(id)?
             .map_or(Ok(IdLookup::Absent), |entry| self.lookup_at(id, &entry))
     }

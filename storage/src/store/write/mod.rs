@@ -10,5 +10,6 @@ pub(super) mod merge;
 pub(super) mod merge_terms;
 mod plan;
 mod raise_version;
+mod short_tombstones;
 pub(super) mod stamper;
 pub(crate) mod sweep;

@@ -4,24 +4,21 @@
 //! equal however far each has come. Only the end of a sweep is recorded, and only in the index: an
 //! interrupted sweep starts again, and passes quickly over what it has erased.
 
-use super::append::StoreWriter;
 use crate::index::IndexBatch;
-use crate::log::Frame;
 use crate::store::entries::summary::{
     RetiredHint, SegmentGarbage, all_superseded, superseded_position,
 };
-use crate::store::error::{AppendError, ReadError};
+use crate::store::error::ReadError;
 use crate::store::read::lookup::IdLookup;
 use crate::store::read::reader::StoreReader;
 use crate::store::shared::notes::{short_tombstone, swept_key};
-use crate::store::shared::state::{IndexWriter, SharedStore};
+use crate::store::shared::state::SharedStore;
 use crate::stored::StoredRecord;
 use model::erasure::ErasureRule;
 use model::record::Embedding;
 use model::{ErasedRecord, Home, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
-use std::sync::Arc;
 
 /// How many records one step looks at. Writes wait for a step, which takes some tens of
 /// milliseconds.
@@ -50,6 +47,30 @@ enum SweepStage {
 }
 
 impl Sweep {
+    /// Continues the sweep that was `begun`, or begins one. Returns `None` if no rule is unswept.
+    pub(super) fn due(begun: Option<Self>, shared: &SharedStore) -> Option<Self> {
+        let index = shared.generation();
+        let begun = begun.filter(|it| it.index == index);
+        let sweep = begun.unwrap_or_else(|| Self::of(shared.notes.unswept(), index));
+        Some(sweep).filter(|it| !it.rules.is_empty())
+    }
+
+    /// Whether the next step must wait. The records of a partition that is being dropped are
+    /// neither held nor retired yet.
+    pub(super) fn is_held_up(&self, shared: &SharedStore) -> bool {
+        matches!(self.stage, SweepStage::Retired(_)) && shared.sums().going().is_some()
+    }
+
+    /// Records the end of the sweep if its last step is done, and returns it otherwise.
+    pub(super) fn unless_done(self, shared: &SharedStore) -> Result<Option<Self>, ReadError> {
+        match self.stage {
+            SweepStage::Done => shared.end_sweep(&self.rules).map(|()| None),
+            SweepStage::Hints(_) | SweepStage::Records(_) | SweepStage::Retired(_) => {
+                Ok(Some(self))
+            }
+        }
+    }
+
     fn of(rules: BTreeSet<ErasureRule>, index: u64) -> Self {
         let homes: Option<BTreeSet<Home>> = rules.iter().map(|it| it.home()).collect();
         let mut homes = homes.unwrap_or_else(|| (0..).map_while(Home::from_number).collect());
@@ -65,57 +86,9 @@ impl Sweep {
     fn has_import(&self) -> bool {
         (self.rules.iter()).any(|it| matches!(it, ErasureRule::Import { .. }))
     }
-}
 
-impl StoreWriter {
-    /// Does one step of erasing the records that the store's rules cover. Returns whether another
-    /// step can follow at once. Costs at most one sync.
-    ///
-    /// # Errors
-    ///
-    /// Fails in the same cases as [`StoreWriter::merge`]. The next call starts the sweep again.
-    pub fn sweep(&mut self) -> Result<bool, AppendError> {
-        let shared = Arc::clone(self.shared());
-        let mut writer = shared.writer();
-        shared.must_be_ready()?;
-        let index = shared.generation();
-        let begun = self.sweep.take().filter(|it| it.index == index);
-        let mut sweep = begun.unwrap_or_else(|| Sweep::of(shared.notes.unswept(), index));
-        if sweep.rules.is_empty() {
-            return Ok(false);
-        }
-        // The records of a partition that is being dropped are neither held nor retired yet.
-        if matches!(sweep.stage, SweepStage::Retired(_)) && shared.sums().going().is_some() {
-            self.sweep = Some(sweep);
-            return Ok(false);
-        }
-        let found = sweep.step(&self.reader()).map_err(AppendError::Index)?;
-        self.write_short(&mut writer, &found)?;
-        if let SweepStage::Done = sweep.stage {
-            shared.end_sweep(&sweep.rules).map_err(AppendError::Index)?;
-        } else {
-            self.sweep = Some(sweep);
-        }
-        Ok(shared.notes.has_unswept())
-    }
-
-    /// Logs short tombstones. One copy is enough, since the rule erases the record again.
-    pub(super) fn write_short(
-        &mut self,
-        writer: &mut IndexWriter,
-        tombstones: &[ErasedRecord],
-    ) -> Result<(), AppendError> {
-        let frames = Vec::from_iter(tombstones.iter().map(Frame::from));
-        match frames.is_empty() {
-            true => Ok(()),
-            false => self.write(writer, &frames, &BTreeSet::new()),
-        }
-    }
-}
-
-impl Sweep {
     /// Looks at the next records, and returns the tombstones of those that are to be erased.
-    fn step(&mut self, reader: &StoreReader) -> Result<Vec<ErasedRecord>, ReadError> {
+    pub(super) fn step(&mut self, reader: &StoreReader) -> Result<Vec<ErasedRecord>, ReadError> {
         let shared = &reader.shared;
         let mut records = Vec::new();
         self.stage = match &self.stage {
