@@ -1,6 +1,11 @@
 //! A source never states what its file did not have, and what is erased stays gone.
 
 use crate::support::folder::NodeFolder;
+use crate::support::{copy_folder, key, sign};
+use api_types::json::{envelope_json, parse_envelope};
+use model::canonical::{canonical_bytes, id_of};
+use model::record::{Authors, Brief, Import, OpaqueKind as _};
+use model::{AgentId, Timestamp};
 use serde_json::Value;
 
 const IMPORT: &str = "import staff.csv --subject p://{id} --header 1 --source Shop";
@@ -36,7 +41,7 @@ fn copy_of(node: &NodeFolder, flags: &str) -> NodeFolder {
     }
     let copy = NodeFolder::start();
     let keys = [node, &copy].map(|it| it.folder.path().join("keys"));
-    crate::support::copy_folder(&keys[0], &keys[1]);
+    copy_folder(&keys[0], &keys[1]);
     copy.write("all.ndjson", &lines);
     copy.run("import all.ndjson --apply-rulings");
     copy
@@ -90,9 +95,8 @@ fn erasing_the_history_revives_no_undone_import_and_no_pruned_row() {
         let record: Value = line.parse().unwrap();
         let kind = record["kind"].as_str().unwrap();
         if ["import", "table_edition", "retraction"].contains(&kind) {
-            let envelope = api_types::json::parse_envelope(line.as_bytes(), None).unwrap();
-            let bytes = model::canonical::canonical_bytes(envelope.body());
-            let id = model::canonical::id_of(&bytes);
+            let envelope = parse_envelope(line.as_bytes(), None).unwrap();
+            let id = id_of(&canonical_bytes(envelope.body()));
             node.run(&format!("record erase {id} --yes"));
             assert_eq!(table(&node), "ada,a bob,b", "{line}");
         }
@@ -171,4 +175,30 @@ fn the_json_of_an_undo_counts_the_claims_that_a_later_edition_keeps() {
     import(&node, "ada,c bob,b", "--date 2026-02-01");
     let undone = node.json("import --undo staff-1");
     assert_eq!([&undone["retracted"], &undone["kept"]], [1, 1], "{undone}");
+}
+
+#[test]
+fn imports_of_two_files_that_began_at_once_are_erased_separately() {
+    let node = NodeFolder::start();
+    let signer = key(1);
+    let [first, second] = ["a/staff.csv", "b/staff.csv"].map(|file| {
+        let import = Import {
+            authors: Authors::new(vec![AgentId(signer.verifying_key().to_bytes())]).unwrap(),
+            timestamp: Timestamp::EPOCH,
+            sequence: 1,
+            name: Brief::new("staff-1").unwrap(),
+            file: Brief::new(file).unwrap(),
+            input: None,
+        };
+        let record = sign(&signer, import.into_opaque().into());
+        let line = String::from_utf8(envelope_json(record.envelope())).unwrap();
+        node.given("import -", &line);
+        record.id().to_string()
+    });
+    node.run(&format!("record erase --import {first} --yes"));
+    let history = node.json("import --history");
+    let imports = history["imports"].as_array().unwrap().iter();
+    let shares = imports.map(|it| &it["sources"][0]);
+    let kept = shares.filter(|it| it.get("is_erased").is_none());
+    assert_eq!(Vec::from_iter(kept.map(|it| &it["id"])), [&second]);
 }

@@ -228,6 +228,11 @@ impl ImportRegister {
 }
 
 impl KnownShare {
+    /// Whether both shares name the same file, as those of one import do.
+    pub fn has_file_of(&self, other: &Self) -> bool {
+        self.import.file == other.import.file
+    }
+
     /// The place in the history of the import that this share belongs to.
     pub fn place(&self) -> ImportPlace {
         ImportPlace {

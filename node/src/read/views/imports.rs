@@ -126,9 +126,8 @@ struct VisibleImports<'a> {
 impl VisibleImports<'_> {
     fn page(&self, plan: &ImportsPlan) -> Result<ImportList, ContextError> {
         let mut page = ImportList::default();
-        let only = plan
-            .id
-            .map(|id| self.register.shares.get(&id).map(KnownShare::place));
+        let named = plan.id.map(|id| self.register.shares.get(&id));
+        let only = named.map(|share| share.map(KnownShare::place));
         let range = match (&only, &plan.after) {
             (Some(None), _) | (Some(_), Some(_)) => return Ok(page),
             (Some(Some(place)), None) => (Bound::Included(place), Bound::Included(place)),
@@ -144,29 +143,43 @@ impl VisibleImports<'_> {
                 continue;
             }
             let shares = (ids.iter()).filter_map(|id| Some((*id, self.register.shares.get(id)?)));
-            let shares = Vec::from_iter(shares.filter(|(id, it)| self.selects(plan, *id, it)));
-            let Some((_, first)) = shares.first() else {
+            let mut shares = Vec::from_iter(shares.filter(|(id, it)| self.selects(plan, *id, it)));
+            // Imports of different files get one name and time if they begin at once.
+            shares.retain(|(_, it)| named.flatten().is_none_or(|named| named.has_file_of(it)));
+            shares.sort_by_key(|(_, it)| it.import.file.as_str());
+            if shares.is_empty() {
                 continue;
-            };
+            }
             if page.imports.len() >= plan.limit || shown >= SHARES_A_PAGE {
                 page.cursor = last.map(ImportPlace::to_string);
                 break;
             }
-            let sources = shares.iter().map(|(id, share)| self.shown(*id, share));
-            let sources = sources.collect::<Result<Vec<_>, _>>()?;
-            shown += sources.len();
+            shown += shares.len();
             last = Some(place);
-            page.imports.push(ListedImport {
-                name: place.name.clone(),
-                timestamp: place.timestamp.ms(),
-                file: first.import.file.as_str().to_owned(),
-                signed: (sources.iter()).fold(0, |sum: u64, it| sum.saturating_add(it.signed)),
-                is_finished: sources.iter().all(|it| it.is_finished),
-                is_undone: sources.iter().all(|it| it.undone_by.is_some()),
-                sources,
-            });
+            for shares in shares.chunk_by(|(_, one), (_, next)| one.has_file_of(next)) {
+                page.imports.push(self.listed(place, shares)?);
+            }
         }
         Ok(page)
+    }
+
+    fn listed(
+        &self,
+        place: &ImportPlace,
+        shares: &[(RecordId, &KnownShare)],
+    ) -> Result<ListedImport, ContextError> {
+        let sources = shares.iter().map(|(id, share)| self.shown(*id, share));
+        let sources = sources.collect::<Result<Vec<_>, _>>()?;
+        let file = shares.first().map(|(_, it)| it.import.file.to_string());
+        Ok(ListedImport {
+            name: place.name.clone(),
+            timestamp: place.timestamp.ms(),
+            file: file.unwrap_or_default(),
+            signed: (sources.iter()).fold(0, |sum: u64, it| sum.saturating_add(it.signed)),
+            is_finished: sources.iter().all(|it| it.is_finished),
+            is_undone: sources.iter().all(|it| it.undone_by.is_some()),
+            sources,
+        })
     }
 
     fn latest_of(&self, agent: AgentId) -> Result<Option<LatestImport>, ContextError> {
