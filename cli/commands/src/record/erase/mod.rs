@@ -389,7 +389,8 @@ fn until_done(
                 Some(bar) => bar.set_message(left.join("; ")),
                 // Purging always takes a moment, so report it only once it is slow.
                 None if pause < PAUSE_MAX && answer.report.still_at.is_empty() => left.clear(),
-                None => left.iter().for_each(|line| console.note(line)),
+                None => (left.iter().filter(|line| !reported.contains(*line)))
+                    .for_each(|line| console.note(line)),
             }
             reported = left;
         }
