@@ -328,6 +328,11 @@ fn held_by_readers(
             elements
                 .into_iter()
                 .filter(|element| element.stamp <= until)
+                // An erasure keeps a record's id, stamp and leaf.
+                .map(|element| HomeElement {
+                    erased: false,
+                    ..element
+                })
                 .collect(),
         ))
     });
