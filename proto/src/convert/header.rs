@@ -37,13 +37,21 @@ impl MessageHeader {
             protocol_max,
             proof,
         } = self;
+        // Releases up to 0.3.0 take each number for that version and the one before it. They would
+        // refuse a node whose two numbers leave out their own version.
+        let adjoining = protocol_max.min(protocol.saturating_add(2));
         Some(wire::Header {
             cluster: cluster.to_vec(),
             from,
             to,
             epoch,
             protocol,
-            protocol_max,
+            protocol_max: adjoining,
+            protocol_newest: if protocol_max > adjoining {
+                protocol_max
+            } else {
+                0
+            },
             proof: proof.to_vec(),
         })
     }
@@ -56,6 +64,7 @@ impl MessageHeader {
             epoch,
             protocol,
             protocol_max,
+            protocol_newest,
             proof,
         } = required(wire, "header")?;
         Ok(Self {
@@ -64,7 +73,7 @@ impl MessageHeader {
             to: *to,
             epoch: *epoch,
             protocol: *protocol,
-            protocol_max: *protocol_max,
+            protocol_max: *protocol_max.max(protocol_newest),
             proof: fixed(proof, "header.proof")?,
         })
     }
@@ -82,12 +91,14 @@ mod tests {
             from: 2,
             to: 3,
             epoch: 4,
-            protocol: 5,
-            protocol_max: 7,
+            protocol: 2,
+            protocol_max: 5,
             proof: [6; 16],
         };
         let wire = header.into_wire().unwrap();
         assert_eq!(MessageHeader::from_wire(Some(&wire)), Ok(header));
+        // A release with format version 3 reads only these two, and must find its version.
+        assert_eq!([wire.protocol, wire.protocol_max], [2, 4]);
         let short = wire::Header {
             proof: vec![6; 15],
             ..wire

@@ -25,10 +25,13 @@ pub struct Header {
     /// `from` and `to`.
     #[prost(bytes = "vec", tag = "6")]
     pub proof: ::prost::alloc::vec::Vec<u8>,
-    /// The newest protocol version that the sender supports. 0 from earlier releases, which put it in
-    /// `protocol`.
+    /// The newest protocol version that the sender supports, but at most two above `protocol`. 0 from
+    /// earlier releases, which put it in `protocol`.
     #[prost(uint32, tag = "7")]
     pub protocol_max: u32,
+    /// The newest protocol version that the sender supports, if that is above `protocol_max`.
+    #[prost(uint32, tag = "8")]
+    pub protocol_newest: u32,
 }
 /// Why a call was refused. Sent in the details of the gRPC status.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -164,9 +164,8 @@ impl Credentials {
     /// Whether this node accepts one of the protocol versions that the sender offers in `header`.
     fn accepts_protocol(&self, header: &MessageHeader) -> bool {
         let active = FormatVersion(self.active.load(Ordering::Acquire));
-        [header.protocol, header.protocol_max]
-            .into_iter()
-            .filter_map(|theirs| u16::try_from(theirs).ok())
+        (header.protocol..=header.protocol_max.max(header.protocol))
+            .map_while(|theirs| u16::try_from(theirs).ok())
             .any(|theirs| self.speaks.takes(FormatVersion(theirs), active))
     }
 
