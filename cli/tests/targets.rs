@@ -3,7 +3,7 @@
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::folder::NodeFolder;
 use crate::support::{NodeServer, client, copy_folder, get, program};
-use crate::upgrade::releases_with_format_3;
+use crate::upgrade::releases_with_format;
 use serde_json::Value;
 use std::process::Output;
 
@@ -198,7 +198,7 @@ fn verify_reads_the_folder_that_the_url_names() {
 #[test]
 #[ignore = "needs earlier releases"]
 fn a_node_of_an_earlier_release_is_known_by_its_id_and_exports_no_mere_share() {
-    for release in releases_with_format_3() {
+    for release in releases_with_format(3) {
         let mut cluster = ProcessCluster::prepare(3);
         for node in 0..3 {
             cluster.install(node, &release);

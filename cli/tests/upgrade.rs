@@ -70,7 +70,7 @@ fn a_released_cluster_means_the_same_after_it_activates_version_3_under_writes()
 #[test]
 #[ignore = "needs earlier releases"]
 fn a_released_cluster_means_the_same_after_it_activates_version_4_under_writes() {
-    for release in &releases_with_format_3() {
+    for release in &releases_with_format(3) {
         let mut cluster = ProcessCluster::prepare(NODES);
         for node in 0..NODES {
             cluster.install(node, release);
@@ -390,12 +390,12 @@ fn fetch(cluster: &ProcessCluster, id: &str) -> Value {
         .unwrap()
 }
 
-/// The earlier releases whose newest format version is 3.
-pub(crate) fn releases_with_format_3() -> Vec<PathBuf> {
+/// The earlier releases whose newest format version is `newest`.
+pub(crate) fn releases_with_format(newest: u16) -> Vec<PathBuf> {
     let mut releases = released();
     releases.retain(|release| {
         let version = Command::new(release).arg("--version").output().unwrap();
-        String::from_utf8_lossy(&version.stdout).contains("formats 1 to 3")
+        String::from_utf8_lossy(&version.stdout).contains(&format!("formats 1 to {newest}"))
     });
     releases
 }

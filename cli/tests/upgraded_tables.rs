@@ -1,11 +1,11 @@
-//! The tables that a release with format version 3 has imported and merged stay the same through an
-//! upgrade, and both programs can go on with them afterwards.
+//! The tables that an earlier release has imported and merged stay the same through an upgrade, and
+//! both programs can go on with them afterwards.
 
 use crate::merge_history::{Workplace, expected};
 use crate::support::cluster::{ProcessCluster, pause_between_writes, until};
 use crate::support::folder::NodeFolder;
 use crate::support::{NodeServer, program};
-use crate::upgrade::{releases_with_format_3, replace, until_all_go_by, write_during};
+use crate::upgrade::{releases_with_format, replace, until_all_go_by, write_during};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs;
@@ -94,12 +94,15 @@ impl Publisher {
 #[test]
 #[ignore = "needs earlier releases"]
 fn a_released_cluster_keeps_its_tables_while_it_upgrades_under_imports() {
-    for release in &releases_with_format_3() {
-        upgrade_cluster(release);
+    // After 0.2.0, an edition also signs the two cells again that the release has changed.
+    for (format, signed_after_release) in [(3, 4), (4, 2)] {
+        for release in &releases_with_format(format) {
+            upgrade_cluster(release, signed_after_release);
+        }
     }
 }
 
-fn upgrade_cluster(release: &Path) {
+fn upgrade_cluster(release: &Path, signed_after_release: u64) {
     let present = &program();
     let mut cluster = ProcessCluster::prepare(NODES);
     for node in 0..NODES {
@@ -139,23 +142,22 @@ fn upgrade_cluster(release: &Path) {
                 replace(cluster, node, present.to_str().unwrap(), away);
                 check_all(&publishers, release);
             }
-            until("version 4 is activated", || {
-                let done = cluster.command(2, &["node", "activate", "4"]);
+            until("version 5 is activated", || {
+                let done = cluster.command(2, &["node", "activate", "5"]);
                 (done.status.success().then_some(())).ok_or(format!("{done:?}"))
             });
-            until_all_go_by(cluster, 4);
+            until_all_go_by(cluster, 5);
         });
     });
     assert!(busy.imports > 1, "only {} imports", busy.imports);
     busy.check(present, &urls[1]);
     check_all(&publishers, present);
 
-    // The programs take turns, so each continues the editions of the other. An edition also signs
-    // the two cells again that the release has changed since the edition before.
+    // The programs take turns, so each continues the editions of the other.
     for (commands, expected) in [
         (present.as_path(), Some(2)),
         (release, None),
-        (present, Some(4)),
+        (present, Some(signed_after_release)),
         (present, Some(2)),
         (release, None),
     ] {
@@ -198,7 +200,7 @@ fn import_during(
 #[ignore = "needs earlier releases"]
 fn a_released_folder_keeps_its_merge_and_upgrades_with_the_command_that_is_printed() {
     let present = &program();
-    for release in &releases_with_format_3() {
+    for release in &releases_with_format(3) {
         let place = Workplace::new("./db", None);
         let wait_for_stop = || {
             let lock = fs::File::open(place.path("db/local-node/node.lock")).unwrap();
@@ -230,7 +232,7 @@ fn a_released_folder_keeps_its_merge_and_upgrades_with_the_command_that_is_print
 #[test]
 #[ignore = "needs earlier releases"]
 fn a_released_importer_is_stopped_before_it_empties_a_cell_of_a_later_edition() {
-    for release in &releases_with_format_3() {
+    for release in &releases_with_format(3) {
         let node = NodeFolder::start();
         let place = Workplace::new(&node.node.url, None);
         let import = |commands: &Path, size: u8| {
@@ -302,4 +304,26 @@ fn an_import_or_a_merge_before_version_4_says_what_it_stores_again_and_how_to_av
         said.contains("2 confirmed") && !said.contains(WARNING),
         "{said}"
     );
+}
+
+#[test]
+#[ignore = "needs earlier releases"]
+fn a_prune_leaves_the_released_claims_that_another_table_has_kept() {
+    for release in &releases_with_format(3) {
+        let node = NodeFolder::start();
+        let place = Workplace::new(&node.node.url, Some(&node.node.admin_url));
+        let import = |commands: &Path, rows: &str, flags: &str| {
+            fs::write(place.path("people.csv"), format!("id,name\n{rows}")).unwrap();
+            let line = format!("import people.csv --subject p://{{id}} --header 1{flags}");
+            place.run_with(commands, &line);
+        };
+        import(release, "g1,Cy\ng2,Di\n", "");
+        import(&program(), "g1,Cy\ng2,Di\n", " --edition-of guests");
+        import(
+            &program(),
+            "s1,Ada\ns2,Bob\n",
+            " --edition-of staff --prune",
+        );
+        assert_eq!(node.prints("show table --prefix p://").lines().count(), 5);
+    }
 }

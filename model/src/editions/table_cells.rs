@@ -172,6 +172,15 @@ impl SourceEditions<'_> {
             .and_then(|it| self.lineage.find(it))
             .map(|it| &it.edition.table);
         let is_of_other_table = |it: &CompleteEdition| Some(&it.edition.table) != table;
+        let is_in_table = inherited.has_cell() && inherited.lacking_since.is_none();
+        // Every table inherits the loose claims, but it has had them only if it has kept them.
+        let mut signed = inherited
+            .claims
+            .iter()
+            .filter_map(|at| cell.claims.get(*at));
+        let has_had_cell = inherited.is_missing
+            || signed.any(SourceClaim::is_marked)
+            || (is_in_table && head.is_some());
         let described = TableCell {
             statement: CellStatement {
                 author,
@@ -184,8 +193,8 @@ impl SourceEditions<'_> {
                 date: (held.map(|it| exclusions.date(it)).min()).unwrap_or(latest.signed),
                 source: latest.claim.source,
             },
-            is_in_table: inherited.has_cell() && inherited.lacking_since.is_none(),
-            is_of_other_table: !inherited.has_cell() && holder.is_some_and(is_of_other_table),
+            is_in_table,
+            is_of_other_table: !has_had_cell && holder.is_some_and(is_of_other_table),
             loose_until,
             values: stated.map(|it| ValueKey::of(it.claim.value)).collect(),
             series,
