@@ -75,6 +75,10 @@ impl SharedStore {
         let Some(due) = self.due_purge()? else {
             return Ok(false);
         };
+        // A copy would keep the keys that a sweep, or the drop of a partition, has yet to remove.
+        if self.notes.has_unswept() || self.sums().going().is_some() {
+            return Ok(false);
+        }
         if self.place.engine.has_folder() {
             self.with_space_to_purge(|| {
                 let number = self.rewrite_index(due, rest)?;

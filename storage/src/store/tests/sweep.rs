@@ -130,3 +130,24 @@ fn a_short_tombstone_erases_no_record_that_no_rule_covers() {
     writer.take_erasures(&[forged.shortened()]).unwrap();
     assert_eq!(tombstone(&reader, 0), None);
 }
+
+#[test]
+fn a_purge_waits_until_a_dropped_partition_has_left_the_index() {
+    let world = with_rules(TestStore::new());
+    let (mut writer, reader) = filled(&world, CLAIMS);
+    let home = record(3).home();
+    let held = reader.root(home, Stamp::MAX).unwrap();
+    assert!(writer.drop_home(home, 7, held).unwrap());
+    let rule = ErasureRule::of_subject(
+        &Subject::new("b/c/d").unwrap(),
+        Stamp::end_of_ms(world.wall_ms),
+    );
+    let note = ErasureNote::Rule(rule).tombstone(Stamp::from_bits(1), agent(5), Timestamp::EPOCH);
+    writer.take_erasures(&[note]).unwrap();
+    assert!(!writer.maintenance().purge(&mut || {}).unwrap());
+    settle(&mut writer.maintenance());
+    sweep(&mut writer);
+    assert!(!reader.is_purged().unwrap());
+    assert!(writer.maintenance().purge(&mut || {}).unwrap());
+    assert!(reader.is_purged().unwrap());
+}
