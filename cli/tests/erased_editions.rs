@@ -125,6 +125,57 @@ fn an_erased_import_is_refused_again_and_its_undo_brings_back_what_it_replaced()
 }
 
 #[test]
+fn an_erased_import_stays_refused_behind_later_editions() {
+    let node = NodeFolder::start();
+    import(&node, "ada,secret bob,b", "");
+    import(&node, "ada,secret bob,c cy,hidden", "");
+    node.run("record erase --subject p://cy --yes");
+    let said = node.run("record erase --import staff-1 --yes");
+    assert!(said.contains("Later editions"), "{said}");
+    for node in [&node, &copy_of(&node, "")] {
+        assert_eq!(table(node), "bob,c");
+        node.write("staff.csv", "id,phone\nada,secret\nbob,d\n");
+        let next = node.warns(IMPORT);
+        assert!(next.contains("an import of the table"), "{next}");
+        import(node, "ada,a bob,d cy,hidden", "--allow-erased=import");
+        import(node, "ada,a bob,e", "");
+        assert_eq!(table(node), "ada,a bob,e");
+
+        node.write("staff.csv", "id,phone\nada,secret\nbob,b\n");
+        let first = node.warns(IMPORT);
+        assert!(first.contains("the same contents"), "{first}");
+        node.run(&format!("{IMPORT} --allow-erased=import"));
+        node.run(IMPORT);
+        assert_eq!(table(node), "ada,secret bob,b");
+    }
+}
+
+#[test]
+fn an_import_counts_the_answer_that_a_claim_ends_although_it_is_left_out() {
+    let node = NodeFolder::start();
+    import(&node, "ada,a bob,b", "");
+    node.run("record erase --subject p://ada --yes");
+    import(&node, "ada,a bob,b", "--allow-erased");
+    let said = import(&node, "ada,c bob,b", "");
+    assert_eq!(table(&node), "bob,b");
+    assert!(said.contains("1 gone"), "{said}");
+}
+
+#[test]
+fn a_copy_from_the_feed_warns_that_it_lacks_the_effects_of_erased_claims() {
+    let node = NodeFolder::start();
+    node.run("identity add");
+    for phone in ["old", "secret"] {
+        node.run(&format!("assert p://ada phone {phone}"));
+    }
+    erase_phone(&node, "ada");
+    let copy = NodeFolder::start();
+    copy.write("feed.ndjson", &node.prints("show feed --json"));
+    let said = copy.run("import feed.ndjson");
+    assert!(said.contains("a copy may show earlier values"), "{said}");
+}
+
+#[test]
 fn an_erased_prefix_covers_the_subjects_below_it_and_keeps_them_out_of_a_copy() {
     let node = NodeFolder::start();
     let import = |node: &NodeFolder| {

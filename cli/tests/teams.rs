@@ -565,7 +565,7 @@ fn a_teams_feed_has_a_revocation_after_the_claims_that_it_spares() {
     let said = copy.done("root", "import fed.ndjson");
     assert!(!said.contains("revoked signing key"), "{said}");
     assert!(said.contains("1 erased record"), "{said}");
-    assert!(said.contains("an access key that has prefixes"), "{said}");
+    assert!(said.contains("the access key has prefixes"), "{said}");
     for node in [&node, &copy] {
         let table = node.done("root", "show table --csv --prefix hr://a/");
         assert!(table.contains(&format!("{ADA},2")), "{table}");

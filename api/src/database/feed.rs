@@ -72,6 +72,8 @@ pub enum FeedItem {
 pub enum FeedNotice {
     /// The access key has prefixes, so the feed lacks some records that decide its answers.
     Limited,
+    /// Erased records still affect the answers, through notes that a feed does not carry.
+    Erasures,
     /// The cursor came from another cluster, for example from before a restore, so the feed
     /// restarts from the beginning.
     Restarted,

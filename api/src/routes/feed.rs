@@ -217,6 +217,12 @@ fn notice_text(notice: FeedNotice) -> (&'static str, String) {
              epochs and aliases of predicates: a copy may give other answers"
                 .to_owned(),
         ),
+        FeedNotice::Erasures => (
+            "limited",
+            "an operator has erased records, and a feed does not say what they had replaced or \
+             undone: a copy may show earlier values, unless it is made by `stemedb record export`"
+                .to_owned(),
+        ),
         FeedNotice::Restarted => (
             "restarted",
             "the cursor is from another cluster, perhaps from before a restore: everything is sent \

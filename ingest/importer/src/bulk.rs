@@ -115,7 +115,7 @@ fn unsigned(number: u64, line: InputLine) -> Result<UnsignedClaim, RefusedLine> 
             Ok(
                 ImportLine::Envelope
                 | ImportLine::Fed(..)
-                | ImportLine::Limited
+                | ImportLine::Limited(_)
                 | ImportLine::Current
                 | ImportLine::Erased
                 | ImportLine::Missing

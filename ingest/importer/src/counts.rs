@@ -2,7 +2,7 @@
 //! by one.
 
 use super::access_rights::AccessRights;
-use super::report::RefusedLine;
+use super::report::{RefusedLine, refusal_text};
 use super::sources::KnownSources;
 use model::AgentId;
 use model::record::SourceClass;
@@ -199,7 +199,10 @@ impl RefusalKinds {
             .filter_map(|([code, field, expected], count)| {
                 let rest = count.checked_sub(REFUSALS_SHOWN).filter(|rest| *rest > 0)?;
                 let rest = counted(rest, "more line");
-                Some(format!("and {rest}: {field}: expected {expected} ({code})"))
+                Some(format!(
+                    "and {rest}: {}",
+                    refusal_text(code, field, expected)
+                ))
             })
     }
 }

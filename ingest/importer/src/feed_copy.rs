@@ -12,7 +12,7 @@ use model::record::{KeyChange, KeyLink};
 use std::io;
 use std::time::Duration;
 use terminal::sorter::EntrySorter;
-use terminal::text::counted;
+use terminal::text::{counted, harmless};
 
 /// How long the records of a stream wait for earlier ones, once the feed has caught up.
 pub(super) const FEED_HOLD: Duration = Duration::from_secs(2);
@@ -41,8 +41,8 @@ pub(super) struct FeedCopy {
     has_unordered_revocation: bool,
     pub(super) erased: u64,
     pub(super) missing: u64,
-    /// Whether the feed was read with an access key that has prefixes.
-    pub(super) is_limited: bool,
+    /// The feed's own word on what it lacks.
+    pub(super) limitation: Option<String>,
 }
 
 impl FeedCopy {
@@ -107,15 +107,13 @@ impl FeedCopy {
         let confirming = " by an earlier release, but its records could not be stored in the order \
                           of acceptance, so some claims may have other dates here than in the \
                           original. `stemedb record export --out FILE` keeps that order";
-        let limited = "the feed was read with an access key that has prefixes, so it lacks records \
-                       that all teams share, and answers may differ from those of the original";
         let is_unordered = self.has_unordered_revocation || self.order.misplaced > 0;
         [
             warning(self.erased, "erased record", erased),
             warning(self.missing, "record", " that no node could read"),
             warning(self.revocations, "revoked signing key", revoked).filter(|_| is_unordered),
             warning(self.editions, "edition", confirming).filter(|_| self.order.misplaced > 0),
-            self.is_limited.then(|| limited.to_owned()),
+            self.limitation.as_deref().map(harmless),
         ]
         .into_iter()
         .flatten()

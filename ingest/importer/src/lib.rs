@@ -43,8 +43,8 @@ use compat::format_3::Corrections;
 use compat::journals::ImportJournal;
 pub use compat::journals::journals;
 use counts::{RefusalKinds, SharedQuestions, SourceCounts};
-pub use edition::PruneScope;
 use edition::{DroppedSummary, EditionOptions, FileEdition};
+pub use edition::{ErasedScope, PruneScope};
 use host::stop::StopRequest;
 pub use identity::IdentityChoice;
 use input::ImportInput;
@@ -119,9 +119,10 @@ pub struct ImportCommand {
     /// Also applies an export's curators, tiers, blocks and settings
     #[arg(long)]
     pub apply_rulings: bool,
-    /// Also stores claims on subjects that an operator has erased
-    #[arg(long)]
-    pub allow_erased: bool,
+    /// Stores erased data again; `import`: no erased subject or value
+    #[arg(long, value_name = "SCOPE", hide_possible_values = true)]
+    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "all")]
+    pub allow_erased: Option<ErasedScope>,
     /// Shows what would change; stores nothing and creates no key
     #[arg(long)]
     pub dry_run: bool,
@@ -230,8 +231,8 @@ impl ImportCommand {
     /// A client that leaves out erased subjects, unless they are allowed.
     fn guarded(&self, client: &NodeClient) -> NodeClient {
         match self.allow_erased {
-            true => client.clone(),
-            false => client.clone().refusing_erased_subjects(),
+            Some(ErasedScope::All) => client.clone(),
+            Some(ErasedScope::Import) | None => client.clone().refusing_erased_subjects(),
         }
     }
 
@@ -431,7 +432,9 @@ impl ImportCommand {
             .and_then(|it| lock(it).name().map(str::to_owned));
         let in_database = run.signer.shares.name().filter(|_| !self.dry_run);
         let undo = in_database.or(in_journal.as_deref()).map(str::to_owned);
-        let (units, subjects) = (run.signer.units, run.signer.subjects);
+        let (units, mut subjects) = (run.signer.units, run.signer.subjects);
+        // A claim that was left out still ends the one that it replaces.
+        subjects.reach_further |= summary.erased > 0;
         lock(report).converted = units.converted();
         let since = cluster_began.filter(|_| result.is_ok() && !stop.is_asked());
         let outcome = ImportOutcome {

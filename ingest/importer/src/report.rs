@@ -35,6 +35,14 @@ pub struct RefusedLine {
     pub found: Option<String>,
 }
 
+/// Words a refusal. For some codes, `expected` is a sentence of its own.
+pub(super) fn refusal_text(code: &str, field: &str, expected: &str) -> String {
+    match code {
+        "erased" | "forbidden" => format!("{expected} ({code})"),
+        _ => format!("{field}: expected {expected} ({code})"),
+    }
+}
+
 impl RefusedLine {
     /// Converts the refusal of a table row.
     pub fn of_row(line: u64, refusal: RowRefusal) -> Self {
@@ -62,10 +70,10 @@ impl RefusedLine {
         } = self;
         let found = found.as_ref();
         let found = found.map_or_else(String::new, |found| format!(", not {}", harmless(found)));
-        match code.as_str() {
-            "erased" | "forbidden" => format!("line {line}: {expected} ({code})"),
-            _ => format!("line {line}: {field}: expected {expected}{found} ({code})"),
-        }
+        format!(
+            "line {line}: {}",
+            refusal_text(code, field, &format!("{expected}{found}"))
+        )
     }
 
     /// Formats the refusal for JSON output.

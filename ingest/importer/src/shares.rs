@@ -6,7 +6,7 @@
 use super::ImportCommand;
 use super::identity::SourceKey;
 use super::places::ImportFile;
-use api_types::answer::{LatestImport, NextImport, TableHead};
+use api_types::answer::{ErasedFiles, LatestImport, NextImport, TableHead};
 use model::editions::{ContentDigest, EditionId};
 use model::record::{Brief, Import, OpaqueKind as _};
 use model::{AgentId, RecordId, Timestamp};
@@ -45,8 +45,7 @@ pub(crate) struct SourceShare {
     pub has_past: bool,
     /// The latest edition of each of the source's tables, the latest first.
     pub tables: Vec<TableHead>,
-    /// The latest edition of each table whose claims an operator has erased.
-    pub erased_tables: Vec<TableHead>,
+    pub erased: ErasedFiles,
     /// The id of the source's latest import, as the node spells it.
     pub latest_import: Option<String>,
     pub sequence: u64,
@@ -93,7 +92,7 @@ impl ImportShares {
         let NextImport {
             latest,
             tables,
-            erased_tables,
+            erased,
             ..
         } = match source.has_past && self.takes_editions {
             true => next_import(&self.client, &self.stem, Some(source.identity))?,
@@ -118,7 +117,7 @@ impl ImportShares {
             key: Arc::clone(&source.key),
             has_past: source.has_past,
             tables,
-            erased_tables,
+            erased,
             latest_import: latest.as_ref().map(|it| it.id.clone()),
             sequence: after_latest.max(self.began.ms()),
             import: None,

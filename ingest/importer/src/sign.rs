@@ -103,8 +103,8 @@ impl LineSigner {
                 held.map_err(|error| UnsentReason::Failed(no_temporary_file(error)))?;
                 return Ok(Vec::new());
             }
-            ImportLine::Limited => {
-                self.feed_copy.is_limited = true;
+            ImportLine::Limited(reason) => {
+                self.feed_copy.limitation = Some(reason);
                 return Ok(Vec::new());
             }
             ImportLine::Current => {

@@ -111,6 +111,13 @@ pub fn value_note(signer: AgentId, claim: &Assertion) -> RecordId {
     RecordId(*hasher.finalize().as_bytes())
 }
 
+/// The hash by which a cluster remembers that `latest` was the last edition of its table when an
+/// earlier one was erased. Its file may have the erased values too.
+pub fn table_note(latest: EditionId) -> RecordId {
+    let id = latest.to_string();
+    RecordId(blake3::derive_key("stemedb erased table", id.as_bytes()))
+}
+
 impl ErasureNote {
     /// The note that the import with the record `import` stays undone.
     pub fn undone(signer: AgentId, import: RecordId, sequence: u64) -> Self {

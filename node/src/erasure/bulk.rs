@@ -9,12 +9,14 @@ use crate::erasure::models::{ErasedClaims, ModelText};
 use crate::erasure::subject::{count_record, names_of, not_listed};
 use crate::read::view::ReadView;
 use crate::read::views::imports::list_imports;
-use api::database::{EraseError, ImportsPlan, RecordSnapshot, SubmitError};
+use api::database::{EraseError, ImportsPlan, ReadError, RecordSnapshot, SubmitError};
 use api_types::admin::{SubjectErasure, SubjectErasureOrder, SubjectErasureStatus};
 use model::editions::EditionId;
-use model::erasure::{CoveredRecord, ErasureNote, ErasureNotes, ErasureRule, KeyStart};
+use model::erasure::{CoveredRecord, ErasureNote, ErasureNotes, ErasureRule, KeyStart, table_note};
 use model::record::{Subject, TableEdition};
 use model::{AgentId, Home, InputRefusal, RecordId, RefusalCode, Stamp, Timestamp};
+use resolve::curation::GlobalView;
+use resolve::curation::tables::later_edition;
 use std::collections::BTreeSet;
 use std::slice::from_ref;
 use std::time::Duration;
@@ -67,25 +69,32 @@ impl Erasures {
             ..ImportsPlan::default()
         };
         let view = ReadView::at_present(&self.gatherer).await;
-        let listed = list_imports(&view.map_err(not_read)?, plan).await;
+        let view = view.map_err(not_read)?;
+        let listed = list_imports(&view, plan).await;
         let import = listed.map_err(not_read)?.imports.pop();
         let shares = import.ok_or(EraseError::NotFound)?.sources;
-        let rules = shares.iter().map(|share| {
-            Some(ErasureRule::Import {
-                signer: KeyStart::of(AgentId::from_hex(&share.agent)?),
-                edition: EditionId::parse(share.edition.as_deref()?)?,
-            })
+        let signed = shares.iter().map(|share| {
+            let edition = EditionId::parse(share.edition.as_deref()?)?;
+            Some((AgentId::from_hex(&share.agent)?, edition))
         });
-        let Some(rules) = rules.collect::<Option<Vec<_>>>() else {
+        let Some(signed) = signed.collect::<Option<Vec<_>>>() else {
             let expected = "an import that was made with format version 4 or later, whose claims \
                             name it; erase the subjects of an earlier one by their prefix";
             let refusal = InputRefusal::new(RefusalCode::UnknownValue, "import", expected);
             return Err(SubmitError::Refused(refusal).into());
         };
+        let rules = Vec::from_iter(signed.iter().map(|(signer, edition)| ErasureRule::Import {
+            signer: KeyStart::of(*signer),
+            edition: *edition,
+        }));
+        let later = later_editions(&view, signed).await.map_err(not_read)?;
+        let notes = Vec::from_iter(later.iter().map(|it| ErasureNote::Hash(table_note(*it))));
+        self.take_notes(&notes, order.dry_run).await?;
         let editions = Vec::from_iter(shares.iter().filter_map(|it| it.edition_record));
         let ends_unchanged_cells = self.any_replaces_unlisted(editions).await?;
         Ok(SubjectErasure {
             ends_unchanged_cells,
+            has_later_editions: !later.is_empty(),
             ..self.erase_by(&rules, &[], order, records).await?
         })
     }
@@ -171,4 +180,25 @@ impl Erasures {
         });
         found.await
     }
+}
+
+/// The last edition of each table in which one of these signers' editions has a successor.
+async fn later_editions(
+    view: &ReadView,
+    signed: Vec<(AgentId, EditionId)>,
+) -> Result<Vec<EditionId>, ReadError> {
+    let standing = view.standing(Stamp::MAX).await?;
+    let read = view.read_store(move |reader, caches| {
+        let view = GlobalView {
+            reader,
+            caches,
+            standing: &standing,
+            as_of: Stamp::MAX,
+        };
+        let later = signed.iter().filter_map(|(signer, edition)| {
+            later_edition(view, standing.identities.identity(*signer), *edition).transpose()
+        });
+        Ok(later.collect::<Result<_, _>>()?)
+    });
+    read.await
 }

@@ -103,7 +103,8 @@ impl SoughtName {
     }
 
     fn is_in(&self, text: &str) -> bool {
-        text.trim_end_matches(Edition::SEPARATORS) == self.bare
+        let rest = text.strip_prefix(&self.bare);
+        rest.is_some_and(|it| it.is_empty() || it.starts_with(Edition::SEPARATORS))
             || (self.words.as_ref()).is_some_and(|name| words(text).contains(name.as_str()))
     }
 }
@@ -146,6 +147,8 @@ fn a_text_names_a_subject_by_its_prefix_or_by_the_words_of_its_last_segment() {
         ("hr://a/ada", "canada.csv", false),
         ("hr://a/ada", "hr://a/", false),
         ("hr://a/17", "hr://a/17/", true),
+        ("hr://a/17", "hr://a/170/", false),
+        ("hr://", "hr://ada/", true),
         ("hr://a/17", "staff-17", false),
         ("hr://a/李明", "李明.csv", true),
     ] {

@@ -112,6 +112,8 @@ impl Erasures {
             true => {
                 let rules = self.rules_for(&names, &listing.latest).await?;
                 self.order_rules(&rules, order.backups).await?;
+                // After a restore to an earlier format version, nodes know only the hashes.
+                self.take_notes(&hashes_of(&names), false).await?;
                 listing.ids
             }
             false => self.order_some(&names, &listing.ids, order.backups).await?,
@@ -172,9 +174,8 @@ impl Erasures {
         ids: &[RecordId],
         backups: bool,
     ) -> Result<Vec<RecordId>, EraseError> {
-        for name in names {
-            let hash = RecordId::of_erased_subject(name.as_str());
-            self.note(ErasureNote::Hash(hash)).await?;
+        for note in hashes_of(names) {
+            self.note(note).await?;
         }
         let until = self.node.now() + OPERATOR_TIMEOUT.into();
         let mut ordered = Vec::new();
@@ -256,6 +257,13 @@ impl SubjectListing {
             ids.push(record.id);
         }
     }
+}
+
+fn hashes_of(names: &[Subject]) -> Vec<ErasureNote> {
+    let hashes = names
+        .iter()
+        .map(|it| RecordId::of_erased_subject(it.as_str()));
+    hashes.map(ErasureNote::Hash).collect()
 }
 
 /// Adds a record to the counts of a report.

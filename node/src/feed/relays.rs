@@ -16,6 +16,7 @@ use api::database::{
     Feed, FeedError, FeedNotice, FeedPlan, FeedStart, QuestionSelection, ReadError,
 };
 use host::lock;
+use model::erasure::ErasureNotes;
 use model::{Home, RecordId, Stamp};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -115,7 +116,14 @@ impl FeedRelays {
         let mut notice = None;
         match &plan.from {
             FeedStart::Now => {}
-            FeedStart::After(stamp) => cursor = Some(FeedMarks::at(*stamp)),
+            FeedStart::After(stamp) => {
+                cursor = Some(FeedMarks::at(*stamp));
+                // A key with prefixes must not learn of other teams' erasures.
+                let is_whole = *stamp == Stamp::ZERO && plan.selection.within.prefixes().is_none();
+                let store = shared.cluster.node.store.reader();
+                let lacks_notes = is_whole && store.erasure_notes(ErasureNotes::has_sources);
+                notice = lacks_notes.then_some(FeedNotice::Erasures);
+            }
             FeedStart::Cursor(text) => {
                 let read = cursor::parse(text).ok_or(FeedError::Cursor)?;
                 let is_ours = shared

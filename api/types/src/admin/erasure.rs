@@ -125,6 +125,9 @@ pub struct SubjectErasure {
     /// cells then end, until the table is imported again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ends_unchanged_cells: bool,
+    /// Whether the import's table has later editions, which lose the cells that they kept from it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_later_editions: bool,
     /// For a prefix, an import and `progress`: how many records the answering node has ever erased.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]

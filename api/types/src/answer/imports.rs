@@ -16,9 +16,9 @@ pub struct NextImport {
     pub latest: Option<LatestImport>,
     /// The latest standing edition of each of the source's tables, the latest first.
     pub tables: Vec<TableHead>,
-    /// The latest edition of each table, if an operator has erased the claims of that edition.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub erased_tables: Vec<TableHead>,
+    /// The files that may have the values of an erased import.
+    #[serde(default, skip_serializing_if = "ErasedFiles::is_empty")]
+    pub erased: ErasedFiles,
     /// Whether the source has more tables than `tables` may list.
     pub has_more_tables: bool,
 }
@@ -26,6 +26,21 @@ pub struct NextImport {
 impl NextImport {
     /// Maximum length of `tables`.
     pub const TABLES_MAX: usize = 1_000;
+}
+
+/// The files of a source that may have the values of an erased import.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ErasedFiles {
+    /// The tables that have had no edition since one of their imports was erased.
+    pub tables: Vec<String>,
+    /// The `contents` of the erased editions, the latest first.
+    pub contents: Vec<String>,
+}
+
+impl ErasedFiles {
+    fn is_empty(&self) -> bool {
+        self.tables.is_empty() && self.contents.is_empty()
+    }
 }
 
 /// A source's latest import. If the key may not see it, `id` and `name` are empty and `input` is

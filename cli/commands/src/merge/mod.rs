@@ -10,7 +10,7 @@ mod turn;
 use crate::alias::propose::warn_of_suspects;
 use crate::local::target::NodeTarget;
 use corrections::{CorrectionFile, CorrectionTarget};
-use importer::IdentityChoice;
+use importer::{ErasedScope, IdentityChoice};
 use merging::aliases::AliasWriter;
 use merging::{MergeHistory, MergeRequest, MergeTarget, PlanConsent, PlanFile};
 use serde_json::json;
@@ -43,9 +43,10 @@ pub struct MergeCommand {
     /// Consents to the plan's steps beyond its folder and its own claims, from now on
     #[arg(long)]
     pub trust: bool,
-    /// Also stores rows whose subjects an operator has erased
-    #[arg(long)]
-    pub allow_erased: bool,
+    /// Stores erased data again; `import`: no erased subject or value
+    #[arg(long, value_name = "SCOPE", hide_possible_values = true)]
+    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "all")]
+    pub allow_erased: Option<ErasedScope>,
     /// How to treat a source whose name another key already uses.
     #[command(flatten)]
     pub identity: IdentityChoice,

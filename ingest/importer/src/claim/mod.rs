@@ -30,8 +30,8 @@ pub enum ImportLine {
     Envelope,
     /// A signed record and its time of acceptance, from the wrapper in which `feed` prints it.
     Fed(Stamp, Vec<u8>),
-    /// A feed's word that its access key does not get every record that a copy needs.
-    Limited,
+    /// A feed's word on why it lacks something that a copy needs.
+    Limited(String),
     /// A feed's word that it has sent all records from before it was opened.
     Current,
     /// A feed's word that a record was erased.
@@ -154,7 +154,11 @@ fn fed(fields: &JsonFields<'_>) -> Option<ImportLine> {
             let record = fields.raw("record")?.as_bytes().to_vec();
             Some(ImportLine::Fed(accepted.unwrap_or(Stamp::MAX), record))
         }
-        ["detail", "notice"] if word("notice") == Some("limited") => Some(ImportLine::Limited),
+        ["detail", "notice"] if word("notice") == Some("limited") => {
+            serde_json::from_str(fields.raw("detail")?)
+                .ok()
+                .map(ImportLine::Limited)
+        }
         ["detail", "notice"] if word("notice") == Some("current") => Some(ImportLine::Current),
         ["erased"] => Some(ImportLine::Erased),
         ["missing"] => Some(ImportLine::Missing),

@@ -13,7 +13,7 @@ fn canonical_of(line: &str) -> Result<String, InputRefusal> {
         ImportLine::Fed(_, record) => {
             return Ok(format!("envelope {}", String::from_utf8(record).unwrap()));
         }
-        ImportLine::Limited
+        ImportLine::Limited(_)
         | ImportLine::Current
         | ImportLine::Erased
         | ImportLine::Missing

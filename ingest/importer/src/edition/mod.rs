@@ -22,7 +22,7 @@ pub(super) use held::{HeldClaim, HeldClaims, HeldFate};
 use super::shares::ImportShares;
 use super::sign::ReadClaim;
 use super::temporary::no_temporary_file;
-use api_types::answer::{StatementList, TableHead};
+use api_types::answer::{ErasedFiles, StatementList, TableHead};
 use early_pages::{EarlyPages, ListTerms};
 use extent::SourceExtent;
 use model::editions::{ClaimArchive, ClaimOrigin, ContentDigest, ValueKey, cell_of};
@@ -54,6 +54,17 @@ pub enum PruneScope {
     All,
 }
 
+/// Which erased data `--allow-erased` lets an import store again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub enum ErasedScope {
+    // The file of an erased import, or the next edition of its table.
+    #[expect(missing_docs, reason = "clap would list it in the help")]
+    Import,
+    // Erased subjects and values too.
+    #[expect(missing_docs, reason = "clap would list it in the help")]
+    All,
+}
+
 /// The flags of an import that bear on its edition.
 #[derive(Clone, Debug, Default)]
 pub(super) struct EditionOptions {
@@ -65,7 +76,7 @@ pub(super) struct EditionOptions {
     pub dry_run: bool,
     /// Whether the file is part of a merge, which decides the table and its prefix.
     pub is_merged: bool,
-    pub allow_erased: bool,
+    pub allow_erased: Option<ErasedScope>,
     /// Whether the cluster takes editions that list the cells which they replace.
     pub lists_replaced: bool,
 }
@@ -225,21 +236,23 @@ impl FileEdition {
         self.options.table.clone().unwrap_or_else(guessed)
     }
 
-    /// Refuses the file if the latest import of its table was erased, or one with its contents.
+    /// Refuses a file that may have the values of an erased import.
     fn must_not_repeat_erased(
         &self,
         table: &str,
         shares: &ImportShares,
     ) -> Result<(), CommandFailure> {
-        let erased = self.sources.iter().find_map(|(identity, extent)| {
-            let mut heads = shares.get(*identity)?.erased_tables.iter();
-            heads.find(|head| head.table == table || extent.is_that_of(head))
+        let reason = self.sources.iter().find_map(|(identity, extent)| {
+            let ErasedFiles { tables, contents } = &shares.get(*identity)?.erased;
+            if contents.contains(&extent.contents().to_string()) {
+                return Some("an import with the same contents".to_owned());
+            }
+            (tables.iter().any(|it| it == table)).then(|| format!("an import of the table {table}"))
         });
-        match erased.filter(|_| !self.options.allow_erased) {
-            Some(head) => Err(CommandFailure::Refused(harmless(&format!(
-                "an operator has erased the latest import of the table {}: make sure that this \
-                 file does not have the erased data, and add --allow-erased",
-                head.table
+        match reason.filter(|_| self.options.allow_erased.is_none()) {
+            Some(what) => Err(CommandFailure::Refused(harmless(&format!(
+                "an operator has erased {what}: make sure that this file does not have the erased \
+                 data, and add --allow-erased=import"
             )))),
             None => Ok(()),
         }

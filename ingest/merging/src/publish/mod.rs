@@ -15,7 +15,9 @@ use crate::rows::identity::EarlierRows;
 use crate::rows::source::SourceRows;
 use crate::rows::{KnownRows, MatchedRows};
 use api_types::answer::StatementList;
-use importer::{IdentityChoice, ImportCommand, MergeScope, PruneScope, RowSubjects, SourceImport};
+use importer::{
+    ErasedScope, IdentityChoice, ImportCommand, MergeScope, PruneScope, RowSubjects, SourceImport,
+};
 use matching::CELLS_MAX;
 use model::RecordId;
 use model::record::Subject;
@@ -38,8 +40,8 @@ pub struct MergeTarget<'a> {
     pub journal_folder: &'a Path,
     /// How to treat a source whose name another key already uses.
     pub identity: &'a IdentityChoice,
-    /// Whether rows are stored whose subjects an operator has erased.
-    pub allow_erased: bool,
+    /// The erased data that may be stored again.
+    pub allow_erased: Option<ErasedScope>,
 }
 
 /// What a merge has stored.

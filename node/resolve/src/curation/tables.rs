@@ -3,9 +3,10 @@
 use super::editions::EditionLookup;
 use crate::curation::GlobalView;
 use crate::error::ContextError;
-use api_types::answer::TableHead;
+use api_types::answer::{ErasedFiles, TableHead};
 use model::AgentId;
 use model::editions::{EditionId, SourceEditions};
+use model::erasure::table_note;
 use model::record::{EditionLists, Subject, TableEdition};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -41,17 +42,45 @@ pub fn tables_of(view: GlobalView<'_>, author: AgentId) -> Result<Vec<SourceTabl
     Ok(tables)
 }
 
-/// The latest edition of each table of `author`, if that edition's claims are erased. Its lists are
-/// those of [`SourceTable::head`].
-pub fn erased_tables_of(
+/// The files of `author` that may have the values of an erased import, among the tables whose
+/// prefixes are `visible`.
+pub fn erased_files_of(
     view: GlobalView<'_>,
     author: AgentId,
-) -> Result<Vec<SourceTable>, ContextError> {
+    visible: impl Fn(&BTreeSet<Subject>) -> bool,
+) -> Result<ErasedFiles, ContextError> {
     let lineage = &EditionLookup::default().of(view, author)?.lineage;
+    let mut files = ErasedFiles::default();
     let mut seen = BTreeSet::new();
-    let latest = lineage.editions().rev().filter(|it| seen.insert(&it.table));
-    let erased = latest.filter(|it| lineage.notes.erased.contains(&it.id()));
-    Ok(erased.map(SourceTable::of).collect())
+    // The contents that the user has allowed since.
+    let mut allowed = BTreeSet::new();
+    for edition in lineage.editions().rev().filter(|it| visible(&it.prefixes)) {
+        let is_erased = lineage.notes.erased.contains(&edition.id());
+        if seen.insert(&edition.table) {
+            let hash = table_note(edition.id());
+            if is_erased || view.reader.erasure_notes(|notes| notes.has_hash(hash)) {
+                files.tables.push(edition.table.to_string());
+            } else {
+                allowed.insert(edition.contents);
+            }
+        }
+        if is_erased && !allowed.contains(&edition.contents) {
+            files.contents.push(edition.contents.to_string());
+        }
+    }
+    Ok(files)
+}
+
+/// The last edition of the table that `edition` belongs to, if that is a later one.
+pub fn later_edition(
+    view: GlobalView<'_>,
+    author: AgentId,
+    edition: EditionId,
+) -> Result<Option<EditionId>, ContextError> {
+    let lineage = &EditionLookup::default().of(view, author)?.lineage;
+    let own = lineage.editions().find(|it| it.id() == edition);
+    let last = own.and_then(|own| lineage.editions().rev().find(|it| it.table == own.table));
+    Ok(last.map(TableEdition::id).filter(|it| *it != edition))
 }
 
 /// The latest edition in force of the table whose name has this hash.

@@ -16,7 +16,7 @@ use model::{AgentId, RecordId, Stamp};
 use resolve::curation::GlobalView;
 use resolve::curation::editions::EditionLookup;
 use resolve::curation::imports::{EndingKind, ImportRegister, KnownShare};
-use resolve::curation::tables::{SourceTable, erased_tables_of, tables_of};
+use resolve::curation::tables::{SourceTable, erased_files_of, tables_of};
 use resolve::error::ContextError;
 use std::collections::BTreeSet;
 use std::ops::Bound;
@@ -87,13 +87,10 @@ pub(crate) async fn next_import(
             tables.retain(|it| within.contains_table(&it.head.prefixes));
             next.has_more_tables = tables.len() > NextImport::TABLES_MAX;
             tables.truncate(NextImport::TABLES_MAX);
-            let mut erased = erased_tables_of(view, identity)?;
-            erased.retain(|it| within.contains_table(&it.head.prefixes));
-            erased.truncate(NextImport::TABLES_MAX);
-            [next.tables, next.erased_tables] = caches.imports.read(reader, |register| {
-                let heads = |of: &Vec<_>| of.iter().map(|it| table_head(it, register)).collect();
-                Ok([&tables, &erased].map(heads))
+            next.tables = caches.imports.read(reader, |register| {
+                Ok(tables.iter().map(|it| table_head(it, register)).collect())
             })?;
+            next.erased = erased_files_of(view, identity, |it| within.contains_table(it))?;
         }
         Ok(next)
     });

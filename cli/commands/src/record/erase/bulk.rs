@@ -62,7 +62,7 @@ impl BulkTarget {
                          --allow-erased.";
             return vec![later.to_owned()];
         };
-        let replaced = (!is_undone).then(|| {
+        let replaced = (!is_undone && !report.has_later_editions).then(|| {
             format!(
                 "The values that the import replaced stay ended. To bring them back: stemedb \
                  import --undo {}",
@@ -74,10 +74,15 @@ impl BulkTarget {
              its cells."
                 .to_owned()
         });
+        let later = report.has_later_editions.then(|| {
+            "Later editions of the table lose the cells that they kept from this import. To fill \
+             them, import the latest file again with --allow-erased=import."
+                .to_owned()
+        });
         let others = "Votes, retractions and vectors of its claims go with them. Claims of other \
-                      imports stay, even with the same values, and so do aliases and the name of \
-                      its file.";
-        let notes = replaced.into_iter().chain(unchanged);
+                      imports stay, even with the same values, and so do aliases and the names of \
+                      its file and its columns.";
+        let notes = replaced.into_iter().chain(unchanged).chain(later);
         notes.chain([others.to_owned()]).collect()
     }
 }

@@ -30,8 +30,9 @@ const PAUSE_MIN: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// JSON fields that describe the erased records. They are kept from the first erasure response,
 /// because later polls no longer find those records.
-const FOUND: [&str; 13] = [
+const FOUND: [&str; 14] = [
     "records",
+    "has_later_editions",
     "has_more_records",
     "ends_unchanged_cells",
     "also_erased",
