@@ -397,7 +397,8 @@ fn the_summary_counts_the_rows_and_cells_that_the_table_lacks() {
     let filtered = "source = \"a\"\nwhere = [\"kind!=mill\"]";
     edit(&node, "merged.toml", "source = \"a\"", filtered);
     let said = node.prints("merge");
-    let dropped = "Dropped   a: 1 row by `where`, 1 cell marked as missing\n";
+    let dropped = "Dropped   a: 1 row by `where`, 1 cell marked as missing, \
+                   3 cells in dropped rows\n";
     assert!(said.contains(dropped), "{said}");
 }
 

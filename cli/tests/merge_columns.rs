@@ -23,7 +23,10 @@ fn a_comma_makes_a_list_only_if_its_parts_are_listed_and_the_plan_allows_it() {
         told.contains("speaks in a is a list, split at \",\""),
         "{told}"
     );
-    assert_eq!(row(&node, "us"), "us,\"Washington, D.C.\",en; es");
+    assert_eq!(
+        row(&node, "us"),
+        "us,\"Washington, D.C.\",en; es,Washington"
+    );
     edit(
         &node,
         "merged.toml",
@@ -31,7 +34,10 @@ fn a_comma_makes_a_list_only_if_its_parts_are_listed_and_the_plan_allows_it() {
         "separator = \"\"",
     );
     assert_eq!(node.json("merge")["guesses"], json!([]));
-    assert_eq!(row(&node, "us"), "us,\"Washington, D.C.\",\"en, es\"");
+    assert_eq!(
+        row(&node, "us"),
+        "us,\"Washington, D.C.\",\"en, es\",Washington"
+    );
 }
 
 /// Sets up two files whose codes and versions look like numbers, with no arrays or units.

@@ -31,7 +31,7 @@ pub fn read_claims(
     for file in &found.files {
         let stream = found.stream.take();
         let input = stream.map_or_else(|| ImportInput::open(&file.path), Ok)?;
-        let Some(mut input) = table.open(input, &file.name, None, console)? else {
+        let Some(mut input) = table.open(input, &file.name, false, None, console)? else {
             return Ok(false);
         };
         let name = file.name.display();

@@ -207,11 +207,17 @@ impl ImportCommand {
         // A table without a mapping is only previewed, which needs neither a node nor keys.
         let mut files = found.files.iter();
         while let Some(file) = files.next() {
-            if let Some(input) = self.open(file, found.stream.take(), client, console)? {
+            if let Some(input) = self.open(
+                file,
+                found.stream.take(),
+                found.files.len() > 1,
+                client,
+                console,
+            )? {
                 let others = files.as_slice();
                 let open_other = |at: usize, console: &mut CommandConsole<'_>| {
                     let file = others.get(at);
-                    file.map_or(Ok(None), |it| self.open(it, None, client, console))
+                    file.map_or(Ok(None), |it| self.open(it, None, true, client, console))
                 };
                 let inputs = ImportInputs {
                     first: (file, input),
@@ -241,11 +247,13 @@ impl ImportCommand {
         &self,
         file: &ImportFile,
         stream: Option<ImportInput>,
+        has_others: bool,
         client: &NodeClient,
         console: &mut CommandConsole<'_>,
     ) -> Result<Option<ImportInput>, CommandFailure> {
         let input = stream.map_or_else(|| ImportInput::open(&file.path), Ok)?;
-        self.table.open(input, &file.name, Some(client), console)
+        self.table
+            .open(input, &file.name, has_others, Some(client), console)
     }
 
     fn signer(
@@ -292,7 +300,8 @@ impl ImportCommand {
             feed_copy: feed_copy::FeedCopy::default(),
             unread: BTreeSet::new(),
             schemes: self.schemes.clone(),
-            units: UnitConverter::new(client),
+            units: UnitConverter::new(client)
+                .keeping(self.merge.iter().flat_map(|it| it.as_written.clone())),
             timestamp: self.timestamp,
             is_newest: self.is_newest,
             now,

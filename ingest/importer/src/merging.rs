@@ -13,6 +13,7 @@ use intake::{
     RowClaim, RowMapper, RowNaming, RowRefusal, Table, TableError, TableLayout,
 };
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use stemedb_client::NodeClient;
@@ -32,14 +33,18 @@ pub struct MergeScope {
     pub former_sources: Vec<String>,
     /// The other subjects of rows, for each table of the source.
     pub subjects: Vec<RowSubjects>,
+    /// The predicates whose numbers keep their unit, since all files have the same.
+    pub as_written: Vec<String>,
 }
 
 /// The tables of one source, which are read once and can be mapped any number of times.
 #[derive(Debug)]
 pub struct SourceTables {
     files: Vec<ImportFile>,
-    /// The table of each file. There is at least one.
+    /// The table of each file. There is at least one, which has no rows only if no file has any.
     tables: Vec<Table>,
+    /// The hash of the file before it was read; `None` for a folder or a URL.
+    pub hash: Option<blake3::Hash>,
 }
 
 /// One data row of a source, with its claims.
@@ -83,6 +88,8 @@ pub struct TableDraft {
     pub note_columns: Vec<String>,
     /// Whether the file has a header with column names.
     pub has_header: bool,
+    /// How the cells of the tables are used.
+    pub cells: CellCounts,
 }
 
 impl SourceTables {
@@ -97,11 +104,14 @@ impl SourceTables {
         options: &TableOptions,
         mut may_read: impl FnMut(&Path) -> Result<(), CommandFailure>,
     ) -> Result<Self, CommandFailure> {
+        let hash = file_hash(path);
         let found = ImportFiles::of(path, &Arc::default())?;
         let mut this = Self {
             files: Vec::new(),
             tables: Vec::new(),
+            hash,
         };
+        let mut empty = None;
         let mut options = options.clone();
         for file in found.files.iter().filter(|_| found.stream.is_none()) {
             may_read(&file.name)?;
@@ -112,11 +122,19 @@ impl SourceTables {
                 (layout.named).extend(first.columns.iter().map(ToString::to_string));
             }
             if let Some(table) = read_table(file, &layout)? {
+                if table.rows_ahead() == 0 {
+                    empty = Some((file.clone(), table));
+                    continue;
+                }
                 let is_headless = this.tables.is_empty() && !table.has_header;
                 options.header = options.header.or(is_headless.then_some(HeaderLine(None)));
                 this.files.push(file.clone());
                 this.tables.push(table);
             }
+        }
+        if let Some((file, table)) = empty.filter(|_| this.tables.is_empty()) {
+            this.files.push(file);
+            this.tables.push(table);
         }
         match this.tables.is_empty() {
             false => Ok(this),
@@ -126,6 +144,11 @@ impl SourceTables {
                 path.display()
             ))),
         }
+    }
+
+    /// Whether any of the files has a row.
+    pub fn has_rows(&self) -> bool {
+        self.first_table().rows_ahead() > 0
     }
 
     /// The name of each table's file.
@@ -150,7 +173,12 @@ impl SourceTables {
         naming: RowNaming<'_>,
         mut take: impl FnMut(MappedRow) -> bool,
     ) -> Result<TableDraft, CommandFailure> {
-        let all = || self.files.iter().zip(&self.tables);
+        let all = || {
+            self.files
+                .iter()
+                .zip(&self.tables)
+                .filter(|_| self.has_rows())
+        };
         let unfit = |fault, (file, table): (&ImportFile, &Table)| {
             let mut failure = unfit(fault, table, &file.name);
             if let (CommandFailure::Refused(why), Some(_)) = (&mut failure, planned) {
@@ -170,11 +198,12 @@ impl SourceTables {
         for one in all() {
             survey.separate(one.1).map_err(|it| unfit(it, one))?;
         }
-        if let Some(column) = survey.absent_column() {
+        if let Some(column) = survey.absent_column().filter(|_| self.has_rows()) {
             return Err(unfit(MappingFault::NoColumn(column.to_owned()), first));
         }
         let mut note_columns = BTreeSet::new();
         let mut profiles = BTreeMap::<_, Vec<_>>::new();
+        let mut cells = CellCounts::default();
         for (index, one @ (_, table)) in all().enumerate() {
             let known = planned.map_or(Ok(()), |it| it.must_know_units(table));
             let mapper = known.and_then(|()| RowMapper::new(&survey.add(table)?, table, is_unit));
@@ -190,6 +219,7 @@ impl SourceTables {
             if !map_rows(index, table, &mut mapper).all(&mut take) {
                 break;
             }
+            cells.add(mapper.counts());
         }
         Ok(TableDraft {
             mapping,
@@ -197,6 +227,7 @@ impl SourceTables {
             profiles,
             note_columns: note_columns.into_iter().collect(),
             has_header: first.1.has_header,
+            cells,
         })
     }
 
@@ -218,10 +249,11 @@ impl SourceTables {
                 return Ok(None);
             };
             let subjects = command.merge.as_ref().and_then(|it| it.subjects.get(at));
+            let rows = table.rows_ahead();
             let read = ReadTable {
                 table: table.copy(),
-                rows_ahead: 0,
-                progress: (Arc::default(), None),
+                rows_ahead: rows,
+                progress: (Arc::new(rows.into()), Some(rows)),
                 subjects: subjects.cloned().unwrap_or_default(),
             };
             (command.table).claims_of(read, &file.name, Some(client), console)
@@ -295,17 +327,26 @@ fn decide_evident_types(mapper: &mut RowMapper) {
     }
 }
 
-/// Reads a file as a table; `None` if it is empty, or holds claims or an RDF graph.
+fn file_hash(path: &Path) -> Option<blake3::Hash> {
+    let file = path.is_file().then(|| File::open(path))?.ok()?;
+    Some(blake3::Hasher::new().update_reader(file).ok()?.finalize())
+}
+
+/// Reads a file as a table; `None` if it holds claims or an RDF graph.
 fn read_table(file: &ImportFile, layout: &TableLayout) -> Result<Option<Table>, CommandFailure> {
     let name = file.name.display();
     let refused =
         |error: TableError| CommandFailure::Refused(in_plan_terms(&format!("{name}: {error}")));
     let mut input = ImportInput::open(&file.path)?;
-    let is_table = input.is_table(true);
-    if !is_table.map_err(|error| CommandFailure::of(format!("cannot read {name}"), &error))? {
-        return Ok(None);
+    let unreadable = |error| CommandFailure::of(format!("cannot read {name}"), &error);
+    if !input.is_table(true).map_err(unreadable)? {
+        let is_blank = input.next_line().map_err(unreadable)?.is_none();
+        return Ok(is_blank.then(Table::without_rows));
     }
-    let (table, _) = input.into_table(layout).map_err(refused)?;
+    let (table, _) = match input.into_table(layout) {
+        Err(error) if error.is_empty_table() => return Ok(Some(Table::without_rows())),
+        read => read.map_err(refused)?,
+    };
     let mut table = table.read_whole().map_err(refused)?;
     table.add_late_columns();
     Ok(Some(table).filter(|it| !it.has_claims()))

@@ -1,11 +1,12 @@
 //! Rewords advice for a merge, which has keys in its plan where an import has flags.
 
 /// The flags that the messages on a table name, each with its key in a plan.
-const PLAN_KEYS: [(&str, &str); 21] = [
+const PLAN_KEYS: [(&str, &str); 22] = [
     ("column", "predicate"),
     ("date", "date"),
     ("date-order", "date_order"),
     ("decimal", "decimal_comma"),
+    ("encoding", "encoding"),
     ("header", "header"),
     ("keep", "keep"),
     ("missing", "missing"),

@@ -363,6 +363,7 @@ impl ImportRun<'_, '_> {
                 return self.hand_over(queue, batch);
             };
             if input.bytes_total().is_none()
+                && !self.signer.edition.needs_end()
                 && self.progress.elapsed() > STREAM_HOLD_MAX
                 && let Some(mut held) = self.signer.edition.release()
             {

@@ -9,8 +9,8 @@ use super::preview::{self, FirstRows};
 use super::units::is_unit;
 use host::text_input;
 use intake::{
-    CellCounts, ColumnType, DateOrder, Mapping, MappingFault, PeriodRule, RowClaim, RowCounter,
-    RowMapper, ScaleFactor, Table, TableError, TableLayout, Template,
+    CellCounts, ColumnType, DateOrder, LegacyEncoding, Mapping, MappingFault, PeriodRule, RowClaim,
+    RowCounter, RowMapper, ScaleFactor, Table, TableError, TableLayout, Template,
 };
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -72,6 +72,9 @@ pub struct TableOptions {
     /// The cell separator [default: comma, semicolon, tab or bar]
     #[arg(long, value_name = "CHARACTER", value_parser = separator)]
     pub separator: Option<u8>,
+    /// The encoding of text, like windows-1251 [default: detected]
+    #[arg(long, value_name = "NAME")]
+    pub encoding: Option<LegacyEncoding>,
     /// A column's predicate, like 'Max dose (mg)=max_dose'; repeatable
     #[arg(long, value_name = "COLUMN=NAME", value_parser = pair)]
     pub column: Vec<(String, String)>,
@@ -201,7 +204,8 @@ fn pair(text: &str) -> Result<(String, String), String> {
 
 impl TableOptions {
     /// Returns the claims of an input, converting it if it is a table. A table whose mapping is an
-    /// unconfirmed guess is only previewed, and yields `None`.
+    /// unconfirmed guess is only previewed, and yields `None`. So does a table without rows that
+    /// `has_others` beside it.
     ///
     /// # Errors
     ///
@@ -211,6 +215,7 @@ impl TableOptions {
         &self,
         mut input: ImportInput,
         path: &Path,
+        has_others: bool,
         node: Option<&NodeClient>,
         console: &mut CommandConsole<'_>,
     ) -> Result<Option<ImportInput>, CommandFailure> {
@@ -243,7 +248,13 @@ impl TableOptions {
         let refused = |error: TableError| CommandFailure::Refused(format!("{file}: {error}"));
         let saved = self.saved_mapping()?;
         let layout = self.layout(path, saved.as_ref());
-        let (table, (consumed, bytes_total)) = input.into_table(&layout).map_err(refused)?;
+        let (table, (consumed, bytes_total)) = match input.into_table(&layout) {
+            Err(error) if has_others && error.is_empty_table() => {
+                tell(path, "it has no rows, and adds nothing");
+                return Ok(None);
+            }
+            read => read.map_err(refused)?,
+        };
         let rows_max = bytes_total.map_or(STREAM_ROWS_AHEAD, |_| u64::MAX);
         let (table, rows_ahead) = table.read_ahead(rows_max).map_err(refused)?;
         let read = ReadTable {
@@ -356,6 +367,7 @@ impl TableOptions {
             sheet: self.sheet.clone(),
             header: self.header.and_then(|HeaderLine(line)| line),
             separator: self.separator,
+            encoding: self.encoding,
             file: super::places::named(path).map(Path::to_owned),
             base: self.base.clone().or_else(|| super::places::url_of(path)),
             is_mapped: self.is_mapped(),
@@ -371,6 +383,7 @@ impl TableOptions {
     /// rows, so `--where` and `--period` apply to them, but not to JSON lines of claims.
     fn refuse_shaping(&self, file: &Path, is_by_line: bool) -> Result<(), CommandFailure> {
         let given = [
+            ("--encoding", is_by_line && self.encoding.is_some()),
             ("--only", !self.only.is_empty()),
             ("--missing", !self.missing.is_empty()),
             ("--keep", !self.keep.is_empty()),

@@ -14,6 +14,7 @@ mod contained;
 mod conventions;
 mod delimited;
 mod document;
+mod encoding;
 mod filter;
 mod foreign;
 mod guess;
@@ -55,6 +56,7 @@ pub use cell_counts::{CellCounts, PeriodSpan};
 pub use column_survey::{ClaimedColumn, ColumnSurvey, PREDICATES_SURVEYED_MAX, PredicateOrigin};
 pub use columnar::{is_parquet, read_parquet};
 pub use dates::{DateOrder, ReadDay, day as read_day, day_start_ms};
+pub use encoding::LegacyEncoding;
 pub use json_fault::json_fault;
 pub use mapper::{ColumnProfile, RowClaim, RowMapper, TextProposal, TextReason};
 pub use mapping::{
@@ -62,6 +64,7 @@ pub use mapping::{
 };
 pub use marks::{ValueKinds, may_be_missing};
 pub use merged_table::{DUMPED_NULL, RowNaming};
+pub use moment::standard_time;
 pub use quantity::{UnitTest, split_unit};
 pub use rdf::RenamedPredicate;
 pub use row_key::{RepeatedSubjects, SubjectChoice, is_id};
@@ -105,12 +108,20 @@ pub fn read(mut file: impl Read + 'static, layout: &TableLayout) -> Result<Table
         return sqlite::table(file, layout);
     }
     foreign::refuse_by_signature(&head)?;
-    let mut text = TextReader::new(file);
-    match self::head(&mut text) {
+    let mut text = TextReader::new(file, layout.encoding);
+    let guessed = std::rc::Rc::clone(&text.guessed);
+    let table = match self::head(&mut text) {
         Ok(head) => read_text(&head, Cursor::new(head.clone()).chain(text), layout),
         Err(_) if foreign::is_binary(&head) => Err(foreign::binary()),
         Err(error) => Err(error),
-    }
+    };
+    Ok(table?.with_last_note(move || {
+        let encoding = guessed.take()?;
+        let note = format!(
+            "it is not UTF-8, and seems to be {encoding}; --encoding names another encoding"
+        );
+        Some(Row::of_note(0, note))
+    }))
 }
 
 /// Reads the table in a text that begins with `head`.

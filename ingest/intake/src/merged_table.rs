@@ -59,7 +59,8 @@ impl Table {
 }
 
 impl Mapping {
-    /// Guesses the mapping for a table that is one source of a merge.
+    /// Guesses the mapping for a table that is one source of a merge. If no column identifies the
+    /// rows, the subject is only a prefix.
     ///
     /// # Errors
     ///
@@ -114,8 +115,9 @@ impl Mapping {
         };
         let cells = Vec::from_iter(key.iter().map(|column| format!("{{{column}}}")));
         mapping.subject = Template::parse(&format!("{prefix}{own}{}", cells.join("/")))
-            .filter(|_| !key.is_empty())
-            .ok_or_else(|| MappingFault::Unusable("no column identifies the rows".to_owned()))?;
+            .ok_or_else(|| {
+                MappingFault::Unusable("a brace in the prefix is not closed".to_owned())
+            })?;
         let has_gaps = || table.scan().any(|row| mapping.subject.fill(&row).is_none());
         mapping.partial_subject = !is_shared && !is_series && (key.len() > 1 || has_gaps());
         // Add rules so that the subject's columns are claimed too, unless each row is one claim.

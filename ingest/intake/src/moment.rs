@@ -1,6 +1,8 @@
 //! Dates, times and durations of typed files, as text in ISO 8601.
 
+use dates::{ReadDay, day};
 use jiff::civil::{Date, DateTime, date};
+use jiff::fmt::rfc2822;
 use jiff::{SignedDuration, Timestamp};
 
 const SECOND_NS: i128 = 1_000_000_000;
@@ -44,6 +46,49 @@ pub(crate) fn written_time(text: &str) -> String {
     } else {
         text.trim().to_owned()
     }
+}
+
+/// The one text that all spellings of a day or a time have; `None` if `text` is neither. A time
+/// without a zone is taken as UTC, and midnight is its day.
+pub fn standard_time(text: &str) -> Option<String> {
+    let plain_day = |text: &str| match day(text, None)? {
+        ReadDay::Day(day) => Some(day.to_string()),
+        ReadDay::Either(..) => None,
+    };
+    let Some(colon) = text.find(':') else {
+        return plain_day(text);
+    };
+    if let Ok(time) = rfc2822::parse(text) {
+        return Some(timestamp(time.timestamp().as_nanosecond()));
+    }
+    let (before, clock) = text.split_at_checked(text.get(..colon)?.rfind([' ', 'T', 't'])?)?;
+    let day = plain_day(before.trim_end_matches([' ', ',']))?;
+    let clock = clock.get(1..)?.to_uppercase().replace(' ', "");
+    let (hour, rest) = clock.split_once(':')?;
+    let hour = match (
+        hour.parse::<u8>().ok()?,
+        rest.contains("AM"),
+        rest.contains("PM"),
+    ) {
+        (hour @ 1..=12, true, _) => hour % 12,
+        (hour @ 1..=12, _, true) => hour % 12 + 12,
+        (hour, ..) => hour,
+    };
+    let rest = ["AM", "PM", "UTC", "GMT"]
+        .iter()
+        .fold(rest.to_owned(), |rest, it| rest.replace(it, ""));
+    let written = format!("{day}T{hour:02}:{rest}");
+    let zoned = written.parse::<Timestamp>().map(Timestamp::as_nanosecond);
+    let local = || {
+        Some(
+            written
+                .parse::<DateTime>()
+                .ok()?
+                .duration_since(EPOCH.into())
+                .as_nanos(),
+        )
+    };
+    zoned.ok().or_else(local).map(timestamp)
 }
 
 /// A time of day, or a number of hours, as in 01:30:00.

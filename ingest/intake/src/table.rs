@@ -1,5 +1,6 @@
 //! A table: named cells, row by row.
 
+use crate::encoding::LegacyEncoding;
 use crate::held_rows::HeldRows;
 use crate::lines::LINE_BYTES_MAX;
 use crate::mapping::RowRefusal;
@@ -97,6 +98,8 @@ pub struct TableLayout {
     pub has_no_header: bool,
     /// The cell separator of a delimited file.
     pub separator: Option<u8>,
+    /// The encoding of a text, unless that is Unicode.
+    pub encoding: Option<LegacyEncoding>,
     /// The name of the file. Its extension decides the format if the content is ambiguous.
     pub file: Option<PathBuf>,
     /// The IRI against which relative IRIs are resolved.
@@ -205,6 +208,11 @@ impl std::fmt::Display for TableError {
 impl std::error::Error for TableError {}
 
 impl TableError {
+    /// Whether the file is in order, but has no rows.
+    pub fn is_empty_table(&self) -> bool {
+        matches!(self, Self::Empty | Self::NoRows(_))
+    }
+
     /// Creates the error for a file that violates its format.
     pub(crate) fn damaged(why: impl std::fmt::Display) -> Self {
         Self::Malformed(format!("it is damaged: {why}"))
@@ -274,14 +282,26 @@ impl Table {
             columns,
             first,
             left_out,
+            is_whole: false,
+            rest: rows,
+            ..Self::without_rows()
+        })
+    }
+
+    /// A table that has neither columns nor rows.
+    pub fn without_rows() -> Self {
+        Self {
+            columns: Vec::new(),
+            first: Vec::new(),
+            left_out: Vec::new(),
             renamed: Vec::new(),
             separator: None,
             has_header: true,
-            is_whole: false,
+            is_whole: true,
             passed_over: PassedOverLines::default(),
             held: Rc::default(),
-            rest: rows,
-        })
+            rest: Box::new(std::iter::empty()),
+        }
     }
 
     /// Appends a note that is known only after the last row. `take` must return it at most once.
@@ -326,9 +346,14 @@ impl Table {
                 }
             }
         }
-        let count = self.first.len() as u64 + held.count;
         self.held = Rc::new(held);
+        let count = self.rows_ahead();
         Ok((self, count))
+    }
+
+    /// The number of rows that were read ahead.
+    pub fn rows_ahead(&self) -> u64 {
+        self.first.len() as u64 + self.held.count
     }
 
     /// Iterates over the data rows that were read ahead after `first`.

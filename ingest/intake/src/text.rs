@@ -1,22 +1,29 @@
 //! Detects the encoding of a text, and decodes it to UTF-8.
 
+use crate::encoding::LegacyEncoding;
 use encoding_rs::{Decoder, Encoding, UTF_16BE, UTF_16LE, WINDOWS_1252};
+use std::cell::Cell;
 use std::io::{self, Read};
+use std::rc::Rc;
 
 /// Size of each chunk read from the source.
 const PART_BYTES: usize = 64 * 1024;
+/// An encoding is guessed from this many bytes, from the first one that is not ASCII.
+const GUESSED_BYTES: usize = 256 * 1024;
 
-/// Reads text with or without a byte order mark, in UTF-8, UTF-16 or Windows-1252, as UTF-8.
+/// Reads text with or without a byte order mark, in Unicode or a legacy encoding, as UTF-8.
 ///
 /// Text without a byte order mark is assumed to be UTF-8 until an invalid byte appears. If
-/// everything before it was ASCII, the reader switches to the encoding that the markup declares, or
-/// to Windows-1252. Otherwise it fails rather than produce wrong characters.
+/// everything before it was ASCII, the reader switches to the encoding that the user or the markup
+/// names, or else to a guessed one. Otherwise it fails rather than produce wrong characters.
 #[derive(Debug)]
 pub struct TextReader<R> {
     source: R,
     encoding: TextEncoding,
-    /// The encoding of text that turns out not to be UTF-8.
-    legacy: &'static Encoding,
+    /// The encoding of text that turns out not to be UTF-8, if it is known.
+    legacy: Option<LegacyEncoding>,
+    /// Gets the encoding when it is guessed.
+    pub(crate) guessed: Rc<Cell<Option<LegacyEncoding>>>,
     /// Bytes read but not yet decoded, such as an incomplete character.
     raw: Vec<u8>,
     /// Decoded bytes not yet returned to the caller.
@@ -35,12 +42,13 @@ enum TextEncoding {
 }
 
 impl<R: Read> TextReader<R> {
-    /// A reader of `source`. Nothing is read yet.
-    pub fn new(source: R) -> Self {
+    /// A reader of `source`. Nothing is read yet. `legacy` is its encoding, unless that is Unicode.
+    pub fn new(source: R, legacy: Option<LegacyEncoding>) -> Self {
         Self {
             source,
             encoding: TextEncoding::Unknown,
-            legacy: WINDOWS_1252,
+            legacy,
+            guessed: Rc::default(),
             raw: Vec::new(),
             decoded: io::Cursor::default(),
             is_over: false,
@@ -88,7 +96,7 @@ impl<R: Read> TextReader<R> {
         } else if let [0, b' '..=b'~', 0, b' '..=b'~', ..] = *self.raw {
             other(UTF_16BE)
         } else {
-            self.legacy = declared(&self.raw).unwrap_or(WINDOWS_1252);
+            self.legacy = self.legacy.or_else(|| declared(&self.raw));
             TextEncoding::Ascii
         }
     }
@@ -108,14 +116,28 @@ impl<R: Read> TextReader<R> {
             return Ok(raw);
         }
         let before = raw.get(..valid).unwrap_or_default();
-        if matches!(self.encoding, TextEncoding::Ascii) && before.is_ascii() {
-            let mut decoder = self.legacy.new_decoder_without_bom_handling();
+        let may_be_legacy = before.is_ascii() || self.legacy.is_some();
+        if matches!(self.encoding, TextEncoding::Ascii) && may_be_legacy {
+            let legacy = self
+                .legacy
+                .map_or_else(|| self.guess(&mut raw, valid), Ok)?;
+            let mut decoder = legacy.0.new_decoder_without_bom_handling();
             let text = decode(&mut decoder, &raw, self.is_over);
             self.encoding = TextEncoding::Other(Box::new(decoder));
             return Ok(text);
         }
-        let what = "it starts as UTF-8 but has invalid bytes later: save it as UTF-8";
+        let what = "it starts as UTF-8 but has invalid bytes later: save it as UTF-8, or name its \
+                    encoding with --encoding";
         Err(io::Error::new(io::ErrorKind::InvalidData, what))
+    }
+
+    /// Guesses the encoding of `raw`, which is ASCII up to `start`, and reads on for that.
+    fn guess(&mut self, raw: &mut Vec<u8>, start: usize) -> io::Result<LegacyEncoding> {
+        let lacking = (start + GUESSED_BYTES).saturating_sub(raw.len());
+        self.source.by_ref().take(lacking as u64).read_to_end(raw)?;
+        let guess = LegacyEncoding::guess(raw);
+        self.guessed.set(Some(guess));
+        Ok(guess)
     }
 
     fn note(&mut self, text: &[u8]) {
@@ -134,7 +156,7 @@ pub fn from_windows_1252(line: &[u8]) -> String {
 }
 
 /// The legacy encoding that XML or HTML names at its beginning.
-fn declared(head: &[u8]) -> Option<&'static Encoding> {
+fn declared(head: &[u8]) -> Option<LegacyEncoding> {
     const DECLARATION_BYTES_MAX: usize = 1024;
     let head = String::from_utf8_lossy(head.get(..DECLARATION_BYTES_MAX).unwrap_or(head));
     let markup = head.trim_start().strip_prefix('<')?;
@@ -145,8 +167,7 @@ fn declared(head: &[u8]) -> Option<&'static Encoding> {
         .trim_start_matches(['"', '\''])
         .split(['"', '\'', '>', ' '])
         .next()?;
-    let encoding = Encoding::for_label_no_replacement(label.as_bytes())?;
-    (encoding.output_encoding() != encoding_rs::UTF_8).then_some(encoding)
+    label.parse().ok()
 }
 
 fn decode(decoder: &mut Decoder, raw: &[u8], is_over: bool) -> Vec<u8> {

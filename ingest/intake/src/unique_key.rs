@@ -29,9 +29,9 @@ struct KeyCandidate<'t> {
 }
 
 /// Chooses the columns that identify a row. Prefers one unique column: a leading id (which survives
-/// renames), the mapping's subject, or another id. Otherwise extends the subject with the columns
-/// that separate the most rows, but never with figures, since these change. So rows may share the
-/// key.
+/// renames), the mapping's subject, another id, or a first column that counts the rows. Otherwise
+/// extends the subject with the columns that separate the most rows, but never with figures, since
+/// these change. So rows may share the key. Figures alone that often repeat are no key at all.
 pub(crate) fn unique_key<'t>(mapping: &Mapping, table: &'t Table) -> Vec<&'t str> {
     let candidates = candidates(mapping, table);
     let rows = candidates.first().map_or(0, |it| it.hashes.len());
@@ -45,6 +45,10 @@ pub(crate) fn unique_key<'t>(mapping: &Mapping, table: &'t Table) -> Vec<&'t str
     if let Some(only) = named.find(|it| !it.has_gaps && distinct(it.hashes.clone()) == wanted) {
         return vec![only.name];
     }
+    let first = table.columns.first().filter(|it| counts_rows(table, it));
+    if let Some(counter) = fitting().find(|it| Some(it.name) == first.map(|it| &**it)) {
+        return vec![counter.name];
+    }
     let mut next = fitting()
         .find(|it| mapping.uses(it.name))
         .or_else(|| fitting().next());
@@ -54,6 +58,10 @@ pub(crate) fn unique_key<'t>(mapping: &Mapping, table: &'t Table) -> Vec<&'t str
         key = extended(&key, column);
         names.push(column.name);
         next = best_extension(&key, &candidates, table);
+    }
+    let is_figure = |name: &&str| !is_id(name) && has_numbers(table, name);
+    if names.iter().all(is_figure) && distinct(key) < wanted - wanted / ROWS_PER_REPEAT_MIN {
+        names.clear();
     }
     names
 }
@@ -108,6 +116,12 @@ fn best_extension<'c, 't>(
         .filter(|(gain, _)| *gain > 0)
         .max_by_key(|(gain, _)| *gain);
     best.map(|(_, column)| column)
+}
+
+/// Whether a column has the numbers from 1 on, in order.
+fn counts_rows(table: &Table, column: &str) -> bool {
+    let mut rows = tried_rows(table).zip(1_u64..);
+    rows.all(|(row, number)| cell(&row, column).map(plain) == Some(number.to_string()))
 }
 
 fn tried_rows(table: &Table) -> impl Iterator<Item = Cow<'_, Row>> {

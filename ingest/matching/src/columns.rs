@@ -3,10 +3,12 @@
 
 use crate::column_evidence::{ColumnEvidence, SampledColumns};
 use crate::comparison::RowComparer;
+use crate::differences::{ColumnDifference, differences};
 use crate::groups::NameGroups;
 use crate::headers::HeaderMeaning;
 use crate::layout::{ColumnLayout, ColumnPair};
 use crate::names;
+use crate::scores::RowScores;
 use crate::weights::chance;
 use crate::{MatchTerms, ProposedAlias, hundredths};
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,6 +32,8 @@ pub struct SourceColumn {
     /// The sources whose columns in the group have nearly the same numbers before unit conversion,
     /// closest first. 5,000 and 5 thousand do not qualify.
     pub alike: Vec<String>,
+    /// How the column compares with the others of its group, unless they share no row.
+    pub differences: Vec<ColumnDifference>,
 }
 
 /// The candidate pairs of columns, scored by one sample of matching rows.
@@ -132,8 +136,12 @@ impl<'c> ColumnScores<'c> {
         groups.preferred().to_vec()
     }
 
-    /// Lists the members of [`Self::groups`].
-    pub(crate) fn source_columns(&self) -> Vec<Vec<SourceColumn>> {
+    /// Lists the members of [`Self::groups`], and compares them in the rows that are `twins`.
+    pub(crate) fn source_columns(
+        &self,
+        scores: &RowScores<'_>,
+        twins: &[[u32; 2]],
+    ) -> Vec<Vec<SourceColumn>> {
         let table = &self.comparer.table;
         let source =
             |column: u32| &table.sources[table.columns[column as usize].sources.first() as usize];
@@ -149,7 +157,20 @@ impl<'c> ColumnScores<'c> {
         for (group, column) in groups.iter().zip(0..) {
             let pairs = alike.iter().filter(|(_, pair)| pair.contains(&column));
             let alike = pairs.flat_map(|(_, pair)| *pair).filter(|it| *it != column);
+            let others = groups.iter().zip(0..);
+            let others = others.filter(|(it, other)| *it == group && *other != column);
+            let differences = others.map(|(_, other)| {
+                let pairs = Vec::from_iter(differences(self.comparer, twins, [column, other]));
+                let sources = [column, other].map(|it| table.columns[it as usize].sources.first());
+                ColumnDifference {
+                    source: source(other).clone(),
+                    compared: pairs.len() as u64,
+                    differing: pairs.iter().filter(|differs| **differs).count() as u64,
+                    is_look_up: scores.is_look_up(sources),
+                }
+            });
             grouped.entry(group).or_default().push(SourceColumn {
+                differences: differences.filter(|it| it.compared > 0).collect(),
                 source: source(column).clone(),
                 name: table.column_name(column).to_owned(),
                 alike: alike.map(source).cloned().collect(),

@@ -145,6 +145,11 @@ impl RowComparer {
         Some(self.numbers[one.column as usize].similarity(one.number?, other.number?))
     }
 
+    /// The number in `cell`, converted to the unit of `other`.
+    pub(crate) fn number_in_unit_of(&self, cell: &TableCell, other: &TableCell) -> Option<f64> {
+        Some(self.units.convert(cell.number?, [cell.unit, other.unit]))
+    }
+
     /// The similarity of two cells that need not be compared word by word.
     fn plain_similarity(&self, [one, other]: [&TableCell; 2], kind: ColumnKind) -> Option<f32> {
         match (one.number, other.number) {

@@ -36,6 +36,8 @@ const TEACHING_LOG_ODDS: f32 = 2.2;
 const KEY_EQUAL_SHARE_MIN: f32 = 0.96;
 /// The highest probability of a pair whose keys differ. A person must confirm it.
 const OTHER_KEY_CHANCE_MAX: f32 = 0.4;
+/// The highest probability of a pair that differs somewhere and has no key. It is shown as 0.99.
+const UNCERTAIN_CHANCE_MAX: f32 = 0.994;
 /// Minimum evidence, by the prior weights, for a pair to count when duplicates are looked for.
 const PLAIN_MATCH_LOG_RATIO: f32 = 3.0;
 /// A source has several rows for one thing if this share of its matching rows have their match in
@@ -112,14 +114,20 @@ impl SourceFit {
         };
         let pairs = pairs.zip(rivals).enumerate();
         let pairs = pairs.map(|(place, ((&rows, &chance), rival))| {
-            let objection = (chance > OBJECTED_CHANCE_MAX)
-                .then(|| objections.against(comparer, rows, &rounds.similarities_of(place)))
-                .flatten();
+            let similarities =
+                (chance > OBJECTED_CHANCE_MAX).then(|| rounds.similarities_of(place));
+            let similarities = similarities.as_deref();
+            let objection = similarities.and_then(|it| objections.against(comparer, rows, it));
+            let own_chance = match objection {
+                Some(_) => OBJECTED_CHANCE_MAX * chance,
+                None if similarities.is_some_and(|it| objections.may_be_certain(it)) => chance,
+                None => chance.min(UNCERTAIN_CHANCE_MAX),
+            };
             let rival = rival.filter(|it| chances[*it] >= NAMED_RIVAL_SHARE * chance);
             let mut rival = rival.into_iter().flat_map(|it| candidates.pairs[it]);
             ScoredPair {
                 rows,
-                chance: objection.map_or(chance, |_| OBJECTED_CHANCE_MAX * chance),
+                chance: own_chance,
                 objection,
                 rival: rival.find(|it| !rows.contains(it)),
             }
@@ -164,7 +172,11 @@ impl SourceFit {
         let objection = self.objections.against(comparer, rows, &similarities);
         let is_contradicted = matches!(
             objection,
-            Some(PairObjection::Divided(_) | PairObjection::OtherPerson)
+            Some(
+                PairObjection::Divided(_)
+                    | PairObjection::UnusualDifference(_)
+                    | PairObjection::OtherPerson
+            )
         );
         Some(if has_equal_key == Some(false) || is_contradicted {
             f32::MIN

@@ -7,7 +7,7 @@
 //! | `words`, `names`, `numbers`, `days` | how alike two values are |
 //! | `subjects`, `kinds`, `headers` | whether a subject is a name; the kind of a column |
 //! | `candidates`, `triples`, `keys`, `source_pairs` | the rows that each row is compared with |
-//! | `column_evidence`, `columns`, `layout` | which columns are equivalent |
+//! | `column_evidence`, `columns`, `differences`, `layout` | which columns are equivalent |
 //! | `comparison` | a similarity for each column of two rows |
 //! | `weights`, `copies`, `fit`, `scores` | what each similarity weighs, and how many rows match |
 //! | `assignment` | the probability of each pair, given competing pairs |
@@ -36,6 +36,7 @@ mod columns;
 mod comparison;
 mod copies;
 mod days;
+mod differences;
 mod divisions;
 mod fit;
 mod groups;
@@ -62,6 +63,7 @@ mod words;
 
 pub use candidates::CandidateCache;
 pub use columns::{JOINED_SCORE, SourceColumn};
+pub use differences::ColumnDifference;
 pub use known::{JoinedNames, KnownNames};
 pub use table::{CELLS_MAX, RowTable, SUBJECTS_MAX, StatedCell, StatedValue};
 
@@ -133,8 +135,6 @@ pub struct TableMatches {
     pub keys: Vec<String>,
     /// Subjects that seem to name different things in different sources, sorted by subject.
     pub suspects: Vec<SuspectSubject>,
-    /// How many subjects have several sources.
-    pub shared_subjects: usize,
 }
 
 impl RowTable {
@@ -156,7 +156,6 @@ impl RowTable {
             columns,
             keys: scores.shared_keys(),
             suspects: namesakes::find(scores),
-            shared_subjects: table.rows_of_several_sources().count(),
         }
     }
 
@@ -173,9 +172,11 @@ impl RowTable {
         let first = ColumnScores::of(comparer, likely);
         let scores = RowScores::of(comparer, first.layout(&first.groups()), &candidates, terms);
         let twins = scores.pairs().filter(|it| it.chance >= TWIN_CHANCE_MIN);
-        let mut matched = SampledColumns::of(comparer, &Vec::from_iter(twins.map(|it| it.rows)));
+        let mut twins = Vec::from_iter(twins.map(|it| it.rows));
+        let mut matched = SampledColumns::of(comparer, &twins);
         matched.confirm();
-        ColumnScores::of(comparer, matched).source_columns()
+        twins.extend(comparer.table.rows_of_several_sources().map(|row| [row; 2]));
+        ColumnScores::of(comparer, matched).source_columns(&scores, &twins)
     }
 }
 

@@ -3,11 +3,12 @@
 //! The weights are learned from the pairs that seem to match. If many of these are wrong in the
 //! same way, the weights excuse that. An objection does not depend on the weights.
 
-use crate::comparison::{Feature, RowComparer};
+use crate::comparison::{Feature, RowComparer, RunningSum};
 use crate::divisions::{self, DividingColumn};
 use crate::headers::HeaderMeaning;
 use crate::kinds::ColumnKind;
 use crate::layout::ColumnLayout;
+use crate::reasons::SAME;
 use crate::source_pairs::SourcePair;
 use std::collections::BTreeMap;
 
@@ -24,12 +25,19 @@ const RENAMING_MATCHES_MIN: usize = 12;
 /// Minimum similarity at which two names may be one, and at which a figure or a key shows that.
 const RELATED_NAME: f32 = 0.5;
 const SAME_FIGURE: f32 = 0.9;
+/// A difference is unusual if this share of the other matches, and this many, agree exactly.
+const USUAL_SHARE_MIN: f32 = 0.9;
+const USUAL_MATCHES_MIN: usize = 10;
+/// Maximum matches in which the agreement of the columns is counted.
+const COUNTED_MATCHES_MAX: usize = 2_000;
 
 /// Why two similar rows may well be different things.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PairObjection {
     /// The rows differ in this column, which divides their sources.
     Divided(u32),
+    /// The rows differ in this group of columns, in which nearly all other matches are equal.
+    UnusualDifference(u32),
     /// The rows differ in what tells the members of a household apart.
     OtherPerson,
     /// The names differ, and neither a key nor a figure makes up for that.
@@ -45,6 +53,8 @@ pub(crate) struct ObjectionRules {
     has_few_matches: bool,
     has_unrelated_place_names: bool,
     dividing: Vec<DividingColumn>,
+    /// The groups of columns in which nearly all matches are equal.
+    usually_equal: Vec<u32>,
     roles: BTreeMap<Feature, ColumnRole>,
 }
 
@@ -85,6 +95,7 @@ impl ObjectionRules {
                 candidates.sources,
             ),
             dividing: divisions::find(comparer, layout, candidates, matches),
+            usually_equal: usually_equal(comparer, layout, matches),
             roles: roles.collect(),
         }
     }
@@ -101,11 +112,33 @@ impl ObjectionRules {
             Some(PairObjection::Divided(column.columns[0]))
         } else if self.is_other_person(similarities) {
             Some(PairObjection::OtherPerson)
+        } else if let Some(group) = self.unusual_difference(similarities) {
+            Some(PairObjection::UnusualDifference(group))
         } else if self.has_few_matches && self.has_other_name(similarities) {
             Some(PairObjection::OtherName)
         } else {
             (self.is_unidentified(similarities)).then_some(PairObjection::Unidentified)
         }
+    }
+
+    /// Whether two rows with these similarities differ in no column, or have the same key.
+    pub(crate) fn may_be_certain(&self, similarities: &[(Feature, f32)]) -> bool {
+        self.has_equal_key(similarities) || similarities.iter().all(|(_, it)| *it >= SAME)
+    }
+
+    fn has_equal_key(&self, similarities: &[(Feature, f32)]) -> bool {
+        let mut equal = similarities.iter().filter(|(_, it)| *it >= SAME);
+        equal.any(|(feature, _)| self.roles.get(feature) == Some(&ColumnRole::Key))
+    }
+
+    /// Rows with the same key are one thing, on which the sources then disagree.
+    fn unusual_difference(&self, similarities: &[(Feature, f32)]) -> Option<u32> {
+        let differs = |group: &u32| {
+            let mut all = similarities.iter();
+            all.any(|(feature, it)| *feature == Feature::Column(*group) && *it < SAME)
+        };
+        let group = self.usually_equal.iter().copied().find(differs);
+        group.filter(|_| !self.has_equal_key(similarities))
     }
 
     /// Whether more speaks against one person than for one, leaving aside what a family shares.
@@ -167,6 +200,29 @@ impl ColumnRole {
             ColumnKind::Category | ColumnKind::Name | ColumnKind::Title | ColumnKind::Prose => None,
         }
     }
+}
+
+/// The groups of columns in which a match that differs would be a rare exception.
+fn usually_equal(comparer: &RowComparer, layout: &ColumnLayout, matches: &[[u32; 2]]) -> Vec<u32> {
+    let mut groups = BTreeMap::<_, RunningSum>::new();
+    for rows in matches
+        .iter()
+        .step_by(matches.len() / COUNTED_MATCHES_MAX + 1)
+    {
+        comparer.compare(layout, *rows, |feature, similarity| {
+            if let Feature::Column(group) = feature {
+                groups
+                    .entry(group)
+                    .or_default()
+                    .add(f32::from(similarity >= SAME));
+            }
+        });
+    }
+    groups.retain(|_, all| {
+        let others = all.count - 1;
+        all.equal >= USUAL_MATCHES_MIN && all.equal as f32 >= USUAL_SHARE_MIN * others as f32
+    });
+    groups.into_keys().collect()
 }
 
 /// Whether two sources share coordinates, and each has names for its rows that the other lacks.

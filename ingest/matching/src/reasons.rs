@@ -7,7 +7,7 @@ use crate::scores::RowScores;
 use crate::table::TableCell;
 
 /// Minimum similarity at which the explanation of a match lists a column under "same".
-const SAME: f32 = 0.999;
+pub(crate) const SAME: f32 = 0.999;
 /// Minimum similarity at which the explanation of a match calls two values alike.
 const ALIKE: f32 = 0.5;
 /// Maximum column names per list in the explanation of a match.
@@ -46,6 +46,10 @@ pub(crate) fn pair_reason(scores: &RowScores<'_>, pair: &ScoredPair, shown: [u32
         PairObjection::Divided(column) => {
             let column = comparer.table.column_name(column);
             format!("{column} suggests that the sources list different things")
+        }
+        PairObjection::UnusualDifference(group) => {
+            let column = comparer.table.column_name(group);
+            format!("nearly all other matches have the same {column}")
         }
         PairObjection::OtherPerson => "they may be two persons of one household".to_owned(),
         PairObjection::OtherName => "no key or figure makes up for the names".to_owned(),

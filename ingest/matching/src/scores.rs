@@ -50,6 +50,11 @@ impl<'c> RowScores<'c> {
         names.into_iter().map(str::to_owned).collect()
     }
 
+    /// Whether one of two sources has several rows for one row of the other.
+    pub(crate) fn is_look_up(&self, sources: [u32; 2]) -> bool {
+        (self.fits.get(&ascending(sources))).is_some_and(|it| it.repeating_source.is_some())
+    }
+
     /// The fit of two rows' sources; `None` if these have no candidates.
     pub(crate) fn fit_of(&self, rows: [u32; 2]) -> Option<&SourceFit> {
         let sources = rows.map(|row| self.comparer.table.source_of(row));

@@ -1,5 +1,6 @@
 //! Lists, adds and retracts the aliases and refused aliases on a node.
 
+use crate::past::past_records;
 use api_types::ALIASES_MAX;
 use api_types::answer::Receipt;
 use api_types::json::envelope_json;
@@ -17,8 +18,8 @@ use signing::no_curator;
 use signing::options::post_for_effect;
 use signing::{refused, signed_line, sole_author};
 use std::collections::BTreeSet;
-use stemedb_client::NodeClient;
 use stemedb_client::typed::understood;
+use stemedb_client::{ClientError, NodeClient};
 use terminal::failure::CommandFailure;
 use terminal::text::harmless;
 
@@ -69,6 +70,11 @@ pub struct KnownAlias {
 struct KnownAliasPage {
     aliases: Vec<KnownAlias>,
     cursor: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct MergeAliasList {
+    aliases: Vec<String>,
 }
 
 /// Signs and sends aliases and their retractions.
@@ -197,6 +203,13 @@ pub fn known(
     listed(client, relation)?.ok_or_else(|| CommandFailure::Failed(why.to_owned()))
 }
 
+/// The ids of all aliases that merges have made, in force or not. The node scans its records for
+/// this.
+pub fn made_by_merges(client: &NodeClient) -> Result<BTreeSet<String>, ClientError> {
+    let lists = past_records::<MergeAliasList>(client, &[("kind", "merge_aliases")], || {})?;
+    Ok(lists.into_iter().flat_map(|it| it.record.aliases).collect())
+}
+
 /// Fails if there would be more than `ALIASES_MAX` subject aliases: nodes would then follow none.
 pub fn must_fit<'a>(all: impl Iterator<Item = &'a NamePair>) -> Result<(), CommandFailure> {
     match all.filter(|it| it.kind == AliasKind::Subject).count() {
@@ -208,7 +221,8 @@ pub fn must_fit<'a>(all: impl Iterator<Item = &'a NamePair>) -> Result<(), Comma
 }
 
 impl AliasWriter<'_> {
-    /// Stores the pairs that are not yet in force, and returns their number.
+    /// Stores the pairs that are not yet in force, and returns their number. An alias that a merge
+    /// has made does not count, since that merge may end it.
     pub fn add(&self, relation: NameRelation, pairs: &[NamePair]) -> Result<usize, CommandFailure> {
         let before = match relation {
             NameRelation::Same => listed(self.client, relation)?,
@@ -219,7 +233,16 @@ impl AliasWriter<'_> {
             let why = "this node's release has no aliases of predicates: upgrade it";
             return Err(CommandFailure::Failed(why.to_owned()));
         }
-        for alias in before.iter().flatten() {
+        let has_any = before.iter().flatten().any(|it| new.contains(&it.pair));
+        let matched = match has_any && relation == NameRelation::Same {
+            true => made_by_merges(self.client)?,
+            false => BTreeSet::new(),
+        };
+        for alias in before
+            .iter()
+            .flatten()
+            .filter(|it| !matched.contains(&it.id))
+        {
             new.remove(&alias.pair);
             if relation == NameRelation::Distinct {
                 new.remove(&alias.pair.reversed());

@@ -17,6 +17,7 @@
 
 pub mod aliases;
 mod consent;
+pub mod past;
 mod plan;
 mod profile;
 mod publish;
@@ -26,6 +27,7 @@ mod testing;
 
 pub use consent::PlanConsent;
 pub use plan::file::{MergeRequest, PlanFile, replace_file};
+pub use plan::rivals::SeparateColumn;
 pub use plan::{MergePlan, MergeSettings, PlannedFile, TablePlace, short_digest};
 pub use publish::{JOURNAL_FOLDER, MergeHistory, MergeTarget, PublishedRows};
 pub use rows::{FileRowCounts, KeptSubjects, KnownRows, MatchOutcome, MatchedRows};

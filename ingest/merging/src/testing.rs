@@ -1,6 +1,7 @@
 //! A folder in which tests plan and match without a node.
 
-use crate::{KnownRows, MatchedRows, MergeRequest, PlanConsent, PlanFile};
+use crate::plan::head;
+use crate::{KnownRows, MatchedRows, MergeRequest, PlanConsent, PlanFile, SCORE_SURE};
 use std::path::PathBuf;
 use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
@@ -27,6 +28,17 @@ impl PlanFolder {
             request,
             trusts: false,
         }
+    }
+
+    /// A folder with a plan that copies each row into those that look it up, as older plans do.
+    pub(crate) fn copying(on: &str) -> Self {
+        let folder = Self::on(on);
+        folder.write(
+            "merged.toml",
+            &head("merged.csv", "merged://", SCORE_SURE, &[]),
+        );
+        folder.edit_plan("look_ups_by_reference = true\n", "");
+        folder
     }
 
     pub(crate) fn at(&self, name: &str) -> PathBuf {

@@ -10,7 +10,7 @@ use super::output::WrittenTable;
 use super::past::{self, PastPairs};
 use crate::rule::{self, RecordedRule, WrittenRule};
 use host::text_input;
-use merging::aliases::{AliasKind, NamePair, NameRelation};
+use merging::aliases::{AliasKind, NamePair, NameRelation, names};
 use merging::{
     KeptSubjects, KnownRows, MatchedRows, MergeTarget, PlanConsent, PlanFile, PublishedRows,
     replace_file, short_digest,
@@ -227,6 +227,30 @@ impl<'a> CorrectionTarget<'a> {
         Ok(new)
     }
 
+    /// Whether `file` is the one that the last run wrote, and still has just the pairs of rows that
+    /// people have joined or told apart.
+    pub(super) fn has_same_pairs(
+        &self,
+        file: &CorrectionFile,
+        last_basis: Option<&str>,
+        known: &KnownRows,
+    ) -> Result<bool, CommandFailure> {
+        Ok(last_basis == Some(&file.digest()?)
+            && self.written_pairs(&known.joined) == file.same
+            && self.written_pairs(&known.refused) == file.different)
+    }
+
+    /// The pairs of subjects that lie under the merge's prefix.
+    fn written_pairs<'p>(&self, pairs: impl IntoIterator<Item = &'p NamePair>) -> Vec<SubjectPair> {
+        let pairs = names(pairs, AliasKind::Subject);
+        let pairs = pairs.filter(|pair| pair.iter().all(|it| it.starts_with(&self.prefix)));
+        let written = |[from, to]: [&str; 2]| SubjectPair {
+            from: from.to_owned(),
+            to: to.to_owned(),
+        };
+        pairs.map(written).collect()
+    }
+
     /// Drops the entries that are in the database's history. They were retracted or replaced, and
     /// signing them again would undo that.
     fn pass_over_ended(&self, new: &mut NewCorrections) -> Result<(), CommandFailure> {
@@ -302,15 +326,7 @@ impl<'a> CorrectionTarget<'a> {
         let client = self.database.writer.client;
         let is_inside = |subject: &str| subject.starts_with(&self.prefix);
         let written = |pairs: &BTreeSet<NamePair>| {
-            let pairs = pairs.iter().filter(|it| {
-                let are_inside = is_inside(&it.from) && is_inside(&it.to);
-                it.kind == AliasKind::Subject && are_inside && !names_erased(it, published)
-            });
-            let pairs = pairs.cloned().map(|it| SubjectPair {
-                from: it.from,
-                to: it.to,
-            });
-            pairs.collect()
+            self.written_pairs(pairs.iter().filter(|it| !names_erased(it, published)))
         };
         let mut rule = rule::written_rules(client, self.database.keys)?;
         rule.retain(|rule| {

@@ -2,6 +2,7 @@
 
 mod corrections;
 mod decisions;
+mod look_ups;
 mod output;
 mod past;
 mod summary;
@@ -83,7 +84,11 @@ impl MergeCommand {
             print_guesses(&plan, console)?;
         } else if self.dry_run {
             let path = plan.path.display().to_string();
-            console.json(&json!({"plan": path, "guesses": plan.guesses}))?;
+            console.json(&json!({
+                "plan": path,
+                "guesses": plan.guesses,
+                "separate_columns": plan.separate_columns,
+            }))?;
         }
         if self.dry_run {
             return Ok(());
@@ -106,6 +111,9 @@ impl MergeCommand {
             new.note_wider_rules(&mut consent);
         }
         consent.must_be_given()?;
+        let has_same_pairs =
+            correcting.has_same_pairs(&corrections, history.last_basis(), &known)?;
+        history.recall_rows(&mut known, has_same_pairs)?;
 
         let spinner = console.spinner("matching");
         spinner.enable_steady_tick(SPINNER_TICK);
@@ -116,7 +124,8 @@ impl MergeCommand {
         let is_from_elsewhere = new.is_from_elsewhere;
         let applied = correcting.apply(new, &published)?;
         history.end_changes()?;
-        let table = output::write_table(client, &plan, console)?;
+        let table = output::write_table(client, &plan, &matched, console)?;
+        matched.forget_absent_rows(&table.subjects);
         let rows = output::write_crosswalk(&plan, &matched, &table)?;
         let kept = correcting.in_force(&known, &matched, &published, &table)?;
         if is_from_elsewhere {

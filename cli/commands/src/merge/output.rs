@@ -1,5 +1,6 @@
 //! Writes the merged table and its crosswalk.
 
+use super::look_ups::{self, subject_of};
 use crate::show::table::spool::{RowSpool, TypedRows};
 use crate::show::table::warnings;
 use merging::{FileRowCounts, MatchedRows, PlanFile};
@@ -23,17 +24,21 @@ pub(super) struct WrittenTable {
     /// Number of contested cells for each predicate.
     pub(super) contested: BTreeMap<String, u64>,
     pub(super) ties: u64,
+    /// For each column, the number of looked-up values that gave way to another value of their row.
+    pub(super) hidden_look_ups: BTreeMap<String, u64>,
     /// Number of cells that got an apostrophe, because a spreadsheet would run them as formulas.
     pub(super) escaped_cells: u64,
     #[serde(skip)]
     pub(super) has_decisions: bool,
+    /// The subjects of the database's rows, also of those that the table shows within others.
     #[serde(skip)]
-    subjects: BTreeSet<String>,
+    pub(super) subjects: BTreeSet<String>,
 }
 
 pub(super) fn write_table(
     client: &NodeClient,
     plan: &PlanFile,
+    matched: &MatchedRows,
     console: &CommandConsole<'_>,
 ) -> Result<WrittenTable, CommandFailure> {
     let (settings, path) = (&plan.plan.settings, &plan.out);
@@ -63,7 +68,8 @@ pub(super) fn write_table(
     order.sort_by_cached_key(|name| place(name).unwrap_or(usize::MAX));
     let mut written = WrittenTable {
         path: path.display().to_string(),
-        rows: spool.rows,
+        rows: 0,
+        hidden_look_ups: BTreeMap::new(),
         columns: 0,
         contested: spool.contested.clone(),
         ties: spool.ties.count,
@@ -74,16 +80,33 @@ pub(super) fn write_table(
     // The rows of the first file come first.
     let prefixes = plan.plan.files.iter().map(|it| it.mapping.subject.prefix());
     let prefixes = prefixes.map(str::to_owned).collect();
-    let TypedRows { columns, rows } = spool.finish(&order, prefixes, CellDetails::default());
+    let TypedRows { columns, mut rows } = spool.finish(&order, prefixes, CellDetails::default());
+    if matched.has_references() {
+        let all = rows.collect::<Result<Vec<_>, _>>()?;
+        let subjects = all.iter().map(|it| subject_of(it));
+        written.subjects.extend(subjects.clone().map(str::to_owned));
+        let links = plan
+            .plan
+            .files
+            .iter()
+            .flat_map(|it| it.place.link_predicates());
+        let filled = look_ups::fill(
+            &all,
+            &matched.looked_up_rows(subjects),
+            &columns,
+            &links.collect(),
+        );
+        written.hidden_look_ups = filled.hidden;
+        rows = Box::new(filled.rows.into_iter().map(Ok));
+    }
     written.columns = columns.len() as u64;
     let format = RowFormat::of(path, false)?;
     let is_csv = matches!(format, RowFormat::Csv { .. });
     let mut out = RowWriter::file(path, format, columns)?;
     for row in rows {
         let row = row?;
-        if let Some(RowCell::Text(subject)) = row.first() {
-            written.subjects.insert(subject.clone());
-        }
+        written.rows += 1;
+        written.subjects.insert(subject_of(&row).to_owned());
         written.escaped_cells += row.iter().filter(|it| is_csv && is_escaped(it)).count() as u64;
         out.write(row)?;
     }

@@ -2,20 +2,13 @@
 //!
 //! Each reading makes the node scan its records, so it is only for entries that are not in force.
 
-use merging::aliases::NamePair;
+use merging::aliases::{NamePair, made_by_merges};
+use merging::past::{PastRecord, past_records};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
-use stemedb_client::feed_stream::{FeedEvent, FeedStream};
 use stemedb_client::{ClientError, NodeClient};
 use terminal::waiting::tell_of_wait;
-
-/// A record in the feed.
-#[derive(Deserialize)]
-pub(super) struct PastRecord<Body> {
-    id: String,
-    pub(super) record: Body,
-}
 
 /// Aliases or refusals. Each subject maps to its partners, with the ids of the records.
 #[derive(Default)]
@@ -27,35 +20,14 @@ struct PastPair {
     to: String,
 }
 
-#[derive(Deserialize)]
-struct PastAliasList {
-    aliases: Vec<String>,
-}
-
 /// Reads the records that pass the feed's `filters` and have the fields of `Body`.
 pub(super) fn records<Body: DeserializeOwned>(
     client: &NodeClient,
     filters: &[(&'static str, &str)],
 ) -> Result<Vec<PastRecord<Body>>, ClientError> {
-    let filters = filters.iter().map(|&(name, it)| (name, it.to_owned()));
-    let mut feed = FeedStream::of(client, filters.collect(), "start".to_owned(), false);
-    let mut found = Vec::<PastRecord<Body>>::new();
-    let read = feed.read::<ClientError>(|event| {
-        match event {
-            FeedEvent::Line(line, _) => {
-                found.extend(serde_json::from_str::<PastRecord<Body>>(line).ok());
-            }
-            FeedEvent::Silence => tell_of_wait("the history of the corrections"),
-        }
-        Ok(())
-    });
-    match read {
-        // An earlier release may not know this kind of record.
-        Err(ClientError::Problem {
-            code: Some(code), ..
-        }) if code == "unknown_value" => Ok(Vec::new()),
-        done => done.map(|()| found),
-    }
+    past_records(client, filters, || {
+        tell_of_wait("the history of the corrections")
+    })
 }
 
 impl PastPairs {
@@ -70,8 +42,7 @@ impl PastPairs {
 
     /// Forgets the aliases that merges made, since those were nobody's corrections.
     pub(super) fn forget_matches(&mut self, client: &NodeClient) -> Result<(), ClientError> {
-        let lists = records::<PastAliasList>(client, &[("kind", "merge_aliases")])?;
-        let made = BTreeSet::from_iter(lists.into_iter().flat_map(|it| it.record.aliases));
+        let made = made_by_merges(client)?;
         for partners in self.0.values_mut() {
             partners.retain(|(_, id)| !made.contains(id));
         }

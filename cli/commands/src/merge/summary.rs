@@ -3,9 +3,10 @@
 use super::output::WrittenTable;
 use importer::SourceImport;
 use importer::report::ImportSummary;
-use merging::{FileRowCounts, MatchOutcome, MatchedRows, PlanFile};
+use merging::{FileRowCounts, MatchOutcome, MatchedRows, PlanFile, SeparateColumn};
 use serde_json::{Value, json};
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::io;
 use terminal::console::{CommandConsole, TextTone};
 use terminal::text::{counted, grouped, harmless, shell_word};
@@ -14,6 +15,8 @@ use terminal::text::{counted, grouped, harmless, shell_word};
 /// shows.
 const GUESSES_SHOWN_MAX: usize = 14;
 const CONTESTED_SHOWN_MAX: usize = 3;
+/// Maximum number of ended joins that a summary names.
+const PARTED_SHOWN_MAX: usize = 3;
 
 /// The results of a finished merge.
 pub(super) struct MergeSummary<'a> {
@@ -42,7 +45,11 @@ impl MergeSummary<'_> {
             self.by_file(|it, _| changes(&it.summary)),
             console,
         )?;
-        section("Dropped", self.by_file(dropped), console)?;
+        section(
+            "Dropped",
+            self.by_file(dropped).into_iter().chain(self.hidden()),
+            console,
+        )?;
         section(
             "Changed",
             self.by_file(changed).into_iter().chain(self.escaped()),
@@ -65,7 +72,8 @@ impl MergeSummary<'_> {
                 .chain(self.by_file(keyless)),
             console,
         )?;
-        section("Disputed", [self.disputes()], console)?;
+        section("Parted", self.parted(), console)?;
+        section("Disputed", self.disputes(), console)?;
         let WrittenTable {
             path,
             rows,
@@ -109,6 +117,30 @@ impl MergeSummary<'_> {
         })
     }
 
+    fn hidden(&self) -> Option<String> {
+        let columns = &self.table.hidden_look_ups;
+        (!columns.is_empty()).then(|| {
+            let cells = counted(columns.values().sum(), "looked-up value");
+            format!(
+                "{cells}, where the row has its own; most in {}",
+                largest(columns)
+            )
+        })
+    }
+
+    fn parted(&self) -> Vec<String> {
+        let pairs = &self.matched.parted;
+        let lines = pairs.iter().take(PARTED_SHOWN_MAX).map(|pair| {
+            let [to, from] = pair.each_ref().map(|it| shell_word(it));
+            format!("stemedb alias add {from} {to}")
+        });
+        let head = (!pairs.is_empty()).then(|| {
+            let joins = counted(pairs.len() as u64, "join");
+            format!("{joins} of the last run ended; a command like this restores one:")
+        });
+        head.into_iter().chain(lines).collect()
+    }
+
     fn unpaired(&self) -> Option<String> {
         (self.matched.unpaired_keys > 0).then(|| {
             format!(
@@ -142,7 +174,10 @@ impl MergeSummary<'_> {
             "plan": self.plan.path.display().to_string(),
             "url": self.database,
             "guesses": self.plan.guesses,
+            "separate_columns": self.plan.separate_columns,
             "files": Vec::from_iter(files),
+            "parted_pairs": self.matched.parted,
+            "widened_cells": self.matched.widened,
             "joined_rows": outcome.joined,
             "keyed_rows": outcome.keyed,
             "doubtful_pairs": outcome.doubtful,
@@ -184,21 +219,26 @@ impl MergeSummary<'_> {
         parts.join(", ") + &keys + &rest
     }
 
-    fn disputes(&self) -> String {
-        let mut columns = Vec::from_iter(&self.table.contested);
-        columns.sort_by_key(|(_, cells)| Reverse(**cells));
-        let most = columns.iter().take(CONTESTED_SHOWN_MAX);
-        let most =
-            Vec::from_iter(most.map(|(name, cells)| format!("{name} ({})", grouped(**cells))));
-        match self.table.contested.values().sum() {
-            0 => "nothing".to_owned(),
-            cells => format!(
+    fn disputes(&self) -> Vec<String> {
+        let (contested, widened) = (&self.table.contested, &self.matched.widened);
+        let mut lines = Vec::new();
+        if !contested.is_empty() {
+            lines.push(format!(
                 "{}, with {}; most in {}",
-                counted(cells, "cell"),
+                counted(contested.values().sum(), "cell"),
                 counted(self.table.ties, "tie"),
-                most.join(", ")
-            ),
+                largest(contested)
+            ));
         }
+        if !widened.is_empty() {
+            lines.push(format!(
+                "{} with a list, of which another file has one item; most in {}",
+                counted(widened.values().sum(), "cell"),
+                largest(widened)
+            ));
+        }
+        lines.extend(lines.is_empty().then(|| "nothing".to_owned()));
+        lines
     }
 
     fn next_steps(&self) -> Vec<String> {
@@ -245,6 +285,7 @@ impl MergeSummary<'_> {
 }
 
 pub(super) fn print_guesses(plan: &PlanFile, console: &mut CommandConsole<'_>) -> io::Result<()> {
+    section("Apart", separate_columns(plan), console)?;
     let mut lines = Vec::from_iter(plan.guesses.iter().take(GUESSES_SHOWN_MAX).cloned());
     let path = plan.path.display();
     lines.extend(match plan.guesses.len() - lines.len() {
@@ -256,6 +297,33 @@ pub(super) fn print_guesses(plan: &PlanFile, console: &mut CommandConsole<'_>) -
     });
     section("Guessed", lines, console)?;
     console.out.flush()
+}
+
+/// Names the columns that resemble others, each with the lines of the plan that would merge it.
+fn separate_columns(plan: &PlanFile) -> Vec<String> {
+    let mut lines = Vec::new();
+    for column in &plan.separate_columns {
+        let SeparateColumn {
+            predicate,
+            resembles,
+            reason,
+            file,
+            ..
+        } = column;
+        lines.push(format!(
+            "{predicate} and {resembles}: {reason}. To merge them, set for {file}:"
+        ));
+        lines.extend(column.lines.iter().map(|line| format!("  {line}")));
+    }
+    lines
+}
+
+/// Names the columns that have the largest counts.
+fn largest(counts: &BTreeMap<String, u64>) -> String {
+    let mut columns = Vec::from_iter(counts);
+    columns.sort_by_key(|(_, cells)| Reverse(**cells));
+    let most = columns.iter().take(CONTESTED_SHOWN_MAX);
+    Vec::from_iter(most.map(|(name, cells)| format!("{name} ({})", grouped(**cells)))).join(", ")
 }
 
 fn section(
@@ -282,6 +350,13 @@ fn dropped(import: &SourceImport, rows: &FileRowCounts) -> String {
         (rows.not_stored, "row", "erased or not stored"),
         (cells.missing.values().sum(), "cell", "marked as missing"),
         (cells.skipped, "cell", "in skipped columns"),
+        (cells.notes, "cell", "kept only as notes of the claims"),
+        (
+            cells.filtered + cells.unused + cells.refused,
+            "cell",
+            "in dropped rows",
+        ),
+        (import.summary.erased, "value", "erased"),
     ])
 }
 

@@ -148,6 +148,11 @@ impl FileEdition {
         self.options.whole
     }
 
+    /// Whether the user has said that the input is an edition, so that it will end.
+    pub(super) fn needs_end(&self) -> bool {
+        self.options.prune.is_some() || self.options.table.is_some()
+    }
+
     /// Stops buffering claims, and returns those that were buffered; `None` if there are none.
     pub(super) fn release(&mut self) -> Option<HeldClaims> {
         (self.held.len() > 0).then(|| {

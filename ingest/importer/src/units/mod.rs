@@ -14,7 +14,7 @@ use model::comparison::UNIT_META_KEY;
 use model::record::{FiniteNumber, Meta, Object};
 use model::units::{UnitConversion, WRITTEN_UNIT_META_KEY, WRITTEN_VALUE_META_KEY, WrittenUnit};
 use plan::{PredicateUnit, UnitPlan};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use stemedb_client::NodeClient;
 use stored::StoredUnits;
 pub(crate) use stored::{SAMPLING_LENS, ask, counting_claims};
@@ -30,6 +30,8 @@ pub struct UnitConverter {
     stored: StoredUnits,
     predicates: BTreeMap<String, MetPredicate>,
     pairs: usize,
+    /// The predicates whose numbers are converted only to the unit of a definition.
+    as_written: BTreeSet<String>,
     /// Number of values whose (predicate, unit) pair did not fit in the cache of `PAIRS_MAX`
     /// entries.
     unlisted: u64,
@@ -57,7 +59,45 @@ impl UnitConverter {
             predicates: BTreeMap::new(),
             pairs: 0,
             unlisted: 0,
+            as_written: BTreeSet::new(),
         }
+    }
+
+    /// Leaves the numbers of these predicates as they are, unless a definition names their unit.
+    #[must_use]
+    pub fn keeping(mut self, predicates: impl IntoIterator<Item = String>) -> Self {
+        self.as_written.extend(predicates);
+        self
+    }
+
+    /// The unit that the definition of a predicate names.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`Self::convert`].
+    pub fn defined_unit(&mut self, predicate: &str) -> Result<Option<String>, CommandFailure> {
+        Ok(match self.stored.defined(predicate)? {
+            Some(PredicateUnit::Defined(unit)) => Some(unit),
+            Some(PredicateUnit::InUse(_)) | None => None,
+        })
+    }
+
+    /// Whether a predicate's numbers are converted if they are written in `unit`.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`Self::convert`].
+    pub fn converts(&mut self, predicate: &str, unit: &str) -> Result<bool, CommandFailure> {
+        if unit.is_empty() || self.keeps(predicate)? {
+            return Ok(false);
+        }
+        Ok(self
+            .met(predicate, unit)?
+            .is_some_and(|it| it.plan.change.is_some()))
+    }
+
+    fn keeps(&mut self, predicate: &str) -> Result<bool, CommandFailure> {
+        Ok(self.as_written.contains(predicate) && self.defined_unit(predicate)?.is_none())
     }
 
     /// Converts a claim, if it states a number with a unit. Returns false if that unit is known but
@@ -78,6 +118,9 @@ impl UnitConverter {
             return Ok(true);
         };
         let predicate = claim.predicate.as_str();
+        if self.keeps(predicate)? {
+            return Ok(true);
+        }
         let change = |plan: &UnitPlan| {
             let change = plan.change.as_ref();
             let changed = change.map(|change| converted((number, unit), &claim.meta, change));

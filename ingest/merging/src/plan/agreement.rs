@@ -161,7 +161,7 @@ fn by_predicate(files: &[DraftedFile]) -> Vec<PredicateFiles<'_>> {
 impl PredicateFiles<'_> {
     fn separators(&self) -> Vec<PlanAddition> {
         let lists = self.files.iter().filter(|it| {
-            it.values.has_arrays || it.rule.separator.as_ref().is_some_and(|it| !it.is_empty())
+            it.values.has_lists() || it.rule.separator.as_ref().is_some_and(|it| !it.is_empty())
         });
         let lists = Vec::from_iter(lists.map(|it| it.values));
         let addition = |it: &FileValues<'_>| {

@@ -1,8 +1,9 @@
 //! Gives each group of matched columns one predicate, and its bare numbers a unit. No I/O.
 
 use super::drafting::DraftedFile;
-use super::{PlanAddition, PlanEntry};
-use intake::{ClaimedColumn, PredicateOrigin, Template};
+use super::rivals::{SeparateColumn, reason_to_part};
+use super::{PlanAddition, PlanEntry, inline_rule};
+use intake::{ClaimedColumn, ColumnRule, PredicateOrigin, Template};
 use matching::SourceColumn;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,6 +17,8 @@ pub(super) struct MergedColumn {
     /// predicate.
     pub(super) entries: Vec<PlanEntry>,
     pub(super) units: Vec<PlanAddition>,
+    /// The columns that resemble this one, and stay apart.
+    pub(super) separate: Vec<SeparateColumn>,
 }
 
 /// One input file's column, within a group of columns that hold the same attribute.
@@ -29,6 +32,14 @@ struct GroupMember {
     has_several_units: bool,
     is_settled: bool,
     has_header: bool,
+    /// The column that this one was matched with, if the two stay apart.
+    rival: Option<RivalColumn>,
+}
+
+/// A matched column that another must not be merged with.
+struct RivalColumn {
+    position: [usize; 2],
+    reason: String,
 }
 
 /// One or more columns that hold the same attribute, in the order of their files.
@@ -46,11 +57,12 @@ pub(super) fn name_columns(
     let groups = groups
         .into_iter()
         .filter_map(|it| ColumnGroup::of(it, files));
+    let groups = groups.flat_map(|it| it.without_rivals(files));
     let mut groups = Vec::from_iter(groups.flat_map(|it| it.split(planned)));
     groups.sort_by_key(|group| group.0.first().map(|it| it.position));
-    let mut rivals = BTreeMap::<_, usize>::new();
-    for group in &groups {
-        *rivals.entry(group.plain_name()).or_default() += 1;
+    let mut namesakes = BTreeMap::<_, usize>::new();
+    for group in groups.iter().filter(|it| it.lead().rival.is_none()) {
+        *namesakes.entry(group.plain_name()).or_default() += 1;
     }
     let members = groups.iter().flat_map(|group| &group.0);
     let settled = members
@@ -59,7 +71,7 @@ pub(super) fn name_columns(
     let mut taken = BTreeSet::from_iter(settled);
     let mut merged = Vec::new();
     for group in &groups {
-        let has_namesake = rivals.get(&group.plain_name()) > Some(&1);
+        let has_namesake = namesakes.get(&group.plain_name()) > Some(&1);
         let predicate = group.predicate(has_namesake, planned, &mut taken);
         let mut entries = Vec::new();
         for GroupMember {
@@ -84,7 +96,18 @@ pub(super) fn name_columns(
                 .filter_map(|it| group.unit(it, &predicate, files))
                 .collect(),
             predicate,
+            separate: Vec::new(),
         });
+    }
+    let predicates = Vec::from_iter(merged.iter().map(|it| it.predicate.clone()));
+    for (group, own) in groups.iter().zip(&mut merged) {
+        let others = groups.iter().zip(&predicates);
+        let others = others.flat_map(|(other, name)| other.0.iter().map(move |it| (it, name)));
+        let separate = others.filter_map(|(member, name)| {
+            let file = files.get(member.position[0])?;
+            group.separate_column(member, file, [name, &own.predicate])
+        });
+        own.separate = separate.collect();
     }
     merged
 }
@@ -142,11 +165,76 @@ impl ColumnGroup {
                 has_header: file.file.place.header != Some(0)
                     || claimed.origin == PredicateOrigin::Rows,
                 matched,
+                rival: None,
             })
         };
         let mut members = Vec::from_iter(columns.into_iter().filter_map(member));
         members.sort_by_key(|it| it.position);
         (!members.is_empty()).then_some(Self(members))
+    }
+
+    /// Splits a group so that no new column is merged with one whose values it would hide, or lose
+    /// its own to.
+    fn without_rivals(mut self, files: &[DraftedFile]) -> Vec<Self> {
+        let values = |it: &GroupMember| files.get(it.position[0])?.values.get(&it.matched.name);
+        let rival = |member: &GroupMember, other: &GroupMember| {
+            let mut differences = member.matched.differences.iter();
+            let difference = differences.find(|it| it.source == other.matched.source)?;
+            Some(RivalColumn {
+                position: other.position,
+                reason: reason_to_part([values(member)?, values(other)?], difference)?,
+            })
+        };
+        self.0.sort_by_key(|it| !it.is_settled);
+        let mut parts = Vec::<Self>::new();
+        for mut member in self.0 {
+            let mut rivals = Vec::from_iter(parts.iter().map(|part| {
+                let mut others = part.0.iter().filter(|_| !member.is_settled);
+                others.find_map(|other| rival(&member, other))
+            }));
+            let free = rivals.iter().position(Option::is_none);
+            member.rival = rivals.first_mut().and_then(Option::take);
+            match free.and_then(|at| parts.get_mut(at)) {
+                Some(part) => part.0.push(member),
+                None => parts.push(Self(vec![member])),
+            }
+        }
+        (parts.iter_mut()).for_each(|part| part.0.sort_by_key(|it| it.position));
+        parts
+    }
+
+    /// Describes `member`, a column of `file`, if it was kept apart from this group. The predicates
+    /// are those of the column and of the group.
+    fn separate_column(
+        &self,
+        member: &GroupMember,
+        file: &DraftedFile,
+        [predicate, resembles]: [&String; 2],
+    ) -> Option<SeparateColumn> {
+        let rival = member.rival.as_ref()?;
+        let other = self.0.iter().find(|it| it.position == rival.position)?;
+        let is_alike =
+            member.unit.is_none() && member.matched.alike.contains(&other.matched.source);
+        let unit = other.unit.as_deref().filter(|_| is_alike);
+        let rule = ColumnRule {
+            predicate: Some(resembles.clone()),
+            unit: (member.claimed.rule.unit.clone()).or(unit.and_then(Template::parse)),
+            ..member.claimed.rule.clone()
+        };
+        let names = member.claimed.names.iter().map(toml_edit::Key::new);
+        let lines = match member.claimed.origin {
+            PredicateOrigin::Measure => vec![format!("predicate = {resembles:?}")],
+            PredicateOrigin::Columns | PredicateOrigin::Rows => {
+                Vec::from_iter(names.map(|name| format!("{name} = {}", inline_rule(&rule))))
+            }
+        };
+        Some(SeparateColumn {
+            predicate: predicate.clone(),
+            resembles: resembles.clone(),
+            reason: rival.reason.clone(),
+            file: file.file.place.path.clone(),
+            lines,
+        })
     }
 
     /// Splits a group of matched columns so that no file gets one predicate twice: a new column
@@ -261,6 +349,7 @@ impl ColumnGroup {
         let renamed = Vec::from_iter(renamed).join(", ");
         match self.0.as_slice() {
             _ if renamed.is_empty() => None,
+            [only] if only.rival.is_some() => None,
             [only] if only.claimed.displaced_from.is_some() => Some(format!(
                 "{predicate} = {renamed}, where another column has that predicate"
             )),

@@ -9,17 +9,17 @@ use super::foreign_keys::{
     KeyNames, NamedTable, PossibleReference, key_names, possible_references, split_by_role,
 };
 use super::formats::standardise;
+use super::look_ups;
+use super::rivals::SeparateColumn;
 use super::{MergeSettings, PlanEntry, PlannedFile, RepeatedKeys, TablePlace, fields};
 use crate::profile::column_values::ColumnValues;
-use crate::profile::{InputRow, SourceProfile, SourceProfiler};
+use crate::profile::{InputRow, SourceProfile, SourceProfiler, SourceTally};
 use crate::rows::source::{SourceRows, SourceThing};
 use crate::rows::{KnownRows, fill, name_rows};
-use intake::{
-    ClaimedColumn, ColumnProfile, PeriodRule, PredicateOrigin, RowNaming, is_id, is_same_name,
-};
+use intake::{ClaimedColumn, ColumnProfile, PeriodRule, PredicateOrigin, RowNaming, is_id};
 use matching::{JoinedNames, RowTable};
 use signing::key_folder::as_read;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use terminal::failure::CommandFailure;
 use terminal::text::harmless;
@@ -30,6 +30,8 @@ pub(super) struct PlanDraft {
     /// All predicates, in the order of the files.
     pub(super) columns: Vec<String>,
     merged: Vec<MergedColumn>,
+    /// Edits to the blocks of known files, apart from those of `merged`.
+    entries: Vec<PlanEntry>,
     /// Whether two files list the same things by their ids.
     has_shared_ids: bool,
 }
@@ -47,6 +49,7 @@ pub(super) struct DraftedFile {
     pub(super) profiles: BTreeMap<String, Vec<ColumnProfile>>,
     /// The units, formats and a sample of the file's values, for each predicate.
     pub(super) values: BTreeMap<String, ColumnValues>,
+    pub(super) tally: SourceTally,
     rows: Vec<InputRow>,
 }
 
@@ -83,6 +86,7 @@ pub(super) fn survey_files(
         place.header = place.header.or((!draft.has_header).then_some(0));
         if mapping.is_none() {
             place.repeated_keys = Some(RepeatedKeys::Apart);
+            place.row_numbers = draft.mapping.subject.columns().next().is_none();
         }
         files.push(DraftedFile {
             file: PlannedFile {
@@ -95,6 +99,7 @@ pub(super) fn survey_files(
             note_columns: draft.note_columns,
             profiles: draft.profiles,
             values,
+            tally: SourceTally::of(draft.cells, &rows),
             rows,
         });
     }
@@ -122,6 +127,15 @@ impl DraftedFile {
         let predicates = self.columns.iter().filter(is_of_key);
         rows.key_predicates = predicates.map(|it| it.predicate.clone()).collect();
         rows
+    }
+
+    /// The key of each row that has one. Exact copies of a row count once.
+    pub(super) fn keys(&self) -> Vec<&str> {
+        let keyless = self.file.mapping.keyless_subject();
+        let rows = self.rows.iter().filter_map(|it| it.content.as_ref().ok());
+        let rows = rows.filter(|it| keyless.as_ref() != Some(&it.key));
+        let distinct = BTreeSet::from_iter(rows.map(|it| (it.key.as_str(), &it.cells)));
+        distinct.into_iter().map(|(key, _)| key).collect()
     }
 
     /// Whether `column` is part of a strict key and has a cell like `1.10`, which is another key
@@ -224,9 +238,21 @@ impl PlanDraft {
             false => Vec::new(),
         };
         plan.key_advice = references.first().map(PossibleReference::advice);
-        let names = key_names(&tables, &shared_key, &references);
-        let mut files = survey_files(plan, new, &names)?;
+        let mut names = key_names(&tables, &shared_key, &references);
+        let mut files = survey_files(plan, new.clone(), &names)?;
         must_share_a_key(&files, prefix, named_key)?;
+        let look_ups = look_ups::find(&tables, &files, &names, &references, settings);
+        for (number, names) in names.iter_mut().enumerate() {
+            if let Some(look_up) = look_ups.iter().find(|it| it.to == number) {
+                names.note_looked_up(look_up.label());
+            } else if look_ups.iter().any(|it| it.from == number) {
+                names.note_referring();
+            }
+        }
+        if !shared_key.is_empty() && !look_ups.is_empty() {
+            files.clear();
+            files = survey_files(plan, new, &names)?;
+        }
         let mut rows = Vec::from_iter(files.iter_mut().map(|it| it.take_rows(settings)));
         let has_shared_ids = has_shared_ids(&files, &rows);
         if settings.formats_by_value {
@@ -237,23 +263,20 @@ impl PlanDraft {
         fill(&mut table, &mut rows, &JoinedNames::default());
         // Grouping needs the memory.
         rows.iter_mut().for_each(|it| it.things = Vec::new());
-        let groups = table.group_columns(&mut plan.candidates).into_iter();
-        let groups = groups.flat_map(|it| split_by_role(it, &rows, &names));
-        let merged = name_columns(&mut files, groups.collect());
-        for (drafted, _) in files
+        let mut groups = table.group_columns(&mut plan.candidates);
+        let links = look_ups::take_links(&look_ups, &files, &mut groups);
+        let groups = (groups.into_iter()).flat_map(|it| split_by_role(it, &rows, &names));
+        let merged = name_columns(&mut files, groups.chain(links).collect());
+        let mut entries = Vec::new();
+        for target in files
             .iter_mut()
-            .zip(&names)
-            .filter(|(_, it)| it.is_looked_up())
+            .filter(|it| it.file.place.looked_up_by.is_none())
         {
-            let PlannedFile { place, mapping } = &mut drafted.file;
-            let id = mapping
-                .columns
-                .iter()
-                .find(|(name, _)| is_same_name(name, "id"));
-            let id = id.filter(|_| mapping.has_row_for_each_thing());
-            place.looked_up_by = id
-                .and_then(|(_, rule)| rule.predicate.clone())
-                .filter(|it| it != "id");
+            let mut own = look_ups.iter().filter(|it| it.to == target.number);
+            let predicates = own.find_map(|it| it.predicates(target));
+            let planned = predicates.as_ref().filter(|_| !target.is_new);
+            entries.extend(planned.map(|it| target.entry(&["looked_up_by"], it)));
+            target.file.place.looked_up_by = predicates;
         }
         files.retain(|it| it.is_new);
         let columns = merged.iter().map(|it| it.predicate.clone()).collect();
@@ -261,6 +284,7 @@ impl PlanDraft {
             files,
             columns,
             merged,
+            entries,
             has_shared_ids,
         })
     }
@@ -271,7 +295,15 @@ impl PlanDraft {
             let units = column.units.into_iter().flat_map(|it| it.entries);
             column.entries.into_iter().chain(units)
         });
-        entries.collect()
+        entries.chain(self.entries).collect()
+    }
+
+    /// The columns that resemble others, and stay apart.
+    pub(super) fn separate_columns(&self) -> Vec<SeparateColumn> {
+        self.merged
+            .iter()
+            .flat_map(|it| it.separate.clone())
+            .collect()
     }
 
     /// Finds a column of dates by which the files are successive parts of one table: they have the
@@ -301,7 +333,10 @@ impl PlanDraft {
     /// line, for the user to check.
     pub(super) fn guesses(&self, prefix: &str) -> Vec<String> {
         let files = self.files.iter().map(|DraftedFile { file, .. }| {
-            let key = Vec::from_iter(file.mapping.subject.columns()).join(" + ");
+            let key = match file.place.row_numbers {
+                true => "the row's number".to_owned(),
+                false => Vec::from_iter(file.mapping.subject.columns()).join(" + "),
+            };
             let header = if file.place.header == Some(0) {
                 "no header; "
             } else {
@@ -337,7 +372,8 @@ impl PlanDraft {
 fn has_shared_ids(files: &[DraftedFile], rows: &[SourceRows]) -> bool {
     let mut earlier = Vec::<BTreeMap<&str, &SourceThing>>::new();
     for (drafted, rows) in files.iter().zip(rows) {
-        if !drafted.file.mapping.subject.columns().all(is_id) {
+        let PlannedFile { place, mapping } = &drafted.file;
+        if place.row_numbers || !mapping.subject.columns().all(is_id) {
             continue;
         }
         let things = rows.things.iter();

@@ -2,21 +2,26 @@
 
 use super::agreement::{cell_formats, new_periods, set_formats, set_value_types, text_types};
 use super::drafting::{DraftedFile, PlanDraft, survey_files};
+use super::rivals::SeparateColumn;
 use super::{
     MergePlan, PlanAddition, PlanEntry, PlannedFile, TablePlace, head, short_digest, with_entries,
 };
 use crate::consent::PlanConsent;
+use crate::profile::SourceTally;
 use crate::publish::was_run_unasked;
 use crate::rows::source::SourceRows;
 use crate::rows::{KnownRows, MatchedRows};
 use crate::{SCORE_STACKING, SCORE_SURE};
 use host::text_input;
+use importer::units::UnitConverter;
 use importer::{SourceTables, is_address};
 use intake::is_same_name;
 use matching::CandidateCache;
 use model::editions::ContentDigest;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write as _};
 use std::path::{Component, Path, PathBuf, absolute};
+use stemedb_client::NodeClient;
 use terminal::console::{CommandConsole, SPINNER_TICK, tell};
 use terminal::failure::CommandFailure;
 use terminal::file::OutputFile;
@@ -46,6 +51,8 @@ pub struct PlanFile {
     /// One line for each guess that this merge made about how to read its files, for the user to
     /// check.
     pub guesses: Vec<String>,
+    /// The columns that this merge has kept apart from similar ones.
+    pub separate_columns: Vec<SeparateColumn>,
     /// Advice on a column that may join the files, in case no rows are matched.
     pub key_advice: Option<String>,
     /// The path of the merged table.
@@ -107,6 +114,7 @@ impl PlanFile {
             path,
             text,
             guesses: Vec::new(),
+            separate_columns: Vec::new(),
             key_advice: None,
             out: PathBuf::new(),
             sources: Vec::new(),
@@ -120,7 +128,7 @@ impl PlanFile {
         for place in &named {
             consent.note_named(&file.resolve(&place.path));
         }
-        let new = file.take_editions(named, command.named_plan().is_none())?;
+        let mut new = file.take_editions(named, command.named_plan().is_none())?;
         if command.prefix.is_some() && prefix != file.plan.settings.prefix
             || new.is_empty() && !file.is_keyed_by(&command.on)
             || file.ignores_key(&command.on)
@@ -146,6 +154,7 @@ impl PlanFile {
         let spinner = console.spinner("reading");
         spinner.enable_steady_tick(SPINNER_TICK);
         file.read_sources(&new, consent)?;
+        file.leave_out_empty_new_files(&mut new)?;
         spinner.set_message("matching columns");
         file.survey()?;
         if file.add(new_periods(&file.surveyed))? {
@@ -172,6 +181,7 @@ impl PlanFile {
             );
             file.guesses
                 .extend(draft.guesses(&file.plan.settings.prefix));
+            file.separate_columns = draft.separate_columns();
             file.plan = parsed(&file.text, &file.path)?;
             file.set(draft.into_entries())?;
             file.survey()?;
@@ -189,7 +199,66 @@ impl PlanFile {
             }
             replace_file(&file.path, file.text.as_bytes())?;
         }
+        file.leave_out_emptied_files();
         Ok(file)
+    }
+
+    /// A file without rows shows nothing by which its columns could be planned.
+    fn leave_out_empty_new_files(
+        &mut self,
+        new: &mut Vec<TablePlace>,
+    ) -> Result<(), CommandFailure> {
+        if !self.sources.is_empty() && !self.sources.iter().any(SourceTables::has_rows) {
+            return Err(CommandFailure::Refused(
+                "there is nothing to merge: no file has a row".to_owned(),
+            ));
+        }
+        let sources = self.sources.split_off(self.plan.files.len());
+        for (place, tables) in std::mem::take(new).into_iter().zip(sources) {
+            if tables.has_rows() {
+                new.push(place);
+                self.sources.push(tables);
+            } else {
+                self.guesses.push(format!(
+                    "{} has no rows, and is not in the plan: name it again when it has some",
+                    place.path
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Treats the planned files that now have no rows as if they had left the plan, for this run.
+    fn leave_out_emptied_files(&mut self) {
+        while let Some(place) = self.sources.iter().position(|it| !it.has_rows()) {
+            self.sources.remove(place);
+            self.surveyed.remove(place);
+            let path = self.plan.files.remove(place).place.path;
+            self.guesses
+                .push(format!("{path} has no rows, so the table has none of it"));
+        }
+    }
+
+    /// What each file states.
+    pub(crate) fn tallies(&self) -> impl Iterator<Item = &SourceTally> {
+        self.surveyed.iter().map(|it| &it.tally)
+    }
+
+    /// The written units of the numbers of each predicate that has any.
+    fn units(&self) -> BTreeMap<&str, BTreeSet<&str>> {
+        let mut units = BTreeMap::<_, BTreeSet<_>>::new();
+        for [predicate, unit] in self.tallies().flat_map(|it| it.numbers.keys()) {
+            units.entry(&**predicate).or_default().insert(&**unit);
+        }
+        units.retain(|_, units| units.iter().any(|it| !it.is_empty()));
+        units
+    }
+
+    /// The predicates whose numbers need no conversion, since all are written in one unit.
+    pub(crate) fn predicates_in_one_unit(&self) -> Vec<String> {
+        let mut units = self.units();
+        units.retain(|_, units| units.len() == 1 && self.plan.settings.scales_as_written);
+        units.into_keys().map(str::to_owned).collect()
     }
 
     /// Gives each row its subject, and joins the rows. This uses the rows up.
@@ -301,17 +370,27 @@ impl PlanFile {
         }
     }
 
-    /// A digest of the plan's choices and the bytes of its files, wherever these are; `None` if one
-    /// is a folder or a URL.
-    pub(crate) fn fingerprint(&self) -> Option<ContentDigest> {
+    /// A digest of all that decides the claims: the plan's choices, the bytes of its files, and the
+    /// units that curators have defined. `None` if a file is a folder or a URL.
+    pub(crate) fn fingerprint(
+        &self,
+        client: &NodeClient,
+    ) -> Result<Option<ContentDigest>, CommandFailure> {
         let mut hasher = blake3::Hasher::new();
         hasher.update(self.plan.digest().as_bytes());
-        for planned in &self.plan.files {
-            let file = std::fs::File::open(self.resolve(&planned.place.path)).ok()?;
-            let contents = blake3::Hasher::new().update_reader(file).ok()?.finalize();
-            hasher.update(contents.as_bytes());
+        for source in &self.sources {
+            let Some(hash) = source.hash else {
+                return Ok(None);
+            };
+            hasher.update(hash.as_bytes());
         }
-        Some(short_digest(&hasher.finalize()))
+        let mut converter = UnitConverter::new(client);
+        for predicate in self.units().into_keys() {
+            if let Some(unit) = converter.defined_unit(predicate)? {
+                hasher.update(format!("{predicate:?} {unit:?}").as_bytes());
+            }
+        }
+        Ok(Some(short_digest(&hasher.finalize())))
     }
 
     fn make_values_agree(&mut self) -> Result<(), CommandFailure> {
@@ -418,12 +497,19 @@ impl PlanFile {
     }
 
     /// Whether the merge plan conflicts with `--on`: a file has one of the key columns in `names`,
-    /// but does not build its subjects from a shared key.
+    /// but neither builds its subjects from a shared key nor looks that key up.
     fn ignores_key(&self, names: &[String]) -> bool {
         let mappings = self.plan.files.iter().map(|it| &it.mapping);
         let own = mappings.filter(|it| it.subject.prefix() != self.plan.settings.prefix);
         let mut columns = own.flat_map(intake::Mapping::named_columns);
-        columns.any(|column| names.iter().any(|it| is_same_name(it, column)))
+        let prefix = &self.plan.settings.prefix;
+        let mut keyed = self
+            .plan
+            .files
+            .iter()
+            .filter(|it| !it.shared_key(prefix).is_empty());
+        !keyed.any(|it| it.place.looked_up_by.is_some())
+            && columns.any(|column| names.iter().any(|it| is_same_name(it, column)))
     }
 
     /// Fails if the output would overwrite an input, as when `merge *.csv` is run a second time.

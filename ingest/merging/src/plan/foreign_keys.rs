@@ -22,6 +22,8 @@ pub(super) struct KeyNames {
     pub(super) shared: Vec<String>,
     /// The name by which another file refers to this file's `id`.
     pub(super) of_id: Option<String>,
+    /// Whether the shared key refers to another file, while this file has an id of its own.
+    pub(super) has_foreign_key: bool,
     role: Option<ReferenceRole>,
 }
 
@@ -45,13 +47,25 @@ pub(super) struct PossibleReference<'a> {
 }
 
 impl KeyNames {
-    /// Whether many rows of another file refer to one row of this file, without a shared key.
-    pub(super) fn is_looked_up(&self) -> bool {
-        self.of_id.is_some() && matches!(self.role, Some(ReferenceRole::ReferredToBy(_)))
+    /// Notes that this file looks up rows, and so builds its subjects from a key of its own.
+    pub(super) fn note_referring(&mut self) {
+        self.shared.clear();
+        self.role.get_or_insert(ReferenceRole::Referring);
+    }
+
+    /// Notes that another file looks up this one's rows, by the columns that `label` stands for.
+    pub(super) fn note_looked_up(&mut self, label: String) {
+        self.role = Some(ReferenceRole::ReferredToBy(label));
     }
 }
 
-impl PossibleReference<'_> {
+impl<'a> PossibleReference<'a> {
+    /// The referring column, if many rows of the first file plainly refer to one of the second.
+    pub(super) fn column_between(&self, [from, to]: [&NamedTable<'_>; 2]) -> Option<&'a str> {
+        let is_plain = self.is_named && self.repeats;
+        (is_plain && self.from == from.name && self.to == to.name).then_some(self.column)
+    }
+
     /// Says how to join the files by this column.
     pub(super) fn advice(&self) -> String {
         let Self {
@@ -115,6 +129,7 @@ pub(super) fn key_names(
         KeyNames {
             shared: foreign.map_or_else(|| all.clone(), |it| vec![it.to_owned()]),
             of_id: reference.map(|it| it.column.to_owned()),
+            has_foreign_key: foreign.is_some(),
             role,
         }
     });
@@ -124,7 +139,7 @@ pub(super) fn key_names(
 /// Splits a group of matched columns by the roles of their files, unless it is the key that links
 /// them. The `created_at` of an order is not that of its customer.
 pub(super) fn split_by_role(
-    group: Vec<SourceColumn>,
+    mut group: Vec<SourceColumn>,
     files: &[SourceRows],
     names: &[KeyNames],
 ) -> Vec<Vec<SourceColumn>> {
@@ -140,6 +155,8 @@ pub(super) fn split_by_role(
         })
     };
     if group.iter().any(is_link) {
+        // Keys are equal by their values, however they are written.
+        group.iter_mut().for_each(|it| it.differences.clear());
         return vec![group];
     }
     let role = |column: &SourceColumn| file_of(column)?.1.role.as_ref();
@@ -170,7 +187,7 @@ impl NamedTable<'_> {
         })
     }
 
-    fn column(&self, name: &str) -> Option<&str> {
+    pub(super) fn column(&self, name: &str) -> Option<&str> {
         let mut columns = self.table.columns.iter().map(|it| &**it);
         columns.find(|it| is_same_name(it, name))
     }
@@ -182,7 +199,7 @@ impl NamedTable<'_> {
             .collect()
     }
 
-    fn values(&self, name: &str) -> impl Iterator<Item = String> {
+    pub(super) fn values(&self, name: &str) -> impl Iterator<Item = String> {
         let texts = self
             .column(name)
             .into_iter()
@@ -191,12 +208,12 @@ impl NamedTable<'_> {
     }
 
     /// The values of a column; `None` if one of them repeats.
-    fn unique_values(&self, name: &str) -> Option<BTreeSet<String>> {
+    pub(super) fn unique_values(&self, name: &str) -> Option<BTreeSet<String>> {
         let mut seen = BTreeSet::new();
         self.values(name).all(|it| seen.insert(it)).then_some(seen)
     }
 
-    fn is_mostly_in(&self, name: &str, ids: &BTreeSet<String>) -> bool {
+    pub(super) fn is_mostly_in(&self, name: &str, ids: &BTreeSet<String>) -> bool {
         let votes = self
             .values(name)
             .map(|it| if ids.contains(&it) { 1 } else { -1 });
@@ -213,7 +230,7 @@ impl NamedTable<'_> {
     }
 }
 
-fn letters(name: &str) -> String {
+pub(super) fn letters(name: &str) -> String {
     name.to_lowercase()
         .replace(|it: char| !it.is_alphabetic(), "")
 }

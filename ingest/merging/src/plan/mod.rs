@@ -10,10 +10,12 @@ mod foreign_keys;
 mod formats;
 #[cfg(test)]
 mod guess_tests;
+mod look_ups;
+pub(crate) mod rivals;
 
 use crate::SCORE_STACKING;
 use importer::{HeaderLine, TableOptions};
-use intake::{ColumnRule, Mapping};
+use intake::{ColumnRule, LegacyEncoding, Mapping};
 use model::editions::ContentDigest;
 use serde::{Deserialize, Serialize};
 use signing::key_folder::as_read;
@@ -47,6 +49,13 @@ pub struct MergeSettings {
     /// Whether one row may be matched with many rows of another file. Older plans match one to one.
     #[serde(default)]
     pub(crate) look_ups: bool,
+    /// Whether a row that others look up is stored once. Older plans copy it into those rows.
+    #[serde(default)]
+    pub(crate) look_ups_by_reference: bool,
+    /// Whether numbers stay as they are if all files give them one unit. Older plans multiply those
+    /// with a unit like `1000 kg`.
+    #[serde(default)]
+    pub(crate) scales_as_written: bool,
     /// Whether booleans, dates and phone numbers get one format in all files. Older plans keep them
     /// as they are written.
     #[serde(default)]
@@ -89,8 +98,14 @@ pub struct TablePlace {
     pub(crate) separator: Option<char>,
     /// `None` in older plans, which make lists.
     pub(crate) repeated_keys: Option<RepeatedKeys>,
-    /// The predicate by which the rows of other files refer to those of this one.
+    /// The predicates by which the rows of other files refer to those of this one, separated by
+    /// commas.
     pub(crate) looked_up_by: Option<String>,
+    /// The encoding of the file, unless that is Unicode.
+    pub(crate) encoding: Option<LegacyEncoding>,
+    /// Whether each row's number is added to its subject, since no column identifies the rows.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) row_numbers: bool,
 }
 
 /// A guess about how to read an input file: its description for the user, and the edits that record
@@ -156,11 +171,20 @@ impl MergePlan {
             within_sources,
             keys_by_value,
             look_ups,
+            look_ups_by_reference,
+            scales_as_written,
             formats_by_value,
             ..
         } = &self.settings;
         let mut hasher = blake3::Hasher::new();
-        let switches = [within_sources, keys_by_value, look_ups, formats_by_value];
+        let switches = [
+            within_sources,
+            keys_by_value,
+            look_ups,
+            look_ups_by_reference,
+            scales_as_written,
+            formats_by_value,
+        ];
         hasher.update(format!("{prefix:?} {accept_above} {switches:?}").as_bytes());
         for PlannedFile { place, mapping } in &self.files {
             let layout = TablePlace {
@@ -196,6 +220,10 @@ pub(crate) fn head(out: &str, prefix: &str, accept_above: f64, columns: &[String
          keys_by_value = true\n\
          # Whether a row may match many rows of another file, as a customer does its orders.\n\
          look_ups = true\n\
+         # Whether such a row is stored once, and not in each row that looks it up.\n\
+         look_ups_by_reference = true\n\
+         # Whether numbers in a unit like 1000 kg stay as they are, unless files differ in it.\n\
+         scales_as_written = true\n\
          # Whether booleans, dates and phone numbers get one format in all files.\n\
          formats_by_value = true\n\
          first_columns = {columns}\n\n\
@@ -270,7 +298,7 @@ impl PlannedFile {
     fn parse(mut block: Table) -> Result<Self, toml::de::Error> {
         let place = block.clone().try_into()?;
         let of_place = fields(&place);
-        block.retain(|key, _| !of_place.contains_key(key));
+        block.retain(|key, _| !of_place.contains_key(key) && key != "row_numbers");
         let mut mapping: Mapping = block.try_into()?;
         // Without a `types` table, the importer would look only at the first rows.
         mapping.types.get_or_insert_default();
@@ -279,6 +307,14 @@ impl PlannedFile {
 }
 
 impl TablePlace {
+    /// The predicates by which the rows of other files refer to those of this one.
+    pub fn link_predicates(&self) -> impl Iterator<Item = &str> {
+        self.looked_up_by
+            .iter()
+            .flat_map(|it| it.split(','))
+            .map(str::trim)
+    }
+
     pub(crate) fn options(&self, planned: Option<Mapping>) -> TableOptions {
         TableOptions {
             sheet: self.sheet.clone(),
@@ -286,6 +322,7 @@ impl TablePlace {
                 .header
                 .map(|line| HeaderLine((line > 0).then_some(line))),
             separator: self.separator.and_then(|it| it.try_into().ok()),
+            encoding: self.encoding,
             planned,
             ..TableOptions::default()
         }

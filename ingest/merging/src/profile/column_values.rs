@@ -43,8 +43,8 @@ pub(crate) struct ColumnValues {
     pub(crate) trailing_zero: Option<String>,
     pub(crate) has_words: bool,
     pub(crate) has_dumped_null: bool,
-    /// Whether any cell is an array of several values.
-    pub(crate) has_arrays: bool,
+    /// Number of values that are in an array with others.
+    pub(crate) array_items: u64,
     /// The possible list separators that occur in the column's texts.
     separators: BTreeSet<char>,
     /// The column's first distinct values, in lower case.
@@ -116,6 +116,15 @@ impl ColumnValues {
     /// Whether most values are texts like `24 m`. A stray `12g` may be an address.
     pub(crate) fn has_mostly_quantities(&self) -> bool {
         2 * self.quantities > self.count
+    }
+
+    pub(crate) fn has_lists(&self) -> bool {
+        self.array_items > 0
+    }
+
+    /// Whether lists are the rule, and not a few cells that have two answers.
+    pub(crate) fn has_many_lists(&self) -> bool {
+        4 * self.array_items > self.count
     }
 
     pub(crate) fn units(&self) -> &SeenUnits {

@@ -4,15 +4,16 @@
 pub(crate) mod cells;
 pub(crate) mod column_values;
 
-use cells::{HeldCell, SharedNames};
+use cells::{HeldCell, HeldValue, SharedNames};
 use column_values::ColumnValues;
 use host::text_input::composed;
 use importer::{MappedRow, SourceTables, TableDraft, in_plan_terms};
-use intake::{Mapping, PREDICATES_SURVEYED_MAX, RowClaim, RowNaming};
+use intake::{CellCounts, Mapping, PREDICATES_SURVEYED_MAX, RowClaim, RowNaming};
 use matching::{CELLS_MAX, SUBJECTS_MAX};
 use model::lens::POSITION_META_KEY;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 use terminal::failure::CommandFailure;
 
 /// One data row of an input file.
@@ -50,6 +51,29 @@ pub(crate) struct SourceProfile {
     /// The profile of the source's values for each predicate.
     pub(crate) values: BTreeMap<String, ColumnValues>,
     pub(crate) rows: Vec<InputRow>,
+}
+
+/// What a source states, in numbers that outlast its rows.
+#[derive(Debug, Default)]
+pub(crate) struct SourceTally {
+    pub(crate) cells: CellCounts,
+    /// The number of numbers for each predicate and written unit.
+    pub(crate) numbers: BTreeMap<[Rc<str>; 2], u64>,
+}
+
+impl SourceTally {
+    pub(crate) fn of(cells: CellCounts, rows: &[InputRow]) -> Self {
+        let mut numbers = BTreeMap::new();
+        let held = rows
+            .iter()
+            .flat_map(|it| &it.content)
+            .flat_map(|it| &it.cells);
+        for cell in held.filter(|it| matches!(it.value, HeldValue::Number(_))) {
+            let names = [&cell.predicate, &cell.unit].map(Rc::clone);
+            *numbers.entry(names).or_default() += 1;
+        }
+        Self { cells, numbers }
+    }
 }
 
 /// Profiles sources one after another, up to the size that can be matched.
@@ -131,7 +155,7 @@ impl SourceProfiler {
             }
             if let Some(column) = values.get_mut(&*cell.predicate) {
                 column.note(&cell, claim.value().is_some_and(Value::is_boolean));
-                column.has_arrays |= claim.meta(POSITION_META_KEY).is_some();
+                column.array_items += u64::from(claim.meta(POSITION_META_KEY).is_some());
             }
             cells.push(cell);
         }

@@ -8,8 +8,8 @@ use super::journal::MergeJournal;
 use super::{MergeTarget, PublishedRows};
 use crate::aliases::{AliasKind, AliasWriter, KnownAlias, NamePair, NameRelation, known};
 use crate::consent::PlanConsent;
-use crate::plan::PlannedFile;
 use crate::plan::file::PlanFile;
+use crate::plan::{PlannedFile, short_digest};
 use crate::rows::MatchedRows;
 use api_types::answer::{IdentityList, ListedCell, MergeState, MergedSource, TableHead};
 use importer::bulk::send_all;
@@ -109,7 +109,7 @@ impl<'a> MergeHistory<'a> {
             former: &earlier - &planned,
             added: &planned - &earlier,
             planned,
-            fingerprint: file.fingerprint(),
+            fingerprint: file.fingerprint(writer.client)?,
             claim_time: now,
             last_basis: None,
         };
@@ -172,9 +172,35 @@ impl<'a> MergeHistory<'a> {
 
     /// Whether the last run finished with this plan and these files, and its claims still stand.
     pub(super) fn has_same_inputs(&self) -> bool {
-        let last = (self.stored.as_ref()).and_then(|it| it.state.last_run.as_ref());
-        let fingerprint = last.and_then(|it| ContentDigest::from_hex(it.fingerprint.as_ref()?));
-        fingerprint.is_some() && fingerprint == self.fingerprint
+        self.is_of_these_inputs(self.last_fingerprint())
+    }
+
+    /// Whether the last run has also stored every line of these files, read as this release does.
+    pub(super) fn has_all_rows(&self) -> bool {
+        let last = self.last_fingerprint().and_then(ContentDigest::from_hex);
+        last.is_some() && last == self.complete_fingerprint()
+    }
+
+    fn last_fingerprint(&self) -> Option<&str> {
+        self.stored
+            .as_ref()?
+            .state
+            .last_run
+            .as_ref()?
+            .fingerprint
+            .as_deref()
+    }
+
+    /// The fingerprint that a run leaves if none of its lines was refused.
+    fn complete_fingerprint(&self) -> Option<ContentDigest> {
+        let text = format!("{} {}", self.fingerprint?, env!("CARGO_PKG_VERSION"));
+        Some(short_digest(&blake3::hash(text.as_bytes())))
+    }
+
+    fn is_of_these_inputs(&self, fingerprint: Option<&str>) -> bool {
+        let fingerprint = fingerprint.and_then(ContentDigest::from_hex);
+        fingerprint.is_some()
+            && [self.fingerprint, self.complete_fingerprint()].contains(&fingerprint)
     }
 
     /// Tells readers that the rows are changing, unless an interrupted run has told them.
@@ -268,16 +294,18 @@ impl<'a> MergeHistory<'a> {
             return Ok(());
         }
         let state = read_page(self.writer.client, &self.prefix, None)?;
-        let fingerprint = self.fingerprint.map(|it| it.to_string());
+        let fingerprint = match published.is_complete() {
+            true => self.complete_fingerprint(),
+            false => self.fingerprint,
+        };
         let is_known = state.last_run.is_some_and(|last| {
             last.basis == matched.basis
                 && last.doubtful == matched.doubtful
-                && last.fingerprint == fingerprint
+                && last.fingerprint == fingerprint.map(|it| it.to_string())
                 && last.claim_time == self.claim_time.ms()
         });
         if !is_known {
             let pairs = rows.doubtful_ids.iter().map(|[from, to]| [&**from, &**to]);
-            let pairs = pairs.filter(|pair| !pair.iter().any(|it| published.is_erased(it)));
             let pairs = fitting(pairs, |pair| pair.map(str::len).iter().sum())
                 .filter_map(|[from, to]| Some([Subject::new(from).ok()?, Subject::new(to).ok()?]));
             let columns = plan.plan.settings.first_columns.iter();
@@ -288,7 +316,7 @@ impl<'a> MergeHistory<'a> {
                 timestamp: self.writer.time,
                 prefix: self.prefix.clone(),
                 editions: digest(&state.editions)?,
-                fingerprint: self.fingerprint,
+                fingerprint,
                 claim_time: self.claim_time,
                 basis: digest(&matched.basis)?,
                 joined: matched.joined.clone(),
@@ -336,8 +364,7 @@ impl<'a> MergeHistory<'a> {
     /// The time of this run's claims, given the fingerprint and the time of the last run. With new
     /// inputs, every file gets a later time, even if this machine's clock is behind.
     fn time_after(&self, fingerprint: Option<&str>, last_ms: u64) -> Timestamp {
-        let last = fingerprint.and_then(ContentDigest::from_hex);
-        let ms = match last.is_some() && last == self.fingerprint {
+        let ms = match self.is_of_these_inputs(fingerprint) {
             true => last_ms,
             false => (last_ms.saturating_add(self.planned.len() as u64)).max(self.claim_time.ms()),
         };

@@ -15,6 +15,8 @@ use crate::rows::identity::EarlierRows;
 use crate::rows::source::SourceRows;
 use crate::rows::{KnownRows, MatchedRows};
 use api_types::answer::StatementList;
+use importer::report::ImportSummary;
+use importer::units::UnitConverter;
 use importer::{
     ErasedScope, IdentityChoice, ImportCommand, MergeScope, PruneScope, RowSubjects, SourceImport,
 };
@@ -57,6 +59,13 @@ impl PublishedRows {
         self.imports.iter().any(|it| it.erased.contains(subject))
     }
 
+    /// Whether the database has taken every line.
+    fn is_complete(&self) -> bool {
+        self.imports
+            .iter()
+            .all(|it| it.summary.refused + it.summary.erased == 0)
+    }
+
     /// The number of lines that were refused.
     pub fn refused(&self) -> u64 {
         self.imports.iter().map(|it| it.summary.refused).sum()
@@ -64,13 +73,12 @@ impl PublishedRows {
 }
 
 impl MergeHistory<'_> {
-    /// Reads the aliases and refusals in force, and the rows that the last run stored.
+    /// Reads the aliases and refusals in force.
     pub fn known_rows(&self) -> Result<KnownRows, CommandFailure> {
         let client = self.target.writer.client;
         let NameVerdicts { aliases, refusals } = NameVerdicts::read(client)?;
         let mut known = KnownRows {
             refused: refusals.into_iter().map(|it| it.pair).collect(),
-            earlier: earlier_rows(client, &self.prefix)?,
             ..KnownRows::default()
         };
         for alias in aliases {
@@ -81,6 +89,21 @@ impl MergeHistory<'_> {
             }
         }
         Ok(known)
+    }
+
+    /// Reads the rows that the last run stored, unless it had the same files and plan, and
+    /// `has_same_pairs`: people have joined and parted the same rows.
+    pub fn recall_rows(
+        &self,
+        known: &mut KnownRows,
+        has_same_pairs: bool,
+    ) -> Result<(), CommandFailure> {
+        known.are_stored =
+            has_same_pairs && self.has_all_rows() && self.target.allow_erased.is_none();
+        if !known.are_stored {
+            known.earlier = earlier_rows(self.target.writer.client, &self.prefix)?;
+        }
+        Ok(())
     }
 
     /// Stores the rows, and then the aliases that join them. Readers are told that the merge is
@@ -100,7 +123,10 @@ impl MergeHistory<'_> {
         if has_corrections || !has_same_aliases || !self.has_same_inputs() {
             self.begin_changes()?;
         }
-        let imports = self.import_all(plan, matched, console)?;
+        let imports = match known.are_stored && has_same_aliases {
+            true => unchanged_imports(plan, matched, self.target.writer.client)?,
+            false => self.import_all(plan, matched, console)?,
+        };
         if self.is_stored() {
             tie_rule::sign(plan, &self.prefix, self.target)?;
         }
@@ -145,6 +171,7 @@ impl MergeHistory<'_> {
                     prefix: plan.plan.settings.prefix.clone(),
                     former_sources: self.former_sources(),
                     subjects: other_subjects(rows),
+                    as_written: plan.predicates_in_one_unit(),
                 }),
                 table: planned.place.options(Some(planned.mapping.clone())),
                 ..ImportCommand::default()
@@ -174,6 +201,32 @@ impl MergeHistory<'_> {
         self.note_all_aliases(&wanted);
         Ok(())
     }
+}
+
+/// The counts that the imports would have, if the database has all their claims.
+fn unchanged_imports(
+    plan: &PlanFile,
+    matched: &MatchedRows,
+    client: &NodeClient,
+) -> Result<Vec<SourceImport>, CommandFailure> {
+    let mut converter = UnitConverter::new(client).keeping(plan.predicates_in_one_unit());
+    let mut imports = Vec::new();
+    for (tally, claims) in plan.tallies().zip(&matched.claim_counts) {
+        let mut converted = 0;
+        for ([predicate, unit], count) in &tally.numbers {
+            converted += count * u64::from(converter.converts(predicate, unit.trim())?);
+        }
+        imports.push(SourceImport {
+            summary: ImportSummary {
+                existing: *claims,
+                ..ImportSummary::default()
+            },
+            cells: tally.cells.clone(),
+            converted,
+            erased: BTreeSet::new(),
+        });
+    }
+    Ok(imports)
 }
 
 /// The subjects of the rows that are not stored under the one that the plan's template gives them,

@@ -61,8 +61,8 @@ struct RowReasons<'a> {
 impl MatchedRows {
     /// Writes the crosswalk as CSV, and returns the counts of each file's rows.
     ///
-    /// `paths` has the path of each table of each file, and `table` the subjects of the merged
-    /// table.
+    /// `paths` has the path of each table of each file, and `table` the subjects of the merge's
+    /// rows in the database.
     pub fn write_crosswalk(
         &self,
         paths: &[Vec<String>],
@@ -102,8 +102,22 @@ impl MatchedRows {
                     && !file.lacks_key(thing)
                     && **first_things.entry(&thing.key).or_insert(&thing.subject) != thing.subject;
                 counts.set_apart += u64::from(is_set_apart);
-                let hosts = thing.stored_under().iter();
-                let hosts = Vec::from_iter(hosts.filter_map(|it| Some((it, reasons.id(it)?))));
+                let is_stored = thing
+                    .stored_under()
+                    .iter()
+                    .any(|it| reasons.id(it).is_some());
+                let shown = |it| Some((it, reasons.id(it).filter(|_| is_stored)?));
+                let mut hosts =
+                    Vec::from_iter(self.shown_in(thing).filter_map(|it| shown(it.as_str())));
+                if hosts.is_empty() {
+                    // The rows that would look this one up are not stored.
+                    hosts.extend(
+                        thing
+                            .stored_under()
+                            .iter()
+                            .filter_map(|it| shown(it.as_str())),
+                    );
+                }
                 if hosts.is_empty() {
                     counts.not_stored += 1;
                     write("", None, "not stored: it was erased or refused", "")?;
@@ -144,12 +158,6 @@ fn thing_of<'f>(
 impl<'a> RowReasons<'a> {
     fn of(matched: &'a MatchedRows, table: &'a BTreeSet<String>) -> Self {
         let root = |subject: &'a String| matched.groups.root(subject);
-        let mut sizes = BTreeMap::<_, usize>::new();
-        for thing in matched.files.iter().flat_map(|it| &it.things) {
-            for subject in thing.stored_under() {
-                *sizes.entry(root(subject)).or_default() += 1;
-            }
-        }
         // Later entries replace earlier ones, so the best pair comes last. A row that joined a
         // group has the pair by which it did.
         let by_subject = |pairs: &'a [ProposedAlias]| {
@@ -161,7 +169,7 @@ impl<'a> RowReasons<'a> {
         Self {
             matched,
             ids: table.iter().map(|id| (root(id), id.as_str())).collect(),
-            sizes,
+            sizes: matched.row_sizes(),
             joins: by_subject(&matched.joins),
             look_ups: (look_ups.clone().map(|it| ([&*it.from, &*it.to], it))).collect(),
             looking_up: look_ups.map(|it| (it.to.as_str(), it)).collect(),

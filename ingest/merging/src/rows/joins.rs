@@ -131,6 +131,36 @@ impl<'a> RowGroups<'a> {
         hosts
     }
 
+    /// Takes out of `hosts` the subjects that need no copies, since their hosts can refer to them:
+    /// those whose whole row has moved, and has no periods.
+    pub(super) fn take_references(
+        &self,
+        hosts: &mut BTreeMap<String, Vec<String>>,
+    ) -> BTreeMap<String, Vec<String>> {
+        let stays = |subject: &String| hosts.get(subject).is_none_or(|all| all.contains(subject));
+        let mut copied = BTreeSet::new();
+        for (subject, files) in self.subjects.0.iter().filter(|_| !hosts.is_empty()) {
+            let own = hosts
+                .get(*subject)
+                .filter(|all| !all.iter().any(|it| it == subject));
+            let has_periods = files
+                .iter()
+                .filter_map(|it| self.files.get(*it))
+                .any(|it| it.has_periods);
+            if has_periods || !own.is_some_and(|all| all.iter().all(stays)) {
+                copied.insert(self.root(subject));
+            }
+        }
+        hosts
+            .extract_if(.., |subject, _| !copied.contains(self.root(subject)))
+            .collect()
+    }
+
+    /// The number of subjects that several files state.
+    pub(super) fn shared_subjects(&self) -> u64 {
+        self.subjects.0.values().filter(|it| it.len() > 1).count() as u64
+    }
+
     /// The aliases that show each row under its id. `is_stored` says whether a subject has cells
     /// after the look-ups. Also returns, for each row whose id is not its first subject, that
     /// subject with the id.

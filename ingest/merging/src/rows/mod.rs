@@ -9,10 +9,11 @@ pub(crate) mod identity;
 mod joins;
 mod rare_cells;
 mod references;
-mod shared_key;
+pub(crate) mod shared_key;
 pub(crate) mod source;
 #[cfg(test)]
 mod tests;
+mod widened;
 
 pub use crosswalk::FileRowCounts;
 
@@ -28,8 +29,9 @@ use matching::{
 };
 use references::PlannedLookUps;
 use serde::{Deserialize, Serialize};
-use source::SourceRows;
+use source::{SourceRows, SourceThing};
 use std::collections::{BTreeMap, BTreeSet};
+use widened::MixedCells;
 
 /// The subjects and ids that rows have kept from earlier editions. With these, a new database gives
 /// the rows the same subjects.
@@ -56,6 +58,8 @@ pub struct KnownRows {
     /// The aliases that the merge has made, with the ids of their records.
     pub(crate) own: BTreeMap<NamePair, Vec<String>>,
     pub(crate) earlier: EarlierRows,
+    /// Whether the last run has stored these very rows. `kept` then stands in for `earlier`.
+    pub(crate) are_stored: bool,
 }
 
 /// The figures of a match that the history of a merge keeps.
@@ -84,7 +88,15 @@ pub struct MatchedRows {
     pub suspects: Vec<SuspectSubject>,
     /// The subjects and ids that differ from those that a first run would choose.
     pub kept: KeptSubjects,
+    /// For each predicate, the number of cells in which a file's single value is part of a list.
+    pub widened: BTreeMap<String, u64>,
+    /// The pairs of rows that the last run joined, and that are now apart.
+    pub parted: Vec<[String; 2]>,
     pub(crate) files: Vec<SourceRows>,
+    /// The number of claims that each file is stored as.
+    pub(crate) claim_counts: Vec<u64>,
+    /// Maps each subject that is stored once and looked up to the subjects that refer to it.
+    pub(crate) references: BTreeMap<String, Vec<String>>,
     /// The aliases that the merge needs.
     pub(crate) aliases: BTreeSet<NamePair>,
     /// The groups of subjects that these aliases and those of people join.
@@ -152,7 +164,14 @@ impl MatchedRows {
         let terms = known.terms(settings);
         let mut table = RowTable::default();
         let planned = PlannedLookUps::of(&files, known);
-        if settings.accept_above <= 1.0 {
+        let mixed = MixedCells::of(&files);
+        let sizes = files
+            .iter()
+            .map(|file| Vec::from_iter(file.things.iter().map(|it| it.cells.len())));
+        let sizes = Vec::from_iter(sizes);
+        // Between keyed files, matching only finds the namesakes that the last run has warned of.
+        let is_settled = known.are_stored && files.iter().all(|it| it.is_keyed);
+        if settings.accept_above <= 1.0 && !is_settled {
             fill(&mut table, &mut files, &terms.columns.same);
         }
         let mut matches = table.find_matches(&terms, candidates);
@@ -171,7 +190,12 @@ impl MatchedRows {
         doubtful.extend(open);
         doubtful.sort_by(|one, other| other.score.total_cmp(&one.score));
         doubtful.retain(|it| !(groups.is_keyed(&it.from) && groups.is_keyed(&it.to)));
-        let hosts = groups.hosts(&mut look_ups);
+        let mut hosts = groups.hosts(&mut look_ups);
+        let references = match settings.look_ups_by_reference {
+            true => groups.take_references(&mut hosts),
+            false => BTreeMap::new(),
+        };
+        let keyed = groups.shared_subjects();
         let is_stored = |it: &str| {
             hosts
                 .get(it)
@@ -194,17 +218,27 @@ impl MatchedRows {
                     .collect();
             }
         }
+        let claim_counts = files.iter().zip(sizes).map(|(file, sizes)| {
+            let things = file.things.iter().zip(sizes);
+            things
+                .map(|(it, size)| (it.stored_under().len() * size) as u64)
+                .sum()
+        });
+        let claim_counts = claim_counts.collect();
         let things = files.iter().flat_map(|it| &it.things);
         let renamed = things.filter(|it| it.subject != it.first_subject);
         let subjects = renamed.map(|it| (it.first_subject.clone(), it.subject.clone()));
         let mut this = Self {
             outcome: MatchOutcome {
-                keyed: matches.shared_subjects as u64,
+                keyed,
                 doubtful: doubtful.len() as u64,
                 ..MatchOutcome::default()
             },
             keys: matches.keys,
-            unpaired_keys,
+            unpaired_keys: unpaired_keys + planned.ambiguous.len() as u64,
+            widened: BTreeMap::new(),
+            parted: Vec::new(),
+            references,
             suspects: matches.suspects,
             kept: KeptSubjects {
                 subjects: subjects.chain(spellings).collect(),
@@ -212,6 +246,7 @@ impl MatchedRows {
             },
             groups: names(known.joined.iter().chain(&aliases), AliasKind::Subject).collect(),
             files,
+            claim_counts,
             aliases,
             joins,
             look_ups,
@@ -219,8 +254,78 @@ impl MatchedRows {
             doubtful_ids: Vec::new(),
         };
         this.outcome.joined = this.joined_counts();
+        this.widened = mixed.widened(&this.groups);
+        this.parted = this.parted_pairs(known);
         this.name_doubtful_pairs();
         this
+    }
+
+    /// For each row of the database that looks up others, the rows that it looks up. `ids` are the
+    /// subjects under which the database shows its rows.
+    pub fn looked_up_rows<'t>(
+        &self,
+        ids: impl Iterator<Item = &'t str>,
+    ) -> BTreeMap<&'t str, BTreeSet<&'t str>> {
+        let ids = BTreeMap::from_iter(ids.map(|id| (self.groups.root(id), id)));
+        let id = |subject: &String| ids.get(self.groups.root(subject)).copied();
+        let mut rows = BTreeMap::<_, BTreeSet<_>>::new();
+        for (subject, hosts) in &self.references {
+            for host in hosts.iter().filter_map(id) {
+                rows.entry(host).or_default().extend(id(subject));
+            }
+        }
+        rows
+    }
+
+    /// Forgets the pairs that name a row which the database lacks, since it may be erased. `ids`
+    /// are the subjects under which the database shows its rows.
+    pub fn forget_absent_rows(&mut self, ids: &BTreeSet<String>) {
+        let roots = BTreeSet::from_iter(ids.iter().map(|it| self.groups.root(it)));
+        let are_present =
+            |pair: &[String; 2]| pair.iter().all(|it| roots.contains(self.groups.root(it)));
+        self.doubtful_ids.retain(are_present);
+        self.parted.retain(are_present);
+    }
+
+    /// Whether any row is stored once, and shown in the rows that look it up.
+    pub fn has_references(&self) -> bool {
+        !self.references.is_empty()
+    }
+
+    /// The subjects of the rows that show a thing's cells.
+    fn shown_in<'t>(&'t self, thing: &'t SourceThing) -> impl Iterator<Item = &'t String> {
+        thing.stored_under().iter().flat_map(|subject| {
+            let hosts = self.references.get(subject);
+            hosts.map_or(std::slice::from_ref(subject), Vec::as_slice)
+        })
+    }
+
+    /// The number of things in each merged row, by the root of its group.
+    fn row_sizes(&self) -> BTreeMap<&str, usize> {
+        let mut sizes = BTreeMap::new();
+        for thing in self.files.iter().flat_map(|it| &it.things) {
+            for subject in self.shown_in(thing) {
+                *sizes.entry(self.groups.root(subject)).or_default() += 1;
+            }
+        }
+        sizes
+    }
+
+    /// Finds the rows that the merge's own aliases had joined, and that nobody has told apart.
+    fn parted_pairs(&self, known: &KnownRows) -> Vec<[String; 2]> {
+        let ended = known.own.keys().filter(|it| {
+            let is_refused = known.refused.contains(it) || known.refused.contains(&it.reversed());
+            !is_refused && !self.groups.joins([&it.from, &it.to])
+        });
+        let mut ended = Vec::from_iter(ended.map(|it| [it.to.clone(), it.from.clone()]));
+        let things = self
+            .files
+            .iter()
+            .filter(|_| !ended.is_empty())
+            .flat_map(|it| &it.things);
+        let present = BTreeSet::from_iter(things.flat_map(SourceThing::stored_under));
+        ended.retain(|pair| pair.iter().all(|it| present.contains(it)));
+        ended
     }
 
     /// Names each doubtful pair by the ids of its two merged rows. The row of the earlier file is
@@ -256,18 +361,11 @@ impl MatchedRows {
 
     /// For each file, the number of its things that share a merged row with another thing.
     fn joined_counts(&self) -> Vec<u64> {
-        let mut sizes = BTreeMap::<_, usize>::new();
-        for thing in self.files.iter().flat_map(|it| &it.things) {
-            for subject in thing.stored_under() {
-                *sizes.entry(self.groups.root(subject)).or_default() += 1;
-            }
-        }
+        let sizes = self.row_sizes();
         let is_shared = |subject: &String| sizes.get(self.groups.root(subject)) > Some(&1);
         let count = |file: &SourceRows| {
             let things = file.things.iter().filter(|_| !file.is_keyed);
-            things
-                .filter(|it| it.stored_under().iter().any(is_shared))
-                .count() as u64
+            things.filter(|it| self.shown_in(it).any(is_shared)).count() as u64
         };
         self.files.iter().map(count).collect()
     }

@@ -4,9 +4,26 @@
 use super::KnownRows;
 use super::identity::SubjectChooser;
 use super::source::{KeyNumbers, SourceRows, SourceThing, without_number};
-use intake::parsed_text;
-use serde_json::Value;
+use intake::standard_time;
 use std::collections::{BTreeMap, BTreeSet};
+
+/// Keys that repeat in more than one of this many rows identify no rows, but refer to something.
+const ROWS_PER_REPEAT: usize = 5;
+
+/// Whether keys that differ only in case are one key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum KeyCase {
+    Ignored,
+    Matters,
+}
+
+/// Whether so many keys repeat that this is no slip.
+pub(crate) fn are_many_repeats<Key: Ord>(keys: impl IntoIterator<Item = Key>) -> bool {
+    let mut seen = BTreeSet::new();
+    let repeats = keys.into_iter().map(|key| usize::from(!seen.insert(key)));
+    let repeats: usize = repeats.sum();
+    repeats * ROWS_PER_REPEAT > seen.len() + repeats
+}
 
 /// Gives the keys that have one value one spelling: that of the earlier edition, or else of the
 /// first file. Spellings that one file uses side by side are different keys.
@@ -20,6 +37,10 @@ pub(super) fn unify_spellings(
     let is_composite = files
         .iter()
         .any(|it| it.shares_subjects && it.key_predicates.len() > 1);
+    let keyed = files.iter().filter(|it| it.shares_subjects);
+    let cases = keyed.map(|file| KeyCase::of(file.things.iter().map(|it| it.key.as_str())));
+    let case = cases.max().unwrap_or(KeyCase::Ignored);
+    let key_value = |key: &str| case.value_of(key);
     let value_of = |key: &str| {
         let key = key.strip_prefix(prefix).unwrap_or(key);
         match is_composite {
@@ -180,30 +201,38 @@ fn repeating_files(
     repeating
 }
 
-/// The value of a key: the same for `007`, `7` and `7.0`, for two spellings of a day, and for texts
-/// that differ in case or in spaces.
-pub(super) fn key_value(key: &str) -> String {
-    let day = |text: &str| match parsed_text(text)? {
-        Value::String(day) => Some(day),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => {
-            None
+impl KeyCase {
+    /// Case matters if it alone tells two keys of one file apart. Keys that many rows repeat show
+    /// nothing, since people type one key in several ways.
+    pub(super) fn of<'k>(keys: impl Iterator<Item = &'k str> + Clone) -> Self {
+        let written = BTreeSet::from_iter(keys.clone());
+        let folded = BTreeSet::from_iter(written.iter().map(|it| it.to_lowercase()));
+        match folded.len() < written.len() && !are_many_repeats(keys) {
+            true => Self::Matters,
+            false => Self::Ignored,
         }
-    };
-    let part_value = |part: &str| {
-        let (whole, fraction) = part.split_once('.').unwrap_or((part, ""));
-        let is_whole_number = !whole.is_empty()
-            && whole.bytes().all(|it| it.is_ascii_digit())
-            && fraction.bytes().all(|it| it == b'0');
-        match is_whole_number {
-            true => format!("0{}", whole.trim_start_matches('0')),
-            false => day(&part.replace("%2F", "/")).unwrap_or_else(|| {
-                Vec::from_iter(part.split_whitespace())
-                    .join(" ")
-                    .to_lowercase()
-            }),
-        }
-    };
-    day(key).unwrap_or_else(|| Vec::from_iter(key.split('/').map(part_value)).join("/"))
+    }
+
+    /// The value of a key: the same for `007`, `7` and `7.0`, for two spellings of a day or a time,
+    /// and for texts that differ in spaces.
+    pub(super) fn value_of(self, key: &str) -> String {
+        let part_value = |part: &str| {
+            let (whole, fraction) = part.split_once('.').unwrap_or((part, ""));
+            let is_whole_number = !whole.is_empty()
+                && whole.bytes().all(|it| it.is_ascii_digit())
+                && fraction.bytes().all(|it| it == b'0');
+            let words = || Vec::from_iter(part.split_whitespace()).join(" ");
+            match is_whole_number {
+                true => format!("0{}", whole.trim_start_matches('0')),
+                false => standard_time(&part.replace("%2F", "/")).unwrap_or_else(|| match self {
+                    Self::Ignored => words().to_lowercase(),
+                    Self::Matters => words(),
+                }),
+            }
+        };
+        standard_time(key)
+            .unwrap_or_else(|| Vec::from_iter(key.split('/').map(part_value)).join("/"))
+    }
 }
 
 #[test]
@@ -212,11 +241,23 @@ fn keys_are_equal_by_their_values() {
         ("007", "7.0", true),
         ("North/Saw  Blade", "north/saw blade", true),
         ("22 Dec 2026", "2026-12-22", true),
+        ("2026-03-01T06:00:00", "2026-03-01 06:00", true),
+        ("2026-03-01T10:00:00Z", "2026-03-01T12:00:00+02:00", true),
+        (
+            "Sun, 1 Mar 2026 05:00:00 -0500",
+            "2026-03-01 10:00:00 UTC",
+            true,
+        ),
+        ("2026-03-02", "2026-03-02 00:00:00.000", true),
+        ("22.12.2026 18:30", "12/22/2026 6:30 PM", true),
+        ("2026-03-01T10:00:00Z", "2026-03-01T10:00:00+02:00", false),
+        ("2026-03-01T10:00", "2026-03-01", false),
         ("1.10", "1.1", false),
         ("70", "7", false),
         ("0", "", false),
         ("a/b", "ab", false),
     ] {
-        assert_eq!(key_value(one) == key_value(other), are_equal, "{one}");
+        let values = [one, other].map(|it| KeyCase::Ignored.value_of(it));
+        assert_eq!(values[0] == values[1], are_equal, "{values:?}");
     }
 }

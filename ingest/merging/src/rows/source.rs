@@ -22,8 +22,10 @@ pub(crate) struct SourceRows {
     pub(crate) shares_subjects: bool,
     /// The predicates of the columns from which the subjects are built.
     pub(crate) key_predicates: BTreeSet<String>,
-    /// The predicate by which the rows of other files refer to these.
-    pub(crate) looked_up_by: Option<String>,
+    /// The predicates by which the rows of other files refer to these.
+    pub(crate) looked_up_by: Vec<String>,
+    /// Whether any cell has a period.
+    pub(crate) has_periods: bool,
     /// The key that stands in for a missing one. No other file has it.
     pub(crate) keyless_subject: Option<String>,
     /// Whether each input row describes a thing of its own.
@@ -62,8 +64,19 @@ pub(crate) struct SourceThing {
 
 impl SourceRows {
     /// Sorts the input rows into things.
-    pub(crate) fn of(file: &PlannedFile, settings: &MergeSettings, rows: Vec<InputRow>) -> Self {
+    pub(crate) fn of(
+        file: &PlannedFile,
+        settings: &MergeSettings,
+        mut rows: Vec<InputRow>,
+    ) -> Self {
         let mapping = &file.mapping;
+        for (row, number) in rows
+            .iter_mut()
+            .zip(1_u64..)
+            .filter(|_| file.place.row_numbers)
+        {
+            (row.content.iter_mut()).for_each(|it| it.key.push_str(&number.to_string()));
+        }
         let is_keyed = mapping.subject.prefix() == settings.prefix;
         let indexes = thing_indexes(file, settings, &rows);
         let mut things = Vec::<SourceThing>::new();
@@ -80,13 +93,17 @@ impl SourceRows {
             }),
         });
         let inputs = inputs.collect();
+        for thing in things.iter_mut().filter(|_| file.place.row_numbers) {
+            mapping.subject.as_str().clone_into(&mut thing.written_key);
+        }
         Self {
             source: file.source().to_owned(),
             prefix: mapping.subject.prefix().to_owned(),
             is_keyed,
             shares_subjects: is_keyed,
             key_predicates: BTreeSet::new(),
-            looked_up_by: file.place.looked_up_by.clone(),
+            looked_up_by: file.place.link_predicates().map(str::to_owned).collect(),
+            has_periods: (things.iter().flat_map(|it| &it.cells)).any(|it| it.period != [None; 2]),
             keyless_subject: mapping.keyless_subject(),
             has_row_for_each_thing: mapping.has_row_for_each_thing(),
             inputs,

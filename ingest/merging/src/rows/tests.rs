@@ -129,14 +129,14 @@ fn each_order_keeps_its_row_and_looks_its_customer_up_with_or_without_on() {
     let customers = "customer_id,name\n1,Alder Tools\n2,Birch Foods\n3,Cedar Press\n";
     let files = [("orders.csv", orders), ("customers.csv", customers)];
     expect![[r#"
-        orders | 1 | 1
-        orders | 2 | 1~2
-        orders | 3 | 1~3
-        orders | 4 | 2
-        customers | 1 | 1
-        customers | 1 | 1~2
-        customers | 1 | 1~3
-        customers | 2 | 2
+        orders | 1 | orders/101
+        orders | 2 | orders/102
+        orders | 3 | orders/103
+        orders | 4 | orders/104
+        customers | 1 | orders/101
+        customers | 1 | orders/102
+        customers | 1 | orders/103
+        customers | 2 | orders/104
         customers | 3 | 3
     "#]]
     .assert_eq(&places("customer_id", &files));
@@ -174,7 +174,7 @@ fn equal_orders_stay_apart_and_keys_that_repeat_twice_are_not_paired() {
 
 #[test]
 fn an_order_keeps_its_subject_when_others_of_its_customer_come_and_go() {
-    let folder = PlanFolder::on("customer");
+    let folder = PlanFolder::copying("customer");
     let known = &mut KnownRows::default();
     let mut subjects = |orders: &str| {
         let orders = format!("order,customer,amount\n{orders}");
@@ -248,7 +248,7 @@ fn renumbered_rows_keep_their_subjects_although_they_share_most_texts_and_their_
 
 #[test]
 fn equal_orders_keep_their_subjects_when_another_comes_before_them() {
-    let folder = PlanFolder::on("customer");
+    let folder = PlanFolder::copying("customer");
     let known = &mut KnownRows::default();
     let mut subjects = |orders: &str| {
         let orders = format!("customer,amount\n{orders}");
@@ -402,7 +402,7 @@ fn a_new_database_learns_the_spelling_that_a_shared_key_has_kept() {
 
 #[test]
 fn an_older_plan_stores_each_row_under_its_own_subject() {
-    let folder = PlanFolder::on("");
+    let folder = PlanFolder::copying("");
     let orders = "order_id,customer_id,amount\n101,1,50\n102,1,20\n103,1,20\n104,2,7\n";
     let customers = "customer_id,name\n1,Alder Tools\n2,Birch Foods\n3,Cedar Press\n";
     let files = [("orders.csv", orders), ("customers.csv", customers)];
@@ -487,7 +487,7 @@ fn a_stray_second_row_for_a_period_stays_apart_from_its_series() {
 
 #[test]
 fn a_new_database_learns_the_subject_of_the_last_order_of_a_customer() {
-    let folder = PlanFolder::on("customer");
+    let folder = PlanFolder::copying("customer");
     let known = &mut KnownRows::default();
     let customers = ("a.csv", "customer,name\n1,Alder\n");
     folder.merge(
@@ -535,7 +535,8 @@ fn orders_with_ids_of_their_own_look_up_the_id_of_their_customer() {
     );
     let names = "id,name\n1,Alder Tools\n2,Birch Foods\n3,Cedar Press\n";
     let unnamed = [orders, ("list.csv", names)];
-    assert_eq!(ids("id,customer_id", &unnamed), "2 2~2 2~3 1 1 2 2~2 2~3 3");
+    let found = ids("id,customer_id", &unnamed).replace("orders/", "o");
+    assert_eq!(found, "o1 o2 o3 o4 o4 o1 o2 o3 3");
     assert!(PlanFolder::on("id,amount").plan(&unnamed).is_err());
     let found = ids("", &[orders, ("customers.csv", names)]).replace("orders/", "");
     assert_eq!(found, "1 2 3 4 4 1 2 3 customers/3");
@@ -586,7 +587,7 @@ fn a_copy_of_a_row_costs_it_no_partner() {
     }
     let orders = ("a.csv", "k,amount\n1,50\n1,20\n");
     let customers = ("b.csv", "k,name\n1,Alder\n1,Alder\n");
-    assert_eq!(ids("k", &[orders, customers]), "1 1~2 1 1~2 1~copy1");
+    assert_eq!(ids("k", &[orders, customers]), "a/1 a/2 a/1 a/2 1~2");
 }
 
 #[test]
@@ -603,12 +604,9 @@ fn an_order_and_its_customer_each_keep_their_column_of_one_name() {
         assert!(plan.predicates().any(|it| it == "orders_created"), "{on}");
         let matched = plan.match_rows(&mut KnownRows::default());
         assert_eq!(matched.outcome.doubtful, 0);
-        assert_eq!(
-            plan.guesses.concat().contains("looked up by customer_id"),
-            on.is_empty()
-        );
+        assert!(plan.guesses.concat().contains("looked up by customer_id"));
         assert_eq!(id(&matched, "customers", 1), id(&matched, "orders", 1));
-        assert!(matched.files[1].things.iter().all(|it| it.hosts.len() == 3));
+        assert!(Vec::from_iter(matched.references.values().map(Vec::len)) == [3; 10]);
     }
 }
 

@@ -1,0 +1,288 @@
+//! Tests that no guess of `stemedb merge` loses a value: columns, look-ups, keys, scores and files.
+
+use crate::merge::{edit, read, records, row, with_files};
+use crate::support::folder::NodeFolder;
+use serde_json::json;
+
+/// Writes a table whose rows are made from their numbers.
+fn write(node: &NodeFolder, name: &str, header: &str, rows: usize, row: impl Fn(usize) -> String) {
+    let rows = Vec::from_iter((0..rows).map(row));
+    node.write(name, &format!("{header}\n{}\n", rows.join("\n")));
+}
+
+/// A word that shares little with those of other numbers.
+fn word(number: usize) -> String {
+    let hash = blake3::hash(&number.to_be_bytes());
+    String::from_iter(
+        hash.as_bytes()[..8]
+            .iter()
+            .map(|it| char::from(b'a' + it % 26)),
+    )
+}
+
+fn firm(number: usize) -> String {
+    format!(
+        "{} {},{} Road,{}",
+        word(number),
+        word(number + 100),
+        word(number + 200),
+        word(number + 300)
+    )
+}
+
+#[test]
+fn the_figures_of_two_years_stay_apart_until_the_plan_merges_them() {
+    let node = with_files();
+    let votes = |it: usize| (it + 3) * (it + 5) * 211;
+    write(&node, "a.csv", "fips,votes", 20, |it| {
+        format!("K{it},{}", votes(it))
+    });
+    write(&node, "b.csv", "fips,votes", 20, |it| {
+        format!("K{it},{}", votes(it) + 7)
+    });
+    let told = node.prints("merge a.csv b.csv --on fips");
+    let first = Vec::from_iter(told.lines().take(2).map(str::trim));
+    let line = "votes = { predicate = \"votes\" }";
+    let apart =
+        "Apart     b_votes and votes: 20 of 20 values differ. To merge them, set for b.csv:";
+    assert_eq!(first, [apart, line]);
+    assert_eq!(row(&node, "K0"), "K0,3165,3172");
+
+    edit(
+        &node,
+        "merged.toml",
+        "votes = { predicate = \"b_votes\" }",
+        line,
+    );
+    assert_eq!(
+        node.json("merge")["table"]["contested"],
+        json!({"votes": 20})
+    );
+    assert_eq!(row(&node, "K0"), "K0,3165");
+}
+
+#[test]
+fn a_single_value_becomes_no_list_without_a_word() {
+    let node = with_files();
+    write(&node, "a.csv", "id,kind", 12, |it| {
+        format!("K{it},{}", word(it))
+    });
+    let plants =
+        (0..12).map(|it| json!({"id": format!("K{it}"), "kind": [word(it), word(it + 1)]}));
+    node.write("b.json", &json!(Vec::from_iter(plants)).to_string());
+    node.run("merge a.csv b.json --on id");
+    assert_eq!(
+        row(&node, "K0"),
+        format!("K0,{0},{0}; {1}", word(0), word(1))
+    );
+    edit(&node, "merged.toml", "\"b_kind\"", "\"kind\"");
+    assert_eq!(node.json("merge")["widened_cells"], json!({"kind": 12}));
+}
+
+#[test]
+fn numbers_are_rescaled_only_for_another_file_or_a_definition() {
+    let node = with_files();
+    node.write("a.csv", "id,Load (1000 kg)\nA,1.5\nB,2\n");
+    node.run("merge a.csv --on id");
+    assert_eq!(row(&node, "A"), "A,1.5");
+    node.write("b.csv", "id,Load (kg)\nA,1500\nB,2000\nC,7\n");
+    for line in ["merge merged.toml b.csv", "merge"] {
+        assert_eq!(node.json(line)["files"][0]["converted_cells"], 2);
+        assert_eq!(row(&node, "A"), "A,1500");
+    }
+    node.run("predicate set load --unit g");
+    node.run("merge");
+    assert_eq!(row(&node, "A"), "A,1500000");
+}
+
+#[test]
+fn a_row_that_is_looked_up_is_stored_once_and_overwrites_nothing() {
+    for on in ["", "--on customerID"] {
+        let node = with_files();
+        node.write(
+            "customers.csv",
+            "customerID,name,city\nC0,Alder,Leeds\nC1,Birch,York\nC2,Cedar,Hull\n",
+        );
+        let header = "order_id,customerID,city";
+        write(&node, "orders.csv", header, 6, |it| {
+            format!(
+                "{},C{},{}",
+                70 + it,
+                it % 2,
+                ["Leeds", "York", "Bath"][it.min(2)]
+            )
+        });
+        node.run(&format!("merge orders.csv customers.csv {on}"));
+        assert_eq!(
+            row(&node, "orders/72"),
+            "72,C0,Bath,Alder,Leeds",
+            "{}",
+            read(&node, "merged.csv")
+        );
+        assert_eq!(read(&node, "merged.csv").lines().count(), 8);
+
+        let crosswalk = read(&node, "merged.crosswalk.csv");
+        let customer = crosswalk
+            .lines()
+            .find(|it| it.starts_with("customers.csv,1,"));
+        let customer = customer.unwrap().rsplit(',').next().unwrap();
+        node.run(&format!("decide {customer} name Aspen --reason renamed"));
+        edit(&node, "orders.csv", "75,C1", "75,C0");
+        let done = node.json("merge");
+        assert_eq!(done["files"][0]["claims"]["created"], 1, "{done}");
+        assert_eq!(read(&node, "merged.csv").matches("Aspen").count(), 4);
+        assert_eq!(row(&node, "orders/75"), "75,C0,Bath,Aspen,Leeds");
+
+        edit(
+            &node,
+            "merged.toml",
+            "\"customers_city\"",
+            "\"orders_city\"",
+        );
+        assert_eq!(
+            node.json("merge")["table"]["hidden_look_ups"],
+            json!({"orders_city": 4})
+        );
+        assert_eq!(row(&node, "orders/72"), "72,C0,Bath,Aspen");
+    }
+}
+
+#[test]
+fn times_are_one_key_in_any_zone_and_case_matters_if_a_file_shows_it() {
+    let node = with_files();
+    node.write(
+        "a.csv",
+        "at,rain\n2026-03-01T10:00:00Z,1\n2026-03-01T11:00:00Z,2\n",
+    );
+    node.write(
+        "b.csv",
+        "at,wind\n2026-03-01 12:00:00+02:00,5\n2026-03-01 13:00:00+02:00,6\n",
+    );
+    assert_eq!(
+        node.json("merge a.csv b.csv --on at --out times.csv")["table"]["rows"],
+        2
+    );
+    node.write("c.csv", "account,name\naB3,Ann\nAb3,Bob\nxY9,Cy\n");
+    node.write("d.csv", "account,debt\naB3,10\nXy9,30\n");
+    node.run("merge c.csv d.csv --on account");
+    assert_eq!(
+        ["aB3", "xY9", "Xy9"].map(|it| row(&node, it)),
+        ["aB3,Ann,10", "xY9,Cy,", "Xy9,,30"]
+    );
+}
+
+#[test]
+fn a_difference_where_all_other_matches_agree_is_doubtful() {
+    let node = with_files();
+    let header = "name,street,town,flat";
+    write(&node, "a.csv", header, 30, |it| {
+        format!("{},{}A", firm(it), it % 5)
+    });
+    write(&node, "b.csv", header, 30, |it| {
+        format!("{},{}{}", firm(it), it % 5, if it == 4 { 'C' } else { 'A' })
+    });
+    let done = node.json("merge a.csv b.csv");
+    assert_eq!(
+        (&done["joined_rows"], &done["doubtful_pairs"]),
+        (&json!([29, 29]), &json!(1))
+    );
+}
+
+#[test]
+fn a_confirmed_join_lasts_and_a_join_that_ends_is_reported() {
+    let node = with_files();
+    write(&node, "a.csv", "id,name,street,town", 30, |it| {
+        format!("A{it},{}", firm(it))
+    });
+    write(&node, "b.csv", "id,name,street,town", 30, |it| {
+        format!("B{},{}", it + 50, firm(it))
+    });
+    node.run("merge a.csv b.csv");
+    node.run("alias add merged://b/B50 merged://a/A0");
+    node.run("merge");
+    for number in [0, 1] {
+        let name = format!(
+            "{} {},{}",
+            word(number),
+            word(number + 100),
+            word(number + 200)
+        );
+        edit(
+            &node,
+            "b.csv",
+            &name,
+            &format!("{},{}", word(number + 900), word(number + 950)),
+        );
+    }
+    let done = node.json("merge");
+    assert_eq!(done["table"]["rows"], 31);
+    assert_eq!(
+        done["parted_pairs"],
+        json!([["merged://a/A1", "merged://b/B51"]])
+    );
+}
+
+#[test]
+fn an_encoding_is_guessed_and_named_unless_it_is_given() {
+    let node = with_files();
+    let text = b"id,ware\nA,\xcb\xee\xef\xe0\xf2\xe0\nB,\xc3\xf0\xe0\xe1\xeb\xe8\nC,\xc2\xe5\xe4\xf0\xee\n";
+    std::fs::write(node.folder.path().join("a.csv"), text).unwrap();
+    let told = node.warns("merge a.csv --on id");
+    assert!(
+        told.contains("seems to be windows-1251; the plan's `encoding`"),
+        "{told}"
+    );
+    assert_eq!(row(&node, "A"), "A,Лопата");
+    edit(
+        &node,
+        "merged.toml",
+        "path = \"a.csv\"",
+        "path = \"a.csv\"\nencoding = \"cp1252\"",
+    );
+    assert_eq!(node.warns("merge"), "");
+    assert_eq!(row(&node, "A"), "A,Ëîïàòà");
+    assert!(
+        node.prints("import a.csv --encoding koi8-r")
+            .contains("кНОЮРЮ")
+    );
+}
+
+#[test]
+fn a_file_without_rows_adds_nothing() {
+    let node = with_files();
+    node.write("a.csv", "invoice,amount\nA1,5\nA2,7\n");
+    node.write("b.csv", "invoice,amount\n");
+    node.write("c.jsonl", "");
+    node.write("d.csv", "invoice,paid\nA1,yes\nA3,no\n");
+    assert_eq!(
+        node.json("merge a.csv b.csv c.jsonl d.csv --on invoice")["table"]["rows"],
+        3
+    );
+    let whole = read(&node, "d.csv");
+    node.write("d.csv", "invoice,paid\n");
+    assert_eq!(node.json("merge")["table"]["rows"], 2);
+    node.write("d.csv", &whole);
+    assert_eq!(node.json("merge")["table"]["rows"], 3);
+
+    std::fs::create_dir(node.folder.path().join("months")).unwrap();
+    node.write("months/1.csv", "invoice,amount\n");
+    node.write("months/2.csv", "invoice,amount\nB1,5\n");
+    assert_eq!(
+        node.json("import months --subject i://{invoice}")["created"],
+        1
+    );
+}
+
+#[test]
+fn a_file_without_a_key_gets_its_row_numbers() {
+    let node = with_files();
+    node.write("a.csv", "x,y\n0.5,1.25\n0.75,2.5\n0.5,2.5\n");
+    node.run("merge a.csv");
+    assert_eq!(
+        ["a/1", "a/2", "a/3"].map(|it| row(&node, it)),
+        ["0.5,1.25", "0.75,2.5", "0.5,2.5"]
+    );
+    let stored = records(&node);
+    node.run("merge");
+    assert_eq!(records(&node), stored);
+}

@@ -1,0 +1,78 @@
+//! Counts the joined rows in which two similar columns have different values.
+//!
+//! Similar figures may be rival estimates, or the figures of two years. Only equal ones show that
+//! two columns hold one thing.
+
+use crate::comparison::RowComparer;
+use crate::table::TableCell;
+
+/// The most decimal places to which a number is taken to be rounded.
+const PLACES_MAX: i32 = 12;
+
+/// How a column compares with that of another source, in the rows that both sources have.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ColumnDifference {
+    /// The other source.
+    pub source: String,
+    /// The number of pairs of values, of which there is one for each joined row and period.
+    pub compared: u64,
+    /// The number of pairs whose values differ by more than their spelling or their rounding.
+    pub differing: u64,
+    /// Whether one of the two sources has many rows for one row of the other.
+    pub is_look_up: bool,
+}
+
+/// Compares two columns in pairs of rows. Returns for each pair of values whether they differ.
+pub(crate) fn differences<'a>(
+    comparer: &'a RowComparer,
+    twins: &'a [[u32; 2]],
+    [own, other]: [u32; 2],
+) -> impl Iterator<Item = bool> + 'a {
+    let rows = &comparer.table.rows;
+    let both_ways = twins
+        .iter()
+        .flat_map(|&[row, twin]| [Some([row, twin]), (row != twin).then_some([twin, row])]);
+    both_ways.flatten().flat_map(move |pair| {
+        let [row, twin] = pair.map(|it| &rows[it as usize]);
+        let start = row.cells.partition_point(|it| it.column < own);
+        let cells = row.cells[start..].iter();
+        let cells = cells.take_while(move |it| it.column == own);
+        cells.filter_map(move |it| Some(!are_equal(comparer, [it, twin.cell((other, it.period))?])))
+    })
+}
+
+fn are_equal(comparer: &RowComparer, [one, other]: [&TableCell; 2]) -> bool {
+    let is_rounded = |cell: &TableCell, exact: &TableCell| {
+        let numbers = cell.number.zip(comparer.number_in_unit_of(exact, cell));
+        numbers.is_some_and(|(rounded, exact)| is_rounding(rounded, exact))
+    };
+    match one.number.and(other.number) {
+        Some(_) => is_rounded(one, other) || is_rounded(other, one),
+        None => one.value == other.value,
+    }
+}
+
+/// Whether `exact` gives `rounded` if it is rounded to as many decimal places.
+fn is_rounding(rounded: f64, exact: f64) -> bool {
+    let is_whole = |number: f64| (number - number.round()).abs() < 1e-6;
+    let mut scales = (0..PLACES_MAX).map(|places| 10_f64.powi(places));
+    let scale = scales.find(|scale| is_whole(rounded * scale));
+    let step = scale.unwrap_or(10_f64.powi(PLACES_MAX)).recip();
+    // Zero is a rounding of any small figure, and a small whole number of many.
+    rounded == exact || (rounded - exact).abs() <= (step / 2.0).min(exact.abs() / 100.0)
+}
+
+#[test]
+fn a_number_equals_its_rounding_and_no_figure_near_it() {
+    for (rounded, exact, expected) in [
+        (1.008, 1.007_94, true),
+        (123.0, 123.139, true),
+        (0.0, 0.0, true),
+        (1000.0, 1004.0, false),
+        (1.01, 1.02, false),
+        (0.0, 0.04, false),
+        (3.0, 3.4, false),
+    ] {
+        assert_eq!(is_rounding(rounded, exact), expected, "{rounded} {exact}");
+    }
+}

@@ -1,0 +1,179 @@
+//! Finds the files whose rows look up those of another file, as orders look up customers. No I/O.
+
+use super::MergeSettings;
+use super::drafting::DraftedFile;
+use super::foreign_keys::{KeyNames, NamedTable, PossibleReference, letters};
+use crate::rows::shared_key::are_many_repeats;
+use intake::is_id;
+use matching::SourceColumn;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A file whose rows refer to those of another. Files are given by their indexes in the plan.
+pub(super) struct FileLookUp {
+    pub(super) from: usize,
+    pub(super) to: usize,
+    links: Vec<LinkedColumns>,
+}
+
+/// A column that refers to another file, and the column of that file which has the same values.
+struct LinkedColumns {
+    /// What the columns have in common with those of other look-ups that get the same predicate.
+    label: String,
+    /// The names of the referring column and of the other.
+    names: [String; 2],
+}
+
+/// One file, as its table and its mapping describe it.
+struct SurveyedTable<'a> {
+    table: &'a NamedTable<'a>,
+    drafted: &'a DraftedFile,
+    /// The columns of the shared key.
+    key: Vec<&'a str>,
+    /// Whether the file has an id of its own beside the shared key.
+    has_own_id: bool,
+}
+
+/// Lists the look-ups in which a new file takes part.
+pub(super) fn find(
+    tables: &[NamedTable<'_>],
+    files: &[DraftedFile],
+    names: &[KeyNames],
+    references: &[PossibleReference<'_>],
+    settings: &MergeSettings,
+) -> Vec<FileLookUp> {
+    let all = tables.iter().zip(files).zip(names);
+    let all = all.map(|((table, drafted), names)| SurveyedTable {
+        table,
+        drafted,
+        key: drafted.file.shared_key(&settings.prefix),
+        has_own_id: names.has_foreign_key,
+    });
+    let all = Vec::from_iter(all);
+    let mut found = Vec::new();
+    for to in all.iter().filter(|it| it.has_row_for_each_thing()) {
+        for from in all
+            .iter()
+            .filter(|it| it.drafted.number != to.drafted.number)
+        {
+            let by_reference = settings.look_ups && settings.look_ups_by_reference;
+            let guessed = (by_reference && from.has_row_for_each_thing())
+                .then(|| from.by_shared_key(to).or_else(|| from.by_equal_name(to)));
+            let links = from.by_file_name(to, references).or(guessed.flatten());
+            let links = links.filter(|_| from.drafted.is_new || to.drafted.is_new);
+            found.extend(links.map(|links| FileLookUp {
+                from: from.drafted.number,
+                to: to.drafted.number,
+                links,
+            }));
+        }
+    }
+    found
+}
+
+/// Takes the columns that link two files out of `groups`, and returns groups of just those.
+pub(super) fn take_links(
+    look_ups: &[FileLookUp],
+    files: &[DraftedFile],
+    groups: &mut [Vec<SourceColumn>],
+) -> Vec<Vec<SourceColumn>> {
+    let mut linked = BTreeMap::<_, Vec<_>>::new();
+    for look_up in look_ups {
+        for LinkedColumns { label, names } in &look_up.links {
+            let sides = [look_up.from, look_up.to].map(|it| files.get(it));
+            for (file, name) in sides.into_iter().flatten().zip(names) {
+                let own = file.columns.iter().find(|it| it.names.contains(name));
+                let is_own = |it: &mut SourceColumn| {
+                    it.source == file.file.source()
+                        && own.is_some_and(|own| own.predicate == it.name)
+                };
+                let taken = groups.iter_mut().flat_map(|it| it.extract_if(.., is_own));
+                linked
+                    .entry(label)
+                    .or_default()
+                    .extend(taken.map(|column| SourceColumn {
+                        differences: Vec::new(),
+                        ..column
+                    }));
+            }
+        }
+    }
+    linked.into_values().collect()
+}
+
+impl FileLookUp {
+    /// The predicates of the linked columns in `target`, as `looked_up_by` lists them.
+    pub(super) fn predicates(&self, target: &DraftedFile) -> Option<String> {
+        let rules = &target.file.mapping.columns;
+        let predicates = self.links.iter().map(|link| {
+            let [_, name] = &link.names;
+            rules.get(name)?.predicate.as_deref()
+        });
+        Some(predicates.collect::<Option<Vec<_>>>()?.join(","))
+    }
+
+    /// A name for the kind of rows that are looked up.
+    pub(super) fn label(&self) -> String {
+        self.links.iter().map(|it| it.label.as_str()).collect()
+    }
+}
+
+impl SurveyedTable<'_> {
+    fn has_row_for_each_thing(&self) -> bool {
+        self.drafted.file.mapping.has_row_for_each_thing()
+    }
+
+    /// A column like `customer_id` refers to the `id` of a file like `customers.csv`.
+    fn by_file_name(
+        &self,
+        to: &Self,
+        references: &[PossibleReference<'_>],
+    ) -> Option<Vec<LinkedColumns>> {
+        let mut references = references.iter();
+        let column = references.find_map(|it| it.column_between([self.table, to.table]))?;
+        Some(vec![LinkedColumns::named([column, to.table.column("id")?])])
+    }
+
+    /// Many rows repeat a shared key that identifies the rows of the other file.
+    fn by_shared_key(&self, to: &Self) -> Option<Vec<LinkedColumns>> {
+        let [own, other] = [self, to].map(|it| it.drafted.keys());
+        let is_event = self.has_own_id && BTreeSet::from_iter(&own).len() < own.len();
+        let refers = self.drafted.is_new
+            && !self.key.is_empty()
+            && self.key.len() == to.key.len()
+            && (is_event || are_many_repeats(own))
+            && !to.has_own_id
+            && !are_many_repeats(other);
+        let pairs = self.key.iter().zip(&to.key).enumerate();
+        let links = pairs.map(|(place, (own, other))| LinkedColumns {
+            label: place.to_string(),
+            names: [own, other].map(|it| (*it).to_owned()),
+        });
+        refers.then(|| links.collect())
+    }
+
+    /// Many rows repeat an id like `supplierID`, which the other file has once.
+    fn by_equal_name(&self, to: &Self) -> Option<Vec<LinkedColumns>> {
+        let columns = self.table.table.columns.iter();
+        let columns = columns.filter(|_| self.key.is_empty() && to.key.is_empty());
+        let ids = columns.filter(|it| is_id(it) && letters(it).len() > "id".len());
+        let mut pairs = ids.filter_map(|own| {
+            let mut others = to.table.table.columns.iter();
+            Some([&**own, &**others.find(|it| letters(it) == letters(own))?])
+        });
+        let found = pairs.find(|[own, other]| {
+            let unique = to.table.unique_values(other);
+            unique.is_some_and(|it| self.table.is_mostly_in(own, &it))
+                && are_many_repeats(self.table.values(own))
+        });
+        Some(vec![LinkedColumns::named(found?)])
+    }
+}
+
+impl LinkedColumns {
+    fn named(names: [&str; 2]) -> Self {
+        Self {
+            label: letters(names[0]),
+            names: names.map(str::to_owned),
+        }
+    }
+}
