@@ -4,12 +4,14 @@
 Each can then be read after those below it. Checks the crates `node` and `node-transport`, a
 node's reads, the store, and each folder of the store, and prints their modules from the lowest to
 the highest. Exits 1 and names the imports that form a circle. An import through a folder's own
-re-export counts as a circle, since it could hide one.
+re-export counts as a circle, since it could hide one. Also checks that `ingest/` needs nothing of
+`cli/`.
 """
 
 import re
 import subprocess
 import sys
+import tomllib
 from collections.abc import Iterator
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
@@ -67,7 +69,18 @@ def check(folder: Path) -> None:
         sys.exit(f"{folder}: imported in a circle: {' <- '.join(error.args[1])}")
 
 
+def check_ingest() -> None:
+    """Exits 1 if a crate of `ingest/` depends on one of `cli/`."""
+    places = tomllib.loads(Path("Cargo.toml").read_text())["workspace"]["dependencies"]
+    of_cli = {name for name, it in places.items() if "path" in it and it["path"].startswith("cli")}
+    for path in sorted(Path("ingest").glob("*/Cargo.toml")):
+        manifest = tomllib.loads(path.read_text())
+        if wrong := of_cli & {*manifest["dependencies"], *manifest.get("dev-dependencies", {})}:
+            sys.exit(f"{path}: depends on {', '.join(sorted(wrong))} of cli/")
+
+
 def main() -> None:
+    check_ingest()
     store_folders = (path for path in STORE.iterdir() if path.is_dir() and path.name != "tests")
     for folder in [NODE, NODE / "read", TRANSPORT, STORE, *sorted(store_folders)]:
         check(folder)

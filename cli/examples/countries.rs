@@ -69,7 +69,7 @@ fn ask(url: &str, keys: &Path, console: &mut CommandConsole<'_>) -> Result<(), C
         sources: Some(SOURCES.into()),
         ..ImportCommand::default()
     };
-    import.run(&client, keys, console)?;
+    commands::import::run(&import, &client, None, keys, console)?;
 
     say(
         console,

@@ -225,7 +225,8 @@ fn a_confirmed_join_lasts_and_a_join_that_ends_is_reported() {
 #[test]
 fn an_encoding_is_guessed_and_named_unless_it_is_given() {
     let node = with_files();
-    let text = b"id,ware\nA,\xcb\xee\xef\xe0\xf2\xe0\nB,\xc3\xf0\xe0\xe1\xeb\xe8\nC,\xc2\xe5\xe4\xf0\xee\n";
+    let text = b"id,ware\nA,\xcb\xee\xef\xe0\xf2\xe0\nB,\xc3\xf0\xe0\xe1\xeb\xe8\n\
+                 C,\xc2\xe5\xe4\xf0\xee\n";
     std::fs::write(node.folder.path().join("a.csv"), text).unwrap();
     let told = node.warns("merge a.csv --on id");
     assert!(

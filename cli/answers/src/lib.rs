@@ -346,5 +346,5 @@ pub(crate) fn ask<A: ReadableAnswer>(
 mod tests;
 
 #[cfg(test)]
-#[path = "../../tests/support/samples.rs"]
+#[path = "../../../api/types/samples.rs"]
 mod samples;

@@ -1,12 +1,13 @@
 //! `stemedb assert`: signs one claim and sends it.
 
 use crate::record::receipt;
+use crate::sending::tell;
 use host::text_input::composed;
 use model::record::{
     Confidence, Lifecycle, Meta, Predicate, SourceClass, Subject, Validity, Vector,
 };
 use model::{AgentId, Assertion, InputRefusal, RecordId, RecordKind, Timestamp, ValidTime, legacy};
-use signing::options::{SigningOptions, object, post_for_effect, record_id, source_class, tell};
+use signing::options::{SigningOptions, object, post_for_effect, record_id, source_class};
 use signing::schemes::SchemeChoice;
 use signing::{refused, signed_line, sole_author};
 use std::path::{Path, PathBuf};

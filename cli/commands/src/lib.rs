@@ -15,6 +15,7 @@ pub mod demo;
 mod gold;
 mod help;
 mod identity;
+pub mod import;
 mod key;
 mod learn;
 mod local;
@@ -27,6 +28,7 @@ mod restore;
 mod review;
 mod rule;
 mod search;
+mod sending;
 mod show;
 mod status;
 mod withdrawal;
@@ -42,7 +44,7 @@ use arguments::{
     KeyOrLoginCommand, NodeTaskCommand, RecordCommand, ShowCommand,
 };
 use identity::links::LinkCommand;
-use importer::ImportAction;
+use import::ImportAction;
 use key::login::LoginPlace;
 pub use key::lookup::machine_key;
 use local::needs::{admin_purpose, is_permanent, needs_records, prints_secret};
@@ -201,7 +203,7 @@ fn act(
                 true => admin(),
                 false => target.admin_if_given(purpose),
             };
-            (it.run_with_admin(&client, Some(&admin), &keys, console)?).verdict()
+            import::run(&it, &client, Some(&admin), &keys, console)?.verdict()
         }
         Import(ImportAction::Past(it)) | Former(Old::Imports(it)) => {
             it.run(&client()?, &keys, console)
@@ -331,5 +333,5 @@ fn prepare(
 mod tests;
 
 #[cfg(test)]
-#[path = "../../tests/support/samples.rs"]
+#[path = "../../../api/types/samples.rs"]
 mod samples;

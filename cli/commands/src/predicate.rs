@@ -1,6 +1,7 @@
 //! `stemedb predicate`: the predicates in use, and their definitions by curators.
 
 use crate::rule::RuleCommand;
+use crate::sending::send;
 use api_types::answer::{PredicateShape, Predicates};
 use host::text_input::composed;
 use model::comparison::{Tolerance, ValueComparison};
@@ -8,7 +9,7 @@ use model::lens::{Cardinality, Lens, PredicatePolicy, Rule};
 use model::record::{Brief, ObjectType, OpaqueKind as _, Predicate, PredicateDefinition};
 use model::{AgentId, InputRefusal, RecordBody, RecordKind};
 use serde_json::Value;
-use signing::options::{SigningOptions, send};
+use signing::options::SigningOptions;
 use signing::{refused, sole_author};
 use std::path::Path;
 use stemedb_client::NodeClient;

@@ -299,5 +299,5 @@ async fn serve_one(memory: AgentMemory) -> io::Result<()> {
 }
 
 #[cfg(test)]
-#[path = "../../tests/support/samples.rs"]
+#[path = "../../../api/types/samples.rs"]
 mod samples;

@@ -3,22 +3,14 @@
 
 use crate::console::tell;
 use crate::failure::CommandFailure;
+pub use crate::failure::{MACHINE_HINT, VARIABLE, damaged_claims, refuse_damaged};
 use crate::waiting::tell_of_notice;
 use clap::Args;
 use host::outside::{OutsideVariables, read_secret};
 use std::path::{Path, PathBuf};
 use std::sync::{LazyLock, Once};
-use stemedb_client::api_types::answer::CountedGap;
-use stemedb_client::{
-    AccessKey, AnswerMark, CertificateFault, ClientError, NodeClient, WriteSession,
-};
+use stemedb_client::{AccessKey, AnswerMark, NodeClient, WriteSession};
 
-/// The environment variable that holds the access key.
-pub const VARIABLE: &str = "STEMEDB_ACCESS_KEY";
-/// Advice for operators who have lost their access key.
-pub const MACHINE_HINT: &str = "An operator on a node's machine needs no key: set \
-                                       STEMEDB_DATA_DIR to the node's data folder, and unset \
-                                       STEMEDB_ACCESS_KEY and STEMEDB_ACCESS_KEY_FILE";
 /// The warning for an answer that is marked `may_be_incomplete`.
 pub const INCOMPLETE: &str =
     "This may be incomplete: records are lost or out of reach; see `stemedb status`.";
@@ -117,83 +109,6 @@ impl NodeArguments {
                 .map(str::to_owned),
         };
         Ok(given.map(|text| text.parse()).transpose()?)
-    }
-}
-
-/// Fails if a list omits damaged claims, for commands that would act on their absence.
-pub fn refuse_damaged(gaps: &[CountedGap]) -> Result<(), CommandFailure> {
-    let damaged = gaps.iter().find(|gap| gap.reason == "damaged");
-    damaged.map_or(Ok(()), |_| Err(damaged_claims()))
-}
-
-/// The failure of a command that needs claims which the node cannot read.
-pub fn damaged_claims() -> CommandFailure {
-    let why = "this change depends on claims that are damaged; see `stemedb status`";
-    CommandFailure::Failed(why.to_owned())
-}
-
-impl From<ClientError> for CommandFailure {
-    fn from(error: ClientError) -> Self {
-        let message = host::chain(&error);
-        match &error {
-            ClientError::UnknownScheme { .. } => {
-                Self::Usage(format!("{message}; --url also takes a folder, like ./db"))
-            }
-            ClientError::MalformedKey => {
-                Self::Usage(format!("{message}: `stemedb key add` makes one"))
-            }
-            ClientError::AuthorityFile { file, source } => {
-                Self::Usage(format!("--ca {}: {source}", file.display()))
-            }
-            ClientError::NoSystemAuthorities(source) => {
-                Self::of(format!("{error}: pass a CA file with --ca"), &**source)
-            }
-            ClientError::NoListener { .. } => Self::Failed(format!(
-                "{message}: is a node running? Start one with `stemedb serve`, or name another \
-                 with --url or --admin-url. A folder, like --url ./db, needs no server"
-            )),
-            ClientError::UnknownHost { .. } => {
-                Self::Failed(format!("{error}; name another with --url or --admin-url"))
-            }
-            ClientError::Untrusted { fault, .. } => {
-                Self::Failed(format!("{message}. {}", remedy(*fault)))
-            }
-            ClientError::Problem { status: 401, .. } => Self::Refused(format!(
-                "{message}. Name a key with --access-key, or in {VARIABLE}. {MACHINE_HINT}"
-            )),
-            ClientError::AmbiguousPeriod { .. } | ClientError::InvalidAct(_) => {
-                Self::Refused(message)
-            }
-            ClientError::Problem { .. } if error.is_refusal() => Self::Refused(message),
-            ClientError::NotUnderstood(source) => Self::Failed(format!(
-                "{error} ({source}): does the node run another release? Try --json"
-            )),
-            ClientError::Problem { .. }
-            | ClientError::MalformedUrl { .. }
-            | ClientError::MalformedRequest(_)
-            | ClientError::WrongDrafts(_)
-            | ClientError::ActStalled
-            | ClientError::Setup(_)
-            | ClientError::NoAnswer { .. }
-            | ClientError::NotJson(_)
-            | ClientError::FeedBroken { .. }
-            | ClientError::FeedEnded => Self::Failed(message),
-        }
-    }
-}
-
-fn remedy(fault: CertificateFault) -> &'static str {
-    match fault {
-        CertificateFault::OtherName => {
-            "Use a host name that the certificate lists; at 127.0.0.1, passing its CA with --ca \
-             is enough"
-        }
-        CertificateFault::Expired => "Renew its certificate",
-        CertificateFault::OfAnAuthority => {
-            "The server presents a CA certificate as its own: create a server certificate with \
-             `openssl req -x509 -addext basicConstraints=critical,CA:FALSE`"
-        }
-        CertificateFault::Unverified => "Does --ca name the authority that signed its certificate?",
     }
 }
 

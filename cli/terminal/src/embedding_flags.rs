@@ -1,7 +1,7 @@
 //! The flags that name an embeddings service, and the notes of a search by meaning.
 
 use crate::failure::CommandFailure;
-use stemedb_client::{EmbeddingError, EmbeddingService};
+use stemedb_client::EmbeddingService;
 
 /// The variable with the service's API key. A flag would show the key in the list of processes.
 const API_KEY_VARIABLE: &str = "STEMEDB_EMBED_API_KEY";
@@ -65,13 +65,4 @@ pub fn lacking_note(are_lacking: Result<bool, CommandFailure>) -> Option<String>
 /// The note for a search that could not use the meaning of its words.
 pub fn words_only(failure: &CommandFailure) -> String {
     format!("This search used words only: {failure}.")
-}
-
-impl From<EmbeddingError> for CommandFailure {
-    fn from(error: EmbeddingError) -> Self {
-        match matches!(error, EmbeddingError::Invalid(_)) {
-            true => Self::Usage(error.to_string()),
-            false => Self::Failed(host::chain(&error)),
-        }
-    }
 }

@@ -9,14 +9,10 @@
 pub mod connection;
 pub mod console;
 pub mod embedding_flags;
-pub mod failure;
-pub mod file;
+pub mod progress_bar;
 pub mod row_writer;
-pub mod sorter;
-pub mod text;
-pub mod time_flags;
-pub mod upgrade;
 pub mod waiting;
 pub mod watch;
 
+pub use common::{failure, file, progress, sorter, text, time_flags, upgrade};
 pub use tabular::escaping;

@@ -2,11 +2,11 @@
 
 use api_types::access::SubjectScope;
 use api_types::answer::AgentLimit;
+use common::failure::CommandFailure;
 use model::{AgentId, SubjectPrefix};
 use serde_json::Value;
 use stemedb_client::NodeClient;
 use stemedb_client::typed::understood;
-use terminal::failure::CommandFailure;
 
 /// The subjects on which the access key has rights.
 pub(crate) struct AccessRights {

@@ -5,15 +5,16 @@ use super::input::{ImportInput, InputLine, LINE_BYTES_MAX};
 use super::places::ImportFiles;
 use super::report::{ImportReport, RefusedLine};
 use super::send::{BatchSender, SendItem, SendPayload, refused};
-use super::{BATCH_LINES_MAX, TableOptions, lock};
+use super::table::TableReading;
+use super::{BATCH_LINES_MAX, ImportOutput, TableOptions, lock};
+use common::failure::CommandFailure;
+use common::progress::SharedProgress;
 use host::stop::StopRequest;
 use model::{InputRefusal, RefusalCode};
 use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use stemedb_client::NodeClient;
-use terminal::console::CommandConsole;
-use terminal::failure::CommandFailure;
 
 /// Passes each claim of the tables at `place` to `take`, with its line number. Returns false if a
 /// table was only previewed because its mapping is a guess.
@@ -24,25 +25,33 @@ use terminal::failure::CommandFailure;
 pub fn read_claims(
     place: &Path,
     table: &TableOptions,
-    console: &mut CommandConsole<'_>,
+    progress: &SharedProgress,
+    output: &mut dyn ImportOutput,
     mut take: impl FnMut(Result<(u64, UnsignedClaim), RefusedLine>) -> Result<(), CommandFailure>,
 ) -> Result<bool, CommandFailure> {
-    let mut found = ImportFiles::of(place, &Arc::new(StopRequest::default()))?;
+    let mut found = ImportFiles::of(place, &Arc::new(StopRequest::default()), progress)?;
     for file in &found.files {
         let stream = found.stream.take();
         let input = stream.map_or_else(|| ImportInput::open(&file.path), Ok)?;
-        let Some(mut input) = table.open(input, &file.name, false, None, console)? else {
+        let reading = TableReading {
+            path: &file.name,
+            has_others: false,
+            node: None,
+            progress,
+        };
+        let Some(mut input) = table.open(input, reading, output)? else {
             return Ok(false);
         };
         let name = file.name.display();
         let unreadable =
             |error: io::Error| CommandFailure::of(format!("cannot read {name}"), &error);
         while let Some((number, line)) = input.next_line().map_err(unreadable)? {
+            input.take_note().inspect(|it| progress.note(it));
             take(unsigned(number, line).map(|claim| (number, claim)))?;
         }
     }
     let warnings = super::cell_summary::warnings(&table.cell_counts());
-    warnings.into_iter().for_each(terminal::console::tell);
+    warnings.iter().for_each(|it| progress.note(it));
     Ok(true)
 }
 

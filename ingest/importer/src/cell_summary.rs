@@ -1,15 +1,15 @@
 //! Reports how the cells of the imported tables were used.
 
+use common::text::{counted, grouped, harmless};
 use intake::{CellCounts, ValueKinds};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use terminal::text::{counted, grouped, harmless};
 
 /// Maximum missing-value markers, flags or predicates listed by name.
 const NAMED_MAX: usize = 8;
 
 /// Formats the cell counts as lines of text; empty if no cell was read.
-pub(super) fn lines(counts: &CellCounts) -> Vec<String> {
+pub fn lines(counts: &CellCounts) -> Vec<String> {
     let missing = format!("marked as missing ({})", by_name(&counts.missing));
     let parts = [
         (counts.values, "claimed"),
@@ -53,7 +53,7 @@ pub(super) fn lines(counts: &CellCounts) -> Vec<String> {
 }
 
 /// Adds `cells` to the JSON summary of an import, if any cells were read.
-pub(super) fn added(mut summary: Value, counts: &CellCounts) -> Value {
+pub fn added(mut summary: Value, counts: &CellCounts) -> Value {
     if let Some(fields) = summary.as_object_mut().filter(|_| counts.total > 0) {
         fields.insert("cells".to_owned(), json!(counts));
     }

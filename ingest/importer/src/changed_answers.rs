@@ -2,10 +2,10 @@
 
 use crate::edition::narrow_prefix;
 use api_types::answer::{ChangeCounts, CountedChanges};
+use common::text::{counted, grouped};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use stemedb_client::NodeClient;
-use terminal::text::{counted, grouped};
 
 /// Maximum subjects queried one by one. Larger sets are queried by their common prefix.
 const SUBJECTS_MAX: usize = 16;
@@ -27,7 +27,7 @@ pub(super) struct ImportedSubjects {
 
 /// Counts of the answers that changed during an import.
 #[derive(Debug)]
-pub(super) struct ChangedAnswers {
+pub struct ChangedAnswers {
     /// The time since which changes were counted.
     since: String,
     /// The address of the database, as a word of a command.
@@ -88,7 +88,7 @@ impl ImportedSubjects {
                     });
                 };
                 let so_far = changed.get_or_insert_with(|| ChangedAnswers {
-                    url: terminal::text::shell_word(client.url()),
+                    url: common::text::shell_word(client.url()),
                     since: since.clone(),
                     counts: ChangeCounts::default(),
                     is_partial: false,
@@ -107,7 +107,7 @@ impl ImportedSubjects {
 
 impl ChangedAnswers {
     /// Formats the counts of new, changed, removed and tied answers as JSON.
-    pub(super) fn json(&self) -> serde_json::Value {
+    pub fn json(&self) -> serde_json::Value {
         let ChangeCounts {
             new,
             changed,
@@ -125,7 +125,7 @@ impl ChangedAnswers {
     }
 
     /// Formats the counts as text, and suggests a review if there are many ties.
-    pub(super) fn note(&self) -> String {
+    pub fn note(&self) -> String {
         match self.counts.ties.filter(|ties| *ties >= TIES_WORTH_A_REVIEW) {
             Some(ties) => format!(
                 "{}\n{} are ties, which the newer claim wins: `stemedb review` finds out which \

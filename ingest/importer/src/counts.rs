@@ -1,9 +1,8 @@
-//! The summary of an import: the sources of its claims, and the refusals that were not printed one
-//! by one.
+//! Counts the sources of an import's claims, and the questions that they share.
 
 use super::access_rights::AccessRights;
-use super::report::{RefusedLine, refusal_text};
 use super::sources::KnownSources;
+use common::text::{grouped, harmless};
 use model::AgentId;
 use model::record::SourceClass;
 use signing::key_folder::as_read;
@@ -11,17 +10,11 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use stemedb_client::NodeClient;
-use terminal::console::CommandConsole;
-use terminal::text::{counted, grouped, harmless};
 
-/// Maximum sources listed in the summary.
-const SOURCES_SHOWN: usize = 10;
+/// Maximum number of sources on which an import has a note of one kind.
+const SOURCES_NOTED_MAX: usize = 10;
 /// Maximum source names compared with each other to find typos.
 const NAMES_COMPARED: usize = 200;
-/// How many refusals of a kind are printed one by one.
-const REFUSALS_SHOWN: u64 = 5;
-/// Maximum kinds of refusal that are counted. Refusals of further kinds are all printed.
-const KINDS_MAX: usize = 1000;
 
 /// Maximum questions tracked to find those that several sources answer.
 const QUESTIONS_WATCHED_MAX: usize = 100_000;
@@ -72,7 +65,7 @@ impl SharedQuestions {
 
 /// The number of claims from each source.
 #[derive(Debug, Default)]
-pub(super) struct SourceCounts(BTreeMap<(AgentId, String), SourceClaims>);
+pub struct SourceCounts(BTreeMap<(AgentId, String), SourceClaims>);
 
 #[derive(Debug)]
 struct SourceClaims {
@@ -109,13 +102,13 @@ impl SourceCounts {
                 source.name
             ))
         });
-        hints.take(SOURCES_SHOWN).collect()
+        hints.take(SOURCES_NOTED_MAX).collect()
     }
 
     /// Asks the node about the largest sources, and describes each whose claims do not count, or
     /// count with a weaker tier than they state. A failed request only costs its note.
     pub(super) fn limited(&self, client: &NodeClient) -> Vec<String> {
-        let largest = self.largest_first().into_iter().take(SOURCES_SHOWN);
+        let largest = self.largest_first().into_iter().take(SOURCES_NOTED_MAX);
         let notes = largest.filter_map(|(agent, source)| {
             let limit = AccessRights::fetch(client, Some(agent)).ok()?.limit?;
             let mut classes = source
@@ -134,27 +127,17 @@ impl SourceCounts {
         sources
     }
 
-    /// Renders a table of the sources, most claims first; `None` if there are no sources.
-    pub(super) fn table(&self, console: &CommandConsole<'_>) -> Option<String> {
-        let sources = self.largest_first();
-        let mut table = console.table(&[]);
-        // The table goes to standard error, where escape sequences are printed as text.
-        table.set_header(["source", "tier", "claims"]);
-        for (_, source) in sources.iter().take(SOURCES_SHOWN) {
-            let classes: Vec<_> = source.classes.iter().copied().collect();
-            let cells = [
+    /// The name, the tiers and the number of claims of each source, most claims first.
+    pub fn rows(&self) -> Vec<[String; 3]> {
+        let rows = self.largest_first().into_iter().map(|(_, source)| {
+            let classes = Vec::from_iter(source.classes.iter().copied());
+            [
                 harmless(&source.name),
                 classes.join(", "),
                 grouped(source.claims),
-            ];
-            table.add_row(cells);
-        }
-        let more = sources.len().saturating_sub(SOURCES_SHOWN);
-        let more = match more {
-            0 => String::new(),
-            more => format!("\nand {}", counted(more as u64, "more source")),
-        };
-        (!sources.is_empty()).then(|| format!("{table}{more}"))
+            ]
+        });
+        rows.collect()
     }
 }
 
@@ -166,45 +149,6 @@ fn is_misspelt(name: &str, other: &str) -> bool {
     let is_word = |word: &str| word.len() > 3 && !word.contains(char::is_numeric);
     strsim::osa_distance(&name, &other) == 1
         && words.any(|(one, other)| one != other && is_word(other))
-}
-
-/// Counts refusals by cause, so that one mistake in a million lines does not print a million
-/// messages.
-#[derive(Debug, Default)]
-pub(super) struct RefusalKinds(BTreeMap<[String; 3], u64>);
-
-impl RefusalKinds {
-    /// Counts a refusal, and returns whether to print it individually.
-    pub(super) fn is_printed(&mut self, refused: &RefusedLine) -> bool {
-        let RefusedLine {
-            code,
-            field,
-            expected,
-            line: _,
-            found: _,
-        } = refused;
-        let kind = [code.clone(), field.clone(), expected.clone()];
-        if self.0.len() >= KINDS_MAX && !self.0.contains_key(&kind) {
-            return true;
-        }
-        let count = self.0.entry(kind).or_default();
-        *count += 1;
-        *count <= REFUSALS_SHOWN
-    }
-
-    /// Summarises the refusals that were not printed, one line per kind.
-    pub(super) fn rest(&self) -> impl Iterator<Item = String> {
-        self.0
-            .iter()
-            .filter_map(|([code, field, expected], count)| {
-                let rest = count.checked_sub(REFUSALS_SHOWN).filter(|rest| *rest > 0)?;
-                let rest = counted(rest, "more line");
-                Some(format!(
-                    "and {rest}: {}",
-                    refusal_text(code, field, expected)
-                ))
-            })
-    }
 }
 
 #[cfg(test)]
@@ -226,24 +170,5 @@ mod tests {
         assert!(is_proposed(4, 20, true));
         assert!(!is_proposed(4, 19, true) && !is_proposed(3, 99, true));
         assert!(!is_proposed(9, 99, false));
-    }
-
-    #[test]
-    fn equal_refusals_are_counted_once_a_few_are_printed() {
-        let mut kinds = RefusalKinds::default();
-        let refused = |line, field: &str| RefusedLine {
-            line,
-            code: "bad".to_owned(),
-            field: field.to_owned(),
-            expected: "a number".to_owned(),
-            found: Some(line.to_string()),
-        };
-        let printed = (1..=2000).filter(|line| kinds.is_printed(&refused(*line, "object")));
-        assert_eq!(printed.count(), 5);
-        assert!(kinds.is_printed(&refused(2001, "subject")));
-        assert_eq!(
-            kinds.rest().collect::<Vec<_>>(),
-            ["and 1,995 more lines: object: expected a number (bad)"]
-        );
     }
 }

@@ -1,11 +1,11 @@
 //! Downloads the file at a URL, through the proxy that [`ProxyRule`] names.
 
+use common::failure::CommandFailure;
 use host::outside::{AuthorityBundle, OutsideError, OutsideVariables, ProxyRule};
 use reqwest::redirect::Policy;
 use reqwest::{Client, Response};
 use std::io::{self, Cursor, Read};
 use std::time::Duration;
-use terminal::failure::CommandFailure;
 use tokio::runtime::Runtime;
 
 const REDIRECTS_MAX: usize = 10;

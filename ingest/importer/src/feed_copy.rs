@@ -7,12 +7,12 @@
 use super::report::AcceptanceOrder;
 use super::send::{SendItem, SendPayload};
 use api_types::json::parse_envelope;
+use common::sorter::EntrySorter;
+use common::text::{counted, harmless};
 use model::Stamp;
 use model::record::{KeyChange, KeyLink};
 use std::io;
 use std::time::Duration;
-use terminal::sorter::EntrySorter;
-use terminal::text::{counted, harmless};
 
 /// How long the records of a stream wait for earlier ones, once the feed has caught up.
 pub(super) const FEED_HOLD: Duration = Duration::from_secs(2);

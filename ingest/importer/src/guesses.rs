@@ -4,14 +4,14 @@
 
 use super::units::{SAMPLING_LENS, ask, counting_claims};
 use api_types::answer::QueryAnswer;
+use common::failure::CommandFailure;
+use common::text::counted;
 use intake::{
     ColumnType, Mapping, RepeatedSubjects, RowMapper, Table, Template, TextProposal, TextReason,
 };
 use model::comparison::UNIT_META_KEY;
 use stemedb_client::NodeClient;
 use stemedb_client::typed::understood;
-use terminal::failure::CommandFailure;
-use terminal::text::counted;
 
 /// Number of rows looked up on the node to find the subject template of an earlier import.
 const SUBJECTS_ASKED: usize = 5;

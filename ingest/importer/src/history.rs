@@ -1,45 +1,55 @@
-//! `stemedb import --history`: lists the imports of a database.
+//! Lists the imports of a database.
 
+use crate::ImportContext;
 use crate::compat::journals::{PastImport, unreadable};
+use crate::undo::adopt_history;
 use api_types::answer::{ImportShare, ListedImport};
-use model::Timestamp;
+use common::failure::CommandFailure;
+use common::text::counted;
 use serde::Serialize;
-use serde_json::json;
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
-use std::path::Path;
-use stemedb_client::NodeClient;
-use terminal::console::{CommandConsole, tell};
-use terminal::failure::CommandFailure;
-use terminal::text::{ago, counted, grouped, harmless};
 
 /// Number of imports that are fetched at once.
 const PAGE: usize = 1_000;
 
+/// The imports of a database, the latest first.
+#[derive(Debug)]
+pub struct ImportHistory {
+    /// Whether the database keeps the history. If not, it is that of the key folder's journals.
+    pub is_in_database: bool,
+    /// The imports.
+    pub entries: Vec<HistoryEntry>,
+}
+
 /// An import as `--json` prints it.
-#[derive(Serialize)]
-struct HistoryEntry {
-    import: String,
-    at: u64,
-    records: u64,
-    file: String,
-    node: String,
+#[derive(Debug, Serialize)]
+pub struct HistoryEntry {
+    /// Its name.
+    pub import: String,
+    /// When it began, in milliseconds since 1970.
+    pub at: u64,
+    /// The number of records that it signed.
+    pub records: u64,
+    /// The file that it read.
+    pub file: String,
+    /// The URL to which it went.
+    pub node: String,
     undone: bool,
     finished: bool,
     /// Empty for an import that is known only from its journal.
-    sources: Vec<ImportShare>,
+    pub sources: Vec<ImportShare>,
     #[serde(skip)]
     is_undo_begun: bool,
 }
 
-/// Prints the imports, the latest first. Unless the database `has_history`, these are the journals
-/// in the key folder.
-pub(crate) fn list_imports(
-    client: &NodeClient,
-    keys: &Path,
-    has_history: bool,
-    console: &mut CommandConsole<'_>,
-) -> Result<(), CommandFailure> {
+/// Lists the imports.
+///
+/// # Errors
+///
+/// Fails if the node does not answer, or a journal cannot be read.
+pub fn list_imports(context: ImportContext<'_>) -> Result<ImportHistory, CommandFailure> {
+    let ImportContext { client, keys, .. } = context;
+    let has_history = adopt_history(context)?;
     let mut journals = PastImport::all(keys).map_err(|error| unreadable(&error))?;
     let mut entries = Vec::new();
     if has_history {
@@ -53,7 +63,7 @@ pub(crate) fn list_imports(
             .extract_if(.., |it| it.node != client.url())
             .count();
         if elsewhere > 0 {
-            tell(format_args!(
+            context.progress.note(&format!(
                 "not listed: {} in the key folder that went to another address",
                 counted(elsewhere as u64, "earlier import")
             ));
@@ -61,33 +71,10 @@ pub(crate) fn list_imports(
     }
     entries.extend(journals.into_iter().map(HistoryEntry::from_journal));
     entries.sort_by_key(|it| Reverse(it.at));
-    if console.is_json {
-        return Ok(console.json(&json!({ "imports": entries }))?);
-    }
-    if entries.is_empty() {
-        return Ok(console.line(match has_history {
-            true => "nothing was imported into this database",
-            false => "nothing was imported with the keys of this machine",
-        })?);
-    }
-    let place = if has_history { "table" } else { "node" };
-    let mut table = console.table(&["import", "when", "records", "file", place, ""]);
-    for entry in &entries {
-        let tables = entry.sources.iter().filter_map(|it| it.table.as_deref());
-        let tables = Vec::from_iter(BTreeSet::from_iter(tables)).join(", ");
-        table.add_row([
-            harmless(&entry.import),
-            ago(
-                Timestamp::from_ms(entry.at).unwrap_or(console.now),
-                console.now,
-            ),
-            grouped(entry.records),
-            harmless(&entry.file),
-            harmless(if has_history { &tables } else { &entry.node }),
-            entry.state().to_owned(),
-        ]);
-    }
-    Ok(console.line(table)?)
+    Ok(ImportHistory {
+        is_in_database: has_history,
+        entries,
+    })
 }
 
 impl HistoryEntry {
@@ -119,7 +106,8 @@ impl HistoryEntry {
         }
     }
 
-    fn state(&self) -> &'static str {
+    /// What has become of the import, in words; empty if it is complete and in force.
+    pub fn state(&self) -> &'static str {
         let is_erased = self.sources.iter().any(|it| it.is_erased);
         match (self.undone, self.is_undo_begun, self.finished) {
             (true, ..) if is_erased => "undone, erased",

@@ -3,7 +3,11 @@
 //! The database decides whether a name is known, never the key folder. So a key file that an
 //! earlier attempt left behind silences nothing, and a refusal creates none.
 
+use crate::ImportContext;
 use api_types::answer::{IdentityList, ShownIdentity};
+use common::failure::CommandFailure;
+use common::progress::SharedProgress;
+use common::text::{harmless, shell_word};
 use host::lock;
 use model::AgentId;
 use model::identities::KeyState;
@@ -12,12 +16,8 @@ use signing::identities::{
 };
 use signing::key_folder::{KeyFolder, NamedKey, as_read};
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::sync::{Arc, Mutex};
 use stemedb_client::NodeClient;
-use terminal::console::warn;
-use terminal::failure::CommandFailure;
-use terminal::text::{harmless, shell_word};
 
 /// After this many look-ups of single names, all identities are fetched at once.
 const SINGLE_LOOKUPS_MAX: usize = 16;
@@ -57,8 +57,9 @@ pub(crate) fn source_key(
     keys: &mut KeyFolder,
     name: &str,
     choice: &IdentityChoice,
+    progress: &SharedProgress,
 ) -> Result<SourceKey, CommandFailure> {
-    let own = choice.check(client, keys, name)?;
+    let own = choice.check(client, keys, name, progress)?;
     let identity = own.as_ref().and_then(|own| AgentId::from_hex(&own.id));
     let key = keys.key_of(name)?;
     Ok(SourceKey {
@@ -77,13 +78,15 @@ impl IdentityChoice {
     /// [`CommandFailure::Refused`], with the ways on, for the first source that fails the check.
     pub fn check_all<'a>(
         &self,
-        client: &NodeClient,
-        keys: &Path,
+        context: ImportContext<'_>,
         names: impl IntoIterator<Item = &'a str>,
     ) -> Result<(), CommandFailure> {
-        let mut keys = KeyFolder::new(keys, true);
+        let mut keys = KeyFolder::new(context.keys, true);
         let mut names = names.into_iter();
-        names.try_for_each(|name| self.check(client, &mut keys, name).map(drop))
+        names.try_for_each(|name| {
+            self.check(context.client, &mut keys, name, context.progress)
+                .map(drop)
+        })
     }
 
     /// Checks one name, and returns the identity of its key if the node knows that.
@@ -92,9 +95,10 @@ impl IdentityChoice {
         client: &NodeClient,
         keys: &mut KeyFolder,
         name: &str,
+        progress: &SharedProgress,
     ) -> Result<Option<ShownIdentity>, CommandFailure> {
         let key = keys.existing(name)?.map(|key| key.agent_id());
-        let found = lock(&self.known).about(client, name, key)?;
+        let found = lock(&self.known).about(client, name, key, progress)?;
         let own = key.and_then(|key| with_key(&found.identities, key));
         let refusal = NameRefusal {
             client,
@@ -152,6 +156,7 @@ impl KnownNames {
         client: &NodeClient,
         name: &str,
         key: Option<AgentId>,
+        progress: &SharedProgress,
     ) -> Result<IdentityList, CommandFailure> {
         if let Some(all) = &self.all {
             let found = all.about(name, key);
@@ -180,7 +185,7 @@ impl KnownNames {
         if let Some(why) = unchecked.filter(|_| key.is_none() && !self.has_warned) {
             self.has_warned = true;
             let name = harmless(name);
-            warn(&format!(
+            progress.warn(&format!(
                 "this machine has no key for {name}, and another key may already use the name: \
                  {why}"
             ));

@@ -4,6 +4,7 @@
 
 use super::claim::{self, ImportLine};
 use super::feed_copy::FEED_HOLD;
+use common::failure::CommandFailure;
 use flate2::bufread::MultiGzDecoder;
 use host::stop::StopRequest;
 use host::text_input::without_mark;
@@ -18,8 +19,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::time::Duration;
-use terminal::console::tell;
-use terminal::failure::CommandFailure;
 
 /// Maximum line length. It matches the node's limit, so every line that `export` writes fits.
 pub const LINE_BYTES_MAX: usize = 2400 * 1024;
@@ -45,6 +44,7 @@ pub struct ImportInput {
     renamed: Vec<RenamedPredicate>,
     /// Whether the input is UTF-8; `None` until the first non-ASCII line.
     is_utf_8: Option<bool>,
+    note: Option<String>,
     /// While this is set, a read of a stream gives up after [`FEED_HOLD`].
     gives_up: Arc<AtomicBool>,
 }
@@ -154,6 +154,7 @@ impl ImportInput {
             claims: None,
             renamed: Vec::new(),
             is_utf_8: None,
+            note: None,
             gives_up: Arc::default(),
         })
     }
@@ -238,6 +239,7 @@ impl ImportInput {
             claims: Some(claims),
             renamed: Vec::new(),
             is_utf_8: None,
+            note: None,
             gives_up: Arc::default(),
         }
     }
@@ -321,6 +323,11 @@ impl ImportInput {
         }
     }
 
+    /// Takes what the user should know about the lines that were read so far.
+    pub fn take_note(&mut self) -> Option<String> {
+        self.note.take()
+    }
+
     /// Converts a line to UTF-8. Invalid UTF-8 is decoded as Windows-1252, or refused if earlier
     /// non-ASCII text was UTF-8.
     fn decoded(&mut self, line: Vec<u8>) -> InputLine {
@@ -344,7 +351,7 @@ impl ImportInput {
         }
         if self.is_utf_8.replace(false).is_none() {
             let number = self.number;
-            tell(format_args!(
+            self.note = Some(format!(
                 "line {number} is not UTF-8: such lines are read as Windows-1252"
             ));
         }

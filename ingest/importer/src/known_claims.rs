@@ -1,6 +1,8 @@
 //! Fetches one agent's claims on a question or a subject from a node, whether they count or not.
 
 use api_types::answer::{Answer, Claim, ImportShare, QueryAnswer};
+use common::failure::CommandFailure;
+use common::failure::damaged_claims;
 use host::text_input::composed;
 use intake::PERIOD_META_KEY;
 use model::editions::{EditionId, EditionMark};
@@ -10,8 +12,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use stemedb_client::NodeClient;
 use stemedb_client::whole_answer::whole_query;
-use terminal::connection::damaged_claims;
-use terminal::failure::CommandFailure;
 
 /// Maximum concurrent requests when fetching an agent's stored claims.
 const ASKING: usize = 8;

@@ -4,9 +4,8 @@
 //! which import is unfinished. Lines that are already signed are sent unchanged.
 
 mod access_rights;
-mod action;
 pub mod bulk;
-mod cell_summary;
+pub mod cell_summary;
 mod changed_answers;
 pub mod claim;
 mod compat;
@@ -14,15 +13,16 @@ mod counts;
 mod download;
 mod edition;
 mod feed_copy;
+mod first_rows;
 mod guesses;
-mod history;
+pub mod history;
 mod identity;
 pub mod input;
 mod known_claims;
 mod merging;
+mod outcome;
 mod places;
 mod plan_advice;
-mod preview;
 mod progress;
 mod renamed;
 pub mod report;
@@ -34,23 +34,26 @@ mod sign;
 pub mod sources;
 mod table;
 mod temporary;
-mod undo;
+pub mod undo;
 pub mod units;
 
-pub use action::ImportAction;
-use changed_answers::{ChangedAnswers, ImportedSubjects, cluster_time};
+use changed_answers::{ImportedSubjects, cluster_time};
+use common::failure::CommandFailure;
+use common::text::{harmless, shell_word};
 use compat::format_3::Corrections;
 use compat::journals::ImportJournal;
 pub use compat::journals::journals;
-use counts::{RefusalKinds, SharedQuestions, SourceCounts};
+use counts::{SharedQuestions, SourceCounts};
 use edition::{DroppedSummary, EditionOptions, FileEdition};
 pub use edition::{ErasedScope, PruneScope};
+pub use first_rows::FirstRows;
 use host::stop::StopRequest;
 pub use identity::IdentityChoice;
 use input::ImportInput;
 pub use merging::{MappedRow, MergeScope, RowSubjects, SourceImport, SourceTables, TableDraft};
 use model::Timestamp;
 use model::editions::ContentDigest;
+pub use outcome::{ImportContext, ImportOutcome, ImportOutput, TablePreview};
 pub use places::is_address;
 use places::{ImportFile, ImportFiles};
 pub use plan_advice::in_plan_terms;
@@ -68,11 +71,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use stemedb_client::NodeClient;
+use table::TableReading;
 pub use table::{HeaderLine, TableOptions};
-use terminal::console::{CommandConsole, TextTone, tell};
-use terminal::failure::CommandFailure;
-use terminal::text::{grouped, harmless, shell_word};
-pub use undo::{ImportsCommand, find_import, no_such_import};
+pub use undo::{find_import, no_such_import};
 use units::UnitConverter;
 
 /// A batch is sent once it has this many lines.
@@ -90,7 +91,7 @@ pub struct ImportCommand {
     #[arg(long, value_name = "FILE")]
     pub sources: Option<PathBuf>,
     /// The time of claims that have no date
-    #[arg(long, value_name = "TIME", value_parser = terminal::text::parse_moment)]
+    #[arg(long, value_name = "TIME", value_parser = common::text::parse_moment)]
     pub timestamp: Option<Timestamp>,
     /// The default tier, for claims whose line and source specify none.
     #[command(flatten)]
@@ -140,7 +141,7 @@ pub struct ImportCommand {
 
 /// Opens the file of an import that has this index; `None` for a table that was only previewed.
 type OpenFile<'a> =
-    dyn Fn(usize, &mut CommandConsole<'_>) -> Result<Option<ImportInput>, CommandFailure> + 'a;
+    dyn Fn(usize, &mut dyn ImportOutput) -> Result<Option<ImportInput>, CommandFailure> + 'a;
 
 /// The files of an import, of which the first is open.
 struct ImportInputs<'a> {
@@ -159,51 +160,28 @@ struct ImportInputs<'a> {
 /// Gives a client of the admin listener, and fails unless that belongs to the import's database.
 pub type AdminSource<'a> = &'a dyn Fn() -> Result<NodeClient, CommandFailure>;
 
-/// The results that an import prints when it ends.
-struct ImportOutcome {
-    summary: ImportSummary,
-    dropped: DroppedSummary,
-    rate: String,
-    answers: Option<ChangedAnswers>,
-    rulings: RulingChanges,
-}
-
 impl ImportCommand {
-    /// Imports, printing refusals as they come and the summary at the end.
+    /// Imports. Through the `admin` listener, the rulings of an export are compared with the
+    /// cluster's, and applied on request.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Refused`] if a line was refused, [`CommandFailure::Failed`] if the import
-    /// did not reach the end.
+    /// [`CommandFailure::Failed`] if the import did not reach the end; another failure if the input
+    /// is refused as a whole, or if rulings are to be applied and the listener refuses.
     pub fn run(
         &self,
-        client: &NodeClient,
-        keys: &std::path::Path,
-        console: &mut CommandConsole<'_>,
-    ) -> Result<ImportSummary, CommandFailure> {
-        self.run_with_admin(client, None, keys, console)
-    }
-
-    /// Like [`Self::run`], with an admin listener, through which the rulings of an export are
-    /// compared with the cluster's, and applied on request.
-    ///
-    /// # Errors
-    ///
-    /// Fails like [`Self::run`], or if rulings are to be applied and the listener refuses.
-    pub fn run_with_admin(
-        &self,
-        client: &NodeClient,
+        context: ImportContext<'_>,
         admin: Option<AdminSource<'_>>,
-        keys: &std::path::Path,
-        console: &mut CommandConsole<'_>,
+        output: &mut dyn ImportOutput,
     ) -> Result<ImportSummary, CommandFailure> {
         if let Some(admin) = admin.filter(|_| self.apply_rulings) {
             // Find out before the first record whether the operator's rights are missing.
             ClusterAdmin::of(&admin()?)?;
         }
-        let client = &self.guarded(client);
+        let client = &self.guarded(context.client);
+        let context = ImportContext { client, ..context };
         let stop = Arc::new(StopRequest::default());
-        let mut found = ImportFiles::of(&self.file, &stop)?;
+        let mut found = ImportFiles::of(&self.file, &stop, context.progress)?;
         // A table without a mapping is only previewed, which needs neither a node nor keys.
         let mut files = found.files.iter();
         while let Some(file) = files.next() {
@@ -211,13 +189,13 @@ impl ImportCommand {
                 file,
                 found.stream.take(),
                 found.files.len() > 1,
-                client,
-                console,
+                context,
+                output,
             )? {
                 let others = files.as_slice();
-                let open_other = |at: usize, console: &mut CommandConsole<'_>| {
+                let open_other = |at: usize, output: &mut dyn ImportOutput| {
                     let file = others.get(at);
-                    file.map_or(Ok(None), |it| self.open(it, None, true, client, console))
+                    file.map_or(Ok(None), |it| self.open(it, None, true, context, output))
                 };
                 let inputs = ImportInputs {
                     first: (file, input),
@@ -228,7 +206,7 @@ impl ImportCommand {
                     stop,
                     admin,
                 };
-                return self.import(inputs, client, keys, console);
+                return self.import(inputs, context, output);
             }
         }
         Ok(ImportSummary::default())
@@ -248,21 +226,30 @@ impl ImportCommand {
         file: &ImportFile,
         stream: Option<ImportInput>,
         has_others: bool,
-        client: &NodeClient,
-        console: &mut CommandConsole<'_>,
+        context: ImportContext<'_>,
+        output: &mut dyn ImportOutput,
     ) -> Result<Option<ImportInput>, CommandFailure> {
         let input = stream.map_or_else(|| ImportInput::open(&file.path), Ok)?;
-        self.table
-            .open(input, &file.name, has_others, Some(client), console)
+        let reading = TableReading {
+            path: &file.name,
+            has_others,
+            node: Some(context.client),
+            progress: context.progress,
+        };
+        self.table.open(input, reading, output)
     }
 
     fn signer(
         &self,
-        client: &NodeClient,
-        keys: &std::path::Path,
+        context: ImportContext<'_>,
         shares: ImportShares,
-        now: Timestamp,
     ) -> Result<LineSigner, CommandFailure> {
+        let ImportContext {
+            client,
+            keys,
+            progress,
+            now,
+        } = context;
         let format = client.format_version()?;
         let sources = self
             .sources
@@ -282,6 +269,7 @@ impl ImportCommand {
         let mut signer = LineSigner {
             sources: sources.unwrap_or_default(),
             client: client.clone(),
+            progress: Arc::clone(progress),
             keys: KeyFolder::new(keys, self.dry_run).of_sources(now, format),
             identity: self.identity.clone(),
             by_name: BTreeMap::new(),
@@ -295,7 +283,7 @@ impl ImportCommand {
             source_counts: SourceCounts::default(),
             shared_questions: SharedQuestions::default(),
             subjects: ImportedSubjects::default(),
-            edition: FileEdition::new(client, options),
+            edition: FileEdition::new(client, options, progress),
             without_value: 0,
             feed_copy: feed_copy::FeedCopy::default(),
             unread: BTreeSet::new(),
@@ -318,16 +306,16 @@ impl ImportCommand {
     /// Returns the journal that this import must keep if the database takes no editions.
     fn journal(
         &self,
-        client: &NodeClient,
-        keys: &std::path::Path,
+        context: ImportContext<'_>,
         file: &std::path::Path,
         signer: &LineSigner,
     ) -> Option<Mutex<ImportJournal>> {
+        let ImportContext { client, keys, .. } = context;
         if self.dry_run || signer.shares.takes_editions {
             return None;
         }
         if keys.is_dir() && tempfile::tempfile_in(keys).is_err() {
-            terminal::console::warn(&format!(
+            context.progress.warn(&format!(
                 "{} is read-only: this import cannot be undone, and cannot create a key for a new \
                  source. --key-dir names another folder",
                 keys.display()
@@ -342,14 +330,15 @@ impl ImportCommand {
     fn import(
         &self,
         inputs: ImportInputs<'_>,
-        client: &NodeClient,
-        keys: &std::path::Path,
-        console: &mut CommandConsole<'_>,
+        context: ImportContext<'_>,
+        output: &mut dyn ImportOutput,
     ) -> Result<ImportSummary, CommandFailure> {
+        let ImportContext {
+            client, keys, now, ..
+        } = context;
         let stop = inputs.stop;
-        let progress = ImportProgress::new(console.progress);
+        let progress = ImportProgress::new(Arc::clone(context.progress));
         let is_alone = self.merge.is_none();
-        let has_notes = is_alone && !console.is_json;
         let counts_answers = !self.dry_run && !self.is_newest && is_alone;
         let cluster_began = counts_answers.then(|| cluster_time(client)).flatten();
         let is_one_file = inputs.others.is_empty();
@@ -359,15 +348,15 @@ impl ImportCommand {
             &self.file
         };
         let report = inputs.report;
-        let mut shares = ImportShares::new(client, name, inputs.digest, console.now)?;
+        let mut shares = ImportShares::new(client, name, inputs.digest, now)?;
         let has_journals = || !journals(keys).is_ok_and(|paths| paths.is_empty());
         if shares.takes_editions && !self.dry_run && has_journals() {
-            compat::journals::migrate(client, keys);
+            compat::journals::migrate(context);
             // A moved journal may have the name that the node has just offered.
-            shares = ImportShares::new(client, name, inputs.digest, console.now)?;
+            shares = ImportShares::new(client, name, inputs.digest, now)?;
         }
-        let signer = self.signer(client, keys, shares, console.now)?;
-        let journal = self.journal(client, keys, name, &signer);
+        let signer = self.signer(context, shares)?;
+        let journal = self.journal(context, name, &signer);
         let sender = BatchSender {
             client,
             dry_run: self.dry_run,
@@ -383,26 +372,27 @@ impl ImportCommand {
             progress: &progress,
             sender: &sender,
             lines: 0,
-            kinds: RefusalKinds::default(),
             dropped: DroppedSummary::default(),
             signed_editions: Vec::new(),
             rulings: ExportedRulings::default(),
-            console,
+            output,
         };
         let result = stop.on_interrupt(|| {
             let (file, input) = inputs.first;
             run.send(input, (!is_one_file).then_some(&file.name))?;
             let others = inputs.others.iter().enumerate();
             for (at, file) in others.take_while(|_| !stop.is_asked()) {
-                if let Some(input) = (inputs.open_other)(at, run.console)? {
+                if let Some(input) = (inputs.open_other)(at, run.output)? {
                     run.send(input, Some(&file.name))?;
                 }
             }
             run.finish(self.prune)
         });
-        progress.finish();
-        run.print_refused()?;
-        lock(report).erased_note().into_iter().for_each(tell);
+        progress.sink.finish();
+        run.pass_on_refused()?;
+        lock(report)
+            .erased_note()
+            .inspect(|it| progress.sink.note(it));
         let mut rulings = RulingChanges::default();
         let result = result.and_then(|()| {
             if !stop.is_asked() {
@@ -410,79 +400,53 @@ impl ImportCommand {
             }
             Ok(())
         });
-        if has_notes {
-            run.print_notes();
-            cell_summary::lines(&self.table.cell_counts())
-                .into_iter()
-                .for_each(tell);
-        }
-        if result.is_ok() && !self.dry_run && !stop.is_asked() {
-            for note in run.signer.source_counts.limited(client) {
-                terminal::console::warn(&note);
-            }
-        }
-        for warning in run.signer.feed_copy.warnings() {
-            terminal::console::warn(&warning);
-        }
-        let hint = run.signer.shared_questions.hint();
+        let has_ended = result.is_ok() && !stop.is_asked();
+        let is_stored = has_ended && !self.dry_run;
         let is_empty = run.lines == run.signer.without_value;
-        if self.dry_run {
-            print_replaced(&lock(report), run.console)?;
-        }
-        let without_value = run.signer.without_value;
+        let signer = &mut run.signer;
+        let limited = is_stored.then(|| signer.source_counts.limited(client));
+        let warnings = limited
+            .into_iter()
+            .flatten()
+            .chain(signer.feed_copy.warnings())
+            .collect();
+        let mut report = lock(report);
+        report.converted = signer.units.converted();
         let summary = ImportSummary {
-            without_value,
+            without_value: signer.without_value,
             dropped: run.dropped.claims,
-            ..lock(report).summary
+            ..report.summary
         };
-        let dropped = std::mem::take(&mut run.dropped);
-        let in_journal = journal
-            .as_ref()
-            .and_then(|it| lock(it).name().map(str::to_owned));
-        let in_database = run.signer.shares.name().filter(|_| !self.dry_run);
-        let undo = in_database.or(in_journal.as_deref()).map(str::to_owned);
-        let (units, mut subjects) = (run.signer.units, run.signer.subjects);
+        let in_journal = (journal.as_ref()).and_then(|it| lock(it).name().map(str::to_owned));
+        let in_database = signer.shares.name().filter(|_| !self.dry_run);
         // A claim that was left out still ends the one that it replaces.
-        subjects.reach_further |= summary.erased > 0;
-        lock(report).converted = units.converted();
-        let since = cluster_began.filter(|_| result.is_ok() && !stop.is_asked());
-        let outcome = ImportOutcome {
+        signer.subjects.reach_further |= summary.erased > 0;
+        let since = cluster_began.filter(|_| has_ended);
+        run.output.ended(&ImportOutcome {
+            command: self,
+            client,
             summary,
-            dropped,
+            dropped: run.dropped,
+            replaced: report.replaced(),
             rate: progress.rate(summary),
-            answers: since.and_then(|it| subjects.count_changes(client, it, || progress.elapsed())),
+            answers: since.and_then(|it| {
+                signer
+                    .subjects
+                    .count_changes(client, it, || progress.elapsed())
+            }),
             rulings,
-        };
-        if is_alone {
-            self.print_summary(&outcome, &units, console)?;
-        }
-        if in_journal.is_some() && has_notes {
-            tell(format_args!(
-                "only this key folder knows the import; to keep the history in the database: {}",
-                terminal::upgrade::activation_command(client)
-            ));
-        }
-        if let Some(name) = undo.filter(|_| has_notes) {
-            // The URL keeps a pasted command away from another database.
-            let url = shell_word(client.url());
-            if console.progress {
-                tell(format_args!(
-                    "to undo it: stemedb import --undo {name} --url {url}"
-                ));
-            } else {
-                // Scripts take the name from the end of the only line that says "undo".
-                tell(format_args!("to undo it: stemedb imports undo {name}"));
-                tell(format_args!("its database: --url {url}"));
-            }
-        }
+            units: &signer.units,
+            sources: &signer.source_counts,
+            misspelt: Vec::from_iter(signer.source_counts.misspelt(&signer.sources)),
+            unread_fields: &signer.unread,
+            warnings,
+            name: in_database.or(in_journal.as_deref()),
+            is_in_journal: in_journal.is_some(),
+            hint: signer.shared_questions.hint().filter(|_| is_stored),
+        })?;
         result?;
         if stop.is_asked() {
-            return Err(CommandFailure::Failed(
-                "interrupted; run the same command again to resume".to_owned(),
-            ));
-        }
-        if let Some(hint) = hint.filter(|_| has_notes && !self.dry_run) {
-            tell(hint);
+            return Err(undo::interrupted());
         }
         if is_empty {
             return Err(CommandFailure::Refused(format!(
@@ -509,12 +473,14 @@ impl ImportCommand {
     /// requested, and warns of what else makes the tables differ.
     fn settle_rulings(
         &self,
-        run: &ImportRun<'_, '_>,
+        run: &ImportRun<'_>,
         source: Option<AdminSource<'_>>,
     ) -> Result<RulingChanges, CommandFailure> {
         let exported = &run.rulings;
         if self.apply_rulings && !exported.are_any() {
-            tell("the input has no rulings to apply: `stemedb record export` writes them");
+            run.progress
+                .sink
+                .note("the input has no rulings to apply: `stemedb record export` writes them");
         }
         let source = source.filter(|_| exported.are_any());
         let listener = self.of_admin(source.map(|connect| connect()))?;
@@ -530,7 +496,10 @@ impl ImportCommand {
         }
         let note = changes.note(&self.consent_command(run.sender.client, listener));
         let warnings = exported.warnings(admin.as_ref(), order);
-        warnings.into_iter().chain(note).for_each(tell);
+        warnings
+            .into_iter()
+            .chain(note)
+            .for_each(|it| run.progress.sink.note(&it));
         Ok(changes)
     }
 
@@ -548,83 +517,6 @@ impl ImportCommand {
             "stemedb import {file} --apply-rulings --url {url}{admin_url}"
         ))
     }
-
-    fn print_summary(
-        &self,
-        outcome: &ImportOutcome,
-        units: &UnitConverter,
-        console: &mut CommandConsole<'_>,
-    ) -> Result<(), CommandFailure> {
-        let ImportOutcome {
-            summary,
-            dropped,
-            rate,
-            answers,
-            rulings,
-        } = outcome;
-        if console.is_json {
-            let summary = cell_summary::added(summary.json(), &self.table.cell_counts());
-            let mut output = units.add_to(summary);
-            if let Some(fields) = output.as_object_mut().filter(|_| dropped.claims > 0) {
-                let is_retracted = self.prune.is_some() && !self.dry_run;
-                fields.insert("dropped".to_owned(), dropped.json(is_retracted));
-            }
-            if let Some((fields, answers)) = output.as_object_mut().zip(answers.as_ref()) {
-                fields.insert("answers".to_owned(), answers.json());
-            }
-            if let Some((fields, rulings)) = output.as_object_mut().zip(rulings.json()) {
-                fields.insert("rulings".to_owned(), rulings);
-            }
-            return Ok(console.json(&output)?);
-        }
-        dropped.notes(self.prune.is_some()).iter().for_each(tell);
-        let pruned = match (self.prune.map(|_| grouped(dropped.claims)), self.dry_run) {
-            (None, _) => String::new(),
-            (Some(count), false) => format!(", {count} pruned"),
-            (Some(count), true) => format!(", {count} would be pruned"),
-        };
-        let created = if self.dry_run {
-            "would be created"
-        } else {
-            "created"
-        };
-        let tone = if summary.refused > 0 {
-            TextTone::Bad
-        } else {
-            TextTone::Dim
-        };
-        let refused = console.paint(tone, &format!("{} refused", grouped(summary.refused)));
-        let rate = console.paint(TextTone::Dim, &format!("({rate})"));
-        let replaced = match (summary.replaced, self.dry_run) {
-            (0, _) => String::new(),
-            (count, false) => format!(", {} replaced", grouped(count)),
-            (count, true) => format!(", {} would be replaced", grouped(count)),
-        };
-        let overruled = match summary.overruled {
-            0 => String::new(),
-            count => format!(
-                ", {} without effect: a curator retracted or superseded them",
-                grouped(count)
-            ),
-        };
-        let without_value = match summary.without_value {
-            0 => String::new(),
-            count => format!(", {} left out without a value", grouped(count)),
-        };
-        let confirmed = match (summary.confirmed, self.dry_run) {
-            (0, _) => String::new(),
-            (count, false) => format!(", {} confirmed at the new date", grouped(count)),
-            (count, true) => format!(", {} would be confirmed at the new date", grouped(count)),
-        };
-        console.line(format_args!(
-            "{} {created}, {} existing, {refused}{replaced}{pruned}{confirmed}{overruled}\
-             {without_value}  {rate}",
-            grouped(summary.created),
-            grouped(summary.existing),
-        ))?;
-        answers.iter().map(ChangedAnswers::note).for_each(tell);
-        Ok(())
-    }
 }
 
 /// Parses the name of a table.
@@ -636,34 +528,10 @@ fn table_name(text: &str) -> Result<String, &'static str> {
     }
 }
 
-fn print_replaced(
-    report: &ImportReport,
-    console: &mut CommandConsole<'_>,
-) -> Result<(), CommandFailure> {
-    for replaced in report.replaced() {
-        if console.is_json {
-            console.line(replaced.json())?;
-        } else {
-            console.line(replaced.text())?;
-        }
-    }
-    let more = report
-        .summary
-        .replaced
-        .saturating_sub(report.replaced().len() as u64);
-    if more > 0 && !console.is_json {
-        console.line(format_args!("and {} more", grouped(more)))?;
-    }
-    Ok(())
-}
-
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]
-mod tests;
-
-#[cfg(test)]
-#[path = "../../../cli/tests/support/samples.rs"]
+#[path = "../../../api/types/samples.rs"]
 mod samples;

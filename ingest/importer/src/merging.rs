@@ -5,9 +5,11 @@ use crate::input::ImportInput;
 use crate::places::{ImportFile, ImportFiles};
 use crate::plan_advice::in_plan_terms;
 use crate::report::{ImportReport, ImportSummary};
-use crate::table::{HeaderLine, ReadTable, TableOptions, unfit};
+use crate::table::{HeaderLine, ReadTable, TableOptions, TableReading, unfit};
 use crate::units::is_unit;
-use crate::{ImportCommand, ImportInputs, lock, shares};
+use crate::{ImportCommand, ImportContext, ImportInputs, ImportOutput, lock, shares};
+use common::failure::CommandFailure;
+use common::progress::SharedProgress;
 use intake::{
     CellCounts, ClaimedColumn, ColumnProfile, ColumnSurvey, ColumnType, Mapping, MappingFault,
     RowClaim, RowMapper, RowNaming, RowRefusal, Table, TableError, TableLayout,
@@ -16,9 +18,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
-use stemedb_client::NodeClient;
-use terminal::console::CommandConsole;
-use terminal::failure::CommandFailure;
 
 /// The subjects under which some rows of a table are stored, in place of the one that the mapping
 /// gives them. The first data row has the number 1.
@@ -102,10 +101,11 @@ impl SourceTables {
     pub fn read(
         path: &Path,
         options: &TableOptions,
+        progress: &SharedProgress,
         mut may_read: impl FnMut(&Path) -> Result<(), CommandFailure>,
     ) -> Result<Self, CommandFailure> {
         let hash = file_hash(path);
-        let found = ImportFiles::of(path, &Arc::default())?;
+        let found = ImportFiles::of(path, &Arc::default(), progress)?;
         let mut this = Self {
             files: Vec::new(),
             tables: Vec::new(),
@@ -239,12 +239,11 @@ impl SourceTables {
     pub fn import(
         &self,
         command: &ImportCommand,
-        client: &NodeClient,
-        keys: &Path,
-        console: &mut CommandConsole<'_>,
+        context: ImportContext<'_>,
+        output: &mut dyn ImportOutput,
     ) -> Result<SourceImport, CommandFailure> {
-        let client = &command.guarded(client);
-        let open = |at: usize, console: &mut CommandConsole<'_>| {
+        let client = &command.guarded(context.client);
+        let open = |at: usize, output: &mut dyn ImportOutput| {
             let Some((file, table)) = self.files.get(at).zip(self.tables.get(at)) else {
                 return Ok(None);
             };
@@ -256,21 +255,27 @@ impl SourceTables {
                 progress: (Arc::new(rows.into()), Some(rows)),
                 subjects: subjects.cloned().unwrap_or_default(),
             };
-            (command.table).claims_of(read, &file.name, Some(client), console)
+            let reading = TableReading {
+                path: &file.name,
+                has_others: self.files.len() > 1,
+                node: Some(client),
+                progress: context.progress,
+            };
+            command.table.claims_of(read, reading, output)
         };
         let report = Mutex::new(ImportReport::default());
         let mut summary = ImportSummary::default();
-        if let Some(input) = open(0, console)? {
+        if let Some(input) = open(0, output)? {
             let inputs = ImportInputs {
                 first: (self.first().0, input),
                 others: self.files.get(1..).unwrap_or_default(),
-                open_other: &|at, console| open(at + 1, console),
+                open_other: &|at, output| open(at + 1, output),
                 report: &report,
                 digest: shares::input_digest(command, &self.files),
                 stop: Arc::default(),
                 admin: None,
             };
-            summary = command.import(inputs, client, keys, console)?;
+            summary = command.import(inputs, ImportContext { client, ..context }, output)?;
         }
         let mut report = lock(&report);
         Ok(SourceImport {

@@ -4,15 +4,15 @@
 
 use super::download::DownloadStream;
 use super::input::ImportInput;
+use common::failure::CommandFailure;
+use common::progress::SharedProgress;
+use common::text::{grouped, harmless};
 use host::stop::StopRequest;
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tempfile::TempDir;
-use terminal::console::tell;
-use terminal::failure::CommandFailure;
-use terminal::text::{grouped, harmless};
 use url::Url;
 
 /// Maximum size of a download, and of all unpacked archives together.
@@ -72,7 +72,11 @@ impl ImportFiles {
     /// # Errors
     ///
     /// [`CommandFailure`] if there are no data files, or they are too large or unreadable.
-    pub(super) fn of(argument: &Path, stop: &Arc<StopRequest>) -> Result<Self, CommandFailure> {
+    pub(super) fn of(
+        argument: &Path,
+        stop: &Arc<StopRequest>,
+        progress: &SharedProgress,
+    ) -> Result<Self, CommandFailure> {
         let mut found = Self {
             files: Vec::new(),
             stream: None,
@@ -91,7 +95,7 @@ impl ImportFiles {
             Some(_) => found.files.push(file),
             None => found.add(file, 0)?,
         }
-        found.skip_metadata();
+        found.skip_metadata(progress);
         if found.files.is_empty() {
             return Err(CommandFailure::Refused(format!(
                 "there is nothing to import in {}: file names must end in one of {}",
@@ -102,14 +106,14 @@ impl ImportFiles {
         Ok(found)
     }
 
-    fn skip_metadata(&mut self) {
+    fn skip_metadata(&mut self, progress: &SharedProgress) {
         let is_last = |file: &ImportFile| has_ending(&file.name, &LAST_ENDINGS);
         if self.files.iter().all(is_last) {
             return;
         }
         let skipped: Vec<_> = self.files.extract_if(.., |file| is_last(file)).collect();
         if let Some(first) = skipped.first() {
-            tell(format_args!(
+            progress.note(&format!(
                 "XML, YAML and .db files beside other data are skipped ({}, such as {}); import \
                  them by name",
                 grouped(skipped.len() as u64),
@@ -311,10 +315,12 @@ fn unpack(file: &ImportFile, left: &mut u64) -> Result<TempDir, CommandFailure> 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use common::progress::NoProgress;
     use std::io::Write as _;
 
     fn names(argument: &Path) -> Vec<String> {
-        let found = ImportFiles::of(argument, &Arc::default()).unwrap();
+        let found =
+            ImportFiles::of(argument, &Arc::default(), &(Arc::new(NoProgress) as _)).unwrap();
         let name = |file: &ImportFile| {
             let inside = file.name.strip_prefix(argument.parent().unwrap()).unwrap();
             inside.display().to_string()
@@ -365,14 +371,14 @@ mod tests {
         let large = unpack(&archive, &mut 7).unwrap_err().to_string();
         assert!(large.contains("z.zip has more than"), "{large}");
         fs::create_dir_all(root.join("a/".repeat(DEPTH_MAX + 1))).unwrap();
-        let deep = ImportFiles::of(&root, &Arc::default())
+        let deep = ImportFiles::of(&root, &Arc::default(), &(Arc::new(NoProgress) as _))
             .unwrap_err()
             .to_string();
         assert!(deep.contains("folders or archives deep"), "{deep}");
         fs::remove_dir_all(&root).unwrap();
         fs::create_dir(&root).unwrap();
         assert!(
-            ImportFiles::of(&root, &Arc::default())
+            ImportFiles::of(&root, &Arc::default(), &(Arc::new(NoProgress) as _))
                 .unwrap_err()
                 .to_string()
                 .contains("nothing to import")

@@ -1,11 +1,12 @@
 //! Counts the outcomes of an import's lines, and keeps every refusal until it is printed.
 
+use common::failure::CommandFailure;
+use common::text::{counted, grouped, harmless};
 use intake::RowRefusal;
 use model::{RecordId, RefusalCode, Stamp};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use terminal::text::{counted, harmless};
 
 /// How many replaced claims a dry run shows.
 pub const SHOWN_MAX: usize = 1000;
@@ -36,7 +37,7 @@ pub struct RefusedLine {
 }
 
 /// Words a refusal. For some codes, `expected` is a sentence of its own.
-pub(super) fn refusal_text(code: &str, field: &str, expected: &str) -> String {
+pub fn refusal_text(code: &str, field: &str, expected: &str) -> String {
     match code {
         "erased" | "forbidden" => format!("{expected} ({code})"),
         _ => format!("{field}: expected {expected} ({code})"),
@@ -174,6 +175,22 @@ pub struct ImportSummary {
 }
 
 impl ImportSummary {
+    /// Turns the summary into the command's exit status.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure`] if any line was refused.
+    pub fn verdict(&self) -> Result<(), CommandFailure> {
+        match self.refused - self.refused_again {
+            0 => Ok(()),
+            1 => Err(CommandFailure::Refused("1 line was refused".to_owned())),
+            refused => Err(CommandFailure::Refused(format!(
+                "{} lines were refused",
+                grouped(refused)
+            ))),
+        }
+    }
+
     /// Formats the counts for JSON output.
     pub fn json(self) -> Value {
         let mut counts = json!({

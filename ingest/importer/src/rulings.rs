@@ -10,14 +10,14 @@ use api_types::admin::{
 };
 use api_types::export::{ERASURES_A_LINE, ExportNotice, ExportedSettings};
 use api_types::request::{RulingKind, RulingRequest, SettingsChange, SubjectErasureRequest};
+use common::failure::CommandFailure;
+use common::text::{counted, grouped, harmless};
 use model::Stamp;
 use model::erasure::{ErasureNote, ErasureRule};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use stemedb_client::typed::{get, post, understood};
 use stemedb_client::{ClientError, NodeClient};
-use terminal::failure::CommandFailure;
-use terminal::text::{counted, grouped, harmless};
 
 const AUTHORITIES: &str = "/v1/admin/authorities";
 /// Maximum number of rulings in the exports of one import. They are kept in memory.
@@ -48,7 +48,7 @@ pub(super) struct ClusterAdmin<'a> {
 
 /// The changes that give a cluster the rulings and settings of an export.
 #[derive(Debug, Default)]
-pub(super) struct RulingChanges {
+pub struct RulingChanges {
     rulings: Vec<RulingRequest>,
     settings: SettingsChange,
     /// The groups of notes of erasures of which the cluster may lack one.
@@ -262,7 +262,7 @@ impl RulingChanges {
     }
 
     /// The changes as the requests that make them; `None` if there are none.
-    pub(super) fn json(&self) -> Option<Value> {
+    pub fn json(&self) -> Option<Value> {
         (!self.lines().is_empty()).then(|| {
             json!({
                 "applied": self.are_applied,

@@ -1,6 +1,6 @@
 //! An import under way: one thread reads lines, and others sign and send them in batches.
 
-use super::counts::RefusalKinds;
+use super::ImportOutput;
 use super::edition::{
     ClosingTerms, ComparedFile, DroppedSummary, HeldClaim, HeldClaims, HeldFate, ListingEnd,
     PruneScope,
@@ -14,15 +14,14 @@ use super::sign::{LineSigner, UnsentReason};
 use super::temporary::no_temporary_file;
 use super::{BATCH_BYTES_MAX, BATCH_LINES_MAX, lock};
 use api_types::export::{ExportCheck, ExportFault, ExportNotice};
+use common::failure::CommandFailure;
+use common::text::{grouped, harmless};
 use model::editions::ClaimRole;
 use model::{InputRefusal, RefusalCode};
 use std::path::Path;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
-use terminal::console::{CommandConsole, tell};
-use terminal::failure::CommandFailure;
-use terminal::text::{grouped, harmless};
 
 /// How many batches are signed and sent at a time.
 const SENDERS: usize = 2;
@@ -32,7 +31,7 @@ const STREAM_HOLD_MAX: Duration = Duration::from_secs(30);
 const EDITIONS_MAX: usize = 10_000;
 
 /// The state shared by all files of an import.
-pub(super) struct ImportRun<'a, 'c> {
+pub(super) struct ImportRun<'a> {
     /// The file that is being read, if there are several.
     pub(super) file: Option<String>,
     /// Whether the import is part of a merge.
@@ -42,7 +41,6 @@ pub(super) struct ImportRun<'a, 'c> {
     pub(super) sender: &'a BatchSender<'a>,
     /// Number of lines read so far.
     pub(super) lines: u64,
-    pub(super) kinds: RefusalKinds,
     /// Earlier claims that the file no longer has, if it is a new edition.
     pub(super) dropped: DroppedSummary,
     /// Signed editions from an input that does not give the order of acceptance. They are sent
@@ -50,10 +48,10 @@ pub(super) struct ImportRun<'a, 'c> {
     pub(super) signed_editions: Vec<SendItem>,
     /// The rulings and settings of the exports that were read.
     pub(super) rulings: ExportedRulings,
-    pub(super) console: &'a mut CommandConsole<'c>,
+    pub(super) output: &'a mut dyn ImportOutput,
 }
 
-impl ImportRun<'_, '_> {
+impl ImportRun<'_> {
     /// Reads a file, and sends the claims that are not held back.
     pub(super) fn send(
         &mut self,
@@ -61,8 +59,12 @@ impl ImportRun<'_, '_> {
         file: Option<&Path>,
     ) -> Result<(), CommandFailure> {
         self.file = file.map(|file| harmless(&file.to_string_lossy()));
-        super::renamed::tell_of_former_names(self.sender.client, input.renamed());
-        self.progress.begin(input.bytes_total());
+        super::renamed::tell_of_former_names(
+            self.sender.client,
+            input.renamed(),
+            &*self.progress.sink,
+        );
+        self.progress.sink.begin_count(input.bytes_total());
         let is_export = input.begins_with(ExportNotice::FIRST_BYTES);
         if is_export.map_err(unreadable)? {
             return self.send_export(&mut input);
@@ -126,7 +128,7 @@ impl ImportRun<'_, '_> {
         batch: Vec<SendItem>,
     ) -> Result<(), CommandFailure> {
         sender.deliver(batch)?;
-        self.print_refused()
+        self.pass_on_refused()
     }
 
     /// Sends the held records of a feed one batch after another, in their order of acceptance.
@@ -161,7 +163,9 @@ impl ImportRun<'_, '_> {
         &self,
         input: &mut ImportInput,
     ) -> Result<Option<(u64, InputLine)>, CommandFailure> {
-        match input.next_line() {
+        let next = input.next_line();
+        input.take_note().inspect(|it| self.progress.sink.note(it));
+        match next {
             Err(_) if self.sender.stop.is_asked() => Ok(None),
             next => next.map_err(unreadable),
         }
@@ -186,7 +190,7 @@ impl ImportRun<'_, '_> {
         });
         let failed = failed.into_inner().unwrap_or_else(PoisonError::into_inner);
         failed.map_or(read, Err)?;
-        self.print_refused()
+        self.pass_on_refused()
     }
 
     /// Compares the held claims with the node's, sends those that changed, and completes the
@@ -217,7 +221,7 @@ impl ImportRun<'_, '_> {
             return Ok(());
         }
         if let Some(cost) = (self.signer.corrections.cost_warning(client)).filter(|_| !is_whole) {
-            terminal::console::warn(&cost);
+            self.progress.sink.warn(&cost);
         }
         compared.place(&mut self.signer.shares)?;
         let refused_before = {
@@ -230,7 +234,7 @@ impl ImportRun<'_, '_> {
         let held = &mut compared.held;
         let count = held.count(HeldFate::Changed) + held.count(HeldFate::Extending);
         if count > 0 {
-            self.progress.begin(Some(count));
+            self.progress.sink.begin_count(Some(count));
             self.file = None; // held claims may come from any file
             self.send_batches(|run, queue| run.queue_held(held, queue))?;
         }
@@ -241,12 +245,14 @@ impl ImportRun<'_, '_> {
         // The claims of a refused row would look as if the file no longer had them.
         let refused = lock(report).summary.refused;
         if refused > 0 && prune.is_some() {
-            tell("nothing is pruned, since lines were refused");
+            self.progress
+                .sink
+                .note("nothing is pruned, since lines were refused");
         }
         match compared.end {
             _ if refused > 0 || !compared.is_new_edition() => {}
             ListingEnd::Whole => self.dropped = std::mem::take(&mut compared.summary),
-            ListingEnd::TooLong => tell(
+            ListingEnd::TooLong => self.progress.sink.note(
                 "the file was not compared with all earlier claims of its sources; `--prune \
                  --dry-run` shows the claims that the file no longer has",
             ),
@@ -346,7 +352,7 @@ impl ImportRun<'_, '_> {
     ) -> Result<(), CommandFailure> {
         let mut batch = Vec::new();
         let mut bytes = 0;
-        let began_ms = self.console.now.ms();
+        let began_ms = self.signer.now.ms();
         while !self.sender.stop.is_asked() {
             // A stream may have no end, so its records do not wait for a batch to fill.
             if input.bytes_total().is_none() {
@@ -367,7 +373,7 @@ impl ImportRun<'_, '_> {
                 && self.progress.elapsed() > STREAM_HOLD_MAX
                 && let Some(mut held) = self.signer.edition.release()
             {
-                tell(
+                self.progress.sink.note(
                     "the input has not ended, so its claims are sent as they come, also the \
                      unchanged ones; the values that they replace are not counted",
                 );
@@ -445,43 +451,14 @@ impl ImportRun<'_, '_> {
         queue: &SyncSender<Vec<SendItem>>,
         batch: Vec<SendItem>,
     ) -> Result<(), CommandFailure> {
-        self.print_refused()?;
+        self.pass_on_refused()?;
         // The receiver only goes away after a failure, which is reported instead of this error.
         queue.send(batch).or(Err(CommandFailure::Failed(
             "the import ended early".to_owned(),
         )))
     }
 
-    /// Prints the details that the summary omits: suppressed refusals, unknown fields, unit
-    /// conversions and claims per source.
-    pub(super) fn print_notes(&self) {
-        let unread: Vec<_> = self
-            .signer
-            .unread
-            .iter()
-            .map(|name| harmless(name))
-            .collect();
-        let unread = (!unread.is_empty()).then(|| {
-            format!(
-                "unknown fields, kept as notes in `meta`: {}",
-                unread.join(", ")
-            )
-        });
-        let sources = self.signer.source_counts.table(self.console);
-        let misspelt = self.signer.source_counts.misspelt(&self.signer.sources);
-        for note in self
-            .kinds
-            .rest()
-            .chain(unread)
-            .chain(self.signer.units.notes())
-            .chain(sources)
-            .chain(misspelt)
-        {
-            tell(note);
-        }
-    }
-
-    pub(super) fn print_refused(&mut self) -> Result<(), CommandFailure> {
+    pub(super) fn pass_on_refused(&mut self) -> Result<(), CommandFailure> {
         let mut refused = lock(self.sender.report).take_refused();
         for line in refused.iter_mut().filter(|_| self.is_merged) {
             line.expected = super::in_plan_terms(&line.expected);
@@ -489,34 +466,7 @@ impl ImportRun<'_, '_> {
         if refused.is_empty() {
             return Ok(());
         }
-        if !self.console.is_json {
-            // Each claim of a row repeats a fault of the row, such as its date.
-            refused.dedup();
-        }
-        let Self {
-            console,
-            progress,
-            kinds,
-            file,
-            ..
-        } = self;
-        progress.aside(|| {
-            for refused in refused {
-                if console.is_json {
-                    let mut output = refused.json();
-                    if let (Some(file), Some(fields)) = (file.as_deref(), output.as_object_mut()) {
-                        fields.insert("file".to_owned(), file.into());
-                    }
-                    console.line(output)?;
-                } else if kinds.is_printed(&refused) {
-                    let file = file
-                        .as_ref()
-                        .map_or_else(String::new, |file| format!("{file}, "));
-                    tell(format_args!("{file}{}", refused.text()));
-                }
-            }
-            Ok(())
-        })
+        self.output.refused(self.file.as_deref(), refused)
     }
 }
 

@@ -8,6 +8,7 @@ use super::report::{ImportReport, RefusedLine};
 use super::{BATCH_BYTES_MAX, BATCH_LINES_MAX, lock};
 use api_types::ERASED_SUBJECT_CODE;
 use api_types::json::write_upload_line;
+use common::failure::CommandFailure;
 use host::clock::{NodeClock as _, SystemClock};
 use host::stop::StopRequest;
 use model::{Assertion, Envelope, InputRefusal, RecordBody, Stamp, acceptance};
@@ -18,7 +19,6 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use stemedb_client::retry::{Attempt, RetryPolicy};
 use stemedb_client::{NodeClient, NodeReply, describe};
-use terminal::failure::CommandFailure;
 
 const RETRIES: RetryPolicy = RetryPolicy {
     attempts_max: 8,

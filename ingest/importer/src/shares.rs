@@ -7,6 +7,7 @@ use super::ImportCommand;
 use super::identity::SourceKey;
 use super::places::ImportFile;
 use api_types::answer::{ErasedFiles, LatestImport, NextImport, TableHead};
+use common::failure::CommandFailure;
 use model::editions::{ContentDigest, EditionId};
 use model::record::{Brief, Import, OpaqueKind as _};
 use model::{AgentId, RecordId, Timestamp};
@@ -17,7 +18,6 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 use stemedb_client::{ClientError, NodeClient};
-use terminal::failure::CommandFailure;
 
 /// Maximum characters of the file name used in an import's name.
 const NAME_CHARS_MAX: usize = 40;

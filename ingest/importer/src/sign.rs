@@ -14,6 +14,8 @@ use super::sources::KnownSources;
 use super::temporary::no_temporary_file;
 use super::units::UnitConverter;
 use api_types::answer::IdentitySource;
+use common::failure::CommandFailure;
+use common::progress::SharedProgress;
 use model::editions::{ClaimRole, EditionMark};
 use model::record::SourceClass;
 use model::{AgentId, Assertion, InputRefusal, RecordId, Timestamp};
@@ -24,7 +26,6 @@ use signing::{not_ahead, signed_line};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use stemedb_client::NodeClient;
-use terminal::failure::CommandFailure;
 
 /// Maximum unknown field names remembered for the summary.
 const UNREAD_MAX: usize = 20;
@@ -35,6 +36,7 @@ const UNDATED: Timestamp = Timestamp::EPOCH;
 pub(super) struct LineSigner {
     pub(super) sources: KnownSources,
     pub(super) client: NodeClient,
+    pub(super) progress: SharedProgress,
     pub(super) keys: KeyFolder,
     pub(super) identity: IdentityChoice,
     /// The key of each source name met so far.
@@ -204,6 +206,7 @@ impl LineSigner {
             &mut self.keys,
             name,
             &self.identity,
+            &self.progress,
         )?);
         self.shares.add(&source)?;
         self.by_name.insert(name.to_owned(), Arc::clone(&source));

@@ -2,6 +2,8 @@
 //!
 //! The table supplies defaults for omitted fields; it never overrides a line.
 
+use common::failure::CommandFailure;
+use common::text::{iso_moment, words};
 use host::text_input::{self, composed};
 use model::Timestamp;
 use model::record::{Brief, Confidence, Lifecycle, SourceClass};
@@ -9,8 +11,6 @@ use serde::Deserialize;
 use signing::key_folder::as_read;
 use std::collections::BTreeMap;
 use std::path::Path;
-use terminal::failure::CommandFailure;
-use terminal::text::{iso_moment, words};
 
 /// Defaults for the fields that a line omits.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -5,8 +5,12 @@ use super::input::{ImportInput, InputLine, InputProgress};
 use super::lock;
 use super::merging::RowSubjects;
 use super::plan_advice::in_plan_terms;
-use super::preview::{self, FirstRows};
 use super::units::is_unit;
+use super::{FirstRows, ImportOutput, TablePreview};
+use common::failure::CommandFailure;
+use common::file::OutputFile;
+use common::progress::SharedProgress;
+use common::text::harmless;
 use host::text_input;
 use intake::{
     CellCounts, ColumnType, DateOrder, LegacyEncoding, Mapping, MappingFault, PeriodRule, RowClaim,
@@ -17,10 +21,6 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use stemedb_client::NodeClient;
-use terminal::console::{CommandConsole, TextTone};
-use terminal::failure::CommandFailure;
-use terminal::file::OutputFile;
-use terminal::text::harmless;
 
 /// Rows of a stream inspected before the first is sent. A stream may never end.
 const STREAM_ROWS_AHEAD: u64 = 10_000;
@@ -133,6 +133,16 @@ pub(super) struct ReadTable {
     pub(super) subjects: RowSubjects,
 }
 
+/// The circumstances in which one file is read.
+#[derive(Clone, Copy)]
+pub(super) struct TableReading<'a> {
+    pub(super) path: &'a Path,
+    /// Whether the import has other files.
+    pub(super) has_others: bool,
+    pub(super) node: Option<&'a NodeClient>,
+    pub(super) progress: &'a SharedProgress,
+}
+
 /// The number of the line that names the columns, if one does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HeaderLine(pub Option<u64>);
@@ -205,7 +215,7 @@ fn pair(text: &str) -> Result<(String, String), String> {
 impl TableOptions {
     /// Returns the claims of an input, converting it if it is a table. A table whose mapping is an
     /// unconfirmed guess is only previewed, and yields `None`. So does a table without rows that
-    /// `has_others` beside it.
+    /// has other files beside it.
     ///
     /// # Errors
     ///
@@ -214,11 +224,10 @@ impl TableOptions {
     pub(super) fn open(
         &self,
         mut input: ImportInput,
-        path: &Path,
-        has_others: bool,
-        node: Option<&NodeClient>,
-        console: &mut CommandConsole<'_>,
+        reading: TableReading<'_>,
+        output: &mut dyn ImportOutput,
     ) -> Result<Option<ImportInput>, CommandFailure> {
+        let path = reading.path;
         let file = path.display();
         let unreadable =
             |error: io::Error| CommandFailure::of(format!("cannot read {file}"), &error);
@@ -249,8 +258,8 @@ impl TableOptions {
         let saved = self.saved_mapping()?;
         let layout = self.layout(path, saved.as_ref());
         let (table, (consumed, bytes_total)) = match input.into_table(&layout) {
-            Err(error) if has_others && error.is_empty_table() => {
-                tell(path, "it has no rows, and adds nothing");
+            Err(error) if reading.has_others && error.is_empty_table() => {
+                self.notes_on(reading)("it has no rows, and adds nothing");
                 return Ok(None);
             }
             read => read.map_err(refused)?,
@@ -263,16 +272,15 @@ impl TableOptions {
             progress: (consumed, bytes_total),
             subjects: RowSubjects::new(),
         };
-        self.claims_of(read, path, node, console)
+        self.claims_of(read, reading, output)
     }
 
     /// Maps a table that is open to claims, or only previews it.
     pub(super) fn claims_of(
         &self,
         read: ReadTable,
-        path: &Path,
-        node: Option<&NodeClient>,
-        console: &mut CommandConsole<'_>,
+        reading: TableReading<'_>,
+        output: &mut dyn ImportOutput,
     ) -> Result<Option<ImportInput>, CommandFailure> {
         let ReadTable {
             mut table,
@@ -280,15 +288,11 @@ impl TableOptions {
             progress: (consumed, bytes_total),
             subjects,
         } = read;
-        let file = path.display();
+        let TableReading { path, node, .. } = reading;
         let saved = self.saved_mapping()?;
-        let is_planned = self.planned.is_some();
-        let tell = move |path: &Path, note: &str| match is_planned {
-            true => tell(path, &in_plan_terms(note)),
-            false => tell(path, note),
-        };
+        let tell = self.notes_on(reading);
         let renamed = std::mem::take(&mut table.renamed);
-        table.left_out.iter().for_each(|note| tell(path, note));
+        table.left_out.iter().for_each(|note| tell(note));
         let name = path
             .file_name()
             .map(|name| name.to_string_lossy().into_owned());
@@ -301,7 +305,10 @@ impl TableOptions {
         }
         // A preview must work without a node.
         let mut guesses = TableGuesses::new(node.filter(|_| self.yes || self.is_mapped()));
-        let mut mapping = self.mapping(saved, &table, path, name, &mut guesses)?;
+        self.missing_braces(&table)
+            .iter()
+            .for_each(|note| tell(note));
+        let mut mapping = self.mapping(saved, &table, name, &mut guesses)?;
         let mapper = RowMapper::new(&mapping, &table, is_unit);
         let mut trial = mapper.map_err(|why| unfit(why, &table, path))?;
         guesses.types(&mut mapping, &mut trial)?;
@@ -316,7 +323,7 @@ impl TableOptions {
             false => trial.doubts_about_columns(&table),
         };
         let notes = [guesses.notes(), doubts].concat();
-        notes.iter().for_each(|note| tell(path, note));
+        notes.iter().for_each(|note| tell(note));
         if let Some(path) = &self.save_mapping {
             let written = OutputFile::create(path, 0o644).and_then(|mut file| {
                 file.write_all(mapping.to_toml().as_bytes())?;
@@ -330,17 +337,18 @@ impl TableOptions {
         let mapping = trial.mapping().clone();
         let is_clear = self.yes || (self.is_gold && mapping.value.is_some());
         if !is_clear && !self.is_mapped() && !table.has_claims() {
-            if !console.is_json {
-                console.line(console.paint(TextTone::Strong, &harmless(&file.to_string())))?;
-            }
-            preview::show(table, (&mapping, trial), console)?;
+            output.preview(TablePreview {
+                file: path,
+                table,
+                mapping: &mapping,
+                mapper: trial,
+            })?;
             return Ok(None);
         }
         let first = FirstRows::read(table.first.iter().cloned(), &mut trial);
         if let Some(why) = first.why_silent(&mapping) {
-            tell(path, &why);
+            tell(&why);
         }
-        let path = path.to_owned();
         // Rows that were read ahead have already consumed their bytes, so interpolate their
         // progress.
         let bytes_ahead = consumed.load(Relaxed);
@@ -353,7 +361,7 @@ impl TableOptions {
             };
             done.store(bytes, Relaxed);
             let note = row.as_ref().ok().and_then(|row| row.left_out.as_ref());
-            note.into_iter().for_each(|note| tell(&path, note));
+            note.into_iter().for_each(|note| tell(note));
             claims.lines(row)
         });
         let input = ImportInput::of_claims(Box::new(claims), progress);
@@ -440,7 +448,6 @@ impl TableOptions {
         &self,
         saved: Option<Mapping>,
         table: &Table,
-        file: &Path,
         name: &str,
         guesses: &mut TableGuesses<'_>,
     ) -> Result<Mapping, CommandFailure> {
@@ -452,7 +459,6 @@ impl TableOptions {
         if self.planned.is_some() {
             mapping = mapping.fitted_to(table);
         }
-        self.warn_of_missing_braces(table, file);
         let Self {
             subject,
             predicate,
@@ -551,7 +557,7 @@ impl TableOptions {
 
     /// Warns of a column name without its braces. It is not refused: a column may be named after
     /// its source or its year.
-    fn warn_of_missing_braces(&self, table: &Table, file: &Path) {
+    fn missing_braces(&self, table: &Table) -> Vec<String> {
         let mistake = |flag: &str, template: &Option<Template>| {
             let text = template.as_ref()?.as_str();
             let column = table.columns.iter().find(|name| ***name == *text)?;
@@ -569,10 +575,21 @@ impl TableOptions {
             ("--date", &self.date),
             ("--unit", &unit),
         ];
-        for (flag, template) in templates {
-            if let Some(why) = mistake(flag, template) {
-                tell(file, &why);
-            }
+        Vec::from_iter(
+            templates
+                .into_iter()
+                .filter_map(|(flag, it)| mistake(flag, it)),
+        )
+    }
+
+    /// Returns a function that passes on notes about a file, such as that a part of it is left out.
+    fn notes_on(&self, reading: TableReading<'_>) -> impl Fn(&str) + use<> {
+        let (path, progress) = (reading.path.to_owned(), Arc::clone(reading.progress));
+        let is_planned = self.planned.is_some();
+        move |note| {
+            let reworded = is_planned.then(|| in_plan_terms(note));
+            let note = harmless(reworded.as_deref().unwrap_or(note));
+            progress.note(&format!("{}: {note}", path.display()));
         }
     }
 }
@@ -589,11 +606,6 @@ fn guess_gold(table: &Table, name: &str) -> Mapping {
         mapping.date = None;
     }
     mapping
-}
-
-/// Warns about a file, for example that a part of it is left out.
-fn tell(file: &Path, note: &str) {
-    terminal::console::tell(format_args!("{}: {}", file.display(), harmless(note)));
 }
 
 /// Converts a mismatch between a mapping and a table into a command failure.

@@ -1,7 +1,7 @@
 //! The failures of the temporary files in which an import sorts and buffers claims.
 
+use common::failure::CommandFailure;
 use std::io;
-use terminal::failure::CommandFailure;
 
 /// Converts an I/O error on a temporary file into a failure that mentions `TMPDIR`.
 #[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]

@@ -5,48 +5,31 @@
 
 use crate::access_rights::AccessRights;
 use crate::compat::journals::{MigratedUndo, OwnShare, migrate, undo_from_journal};
-use crate::history::list_imports;
 use crate::known_claims::counting_claims_of;
 use crate::report::ImportReport;
 use crate::send::{BatchSender, SendItem, SendPayload};
-use crate::{BATCH_LINES_MAX, lock};
+use crate::{BATCH_LINES_MAX, ImportContext, lock};
 use api_types::answer::{ImportShare, ListedImport};
+use common::failure::CommandFailure;
+use common::text::{ago, harmless};
 use host::stop::StopRequest;
 use model::editions::EditionId;
 use model::record::{Brief, Import, OpaqueKind as _, Retraction, Subject};
 use model::{RecordId, Timestamp};
-use serde_json::json;
 use signing::key_folder::{KeyFolder, NamedKey};
 use signing::options::SigningOptions;
 use signing::{refused, signed_line, sole_author};
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Arc, Mutex};
 use stemedb_client::NodeClient;
-use terminal::console::CommandConsole;
-use terminal::failure::CommandFailure;
-use terminal::text::{ago, grouped, harmless};
 
 /// Maximum number of imports that the refusal of an ambiguous name lists.
 const NAMESAKES_MAX: usize = 20;
 
-/// Commands for past imports.
-#[derive(Clone, Debug, clap::Subcommand)]
-pub enum ImportsCommand {
-    /// Shows the database's imports, the latest first
-    List,
-    /// Undoes an import; the claims that it replaced count again
-    Undo {
-        /// The import, as `import --history` names it
-        name: String,
-        /// The key file or identity to sign with: a key of the source, or of a curator
-        #[arg(long, value_name = "FILE")]
-        key: Option<PathBuf>,
-    },
-}
-
 /// The effect of an undo.
-pub(crate) struct UndoOutcome {
+#[derive(Clone, Copy, Debug)]
+pub struct UndoOutcome {
     /// Number of records that the undo withdrew.
     pub retracted: u64,
     /// Number of claims that stay for later editions, and are not among those; `None` if the node
@@ -57,68 +40,45 @@ pub(crate) struct UndoOutcome {
 /// The reason of every undo. It has no name, since that of a file may have to be erased.
 const UNDO_REASON: &str = "the import is undone";
 
-impl ImportsCommand {
-    /// Lists the database's imports, or undoes one with a key from the folder `keys`.
-    ///
-    /// # Errors
-    ///
-    /// [`CommandFailure::Refused`] if there is no such import, no key may undo it, or a record is
-    /// refused; [`CommandFailure::Failed`] if a disk or node fails.
-    pub fn run(
-        &self,
-        client: &NodeClient,
-        keys: &Path,
-        console: &mut CommandConsole<'_>,
-    ) -> Result<(), CommandFailure> {
-        let has_history = client.format_version()? >= Import::SINCE;
-        if has_history {
-            migrate(client, keys);
-        }
-        let Self::Undo { name, key } = self else {
-            return list_imports(client, keys, has_history, console);
-        };
-        let now = console.now;
-        let stored = has_history.then(|| find_import(client, name, now));
-        let outcome = match stored.transpose()?.flatten() {
-            Some(import) => {
-                let signers = choose_signers(client, keys, key.as_deref(), &import)?;
-                let stop = &StopRequest::default();
-                let mut outcome =
-                    stop.on_interrupt(|| undo(client, stop, &import, &signers, now))?;
-                // Counting reads the whole table, and only the JSON has the number.
-                for share in import.sources.iter().filter(|_| console.is_json) {
-                    let kept = kept_claims(client, &import, share)?;
-                    outcome.retracted = outcome.retracted.saturating_sub(kept);
-                    *outcome.kept.get_or_insert(0) += kept;
-                }
-                Some(outcome)
-            }
-            None => undo_from_journal(client, keys, name, now)?,
-        };
-        let shown = harmless(name);
-        let UndoOutcome { retracted, kept } = outcome.ok_or_else(|| no_such_import(name))?;
-        let mut json = json!({"import": name, "retracted": retracted});
-        if let (Some(fields), Some(kept @ 1..)) = (json.as_object_mut(), kept) {
-            fields.insert("kept".to_owned(), kept.into());
-        }
-        let line = match kept {
-            None => format!(
-                "{shown} is undone: the claims that it replaced or pruned count again, and its own \
-                 only where a later edition keeps them"
-            ),
-            Some(0) => format!("{} retracted", grouped(retracted)),
-            Some(kept) => format!(
-                "{} retracted, {} kept for a later edition",
-                grouped(retracted),
-                grouped(kept)
-            ),
-        };
-        Ok(if console.is_json {
-            console.json(&json)
-        } else {
-            console.line(line)
-        }?)
+/// Whether the database keeps the history of imports. If so, the journals of the key folder move
+/// there.
+pub(crate) fn adopt_history(context: ImportContext<'_>) -> Result<bool, CommandFailure> {
+    let has_history = context.client.format_version()? >= Import::SINCE;
+    if has_history {
+        migrate(context);
     }
+    Ok(has_history)
+}
+
+/// Undoes an import with `key`, or else with a key of the folder. `counts_kept` reads the whole
+/// table, to count the claims that stay for later editions.
+///
+/// # Errors
+///
+/// [`CommandFailure::Refused`] if there is no such import, no key may undo it, or a record is
+/// refused; [`CommandFailure::Failed`] if a disk or node fails.
+pub fn undo_import(
+    context: ImportContext<'_>,
+    name: &str,
+    key: Option<&Path>,
+    counts_kept: bool,
+) -> Result<UndoOutcome, CommandFailure> {
+    let ImportContext {
+        client, keys, now, ..
+    } = context;
+    let stored = adopt_history(context)?.then(|| find_import(client, name, now));
+    let Some(import) = stored.transpose()?.flatten() else {
+        return undo_from_journal(context, name)?.ok_or_else(|| no_such_import(name));
+    };
+    let signers = choose_signers(client, keys, key, &import)?;
+    let stop = &StopRequest::default();
+    let mut outcome = stop.on_interrupt(|| undo(context, stop, &import, &signers))?;
+    for share in import.sources.iter().filter(|_| counts_kept) {
+        let kept = kept_claims(client, &import, share)?;
+        outcome.retracted = outcome.retracted.saturating_sub(kept);
+        *outcome.kept.get_or_insert(0) += kept;
+    }
+    Ok(outcome)
 }
 
 /// Signs the retraction with which an undo `at` that time withdraws the record `target`, and
@@ -271,16 +231,22 @@ fn choose_signers(
 
 /// Undoes an import of the database's history. Every check comes before the first write.
 fn undo(
-    client: &NodeClient,
+    context: ImportContext<'_>,
     stop: &StopRequest,
     import: &ListedImport,
     signers: &BTreeMap<String, Arc<NamedKey>>,
-    now: Timestamp,
 ) -> Result<UndoOutcome, CommandFailure> {
+    let ImportContext {
+        client,
+        progress,
+        now,
+        ..
+    } = context;
     let readable = &AccessRights::fetch(client, None)?.read;
     let migrated = MigratedUndo {
         client,
         stop,
+        progress,
         readable,
     };
     let mut listed = BTreeMap::new();

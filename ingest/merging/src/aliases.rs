@@ -4,6 +4,8 @@ use crate::past::past_records;
 use api_types::ALIASES_MAX;
 use api_types::answer::Receipt;
 use api_types::json::envelope_json;
+use common::failure::CommandFailure;
+use common::text::harmless;
 use importer::bulk::send_all;
 use model::acceptance::sign_batch;
 use model::canonical::{canonical_bytes, id_of};
@@ -20,8 +22,6 @@ use signing::{refused, signed_line, sole_author};
 use std::collections::BTreeSet;
 use stemedb_client::typed::understood;
 use stemedb_client::{ClientError, NodeClient};
-use terminal::failure::CommandFailure;
-use terminal::text::harmless;
 
 /// Maximum pairs that are signed together.
 const BATCH_PAIRS_MAX: usize = 1024;

@@ -5,13 +5,13 @@
 //! the plan's folder, in a file that is safe to delete.
 
 use crate::plan::file::replace_file;
+use common::failure::CommandFailure;
+use common::progress::SharedProgress;
+use common::text::harmless;
 use importer::is_address;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Component, Path, PathBuf, absolute};
-use terminal::console::tell;
-use terminal::failure::CommandFailure;
-use terminal::text::harmless;
 
 /// The folder of remembered consent, inside the user's key folder.
 const CONSENT_FOLDER: &str = "trusted-plans";
@@ -33,12 +33,13 @@ pub struct PlanConsent {
     /// Whether the user consents to any step in this run.
     trusts: bool,
     lacking: BTreeSet<String>,
+    progress: SharedProgress,
 }
 
 impl PlanConsent {
     /// Reads the consent that the user with this key folder has given to a plan. With `trusts`,
     /// the user consents to all its steps.
-    pub fn of(plan: &Path, user_keys: &Path, trusts: bool) -> Self {
+    pub fn of(plan: &Path, user_keys: &Path, trusts: bool, progress: SharedProgress) -> Self {
         let folder = resolved(plan.parent().unwrap_or(plan));
         let whole = folder.join(plan.file_name().unwrap_or_default());
         let name = blake3::hash(whole.as_os_str().as_encoded_bytes());
@@ -54,6 +55,7 @@ impl PlanConsent {
             named: Vec::new(),
             trusts,
             lacking: BTreeSet::new(),
+            progress,
         }
     }
 
@@ -140,7 +142,8 @@ impl PlanConsent {
             return;
         }
         if !is_named {
-            tell(harmless(&format!("From now on, the plan may {step}.")));
+            self.progress
+                .note(&harmless(&format!("From now on, the plan may {step}.")));
         }
         self.has_changed = true;
         self.granted.insert(step);

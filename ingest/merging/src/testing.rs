@@ -2,9 +2,10 @@
 
 use crate::plan::head;
 use crate::{KnownRows, MatchedRows, MergeRequest, PlanConsent, PlanFile, SCORE_SURE};
+use common::failure::CommandFailure;
+use common::progress::{NoProgress, SharedProgress};
 use std::path::PathBuf;
-use terminal::console::CommandConsole;
-use terminal::failure::CommandFailure;
+use std::sync::Arc;
 
 /// A temporary folder with `repo/`, which has the tables and their plan, and the user's `keys/`.
 pub(crate) struct PlanFolder {
@@ -64,14 +65,14 @@ impl PlanFolder {
             request.files.push(self.at(name).display().to_string());
         }
         let keys = self.root.path().join("keys");
-        let mut consent = PlanConsent::of(&request.plan_path(), &keys, self.trusts);
-        let mut printed = Vec::new();
-        PlanFile::update(
-            &request,
-            &mut consent,
+        let progress: SharedProgress = Arc::new(NoProgress);
+        let mut consent = PlanConsent::of(
+            &request.plan_path(),
             &keys,
-            &CommandConsole::of_process(&mut printed),
-        )
+            self.trusts,
+            Arc::clone(&progress),
+        );
+        PlanFile::update(&request, &mut consent, &keys, &progress)
     }
 
     /// Plans and matches files. Afterwards `known` is what a database would know.

@@ -11,6 +11,7 @@ use crate::cluster::doctor::DoctorCommand;
 use crate::cluster::sizing::SizingCommand;
 use crate::identity::KeysCommand;
 use crate::identity::keygen::KeygenCommand;
+use crate::import::ImportsCommand;
 use crate::key::login::LoginCommand;
 use crate::node::config::ConfigCommand;
 use crate::node::init::InitCommand;
@@ -28,7 +29,6 @@ use crate::show::trace::TraceCommand;
 use answers::RouteQuery;
 use answers::constraints::ConstraintsCommand;
 use clap_complete::Shell;
-use importer::ImportsCommand;
 
 /// A command under its former name.
 #[derive(Clone, Debug, clap::Subcommand)]

@@ -204,7 +204,7 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         let mut discarded = Vec::new();
         let quiet = &mut self.console.onto(&mut discarded);
         quiet.is_json = true;
-        let summary = import.run(&client, &keys, quiet)?;
+        let summary = crate::import::run(&import, &client, None, &keys, quiet)?;
         Ok(summary.created + summary.existing)
     }
 

@@ -4,6 +4,7 @@ use super::PAGE;
 use super::known::{
     ListedStatement, QuestionName, ValueRules, gold_by_question, rules_by_predicate,
 };
+use crate::sending::warn_if_idle;
 use api_types::answer::Answer;
 use importer::bulk::send_all;
 use model::comparison::{Quantity, unit_in_force, unit_key, unit_of_truth};
@@ -11,7 +12,7 @@ use model::record::Outcome;
 use model::{AgentId, InputRefusal, RecordId, RecordKind, Timestamp};
 use serde_json::json;
 use signing::key_folder::NamedKey;
-use signing::options::{SigningOptions, post_for_effect, warn_if_idle};
+use signing::options::{SigningOptions, post_for_effect};
 use signing::{refused, signed_line, sole_author};
 use std::collections::BTreeSet;
 use std::path::Path;

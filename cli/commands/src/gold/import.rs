@@ -3,6 +3,7 @@
 //! It signs only what the node lacks, so it can be stopped and repeated without harm.
 
 use super::known::{ListedStatement, QuestionName, gold_by_question, rules_by_predicate};
+use crate::import::ImportPrinter;
 use api_types::answer::Receipt;
 use importer::TableOptions;
 use importer::bulk::{read_claims, send_envelopes};
@@ -86,7 +87,8 @@ impl ImportGold {
         let mut values = 0;
         let mut empty = 0;
         let mut units = UnitConverter::new(client);
-        let is_read = read_claims(&self.file, &table, console, |row| {
+        let printer = &mut ImportPrinter::new(console);
+        let is_read = read_claims(&self.file, &table, &printer.progress(), printer, |row| {
             values += 1;
             if values > VALUES_MAX {
                 let why = format!("more than {} values: split the table", grouped(VALUES_MAX));

@@ -5,13 +5,14 @@ mod import;
 mod known;
 
 use crate::predicate::get_for_curator;
+use crate::sending::send;
 use check::CheckGold;
 use host::text_input::composed;
 use import::ImportGold;
 use model::record::{GoldStandard, Predicate, Subject};
 use model::{InputRefusal, RecordKind};
 use serde_json::{Value, json};
-use signing::options::{SigningOptions, object, send};
+use signing::options::{SigningOptions, object};
 use signing::{refused, sole_author};
 use std::path::Path;
 use stemedb_client::NodeClient;

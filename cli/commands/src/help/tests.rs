@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::arguments::CliCommand;
-use importer::{ImportAction, ImportsCommand};
+use crate::import::{ImportAction, ImportsCommand};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 

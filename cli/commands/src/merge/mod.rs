@@ -9,6 +9,7 @@ mod summary;
 mod turn;
 
 use crate::alias::propose::warn_of_suspects;
+use crate::import::ImportPrinter;
 use crate::local::target::NodeTarget;
 use corrections::{CorrectionFile, CorrectionTarget};
 use importer::{ErasedScope, IdentityChoice};
@@ -17,9 +18,12 @@ use merging::{MergeHistory, MergeRequest, MergeTarget, PlanConsent, PlanFile};
 use serde_json::json;
 use signing::options::SigningOptions;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use summary::{MergeSummary, print_guesses};
-use terminal::console::{CommandConsole, SPINNER_TICK};
+use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
+use terminal::progress::SharedProgress;
+use terminal::progress_bar::TerminalProgress;
 use terminal::row_writer::RowFormat;
 use terminal::text::counted;
 
@@ -73,13 +77,21 @@ impl MergeCommand {
         let request = self.request();
         RowFormat::of(request.out_or_default(), false)?;
         let _turn = turn::wait_for_turn(&request.plan_path());
-        let mut consent = PlanConsent::of(&request.plan_path(), &target.user_keys, self.trust);
+        let bar = TerminalProgress::of(console);
+        let progress: SharedProgress = Arc::<TerminalProgress>::clone(&bar);
+        let mut consent = PlanConsent::of(
+            &request.plan_path(),
+            &target.user_keys,
+            self.trust,
+            Arc::clone(&progress),
+        );
         // The plan's own folder may have come with it.
         let has_own_folder = target.url() == self.own_folder();
         if has_own_folder && !self.dry_run {
             target.note_folder_steps(&mut consent);
         }
-        let mut plan = PlanFile::update(&request, &mut consent, &target.journal_folder(), console)?;
+        let mut plan =
+            PlanFile::update(&request, &mut consent, &target.journal_folder(), &progress)?;
         if !console.is_json {
             print_guesses(&plan, console)?;
         } else if self.dry_run {
@@ -102,8 +114,10 @@ impl MergeCommand {
             journal_folder: &target.journal_folder(),
             identity: &self.identity,
             allow_erased: self.allow_erased,
+            progress: Arc::clone(&progress),
+            now: console.now,
         };
-        let mut history = MergeHistory::begin(&plan, &database, &mut consent, console.now)?;
+        let mut history = MergeHistory::begin(&plan, &database, &mut consent)?;
         let mut known = history.known_rows()?;
         let correcting = CorrectionTarget::of(&plan, &database);
         let new = correcting.new_in(&corrections, history.last_basis(), &mut known)?;
@@ -115,12 +129,12 @@ impl MergeCommand {
             correcting.has_same_pairs(&corrections, history.last_basis(), &known)?;
         history.recall_rows(&mut known, has_same_pairs)?;
 
-        let spinner = console.spinner("matching");
-        spinner.enable_steady_tick(SPINNER_TICK);
+        progress.begin_step("matching");
         let mut matched = plan.match_rows(&mut known);
-        spinner.finish_and_clear();
+        progress.finish();
         warn_of_suspects(&matched.suspects);
-        let published = history.publish(&plan, &known, &matched, !new.is_empty(), console)?;
+        let printer = &mut ImportPrinter::beside(bar, console);
+        let published = history.publish(&plan, &known, &matched, !new.is_empty(), printer)?;
         let is_from_elsewhere = new.is_from_elsewhere;
         let applied = correcting.apply(new, &published)?;
         history.end_changes()?;

@@ -1,12 +1,13 @@
 //! `stemedb record add source`, `epoch` and `alias`: each signs one record and sends it.
 
+use crate::sending::send;
 use host::text_input::{self, composed};
 use model::record::{
     Authors, Brief, Content, Epoch as EpochBody, EpochSuccession, Source as SourceBody,
     SourceClass, Subject, SubjectPair, Supersession,
 };
 use model::{Alias as AliasBody, InputRefusal, RecordBody, RecordId, RecordKind, Timestamp};
-use signing::options::{SigningOptions, record_id, send, source_class};
+use signing::options::{SigningOptions, record_id, source_class};
 use signing::{refused, sole_author};
 use std::path::{Path, PathBuf};
 use stemedb_client::NodeClient;

@@ -1,10 +1,11 @@
 //! `stemedb record add vote`: signs a vote on a claim and sends it.
 
+use crate::sending::send;
 use answers::record_name::RecordName;
 use host::text_input::composed;
 use model::record::{Subject, Vote as VoteBody, Weight};
 use model::{InputRefusal, RecordKind};
-use signing::options::{SigningOptions, send, subject_of};
+use signing::options::{SigningOptions, subject_of};
 use signing::{refused, sole_author};
 use std::path::Path;
 use stemedb_client::NodeClient;

@@ -4,6 +4,7 @@ mod file;
 mod preview;
 mod sources;
 
+use crate::sending::send;
 use api_types::answer::{Receipt, RuleList, ShownRule};
 use file::RuleFile;
 pub(crate) use file::{RecordedRule, WrittenRule};
@@ -12,7 +13,7 @@ use merging::aliases::AliasWriter;
 use model::record::{OpaqueKind as _, PredicateRule};
 use model::{AgentId, RecordBody, RecordKind, Timestamp};
 use signing::key_folder::NamedKey;
-use signing::options::{SigningOptions, post_for_effect, send};
+use signing::options::{SigningOptions, post_for_effect};
 use signing::{no_curator, refused, signed_line, sole_author};
 use sources::SourceNames;
 use std::path::{Path, PathBuf};

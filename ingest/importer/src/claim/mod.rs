@@ -7,6 +7,7 @@
 mod validity;
 
 use super::sources::LineDefaults;
+use common::text::{moment, words};
 use host::text_input::composed;
 use intake::{ReadDay, json_fault};
 use model::Stamp;
@@ -20,7 +21,6 @@ use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use signing::sole_author;
 use std::borrow::Cow;
-use terminal::text::{moment, words};
 use validity::LineValidity;
 
 /// A parsed line of an import.

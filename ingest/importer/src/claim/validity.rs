@@ -2,11 +2,11 @@
 
 use super::{JsonFields, UnsignedClaim, timestamp};
 use api_types::time::valid_time;
+use common::text::iso_moment;
 use model::legacy::TYPED_SINCE;
 use model::record::Validity;
 use model::{InputRefusal, ValidTime};
 use serde_json::value::RawValue;
-use terminal::text::iso_moment;
 
 const BOUNDS: [&str; 2] = ["valid_from", "valid_to"];
 const DAY_MS: i64 = 86_400_000;

@@ -10,6 +10,10 @@ use crate::known_claims::{ClaimState, KnownClaim};
 use crate::send::{OwnRecords, SendPayload};
 use crate::shares::ImportShares;
 use crate::temporary::{damaged_temporary_file, no_temporary_file};
+use common::failure::CommandFailure;
+use common::sorter::EntrySorter;
+use common::text::counted;
+use common::upgrade::activation_command;
 use model::canonical::{canonical_bytes, id_of};
 use model::editions::{ClaimArchive, SAME_DATE_MS, cell_of};
 use model::lens::ADDED_META_KEY;
@@ -18,10 +22,6 @@ use model::{AgentId, Assertion, RecordId, Timestamp};
 use signing::signed_retraction;
 use std::collections::{BTreeMap, BTreeSet};
 use stemedb_client::NodeClient;
-use terminal::failure::CommandFailure;
-use terminal::sorter::EntrySorter;
-use terminal::text::counted;
-use terminal::upgrade::activation_command;
 
 /// The reason stored in an import's retractions.
 const REASON: &str = "its source no longer lists it";

@@ -5,6 +5,8 @@ use super::FileEntry;
 use crate::known_claims::{AgentQuestion, ClaimState, KnownClaim, ask_each};
 use crate::report::ReplacedClaim;
 use crate::temporary::{damaged_temporary_file, no_temporary_file};
+use common::failure::CommandFailure;
+use common::sorter::EntrySorter;
 use host::stop::StopRequest;
 use model::editions::ValueKey;
 use model::lens::ClaimValue;
@@ -12,8 +14,6 @@ use model::record::ClaimCell;
 use model::{AgentId, Timestamp};
 use std::collections::BTreeSet;
 use stemedb_client::NodeClient;
-use terminal::failure::CommandFailure;
-use terminal::sorter::EntrySorter;
 
 /// The questions of this many claims are fetched at once.
 const CLAIMS_AT_ONCE: usize = 512;

@@ -5,6 +5,7 @@ use super::{PruneScope, narrow_prefix};
 use crate::access_rights::AccessRights;
 use crate::shares::ImportShares;
 use api_types::access::SubjectScope;
+use common::failure::CommandFailure;
 use model::record::{
     Brief, Edition, EditionDating, EditionLists, KeptCells, OpaqueKind as _, PrunedCells, Subject,
     TableEdition,
@@ -14,7 +15,6 @@ use model::{AgentId, SubjectPrefix};
 use signing::{refused, signed_line, sole_author};
 use std::collections::BTreeSet;
 use stemedb_client::NodeClient;
-use terminal::failure::CommandFailure;
 
 /// How the sending of the claims went.
 #[derive(Clone, Copy, Debug)]

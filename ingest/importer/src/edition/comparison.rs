@@ -12,6 +12,9 @@ use crate::report::SHOWN_MAX;
 use crate::shares::{ImportShares, overtaken};
 use crate::temporary::{damaged_temporary_file, no_temporary_file};
 use api_types::answer::{ListedStatement, StatementList, TableMeta};
+use common::failure::CommandFailure;
+use common::failure::refuse_damaged;
+use common::sorter::SortedEntries;
 use host::stop::StopRequest;
 use model::editions::EditionId;
 use model::record::{CellKey, ClaimCell, EditionDating};
@@ -20,9 +23,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use stemedb_client::{ClientError, NodeClient};
-use terminal::connection::refuse_damaged;
-use terminal::failure::CommandFailure;
-use terminal::sorter::SortedEntries;
 
 /// Extra pages of stored statements to fetch once fetching has cost as much as resending the file.
 /// The file's remaining subjects are then looked up one by one, unless `--prune` is given.

@@ -1,14 +1,14 @@
 //! Reports dropped cells: a source has earlier claims on them, but its new file does not.
 
+use common::text::{counted, grouped, harmless};
 use std::collections::BTreeSet;
-use terminal::text::{counted, grouped, harmless};
 
 /// Maximum subjects, cells or predicates listed in a message.
 const EXAMPLES_MAX: usize = 5;
 
 /// Summary of the stored claims that are missing from the new file.
 #[derive(Debug, Default)]
-pub(crate) struct DroppedSummary {
+pub struct DroppedSummary {
     /// Subjects that the file no longer mentions.
     pub(crate) subjects: Examples,
     /// Dropped cells of subjects that are still in the file.
@@ -55,7 +55,7 @@ impl DroppedSummary {
     }
 
     /// Formats the counts of subjects, cells and claims missing from the new file as JSON.
-    pub(crate) fn json(&self, is_retracted: bool) -> serde_json::Value {
+    pub fn json(&self, is_retracted: bool) -> serde_json::Value {
         serde_json::json!({
             "subjects": self.subjects.count,
             "cells": self.cells.count,
@@ -65,7 +65,7 @@ impl DroppedSummary {
     }
 
     /// Formats the summary as lines of text.
-    pub(crate) fn notes(&self, is_pruned: bool) -> Vec<String> {
+    pub fn notes(&self, is_pruned: bool) -> Vec<String> {
         let stay = (self.claims > 0 && !is_pruned).then(|| {
             let claims = counted(self.claims, "earlier claim");
             format!("that leaves {claims} in force; the same command with --prune drops them")

@@ -23,6 +23,10 @@ use super::shares::ImportShares;
 use super::sign::ReadClaim;
 use super::temporary::no_temporary_file;
 use api_types::answer::{ErasedFiles, StatementList, TableHead};
+use common::failure::CommandFailure;
+use common::progress::SharedProgress;
+use common::sorter::EntrySorter;
+use common::text::{harmless, shell_word};
 use early_pages::{EarlyPages, ListTerms};
 use extent::SourceExtent;
 use model::editions::{ClaimArchive, ClaimOrigin, ContentDigest, ValueKey, cell_of};
@@ -33,10 +37,6 @@ use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use stemedb_client::NodeClient;
-use terminal::console::warn;
-use terminal::failure::CommandFailure;
-use terminal::sorter::EntrySorter;
-use terminal::text::{harmless, shell_word};
 
 /// Fetching one page of stored statements costs about as much as sending this many claims.
 const CLAIMS_FOR_A_PAGE: u64 = 1_000;
@@ -90,6 +90,7 @@ pub(super) struct FileEdition {
     holds_back: bool,
     /// The client for prefetching the statement list; `None` once that has started or is ruled out.
     client: Option<NodeClient>,
+    progress: Option<SharedProgress>,
     early: Option<EarlyPages>,
     entries: EntrySorter,
     held: HeldClaims,
@@ -134,8 +135,13 @@ struct EntryFacts<'a> {
 impl FileEdition {
     /// Begins an edition whose claims are buffered until they are compared with the node behind
     /// `client`.
-    pub(super) fn new(client: &NodeClient, options: EditionOptions) -> Self {
+    pub(super) fn new(
+        client: &NodeClient,
+        options: EditionOptions,
+        progress: &SharedProgress,
+    ) -> Self {
         Self {
+            progress: Some(SharedProgress::clone(progress)),
             options,
             holds_back: true,
             client: Some(client.clone()),
@@ -279,8 +285,10 @@ impl FileEdition {
         };
         if self.options.table.is_some() {
             self.prefix = Some(widest.to_owned());
-        } else if self.options.prune.is_some() {
-            warn(&harmless(&format!(
+        } else if self.options.prune.is_some()
+            && let Some(progress) = &self.progress
+        {
+            progress.warn(&harmless(&format!(
                 "the file has only subjects under {prefix}, so nothing else is pruned, although \
                  earlier editions of the table had other subjects. If the file is the whole table, \
                  add --edition-of {}",

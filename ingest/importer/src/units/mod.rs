@@ -10,6 +10,7 @@ mod stored;
 mod tests;
 
 use super::claim::UnsignedClaim;
+use common::failure::CommandFailure;
 use model::comparison::UNIT_META_KEY;
 use model::record::{FiniteNumber, Meta, Object};
 use model::units::{UnitConversion, WRITTEN_UNIT_META_KEY, WRITTEN_VALUE_META_KEY, WrittenUnit};
@@ -18,7 +19,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use stemedb_client::NodeClient;
 use stored::StoredUnits;
 pub(crate) use stored::{SAMPLING_LENS, ask, counting_claims};
-use terminal::failure::CommandFailure;
 
 /// Maximum (predicate, unit) pairs cached. Further pairs are converted only to the unit of a
 /// predicate definition, or by their scale.

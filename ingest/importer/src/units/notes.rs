@@ -2,10 +2,10 @@
 
 use super::plan::{PredicateUnit, UnitDoubt};
 use super::{MetPredicate, MetUnit, PAIRS_MAX, UnitConverter};
+use common::text::{counted, grouped, harmless};
 use model::comparison::unit_key;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use terminal::text::{counted, grouped, harmless};
 
 /// Maximum lines printed for each kind of note about unit conversions.
 const LINES_SHOWN: usize = 10;

@@ -2,6 +2,7 @@
 
 use super::plan::PredicateUnit;
 use api_types::answer::{Answer, Claim, Predicates, QueryAnswer};
+use common::failure::CommandFailure;
 use model::comparison::UNIT_META_KEY;
 use serde_json::Value;
 use std::cmp::Reverse;
@@ -10,7 +11,6 @@ use std::time::Duration;
 use stemedb_client::NodeClient;
 use stemedb_client::retry::RetryPolicy;
 use stemedb_client::typed::understood;
-use terminal::failure::CommandFailure;
 
 /// The lens of queries that sample stored claims. Unlike `none`, it does not list their history.
 pub(crate) const SAMPLING_LENS: &str = "recency";

@@ -16,13 +16,13 @@ use crate::profile::column_values::ColumnValues;
 use crate::profile::{InputRow, SourceProfile, SourceProfiler, SourceTally};
 use crate::rows::source::{SourceRows, SourceThing};
 use crate::rows::{KnownRows, fill, name_rows};
+use common::failure::CommandFailure;
+use common::text::harmless;
 use intake::{ClaimedColumn, ColumnProfile, PeriodRule, PredicateOrigin, RowNaming, is_id};
 use matching::{JoinedNames, RowTable};
 use signing::key_folder::as_read;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use terminal::failure::CommandFailure;
-use terminal::text::harmless;
 
 /// The guessed mappings of new files and columns, to be added to a plan.
 pub(super) struct PlanDraft {

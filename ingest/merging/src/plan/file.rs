@@ -12,6 +12,10 @@ use crate::publish::was_run_unasked;
 use crate::rows::source::SourceRows;
 use crate::rows::{KnownRows, MatchedRows};
 use crate::{SCORE_STACKING, SCORE_SURE};
+use common::failure::CommandFailure;
+use common::file::OutputFile;
+use common::progress::SharedProgress;
+use common::text::harmless;
 use host::text_input;
 use importer::units::UnitConverter;
 use importer::{SourceTables, is_address};
@@ -22,10 +26,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write as _};
 use std::path::{Component, Path, PathBuf, absolute};
 use stemedb_client::NodeClient;
-use terminal::console::{CommandConsole, SPINNER_TICK, tell};
-use terminal::failure::CommandFailure;
-use terminal::file::OutputFile;
-use terminal::text::harmless;
 
 /// What the user asks of a merge.
 #[derive(Clone, Debug, Default)]
@@ -92,7 +92,7 @@ impl PlanFile {
         command: &MergeRequest,
         consent: &mut PlanConsent,
         journal_folder: &Path,
-        console: &CommandConsole<'_>,
+        progress: &SharedProgress,
     ) -> Result<Self, CommandFailure> {
         let path = command.plan_path();
         let name = path.display();
@@ -128,7 +128,7 @@ impl PlanFile {
         for place in &named {
             consent.note_named(&file.resolve(&place.path));
         }
-        let mut new = file.take_editions(named, command.named_plan().is_none())?;
+        let mut new = file.take_editions(named, command.named_plan().is_none(), progress)?;
         if command.prefix.is_some() && prefix != file.plan.settings.prefix
             || new.is_empty() && !file.is_keyed_by(&command.on)
             || file.ignores_key(&command.on)
@@ -151,11 +151,10 @@ impl PlanFile {
         if stored.is_some() && was_run_unasked(journal_folder, &file) {
             consent.inherit();
         }
-        let spinner = console.spinner("reading");
-        spinner.enable_steady_tick(SPINNER_TICK);
-        file.read_sources(&new, consent)?;
+        progress.begin_step("reading");
+        file.read_sources(&new, consent, progress)?;
         file.leave_out_empty_new_files(&mut new)?;
-        spinner.set_message("matching columns");
+        progress.begin_step("matching columns");
         file.survey()?;
         if file.add(new_periods(&file.surveyed))? {
             file.survey()?;
@@ -186,7 +185,7 @@ impl PlanFile {
             file.set(draft.into_entries())?;
             file.survey()?;
         }
-        spinner.finish_and_clear();
+        progress.finish();
         if file.plan.files.is_empty() {
             return Err(file.mistake("is missing or lists no file: name the tables to merge"));
         }
@@ -314,6 +313,7 @@ impl PlanFile {
         &mut self,
         new: &[TablePlace],
         consent: &mut PlanConsent,
+        progress: &SharedProgress,
     ) -> Result<(), CommandFailure> {
         for written in [
             &self.path,
@@ -348,6 +348,7 @@ impl PlanFile {
             sources.push(SourceTables::read(
                 &path,
                 &place.options(mapping.cloned()),
+                progress,
                 may_read,
             )?);
         }
@@ -436,6 +437,7 @@ impl PlanFile {
         &mut self,
         named: Vec<TablePlace>,
         are_all_named: bool,
+        progress: &SharedProgress,
     ) -> Result<Vec<TablePlace>, CommandFailure> {
         let is_named = |planned: &TablePlace, named: &TablePlace| {
             planned.path == named.path && (named.sheet.is_none() || planned.sheet == named.sheet)
@@ -484,7 +486,10 @@ impl PlanFile {
                 value: Some(edition.path.into()),
             });
         }
-        taken.iter().rev().for_each(|line| tell(harmless(line)));
+        taken
+            .iter()
+            .rev()
+            .for_each(|line| progress.note(&harmless(line)));
         self.set(paths)?;
         Ok(new)
     }

@@ -1,9 +1,9 @@
 //! Decides which matched columns stay apart, since merging them would hide a file's values. No I/O.
 
 use crate::profile::column_values::ColumnValues;
+use common::text::grouped;
 use matching::ColumnDifference;
 use serde::Serialize;
-use terminal::text::grouped;
 
 /// One differing value is a dispute, however few rows the files share.
 const DIFFERING_MIN: u64 = 2;

@@ -6,6 +6,7 @@ pub(crate) mod column_values;
 
 use cells::{HeldCell, HeldValue, SharedNames};
 use column_values::ColumnValues;
+use common::failure::CommandFailure;
 use host::text_input::composed;
 use importer::{MappedRow, SourceTables, TableDraft, in_plan_terms};
 use intake::{CellCounts, Mapping, PREDICATES_SURVEYED_MAX, RowClaim, RowNaming};
@@ -14,7 +15,6 @@ use model::lens::POSITION_META_KEY;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
-use terminal::failure::CommandFailure;
 
 /// One data row of an input file.
 #[derive(Debug)]

@@ -12,6 +12,9 @@ use crate::plan::file::PlanFile;
 use crate::plan::{PlannedFile, short_digest};
 use crate::rows::MatchedRows;
 use api_types::answer::{IdentityList, ListedCell, MergeState, MergedSource, TableHead};
+use common::failure::CommandFailure;
+use common::text::{counted, harmless};
+use common::upgrade::activation_command;
 use importer::bulk::send_all;
 use model::editions::ContentDigest;
 use model::record::{
@@ -26,10 +29,6 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use stemedb_client::NodeClient;
 use stemedb_client::typed::understood;
-use terminal::console::{tell, warn};
-use terminal::failure::CommandFailure;
-use terminal::text::{counted, harmless};
-use terminal::upgrade::activation_command;
 
 /// The room for the pairs in a run's result, and for its columns. JSON's escapes may double it.
 const NAMES_BYTES_MAX: usize = 30_000;
@@ -72,11 +71,10 @@ impl<'a> MergeHistory<'a> {
         file: &PlanFile,
         target: &'a MergeTarget<'a>,
         consent: &mut PlanConsent,
-        now: Timestamp,
     ) -> Result<Self, CommandFailure> {
         let writer = &target.writer;
         let sources = file.plan.files.iter().map(PlannedFile::source);
-        (target.identity).check_all(writer.client, target.keys, sources.clone())?;
+        (target.identity).check_all(target.context(), sources.clone())?;
         let prefix = file.plan.settings.prefix.as_str();
         let journal = MergeJournal::open(target.journal_folder, prefix)?;
         let prefix = Subject::new(prefix).map_err(|why| refused(&why))?;
@@ -110,7 +108,7 @@ impl<'a> MergeHistory<'a> {
             added: &planned - &earlier,
             planned,
             fingerprint: file.fingerprint(writer.client)?,
-            claim_time: now,
+            claim_time: target.now,
             last_basis: None,
         };
         history.note_foreign_claims(consent)?;
@@ -285,7 +283,7 @@ impl<'a> MergeHistory<'a> {
             self.journal.sources = &self.planned | &self.former;
             self.journal.last_match = Some(matched.clone());
             self.journal.save()?;
-            tell(format_args!(
+            self.target.progress.note(&format!(
                 "only {} has the history of this merge; to keep it in the database, where other \
                  machines and backups find it, run once: {}",
                 self.journal.folder().display(),
@@ -399,7 +397,7 @@ impl<'a> MergeHistory<'a> {
             *kind == AliasKind::Subject && is_below(from) && is_below(to) && !self.has_made(alias)
         });
         if !aliases.is_empty() {
-            warn(&harmless(&format!(
+            self.target.progress.warn(&harmless(&format!(
                 "aliases already join {} under {}, and this merge never retracts them. If a merge \
                  made them before format version 4, merge once with the key folder that it used",
                 counted(aliases.len() as u64, "row"),

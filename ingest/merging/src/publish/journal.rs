@@ -6,13 +6,13 @@
 use crate::aliases::NamePair;
 use crate::plan::file::{PlanFile, replace_file};
 use crate::rows::MatchOutcome;
+use common::failure::CommandFailure;
 use serde::{Deserialize, Serialize};
 use signing::key_folder::as_read;
 use std::collections::BTreeSet;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
-use terminal::failure::CommandFailure;
 
 /// The folder of all merges' journals, inside the folder for journals of their database.
 pub const JOURNAL_FOLDER: &str = "merges";

@@ -15,21 +15,22 @@ use crate::rows::identity::EarlierRows;
 use crate::rows::source::SourceRows;
 use crate::rows::{KnownRows, MatchedRows};
 use api_types::answer::StatementList;
+use common::failure::CommandFailure;
+use common::failure::refuse_damaged;
+use common::progress::SharedProgress;
 use importer::report::ImportSummary;
 use importer::units::UnitConverter;
 use importer::{
-    ErasedScope, IdentityChoice, ImportCommand, MergeScope, PruneScope, RowSubjects, SourceImport,
+    ErasedScope, IdentityChoice, ImportCommand, ImportContext, ImportOutput, MergeScope,
+    PruneScope, RowSubjects, SourceImport,
 };
 use matching::CELLS_MAX;
-use model::RecordId;
 use model::record::Subject;
+use model::{RecordId, Timestamp};
 use signing::no_curator;
 use std::collections::BTreeSet;
 use std::path::Path;
 use stemedb_client::NodeClient;
-use terminal::connection::refuse_damaged;
-use terminal::console::{CommandConsole, warn};
-use terminal::failure::CommandFailure;
 
 /// The database into which a merge is published, and the keys that it signs with.
 #[derive(Debug)]
@@ -44,6 +45,21 @@ pub struct MergeTarget<'a> {
     pub identity: &'a IdentityChoice,
     /// The erased data that may be stored again.
     pub allow_erased: Option<ErasedScope>,
+    /// Takes progress and notes.
+    pub progress: SharedProgress,
+    /// The time at which the command began.
+    pub now: Timestamp,
+}
+
+impl MergeTarget<'_> {
+    fn context(&self) -> ImportContext<'_> {
+        ImportContext {
+            client: self.writer.client,
+            keys: self.keys,
+            progress: &self.progress,
+            now: self.now,
+        }
+    }
 }
 
 /// What a merge has stored.
@@ -115,7 +131,7 @@ impl MergeHistory<'_> {
         known: &KnownRows,
         matched: &MatchedRows,
         has_corrections: bool,
-        console: &mut CommandConsole<'_>,
+        output: &mut dyn ImportOutput,
     ) -> Result<PublishedRows, CommandFailure> {
         must_fit(known.joined.iter().chain(&matched.aliases))?;
         let has_same_aliases = matched.aliases.len() == known.own.len()
@@ -125,7 +141,7 @@ impl MergeHistory<'_> {
         }
         let imports = match known.are_stored && has_same_aliases {
             true => unchanged_imports(plan, matched, self.target.writer.client)?,
-            false => self.import_all(plan, matched, console)?,
+            false => self.import_all(plan, matched, output)?,
         };
         if self.is_stored() {
             tie_rule::sign(plan, &self.prefix, self.target)?;
@@ -134,12 +150,13 @@ impl MergeHistory<'_> {
         let may_be_named = |it: &String| !published.is_erased(it) && Subject::new(&**it).is_ok();
         let wanted = matched.aliases.iter();
         let wanted = wanted.filter(|it| may_be_named(&it.from) && may_be_named(&it.to));
-        self.update_aliases(known, wanted.collect()).inspect_err(|_| {
-            warn(
+        self.update_aliases(known, wanted.collect())
+            .inspect_err(|_| {
+                self.target.progress.warn(
                 "the files are imported, but their rows are not matched again: the table in the \
                  database may be wrong until the merge is repeated",
             );
-        })?;
+            })?;
         Ok(published)
     }
 
@@ -149,7 +166,7 @@ impl MergeHistory<'_> {
         &mut self,
         plan: &PlanFile,
         matched: &MatchedRows,
-        console: &mut CommandConsole<'_>,
+        output: &mut dyn ImportOutput,
     ) -> Result<Vec<SourceImport>, CommandFailure> {
         let target = self.target;
         let files = plan
@@ -176,7 +193,7 @@ impl MergeHistory<'_> {
                 table: planned.place.options(Some(planned.mapping.clone())),
                 ..ImportCommand::default()
             };
-            let import = tables.import(&command, target.writer.client, target.keys, console)?;
+            let import = tables.import(&command, target.context(), output)?;
             // An import with refused lines prunes nothing, so the next one must try again.
             if import.summary.refused == 0 {
                 self.note_pruned();

@@ -3,6 +3,7 @@
 use super::MergeTarget;
 use crate::plan::file::PlanFile;
 use api_types::answer::{Receipt, RuleList};
+use common::failure::CommandFailure;
 use model::record::{OpaqueKind as _, PredicateRule, RuleTerms, Subject};
 use model::{AgentId, RecordBody, RecordKind, Timestamp};
 use signing::identities::identity_of;
@@ -10,8 +11,6 @@ use signing::key_folder::KeyFolder;
 use signing::options::post_for_effect;
 use signing::{refused, signed_line, sole_author};
 use stemedb_client::typed::understood;
-use terminal::console::warn;
-use terminal::failure::CommandFailure;
 
 /// Signs the rule that lists the plan's sources in their order, unless it is in force.
 pub(super) fn sign(
@@ -49,7 +48,7 @@ pub(super) fn sign(
     {
         // It would take effect if the signer later became a curator.
         writer.retract_because(&[id], "the rule has no effect")?;
-        warn(&format!(
+        target.progress.warn(&format!(
             "ties do not follow the order of the files. {}",
             effect.explanation
         ));
@@ -69,7 +68,7 @@ fn sources(plan: &PlanFile, target: &MergeTarget<'_>) -> Result<Vec<AgentId>, Co
     }
     if sources.len() > RuleTerms::SOURCES_MAX {
         sources.truncate(RuleTerms::SOURCES_MAX);
-        warn(&format!(
+        target.progress.warn(&format!(
             "ties follow the order of the first {} files only",
             sources.len()
         ));

@@ -7,7 +7,7 @@ use matching::ProposedAlias;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use terminal::escaping::csv_cell;
+use tabular::escaping::csv_cell;
 
 /// The reason for a join that a person has made or confirmed.
 pub(super) const JOINED_BY_PERSON: &str = "joined by a person";

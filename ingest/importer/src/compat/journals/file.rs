@@ -5,6 +5,7 @@
 //! is created with the first such record. A torn line counts as never written.
 
 use crate::shares::name_stem;
+use common::failure::CommandFailure;
 use model::record::Subject;
 use model::{AgentId, RecordId, Timestamp};
 use serde_json::Value;
@@ -13,7 +14,6 @@ use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
-use terminal::failure::CommandFailure;
 
 const FOLDER: &str = "imports";
 const EXTENSION: &str = "import";

@@ -9,15 +9,15 @@ use crate::known_claims::ask_each;
 use api_types::access::SubjectScope;
 use api_types::answer::{ImportShare, ListedImport, TableHead};
 use api_types::json::parse_envelope;
+use common::failure::CommandFailure;
+use common::progress::SharedProgress;
+use common::text::harmless;
 use host::stop::StopRequest;
 use model::record::{ImportedRecords, Subject, TableEdition};
 use model::{AgentId, Assertion, RecordBody, RecordId};
 use signing::key_folder::NamedKey;
 use std::sync::Arc;
 use stemedb_client::NodeClient;
-use terminal::console::warn;
-use terminal::failure::CommandFailure;
-use terminal::text::harmless;
 
 /// A share of an import, with the key that undoes it.
 #[derive(Clone, Copy)]
@@ -31,6 +31,7 @@ pub(crate) struct OwnShare<'a> {
 pub(crate) struct MigratedUndo<'a> {
     pub client: &'a NodeClient,
     pub stop: &'a StopRequest,
+    pub progress: &'a SharedProgress,
     /// The subjects that the access key may read.
     pub readable: &'a SubjectScope,
 }
@@ -114,7 +115,7 @@ impl MigratedUndo<'_> {
                 };
                 match self.records(own, |_| Ok(())) {
                     Ok(records) => created += self.run(own, records)?.created,
-                    Err(CommandFailure::Refused(why)) => warn(&format!(
+                    Err(CommandFailure::Refused(why)) => self.progress.warn(&format!(
                         "claims that were kept for this import may still count: {why}"
                     )),
                     Err(failure) => return Err(failure),

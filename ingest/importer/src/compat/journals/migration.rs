@@ -5,10 +5,13 @@
 
 use super::file::JournalHeading;
 use super::{OwnRecord, PastImport, journals, unreadable};
+use crate::ImportContext;
 use crate::access_rights::AccessRights;
 use crate::known_claims::ask_each;
 use crate::undo::{send_signed, undoing_line};
 use api_types::access::SubjectScope;
+use common::failure::CommandFailure;
+use common::text::harmless;
 use host::stop::StopRequest;
 use model::record::{Brief, Import, ImportedRecords, OpaqueKind as _, Subject};
 use model::{AgentId, InputRefusal, RecordId};
@@ -19,9 +22,6 @@ use std::path::Path;
 use std::sync::Arc;
 use std::{fs, io};
 use stemedb_client::NodeClient;
-use terminal::console::warn;
-use terminal::failure::CommandFailure;
-use terminal::text::harmless;
 
 /// The files in which earlier releases remembered the timestamps of claims, and an interrupted
 /// import.
@@ -31,9 +31,9 @@ const LISTS_A_BATCH: usize = 16;
 
 /// Stores the journals in `keys` that belong to this database, and deletes them. Format version 4
 /// must be active. A journal that cannot be moved stays usable, so a failure is only a warning.
-pub(crate) fn migrate(client: &NodeClient, keys: &Path) {
-    if let Err(failure) = migrate_all(client, keys) {
-        warn(&format!(
+pub(crate) fn migrate(context: ImportContext<'_>) {
+    if let Err(failure) = migrate_all(context.client, context.keys) {
+        context.progress.warn(&format!(
             "the history of earlier imports stays in the key folder for now: {failure}"
         ));
     }

@@ -15,9 +15,9 @@ pub(crate) use migrated::{MigratedUndo, OwnShare};
 pub(crate) use migration::migrate;
 pub(crate) use undo::undo_from_journal;
 
+use common::failure::CommandFailure;
+use common::text::harmless;
 use std::io;
-use terminal::failure::CommandFailure;
-use terminal::text::harmless;
 
 /// The failure to read or write a journal.
 pub(crate) fn unreadable(error: &io::Error) -> CommandFailure {

@@ -9,6 +9,8 @@ use crate::known_claims::{ask_each, confirmed_claims};
 use crate::temporary::no_temporary_file;
 use crate::undo::{send_signed, undoing_line};
 use api_types::access::SubjectScope;
+use common::failure::CommandFailure;
+use common::sorter::EntrySorter;
 use host::stop::StopRequest;
 use model::record::Subject;
 use model::{AgentId, RecordId, Timestamp};
@@ -17,8 +19,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 use stemedb_client::NodeClient;
-use terminal::failure::CommandFailure;
-use terminal::sorter::EntrySorter;
 
 /// Signs and sends the retractions that undo one import.
 pub(super) struct RecordRetractor<'a> {

@@ -2,26 +2,26 @@
 
 use super::retractions::RecordRetractor;
 use super::{OwnRecord, PastImport, may_be_relied_on, unreadable};
+use crate::ImportContext;
 use crate::access_rights::AccessRights;
 use crate::undo::UndoOutcome;
 use api_types::access::SubjectScope;
+use common::failure::CommandFailure;
+use common::text::harmless;
 use host::stop::StopRequest;
-use model::Timestamp;
 use signing::key_folder::KeyFolder;
 use std::io;
 use std::path::Path;
 use stemedb_client::NodeClient;
-use terminal::console::warn;
-use terminal::failure::CommandFailure;
-use terminal::text::harmless;
 
 /// Undoes the import `name`; `None` if the key folder has no such journal.
 pub(crate) fn undo_from_journal(
-    client: &NodeClient,
-    keys: &Path,
+    context: ImportContext<'_>,
     name: &str,
-    now: Timestamp,
 ) -> Result<Option<UndoOutcome>, CommandFailure> {
+    let ImportContext {
+        client, keys, now, ..
+    } = context;
     let Some(mut import) = PastImport::find(keys, name).map_err(|error| unreadable(&error))? else {
         return Ok(None);
     };
@@ -43,7 +43,7 @@ pub(crate) fn undo_from_journal(
     for other in kept_for(&import, keys).map_err(|error| unreadable(&error))? {
         earlier.extend(is_known(&other, client)?.then_some(other));
     }
-    must_see_confirmations(&import, &earlier, readable, keys)?;
+    must_see_confirmations(&import, &earlier, readable, context)?;
     let stop = &StopRequest::default();
     let undo = |import: &mut PastImport| {
         let at = import.begin_undo(now).map_err(|error| unreadable(&error))?;
@@ -129,12 +129,12 @@ fn must_see_confirmations(
     undone: &PastImport,
     earlier: &[PastImport],
     readable: &SubjectScope,
-    keys: &Path,
+    context: ImportContext<'_>,
 ) -> Result<(), CommandFailure> {
     if readable.prefixes().is_none() {
         return Ok(());
     }
-    let mut standing = PastImport::all(keys).map_err(|error| unreadable(&error))?;
+    let mut standing = PastImport::all(context.keys).map_err(|error| unreadable(&error))?;
     standing.retain(|it| !it.is_undone && it.name != undone.name && !it.edition_authors.is_empty());
     let mut has_unreadable = false;
     for import in [undone].into_iter().chain(earlier) {
@@ -155,7 +155,7 @@ fn must_see_confirmations(
         }
     }
     if has_unreadable {
-        warn(
+        context.progress.warn(
             "the access key cannot see which claims are confirmed: if a later edition was \
              imported with another key folder, import it again",
         );

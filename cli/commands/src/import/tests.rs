@@ -2,13 +2,16 @@
 //! refuse or fail.
 
 use super::*;
+use crate::samples;
 use axum::Router;
 use axum::http::StatusCode;
 use axum::routing::{get, post};
+use host::lock;
+use model::Timestamp;
+use signing::key_folder::KeyFolder;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 /// The fake node's state: the lines received and the failures still to inject.
 #[derive(Default)]
@@ -86,7 +89,13 @@ impl FakeNode {
             now: Timestamp::from_ms(now).unwrap(),
             database: None,
         };
-        let result = import.run(&self.client, &folder.join("keys"), &mut console);
+        let result = run(
+            &import,
+            &self.client,
+            None,
+            &folder.join("keys"),
+            &mut console,
+        );
         (result, String::from_utf8(out).unwrap())
     }
 

@@ -1,23 +1,16 @@
 //! Shows the columns of a table, and the claims that its first rows would become.
 
-use super::cell_summary;
-use super::report::RefusedLine;
-use intake::{MappedClaim, Mapping, Row, RowMapper, Table};
+use importer::{FirstRows, TablePreview, cell_summary};
+use intake::Table;
 use serde_json::{Value, json};
 use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
 use terminal::text::harmless;
 
-/// Maximum claims shown in a preview.
-const SHOWN: usize = 8;
 /// Maximum example values shown per column, and maximum refusals shown.
 const EXAMPLES: usize = 3;
 /// Maximum characters shown of a value.
 const VALUE_CHARS_MAX: usize = 40;
-/// Maximum rows previewed, counting only those that pass the filters.
-const ROWS_MAX: usize = 100;
-/// Maximum rows scanned to find rows that pass the filters.
-const ROWS_SEARCHED_MAX: usize = 100_000;
 
 /// The preview's claim columns: heading, JSON pointer, and whether to show the column even if it is
 /// empty.
@@ -32,55 +25,20 @@ const FIELDS: [(&str, &str, bool); 8] = [
     ("date", "/published", true),
 ];
 
-/// The claims and refusals from the first rows that pass the filters.
-#[derive(Default)]
-pub(super) struct FirstRows {
-    chosen: usize,
-    claims: Vec<MappedClaim>,
-    refused: Vec<RefusedLine>,
-}
-
-impl FirstRows {
-    /// Maps rows until `ROWS_MAX` of them have passed the filters.
-    pub(super) fn read(rows: impl Iterator<Item = Row>, mapper: &mut RowMapper) -> Self {
-        let mut first = Self::default();
-        for row in rows.take(ROWS_SEARCHED_MAX) {
-            first.chosen += usize::from(mapper.keeps(&row));
-            match mapper.claims(&row) {
-                Ok(claims) => first.claims.extend(claims),
-                Err(refusal) => first.refused.push(RefusedLine::of_row(row.place, refusal)),
-            }
-            first.claims.truncate(SHOWN);
-            if first.chosen == ROWS_MAX {
-                break;
-            }
-        }
-        first
-    }
-
-    /// Explains why rows passed the filters but yielded neither claims nor refusals; otherwise
-    /// `None`.
-    pub(super) fn why_silent(&self, mapping: &Mapping) -> Option<String> {
-        let why = match &mapping.value {
-            Some(column) => format!(
-                "the column {} is empty in the first rows; --predicate and --value name other \
-                 columns",
-                harmless(column)
-            ),
-            None => "the first rows have no value beside subject, source and date; --subject, \
-                     --source and --date name other columns"
-                .to_owned(),
-        };
-        (self.chosen > 0 && self.claims.is_empty() && self.refused.is_empty()).then_some(why)
-    }
-}
-
 /// Shows a table as the mapping reads it.
 pub(super) fn show(
-    table: Table,
-    (mapping, mut mapper): (&Mapping, RowMapper),
+    preview: TablePreview<'_>,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
+    let TablePreview {
+        file,
+        table,
+        mapping,
+        mut mapper,
+    } = preview;
+    if !console.is_json {
+        console.line(console.paint(TextTone::Strong, &harmless(&file.to_string_lossy())))?;
+    }
     let names: Vec<_> = table.columns.iter().map(ToString::to_string).collect();
     let examples: Vec<_> = names.iter().map(|name| examples(&table, name)).collect();
     let types = table.columns.iter().map(|name| mapper.type_name(name));

@@ -2,12 +2,10 @@
 //!
 //! The latter two are flags and not subcommands, so that a file may have any name.
 
-use super::report::ImportSummary;
-use super::{ImportCommand, ImportsCommand};
+use super::ImportsCommand;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
+use importer::ImportCommand;
 use std::path::PathBuf;
-use terminal::failure::CommandFailure;
-use terminal::text::grouped;
 
 /// The arguments of `import`.
 #[derive(Clone, Debug)]
@@ -68,23 +66,5 @@ impl FromArgMatches for ImportAction {
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
         *self = Self::from_arg_matches(matches)?;
         Ok(())
-    }
-}
-
-impl ImportSummary {
-    /// Turns the summary into the command's exit status.
-    ///
-    /// # Errors
-    ///
-    /// [`CommandFailure`] if any line was refused.
-    pub fn verdict(&self) -> Result<(), CommandFailure> {
-        match self.refused - self.refused_again {
-            0 => Ok(()),
-            1 => Err(CommandFailure::Refused("1 line was refused".to_owned())),
-            refused => Err(CommandFailure::Refused(format!(
-                "{} lines were refused",
-                grouped(refused)
-            ))),
-        }
     }
 }

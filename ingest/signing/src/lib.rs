@@ -13,9 +13,9 @@ pub mod options;
 pub mod schemes;
 
 use crate::key_folder::NamedKey;
+use common::failure::CommandFailure;
 use model::record::{Authors, Brief, Retraction, RetractionScope, Subject};
 use model::{AgentId, InputRefusal, RecordBody, RecordId, RefusalCode, Timestamp, acceptance};
-use terminal::failure::CommandFailure;
 
 /// Builds the author list of a record that one agent signs.
 ///

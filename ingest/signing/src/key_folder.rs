@@ -4,6 +4,9 @@
 //! displayed, and is read from its file only for signing or export.
 
 use super::sole_author;
+use common::failure::CommandFailure;
+use common::file::OutputFile;
+use common::text::harmless;
 use ed25519_dalek::SigningKey;
 use host::text_input::{self, composed};
 use model::record::{Brief, Content, Source, SourceClass};
@@ -14,9 +17,6 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use terminal::failure::CommandFailure;
-use terminal::file::OutputFile;
-use terminal::text::harmless;
 
 /// The file in the key folder that `assert` and `vote` sign with unless told otherwise.
 pub const OWN_KEY: &str = "default.key";

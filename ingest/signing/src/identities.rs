@@ -1,11 +1,11 @@
 //! Asks a node which identities have a name or a key, and spells the commands that link keys.
 
 use api_types::answer::{IdentityList, ShownIdentity};
+use common::failure::CommandFailure;
+use common::text::{harmless, shell_word};
 use model::AgentId;
 use std::path::Path;
 use stemedb_client::NodeClient;
-use terminal::failure::CommandFailure;
-use terminal::text::{harmless, shell_word};
 
 /// The route that looks up identities.
 pub const IDENTITIES: &str = "/v1/identities";

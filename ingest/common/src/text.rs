@@ -2,13 +2,13 @@
 //!
 //! Only [`parse_moment`] reads the clock.
 
-pub use super::escaping::harmless;
 use crate::time_flags;
 use intake::ReadDay;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use model::Timestamp;
 use stemedb_client::api_types::time::{TimeEdge, is_relative};
+pub use tabular::escaping::harmless;
 
 /// How many hex digits of an id a person sees.
 const SHORT_ID: usize = 8;

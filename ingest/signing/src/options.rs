@@ -1,20 +1,16 @@
 //! Code shared by the commands that sign: their options, sending a record, and parsing values.
 
 use super::key_folder::{KeyFolder, NamedKey, OWN_KEY};
-use super::{not_ahead, refused, signed_line};
-use api_types::admin::AckScope;
-use api_types::answer::Receipt;
+use super::{not_ahead, refused};
 use api_types::json::submit_path;
+use common::failure::CommandFailure;
+use common::text::{parse_moment, words};
 use host::text_input::composed;
 use model::record::{Object, SourceClass, Subject, Text};
-use model::{InputRefusal, RecordBody, RecordId, RecordKind, Timestamp, canonical};
+use model::{InputRefusal, RecordId, RecordKind, Timestamp, canonical};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use stemedb_client::NodeClient;
-use stemedb_client::typed::understood;
-use terminal::console::{CommandConsole, TextTone, warn};
-use terminal::failure::CommandFailure;
-use terminal::text::{harmless, parse_moment, words};
 
 /// The signing key and the time.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -89,75 +85,6 @@ pub fn subject_of(client: &NodeClient, id: RecordId) -> Result<Option<String>, C
         .is_some_and(|kind| kind == RecordKind::GoldStandard.as_str());
     let subject = record.get("subject").filter(|_| !of_all);
     Ok(subject.and_then(Value::as_str).map(str::to_owned))
-}
-
-/// Signs a record, posts it to the route for its kind, and prints the receipt.
-///
-/// # Errors
-///
-/// Returns [`CommandFailure::Refused`] if the record is invalid or the node rejects it.
-pub fn send(
-    client: &NodeClient,
-    kind: RecordKind,
-    body: RecordBody,
-    key: &NamedKey,
-    console: &mut CommandConsole<'_>,
-) -> Result<(), CommandFailure> {
-    let (id, line) = signed_line(body, key).map_err(|refusal| refused(&refusal))?;
-    let answer = post_for_effect(client, kind, &line, false)?;
-    tell(id, &answer, console)
-}
-
-/// Prints a record's receipt: its status, copies and effect.
-pub fn tell(
-    id: RecordId,
-    answer: &Value,
-    console: &mut CommandConsole<'_>,
-) -> Result<(), CommandFailure> {
-    if console.is_json {
-        // A script may keep only the id, and the exit code is 0.
-        warn_if_idle(answer);
-        return Ok(console.json(answer)?);
-    }
-    let Receipt {
-        status,
-        copies,
-        ack,
-        effect,
-        target_known,
-        ..
-    } = understood(answer.clone())?;
-    let copies = match (copies, ack) {
-        (1, _) => "1 copy".to_owned(),
-        (_, Some(AckScope::Local | AckScope::Nodes)) => format!("{copies} copies in one zone"),
-        (_, Some(AckScope::Zones) | None) => format!("{copies} copies"),
-    };
-    let summary = console.paint(TextTone::Dim, &format!("{status}, durable in {copies}"));
-    console.line(format_args!("{id}  {summary}"))?;
-    if let Some(effect) = effect {
-        let tone = match effect.counts {
-            true => TextTone::Dim,
-            false => TextTone::Warning,
-        };
-        console.line(console.paint(tone, &harmless(&effect.explanation)))?;
-    } else if target_known == Some(false) {
-        let note = console.paint(
-            TextTone::Warning,
-            "the target claim has not reached this node yet; the vote is kept",
-        );
-        console.line(note)?;
-    }
-    Ok(())
-}
-
-/// Warns with the node's explanation if a receipt says that its record has no effect.
-pub fn warn_if_idle(receipt: &Value) {
-    let effect = understood::<Receipt>(receipt.clone()).map(|it| it.effect);
-    if let Ok(Some(effect)) = effect
-        && !effect.counts
-    {
-        warn(&harmless(&effect.explanation));
-    }
 }
 
 /// Posts a record and returns its receipt, with the effect. `is_signed` also requests the nodes'
