@@ -85,12 +85,12 @@ fn files_without_a_shared_key_become_one_table_and_a_second_run_stores_nothing()
         Guessed   atlas: the key is id
                   guide: the key is id
                   club: the key is name + range
-                  atlas_id = id in atlas, whose values no other file has
+                  atlas_id = id in atlas, apart from other columns of that name
                   name = peak in guide
                   range = mountains in guide
                   height = height_m in atlas, altitude in guide, height_m in club
                   zip = post in guide
-                  guide_id = id in guide, whose values no other file has
+                  guide_id = id in guide, apart from other columns of that name
                   zip is text in all files, also where it has only digits
                   edit merged.toml to change these choices
         Imported  atlas: 30 values new

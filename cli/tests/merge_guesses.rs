@@ -230,7 +230,7 @@ fn an_encoding_is_guessed_and_named_unless_it_is_given() {
     std::fs::write(node.folder.path().join("a.csv"), text).unwrap();
     let told = node.warns("merge a.csv --on id");
     assert!(
-        told.contains("seems to be windows-1251; the plan's `encoding`"),
+        told.contains("is read as windows-1251; the plan's `encoding`"),
         "{told}"
     );
     assert_eq!(row(&node, "A"), "A,Лопата");
@@ -286,4 +286,118 @@ fn a_file_without_a_key_gets_its_row_numbers() {
     let stored = records(&node);
     node.run("merge");
     assert_eq!(records(&node), stored);
+}
+
+fn with_orders() -> NodeFolder {
+    let node = with_files();
+    write(
+        &node,
+        "customers.csv",
+        "customer_id,name,street,town",
+        12,
+        |it| format!("C{it},{}", firm(it)),
+    );
+    write(
+        &node,
+        "orders.csv",
+        "order_id,customer_id,clerk_id",
+        24,
+        |it| format!("{it},C{},E{}", it % 4, it % 6),
+    );
+    node
+}
+
+#[test]
+fn rows_of_different_kinds_are_not_joined_however_alike_they_are() {
+    let node = with_orders();
+    write(&node, "clerks.csv", "clerk_id,name,street,town", 12, |it| {
+        format!("E{it},{}", firm(it))
+    });
+    node.run("merge orders.csv customers.csv clerks.csv");
+    assert_eq!(node.json("alias list")["aliases"], json!([]));
+    assert_eq!(
+        row(&node, "orders/5"),
+        format!("5,C1,E5,{},{}", firm(1), firm(5))
+    );
+
+    write(&node, "sales.csv", "sale_id,customer_id,a,b,c", 24, |it| {
+        format!("S{it},C{},{}", it % 4, firm(it))
+    });
+    write(
+        &node,
+        "refunds.csv",
+        "refund_id,customer_id,a,b,c",
+        24,
+        |it| format!("R{it},C{},{}", it % 3, firm(it)),
+    );
+    let done = node.json("merge sales.csv refunds.csv customers.csv --on customer_id --out k.csv");
+    assert_eq!(
+        (&done["table"]["rows"], &done["keyed_rows"]),
+        (&json!(56), &json!(4))
+    );
+}
+
+#[test]
+fn a_look_up_follows_decisions_and_joins_and_copies_nothing() {
+    let node = with_orders();
+    node.run("merge orders.csv customers.csv");
+    node.run("decide merged://orders/0 customer_id C7 --reason rebooked");
+    node.run("alias add merged://customers/C2 merged://customers/C1");
+    let done = node.json("merge");
+    assert_eq!(done["files"][1]["claims"]["created"], 0, "{done}");
+    assert_eq!(row(&node, "orders/0"), format!("0,C7,E0,{}", firm(7)));
+    node.run("decide merged://customers/C1 name Aspen --reason renamed");
+    node.run("merge");
+    assert_eq!(read(&node, "merged.csv").matches("Aspen").count(), 12);
+}
+
+#[test]
+fn a_missing_or_doubly_spelt_key_looks_up_nobody() {
+    let node = with_files();
+    node.write("customers.csv", "k,name\nab,Alder\nNULL,Nobody\n");
+    node.write(
+        "orders.csv",
+        "order_id,k\n1,ab\n2,ab\n3,ab\n4,AB\n5,NULL\n6,NULL\n",
+    );
+    node.run("merge orders.csv customers.csv --on k");
+    let rows = ["orders/1", "orders/4", "orders/5"].map(|it| row(&node, it));
+    assert_eq!(rows, ["1,ab,Alder", "4,AB,", "5,NULL,"]);
+}
+
+#[test]
+fn a_rerun_restores_what_was_retracted_since() {
+    let node = with_files();
+    node.write("a.csv", "id,town\nA,Quito\nB,Lima\n");
+    node.run("merge a.csv --on id");
+    for change in [
+        "retract merged://A town --key a",
+        "assert merged://A town Mars --key a",
+    ] {
+        node.run(change);
+        node.run("merge");
+        assert_eq!(row(&node, "A"), "A,Quito", "{change}");
+    }
+}
+
+#[test]
+fn a_numbered_row_keeps_its_subject_when_rows_before_it_go() {
+    let node = with_files();
+    node.write("a.csv", "x,y\n0.5,1.25\n0.5,2.5\n9.5,2.5\n0.5,7.5\n");
+    node.run("merge a.csv");
+    edit(&node, "a.csv", "0.5,1.25\n", "");
+    assert_eq!(node.json("merge")["files"][0]["claims"]["created"], 0);
+    assert_eq!(row(&node, "a/3"), "9.5,2.5");
+    edit(&node, "a.csv", "7.5", "8.5");
+    node.run("merge");
+    assert_eq!(row(&node, "a/4"), "0.5,8.5");
+}
+
+#[test]
+fn an_older_plan_compares_keys_as_it_did() {
+    let node = with_files();
+    node.write("a.csv", "k,x\nab,1\nAB,2\ncd,3\n");
+    node.write("b.csv", "k,y\nCD,9\n");
+    node.run("merge a.csv b.csv --on k --dry-run");
+    edit(&node, "merged.toml", "keys_by_time_and_case = true\n", "");
+    assert_eq!(node.json("merge")["table"]["rows"], 3);
 }

@@ -1,14 +1,13 @@
 //! Names and guesses the encodings of texts that are not in Unicode.
 
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
-use encoding_rs::{Encoding, UTF_8};
+use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
-/// With fewer distinct words beyond ASCII, the encodings of Latin letters cannot be told apart.
-const TELLING_WORDS_MIN: usize = 30;
+/// A word in another script than Latin has at least this many bytes.
+const FOREIGN_WORD_BYTES_MIN: usize = 4;
 /// A top-level domain for which the detector expects Windows-1252.
 const WESTERN_DOMAIN: &[u8] = b"fr";
 
@@ -17,16 +16,54 @@ const WESTERN_DOMAIN: &[u8] = b"fr";
 #[serde(try_from = "String", into = "String")]
 pub struct LegacyEncoding(pub(crate) &'static Encoding);
 
-impl LegacyEncoding {
-    /// The likeliest encoding of a text that has `sample` in it.
-    pub(crate) fn guess(sample: &[u8]) -> Self {
-        let words = sample.split(|byte| byte.is_ascii() && !byte.is_ascii_alphabetic());
-        let words = BTreeSet::from_iter(words.filter(|word| !word.is_ascii()));
-        let domain = (words.len() < TELLING_WORDS_MIN).then_some(WESTERN_DOMAIN);
+/// The encoding in which a text is read, although nobody has named it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct EncodingGuess {
+    pub(crate) taken: LegacyEncoding,
+    /// The detector's choice, where that has too little evidence to go before Windows-1252.
+    other: Option<LegacyEncoding>,
+}
+
+impl EncodingGuess {
+    /// Guesses the encoding of a text that has `sample` in it.
+    ///
+    /// Tables are no prose, and the detector takes names, codes and signs such as `µg` for words of
+    /// other languages. So it decides only for texts that are plainly not in Latin letters.
+    pub(crate) fn of(sample: &[u8]) -> Self {
         let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
         detector.feed(sample, false);
-        Self(detector.guess(domain, Utf8Detection::Deny))
+        let detected = |domain| LegacyEncoding(detector.guess(domain, Utf8Detection::Deny));
+        let taken = match is_in_another_script(sample) {
+            true => detected(Some(WESTERN_DOMAIN)),
+            false => LegacyEncoding(WINDOWS_1252),
+        };
+        let other = Some(detected(None)).filter(|it| *it != taken);
+        Self { taken, other }
     }
+
+    /// Tells the user of the guess.
+    pub(crate) fn note(self) -> String {
+        let other = self
+            .other
+            .map_or_else(String::new, |it| format!(", but may be {it}"));
+        format!(
+            "it is not UTF-8, and is read as {}{other}; --encoding names another encoding",
+            self.taken
+        )
+    }
+}
+
+/// Whether most bytes beyond ASCII are in words that mostly consist of such bytes.
+fn is_in_another_script(sample: &[u8]) -> bool {
+    let beyond_ascii = |bytes: &[u8]| bytes.iter().filter(|it| !it.is_ascii()).count();
+    // The second byte of a character in Shift-JIS, GBK or Big5 may be any from `@` on.
+    let words = sample.split(|byte| *byte < b'@');
+    let foreign = words.filter(|word| {
+        word.len() >= FOREIGN_WORD_BYTES_MIN
+            && 2 * beyond_ascii(word) >= word.len()
+            && word.iter().any(|it| Some(it) != word.first())
+    });
+    2 * foreign.map(beyond_ascii).sum::<usize>() > beyond_ascii(sample)
 }
 
 impl FromStr for LegacyEncoding {
@@ -76,6 +113,13 @@ fn short_tables_are_guessed_right() {
     for (label, text) in [
         ("cp932", "id,店名\n1,青空商店\n2,若葉工業\n3,白雪食品\n"),
         ("cp1251", "id,товар\n1,Лопата\n2,Грабли\n3,Ведро\n"),
+        (
+            "cp932",
+            "id,name\n1,カメラ\n2,テレビ\n3,パソコン\n4,プリンター\n",
+        ),
+        ("cp1252", "dose\n25 µg\n5µm\n"),
+        ("cp1252", "price\n€€€\n££££\n§§\n"),
+        ("cp1252", "déjà\ncréé\nÞórð\n"),
         ("gbk", "编号,城市\n1,北京市\n2,上海市\n3,广州市\n"),
         ("cp1252", "item,price\ntea,£3\n"),
         ("cp1252", "name\nPeña\nSøren\nCrème brûlée\n"),
@@ -85,6 +129,6 @@ fn short_tables_are_guessed_right() {
     ] {
         let encoding: LegacyEncoding = label.parse().unwrap();
         let (bytes, ..) = encoding.0.encode(text);
-        assert_eq!(LegacyEncoding::guess(&bytes), encoding, "{text}");
+        assert_eq!(EncodingGuess::of(&bytes).taken, encoding, "{text}");
     }
 }

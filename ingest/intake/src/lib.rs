@@ -115,13 +115,7 @@ pub fn read(mut file: impl Read + 'static, layout: &TableLayout) -> Result<Table
         Err(_) if foreign::is_binary(&head) => Err(foreign::binary()),
         Err(error) => Err(error),
     };
-    Ok(table?.with_last_note(move || {
-        let encoding = guessed.take()?;
-        let note = format!(
-            "it is not UTF-8, and seems to be {encoding}; --encoding names another encoding"
-        );
-        Some(Row::of_note(0, note))
-    }))
+    Ok(table?.with_last_note(move || Some(Row::of_note(0, guessed.take()?.note()))))
 }
 
 /// Reads the table in a text that begins with `head`.

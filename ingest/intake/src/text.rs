@@ -1,6 +1,6 @@
 //! Detects the encoding of a text, and decodes it to UTF-8.
 
-use crate::encoding::LegacyEncoding;
+use crate::encoding::{EncodingGuess, LegacyEncoding};
 use encoding_rs::{Decoder, Encoding, UTF_16BE, UTF_16LE, WINDOWS_1252};
 use std::cell::Cell;
 use std::io::{self, Read};
@@ -23,7 +23,7 @@ pub struct TextReader<R> {
     /// The encoding of text that turns out not to be UTF-8, if it is known.
     legacy: Option<LegacyEncoding>,
     /// Gets the encoding when it is guessed.
-    pub(crate) guessed: Rc<Cell<Option<LegacyEncoding>>>,
+    pub(crate) guessed: Rc<Cell<Option<EncodingGuess>>>,
     /// Bytes read but not yet decoded, such as an incomplete character.
     raw: Vec<u8>,
     /// Decoded bytes not yet returned to the caller.
@@ -135,9 +135,9 @@ impl<R: Read> TextReader<R> {
     fn guess(&mut self, raw: &mut Vec<u8>, start: usize) -> io::Result<LegacyEncoding> {
         let lacking = (start + GUESSED_BYTES).saturating_sub(raw.len());
         self.source.by_ref().take(lacking as u64).read_to_end(raw)?;
-        let guess = LegacyEncoding::guess(raw);
+        let guess = EncodingGuess::of(raw);
         self.guessed.set(Some(guess));
-        Ok(guess)
+        Ok(guess.taken)
     }
 
     fn note(&mut self, text: &[u8]) {

@@ -16,7 +16,7 @@ use merging::{
     replace_file, short_digest,
 };
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 use terminal::console::warn;
@@ -238,6 +238,36 @@ impl<'a> CorrectionTarget<'a> {
         Ok(last_basis == Some(&file.digest()?)
             && self.written_pairs(&known.joined) == file.same
             && self.written_pairs(&known.refused) == file.different)
+    }
+
+    /// The decided values of the predicates by which rows look up others, by subject and predicate.
+    pub(super) fn decided_links(
+        &self,
+        plan: &PlanFile,
+        new: &NewCorrections,
+    ) -> Result<BTreeMap<String, BTreeMap<String, String>>, CommandFailure> {
+        let links = plan
+            .plan
+            .files
+            .iter()
+            .flat_map(|it| it.place.link_predicates());
+        let links = BTreeSet::from_iter(links);
+        let mut decided = BTreeMap::<_, BTreeMap<_, _>>::new();
+        if links.is_empty() {
+            return Ok(decided);
+        }
+        let in_force = decisions::under(self.database.writer.client, &self.prefix)?.written;
+        let all = in_force.iter().chain(&new.decisions);
+        for decision in all.filter(|it| links.contains(&*it.predicate)) {
+            let cell = decision
+                .sole_value()
+                .map(|it| (decision.predicate.clone(), it));
+            decided
+                .entry(decision.subject.clone())
+                .or_default()
+                .extend(cell);
+        }
+        Ok(decided)
     }
 
     /// The pairs of subjects that lie under the merge's prefix.

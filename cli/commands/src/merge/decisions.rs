@@ -155,6 +155,15 @@ impl WrittenValue {
 }
 
 impl WrittenDecision {
+    /// The decided text or number, unless there are several.
+    pub(super) fn sole_value(&self) -> Option<String> {
+        match self.values.as_slice() {
+            [WrittenValue::Text(text)] => Some(text.clone()),
+            [WrittenValue::Number(number)] => Some(number.to_string()),
+            _ => None,
+        }
+    }
+
     fn of(listed: ListedDecision) -> Option<Self> {
         let holds = listed.holds;
         let is_whole = holds.values_left_out.is_none() && holds.units.is_empty();

@@ -127,7 +127,11 @@ impl MergeCommand {
         consent.must_be_given()?;
         let has_same_pairs =
             correcting.has_same_pairs(&corrections, history.last_basis(), &known)?;
-        history.recall_rows(&mut known, has_same_pairs)?;
+        let may_be_unchanged = has_same_pairs && history.has_same_inputs();
+        let resolve = || output::resolve_table(client, &plan, &progress);
+        let before = may_be_unchanged.then(resolve).transpose()?;
+        history.recall_rows(&mut known, before.as_ref().map(|it| &it.hash))?;
+        known.decided = correcting.decided_links(&plan, &new)?;
 
         progress.begin_step("matching");
         let mut matched = plan.match_rows(&mut known);
@@ -138,16 +142,21 @@ impl MergeCommand {
         let is_from_elsewhere = new.is_from_elsewhere;
         let applied = correcting.apply(new, &published)?;
         history.end_changes()?;
-        let table = output::write_table(client, &plan, &matched, console)?;
+        let resolved = match before.filter(|_| published.is_unchanged) {
+            Some(unchanged) => unchanged,
+            None => output::resolve_table(client, &plan, &progress)?,
+        };
+        let table_hash = resolved.hash;
+        let table = output::write_table(resolved, &plan, &matched)?;
         matched.forget_absent_rows(&table.subjects);
-        let rows = output::write_crosswalk(&plan, &matched, &table)?;
+        let rows = output::write_crosswalk(&plan, &matched, &published, &table)?;
         let kept = correcting.in_force(&known, &matched, &published, &table)?;
         if is_from_elsewhere {
             kept.warn_of_additions(&corrections, &plan.corrections());
         }
         matched.outcome.basis = kept.save(&corrections, &plan.corrections())?;
         let refused = published.refused();
-        history.finish(&plan, &matched, &published)?;
+        history.finish(&plan, &matched, &published, &table_hash)?;
         MergeSummary {
             plan: &plan,
             database: target.url(),

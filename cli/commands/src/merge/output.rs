@@ -3,15 +3,16 @@
 use super::look_ups::{self, subject_of};
 use crate::show::table::spool::{RowSpool, TypedRows};
 use crate::show::table::warnings;
-use merging::{FileRowCounts, MatchedRows, PlanFile};
+use merging::{FileRowCounts, MatchedRows, PlanFile, PublishedRows};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use stemedb_client::NodeClient;
 use tabular::{CellDetails, RowCell};
-use terminal::console::{CommandConsole, SPINNER_TICK, tell, warn};
+use terminal::console::{tell, warn};
 use terminal::escaping::csv_cell;
 use terminal::failure::CommandFailure;
 use terminal::file::OutputFile;
+use terminal::progress::SharedProgress;
 use terminal::row_writer::{RowFormat, RowWriter};
 use terminal::text::{counted, harmless};
 
@@ -35,21 +36,40 @@ pub(super) struct WrittenTable {
     pub(super) subjects: BTreeSet<String>,
 }
 
-pub(super) fn write_table(
+/// The rows that the database has under the merge's prefix.
+pub(super) struct ResolvedTable {
+    spool: RowSpool,
+    /// A hash of the rows, whichever pages they came on.
+    pub(super) hash: blake3::Hash,
+}
+
+pub(super) fn resolve_table(
     client: &NodeClient,
     plan: &PlanFile,
-    matched: &MatchedRows,
-    console: &CommandConsole<'_>,
-) -> Result<WrittenTable, CommandFailure> {
-    let (settings, path) = (&plan.plan.settings, &plan.out);
-    let spinner = console.spinner("resolving");
-    spinner.enable_steady_tick(SPINNER_TICK);
+    progress: &SharedProgress,
+) -> Result<ResolvedTable, CommandFailure> {
+    progress.begin_step("resolving");
     let terms = [
-        ("prefix", settings.prefix.clone()),
+        ("prefix", plan.plan.settings.prefix.clone()),
         ("marks", "true".to_owned()),
     ];
-    let spool = RowSpool::of(client.table_replies(&terms, None))?;
-    spinner.finish_and_clear();
+    let mut hasher = blake3::Hasher::new();
+    let spool = RowSpool::of(client.table_replies(&terms, None), |row| {
+        hasher.update(&serde_json::to_vec(row).unwrap_or_default());
+    })?;
+    progress.finish();
+    Ok(ResolvedTable {
+        spool,
+        hash: hasher.finalize(),
+    })
+}
+
+pub(super) fn write_table(
+    ResolvedTable { spool, .. }: ResolvedTable,
+    plan: &PlanFile,
+    matched: &MatchedRows,
+) -> Result<WrittenTable, CommandFailure> {
+    let (settings, path) = (&plan.plan.settings, &plan.out);
     warnings(&spool.meta)
         .into_iter()
         .chain(spool.overtaken_decisions())
@@ -130,11 +150,17 @@ fn is_escaped(cell: &RowCell) -> bool {
 pub(super) fn write_crosswalk(
     plan: &PlanFile,
     matched: &MatchedRows,
+    published: &PublishedRows,
     table: &WrittenTable,
 ) -> Result<Vec<FileRowCounts>, CommandFailure> {
     let path = plan.crosswalk();
     let written = OutputFile::create(&path, 0o644).and_then(|mut file| {
-        let counts = matched.write_crosswalk(&plan.table_paths(), &table.subjects, &mut file)?;
+        let counts = matched.write_crosswalk(
+            &plan.table_paths(),
+            &table.subjects,
+            |it| published.is_erased(it),
+            &mut file,
+        )?;
         file.finish().map(|()| counts)
     });
     written.map_err(|error| CommandFailure::of(format!("cannot write {}", path.display()), &error))

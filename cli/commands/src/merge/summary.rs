@@ -69,6 +69,7 @@ impl MergeSummary<'_> {
             [self.matches()]
                 .into_iter()
                 .chain(self.unpaired())
+                .chain(self.copied())
                 .chain(self.by_file(keyless)),
             console,
         )?;
@@ -141,6 +142,16 @@ impl MergeSummary<'_> {
         head.into_iter().chain(lines).collect()
     }
 
+    fn copied(&self) -> Option<String> {
+        let rows = self.matched.copied_rows();
+        (rows > 0).then(|| {
+            format!(
+                "{} copied into several rows, where a decision changes only one copy",
+                counted(rows, "row")
+            )
+        })
+    }
+
     fn unpaired(&self) -> Option<String> {
         (self.matched.unpaired_keys > 0).then(|| {
             format!(
@@ -176,6 +187,7 @@ impl MergeSummary<'_> {
             "guesses": self.plan.guesses,
             "separate_columns": self.plan.separate_columns,
             "files": Vec::from_iter(files),
+            "copied_rows": self.matched.copied_rows(),
             "parted_pairs": self.matched.parted,
             "widened_cells": self.matched.widened,
             "joined_rows": outcome.joined,

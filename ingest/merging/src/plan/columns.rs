@@ -354,7 +354,7 @@ impl ColumnGroup {
                 "{predicate} = {renamed}, where another column has that predicate"
             )),
             [only] => (only.has_header && self.plain_name() != predicate)
-                .then(|| format!("{predicate} = {renamed}, whose values no other file has")),
+                .then(|| format!("{predicate} = {renamed}, apart from other columns of that name")),
             _ => Some(format!("{predicate} = {renamed}")),
         }
     }

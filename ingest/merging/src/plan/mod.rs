@@ -46,6 +46,10 @@ pub struct MergeSettings {
     /// Whether a shared key matches in any spelling of its value. Older plans compare its text.
     #[serde(default)]
     pub(crate) keys_by_value: bool,
+    /// Whether a time is one key in any zone, and case matters if a file shows that. Older plans
+    /// compare times as texts, and ignore case.
+    #[serde(default)]
+    pub(crate) keys_by_time_and_case: bool,
     /// Whether one row may be matched with many rows of another file. Older plans match one to one.
     #[serde(default)]
     pub(crate) look_ups: bool,
@@ -170,6 +174,7 @@ impl MergePlan {
             accept_above,
             within_sources,
             keys_by_value,
+            keys_by_time_and_case,
             look_ups,
             look_ups_by_reference,
             scales_as_written,
@@ -180,6 +185,7 @@ impl MergePlan {
         let switches = [
             within_sources,
             keys_by_value,
+            keys_by_time_and_case,
             look_ups,
             look_ups_by_reference,
             scales_as_written,
@@ -218,6 +224,8 @@ pub(crate) fn head(out: &str, prefix: &str, accept_above: f64, columns: &[String
          within_sources = false\n\
          # Whether a shared key matches in any spelling, like 007 and 7.\n\
          keys_by_value = true\n\
+         # Whether a time matches in any zone, and case matters if a file shows that it does.\n\
+         keys_by_time_and_case = true\n\
          # Whether a row may match many rows of another file, as a customer does its orders.\n\
          look_ups = true\n\
          # Whether such a row is stored once, and not in each row that looks it up.\n\

@@ -4,12 +4,13 @@
 //! that it made and its last result are records of its curator. Before format version 4, the
 //! [journal](super::journal) stands in for the database.
 
+use super::fingerprint::{of_same_inputs, with_table};
 use super::journal::MergeJournal;
 use super::{MergeTarget, PublishedRows};
 use crate::aliases::{AliasKind, AliasWriter, KnownAlias, NamePair, NameRelation, known};
 use crate::consent::PlanConsent;
+use crate::plan::PlannedFile;
 use crate::plan::file::PlanFile;
-use crate::plan::{PlannedFile, short_digest};
 use crate::rows::MatchedRows;
 use api_types::answer::{IdentityList, ListedCell, MergeState, MergedSource, TableHead};
 use common::failure::CommandFailure;
@@ -169,36 +170,19 @@ impl<'a> MergeHistory<'a> {
     }
 
     /// Whether the last run finished with this plan and these files, and its claims still stand.
-    pub(super) fn has_same_inputs(&self) -> bool {
-        self.is_of_these_inputs(self.last_fingerprint())
+    pub fn has_same_inputs(&self) -> bool {
+        of_same_inputs(self.last_fingerprint(), self.fingerprint)
     }
 
-    /// Whether the last run has also stored every line of these files, read as this release does.
-    pub(super) fn has_all_rows(&self) -> bool {
-        let last = self.last_fingerprint().and_then(ContentDigest::from_hex);
-        last.is_some() && last == self.complete_fingerprint()
+    /// Whether the last run has also stored every line of these files, and left this `table`.
+    pub(super) fn has_left(&self, table: &blake3::Hash) -> bool {
+        let expected = self.fingerprint.map(|it| with_table(it, table));
+        expected.is_some() && expected == self.last_fingerprint()
     }
 
-    fn last_fingerprint(&self) -> Option<&str> {
-        self.stored
-            .as_ref()?
-            .state
-            .last_run
-            .as_ref()?
-            .fingerprint
-            .as_deref()
-    }
-
-    /// The fingerprint that a run leaves if none of its lines was refused.
-    fn complete_fingerprint(&self) -> Option<ContentDigest> {
-        let text = format!("{} {}", self.fingerprint?, env!("CARGO_PKG_VERSION"));
-        Some(short_digest(&blake3::hash(text.as_bytes())))
-    }
-
-    fn is_of_these_inputs(&self, fingerprint: Option<&str>) -> bool {
-        let fingerprint = fingerprint.and_then(ContentDigest::from_hex);
-        fingerprint.is_some()
-            && [self.fingerprint, self.complete_fingerprint()].contains(&fingerprint)
+    fn last_fingerprint(&self) -> Option<ContentDigest> {
+        let last = self.stored.as_ref()?.state.last_run.as_ref()?;
+        ContentDigest::from_hex(last.fingerprint.as_ref()?)
     }
 
     /// Tells readers that the rows are changing, unless an interrupted run has told them.
@@ -271,12 +255,14 @@ impl<'a> MergeHistory<'a> {
         }
     }
 
-    /// Stores the result of the run, unless it is that of the last run.
+    /// Stores the result of the run, unless it is that of the last run. `table` is a hash of the
+    /// resolved rows.
     pub fn finish(
         mut self,
         plan: &PlanFile,
         rows: &MatchedRows,
         published: &PublishedRows,
+        table: &blake3::Hash,
     ) -> Result<(), CommandFailure> {
         let matched = &rows.outcome;
         if self.stored.is_none() {
@@ -293,7 +279,7 @@ impl<'a> MergeHistory<'a> {
         }
         let state = read_page(self.writer.client, &self.prefix, None)?;
         let fingerprint = match published.is_complete() {
-            true => self.complete_fingerprint(),
+            true => self.fingerprint.map(|it| with_table(it, table)),
             false => self.fingerprint,
         };
         let is_known = state.last_run.is_some_and(|last| {
@@ -362,7 +348,10 @@ impl<'a> MergeHistory<'a> {
     /// The time of this run's claims, given the fingerprint and the time of the last run. With new
     /// inputs, every file gets a later time, even if this machine's clock is behind.
     fn time_after(&self, fingerprint: Option<&str>, last_ms: u64) -> Timestamp {
-        let ms = match self.is_of_these_inputs(fingerprint) {
+        let ms = match of_same_inputs(
+            fingerprint.and_then(ContentDigest::from_hex),
+            self.fingerprint,
+        ) {
             true => last_ms,
             false => (last_ms.saturating_add(self.planned.len() as u64)).max(self.claim_time.ms()),
         };

@@ -1,5 +1,6 @@
 //! Brings the database in line with the matched rows, and writes only what differs.
 
+mod fingerprint;
 mod history;
 mod journal;
 mod tie_rule;
@@ -67,6 +68,8 @@ impl MergeTarget<'_> {
 pub struct PublishedRows {
     /// The import of each file, in the order of the plan.
     pub imports: Vec<SourceImport>,
+    /// Whether nothing was imported, since the database had it all.
+    pub is_unchanged: bool,
 }
 
 impl PublishedRows {
@@ -107,15 +110,15 @@ impl MergeHistory<'_> {
         Ok(known)
     }
 
-    /// Reads the rows that the last run stored, unless it had the same files and plan, and
-    /// `has_same_pairs`: people have joined and parted the same rows.
+    /// Reads the rows that the last run stored, unless it had the same inputs, and left the `table`
+    /// that the database now has. Give no table if people have joined or parted rows since.
     pub fn recall_rows(
         &self,
         known: &mut KnownRows,
-        has_same_pairs: bool,
+        table: Option<&blake3::Hash>,
     ) -> Result<(), CommandFailure> {
         known.are_stored =
-            has_same_pairs && self.has_all_rows() && self.target.allow_erased.is_none();
+            table.is_some_and(|it| self.has_left(it)) && self.target.allow_erased.is_none();
         if !known.are_stored {
             known.earlier = earlier_rows(self.target.writer.client, &self.prefix)?;
         }
@@ -139,14 +142,18 @@ impl MergeHistory<'_> {
         if has_corrections || !has_same_aliases || !self.has_same_inputs() {
             self.begin_changes()?;
         }
-        let imports = match known.are_stored && has_same_aliases {
+        let is_unchanged = known.are_stored && has_same_aliases;
+        let imports = match is_unchanged {
             true => unchanged_imports(plan, matched, self.target.writer.client)?,
             false => self.import_all(plan, matched, output)?,
         };
         if self.is_stored() {
             tie_rule::sign(plan, &self.prefix, self.target)?;
         }
-        let published = PublishedRows { imports };
+        let published = PublishedRows {
+            imports,
+            is_unchanged,
+        };
         let may_be_named = |it: &String| !published.is_erased(it) && Subject::new(&**it).is_ok();
         let wanted = matched.aliases.iter();
         let wanted = wanted.filter(|it| may_be_named(&it.from) && may_be_named(&it.to));

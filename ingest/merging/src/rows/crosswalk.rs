@@ -67,6 +67,7 @@ impl MatchedRows {
         &self,
         paths: &[Vec<String>],
         table: &BTreeSet<String>,
+        is_erased: impl Fn(&str) -> bool,
         out: impl io::Write,
     ) -> io::Result<Vec<FileRowCounts>> {
         let reasons = RowReasons::of(self, table);
@@ -105,7 +106,7 @@ impl MatchedRows {
                 let is_stored = thing
                     .stored_under()
                     .iter()
-                    .any(|it| reasons.id(it).is_some());
+                    .any(|it| reasons.id(it).is_some() && !is_erased(it));
                 let shown = |it| Some((it, reasons.id(it).filter(|_| is_stored)?));
                 let mut hosts =
                     Vec::from_iter(self.shown_in(thing).filter_map(|it| shown(it.as_str())));

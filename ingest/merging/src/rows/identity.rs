@@ -115,7 +115,13 @@ impl<'a> SubjectChooser<'a> {
             let own = cells.iter().filter(|it| !is_row_number(it, key));
             equal_cells(cells, before, key) == own.count()
         });
-        let is_renumbered = self.recognise_moved(&mut open, &mut settled, &file.prefix, key);
+        let unmoved = settled.len();
+        if file.has_row_numbers {
+            settled.extend(self.pair_equal(&mut open, &file.prefix));
+        }
+        let has_shifted = settled.len() > unmoved;
+        let is_renumbered =
+            self.recognise_moved(&mut open, &mut settled, &file.prefix, key) || has_shifted;
         if !is_renumbered {
             let is_similar = |before: &_, cells: &_| has_most_texts(before, cells, key);
             settled.extend(self.settle(&mut open, is_similar));
@@ -144,6 +150,40 @@ impl<'a> SubjectChooser<'a> {
             before.is_some_and(|it| is_same(it, &thing.cells)) && self.give(thing, &wish)
         });
         settled.map(|it| &*it).collect()
+    }
+
+    /// Pairs things with the free earlier rows that had the same cells, under whichever number.
+    /// Removes these things from `open`, and returns them.
+    fn pair_equal<'t>(
+        &mut self,
+        open: &mut Vec<&'t mut SourceThing>,
+        prefix: &str,
+    ) -> Vec<&'t SourceThing> {
+        let earlier = self.earlier;
+        let mut subjects = BTreeMap::<_, Vec<_>>::new();
+        for (subject, cells) in earlier
+            .starting_with(prefix)
+            .filter(|(it, _)| !self.taken.contains(*it))
+        {
+            subjects
+                .entry(BTreeSet::from_iter(cells))
+                .or_default()
+                .push(subject.as_str());
+        }
+        // Equal rows keep their order. The first is popped first.
+        subjects
+            .values_mut()
+            .for_each(|all| all.sort_by_key(|it| Reverse((it.len(), *it))));
+        let pairs = open.iter().enumerate().filter_map(|(index, thing)| {
+            Some((
+                index,
+                subjects
+                    .get_mut(&BTreeSet::from_iter(&thing.cells))?
+                    .pop()?,
+            ))
+        });
+        let pairs = Vec::from_iter(pairs);
+        self.give_all(open, pairs.into_iter())
     }
 
     /// Recognises things by their rare cells, and moves them from `open` to `settled`. Returns

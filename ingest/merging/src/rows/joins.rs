@@ -68,8 +68,13 @@ impl<'a> RowGroups<'a> {
     }
 
     /// Decides under which rows the looked-up rows are stored. Returns the hosts of each subject
-    /// that has any, and leaves only the pairs that took effect.
-    pub(super) fn hosts(&self, pairs: &mut Vec<ProposedAlias>) -> BTreeMap<String, Vec<String>> {
+    /// that has any, and leaves only the pairs that took effect. With `as_whole`, a joined row is
+    /// looked up with all its members, even if several are of one file.
+    pub(super) fn hosts(
+        &self,
+        pairs: &mut Vec<ProposedAlias>,
+        as_whole: bool,
+    ) -> BTreeMap<String, Vec<String>> {
         if pairs.is_empty() {
             return BTreeMap::new();
         }
@@ -88,12 +93,13 @@ impl<'a> RowGroups<'a> {
         let mut hosts = BTreeMap::<String, Vec<String>>::new();
         pairs.retain(|ProposedAlias { from, to, .. }| {
             let mut has_effect = false;
+            let before = files.get(self.root(to)).filter(|_| as_whole).cloned();
             let looked_up = members.get(self.root(from)).into_iter().flatten();
             for (subject, own) in looked_up.filter(|_| !(self.is_keyed(from) && self.is_keyed(to)))
             {
                 // A row takes one row from each file.
                 let present = files.entry(self.root(to).to_owned()).or_default();
-                if present.is_disjoint(own) {
+                if before.as_ref().unwrap_or(present).is_disjoint(own) {
                     present.extend(*own);
                     hosts
                         .entry((*subject).to_owned())

@@ -55,6 +55,8 @@ pub struct KnownRows {
     pub refused: BTreeSet<NamePair>,
     /// The subjects and ids that the last run kept.
     pub kept: KeptSubjects,
+    /// The values that curators have decided, by subject and predicate. Look-ups follow them.
+    pub decided: BTreeMap<String, BTreeMap<String, String>>,
     /// The aliases that the merge has made, with the ids of their records.
     pub(crate) own: BTreeMap<NamePair, Vec<String>>,
     pub(crate) earlier: EarlierRows,
@@ -123,7 +125,7 @@ pub(crate) fn name_rows(
         file.shares_subjects |= count > 1;
     }
     let spellings = match settings.keys_by_value {
-        true => shared_key::unify_spellings(files, &settings.prefix, known),
+        true => shared_key::unify_spellings(files, settings, known),
         false => BTreeMap::new(),
     };
     copies::set_aside(files);
@@ -163,7 +165,7 @@ impl MatchedRows {
         known.earlier.0.values_mut().for_each(|it| *it = Vec::new());
         let terms = known.terms(settings);
         let mut table = RowTable::default();
-        let planned = PlannedLookUps::of(&files, known);
+        let planned = PlannedLookUps::of(&files, settings, known);
         let mixed = MixedCells::of(&files);
         let sizes = files
             .iter()
@@ -190,12 +192,13 @@ impl MatchedRows {
         doubtful.extend(open);
         doubtful.sort_by(|one, other| other.score.total_cmp(&one.score));
         doubtful.retain(|it| !(groups.is_keyed(&it.from) && groups.is_keyed(&it.to)));
-        let mut hosts = groups.hosts(&mut look_ups);
+        let mut hosts = groups.hosts(&mut look_ups, settings.look_ups_by_reference);
         let references = match settings.look_ups_by_reference {
             true => groups.take_references(&mut hosts),
             false => BTreeMap::new(),
         };
-        let keyed = groups.shared_subjects();
+        let looked_up_keys = references.keys().filter(|it| groups.is_keyed(it));
+        let keyed = groups.shared_subjects() + looked_up_keys.count() as u64;
         let is_stored = |it: &str| {
             hosts
                 .get(it)
@@ -287,6 +290,12 @@ impl MatchedRows {
         self.parted.retain(are_present);
     }
 
+    /// The number of rows that are stored again in each of several rows that look them up.
+    pub fn copied_rows(&self) -> u64 {
+        let things = self.files.iter().flat_map(|it| &it.things);
+        things.filter(|it| it.hosts.len() > 1).count() as u64
+    }
+
     /// Whether any row is stored once, and shown in the rows that look it up.
     pub fn has_references(&self) -> bool {
         !self.references.is_empty()
@@ -315,7 +324,10 @@ impl MatchedRows {
     fn parted_pairs(&self, known: &KnownRows) -> Vec<[String; 2]> {
         let ended = known.own.keys().filter(|it| {
             let is_refused = known.refused.contains(it) || known.refused.contains(&it.reversed());
-            !is_refused && !self.groups.joins([&it.from, &it.to])
+            let is_looked_up = [&it.from, &it.to]
+                .iter()
+                .any(|it| self.references.contains_key(*it));
+            !is_refused && !is_looked_up && !self.groups.joins([&it.from, &it.to])
         });
         let mut ended = Vec::from_iter(ended.map(|it| [it.to.clone(), it.from.clone()]));
         let things = self

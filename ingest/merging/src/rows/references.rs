@@ -7,6 +7,7 @@ use super::KnownRows;
 use super::shared_key::KeyCase;
 use super::source::{SourceRows, SourceThing};
 use crate::aliases::{AliasKind, names};
+use crate::plan::MergeSettings;
 use matching::{ProposedAlias, StatedValue};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,94 +17,124 @@ pub(super) struct PlannedLookUps {
     pub(super) pairs: Vec<ProposedAlias>,
     /// The ids that name several rows of a file, and so none of them.
     pub(super) ambiguous: BTreeSet<String>,
-    /// For each two files of which one refers to the other: the subjects of the latter, and the
-    /// prefix of the former.
-    decided: Vec<(BTreeSet<String>, String)>,
+    /// The part that each row has in the look-ups, by its subject, if it has any.
+    roles: BTreeMap<String, FileRole>,
+    /// Whether the user has named the key, so that rows are joined by nothing else.
+    is_by_key: bool,
+}
+
+/// What a file has to do with the look-ups.
+#[derive(Clone, Default)]
+struct FileRole {
+    /// The number of the first file that is looked up by the same predicates, if this one is.
+    kind: Option<usize>,
+    /// Whether its rows refer to those of another file.
+    refers: bool,
 }
 
 /// The rows of a file that is looked up, by their ids. An id that several rows have names none.
 struct RowsById<'f> {
+    is_keyed: bool,
     case: KeyCase,
-    as_written: BTreeMap<String, Option<&'f str>>,
+    as_written: BTreeMap<Vec<String>, Option<&'f str>>,
     by_value: BTreeMap<String, Option<&'f str>>,
 }
 
 impl PlannedLookUps {
-    pub(super) fn of(files: &[SourceRows], known: &KnownRows) -> Self {
+    pub(super) fn of(files: &[SourceRows], settings: &MergeSettings, known: &KnownRows) -> Self {
         let refused = BTreeSet::from_iter(names(&known.refused, AliasKind::Subject));
         let mut this = Self::default();
+        let mut roles = vec![FileRole::default(); files.len()];
         for target in files.iter().filter(|it| !it.looked_up_by.is_empty()) {
             let predicates = &target.looked_up_by;
-            let rows = RowsById::of(target);
-            let others = files.iter().filter(|it| it.source != target.source);
-            for file in others.filter(|it| refers(it, predicates)) {
-                let subjects = target.things.iter().flat_map(|it| it.stored_under());
-                this.decided
-                    .push((subjects.cloned().collect(), file.prefix.clone()));
-                for (id, to) in ids(file.things.iter(), predicates) {
-                    let Some(found) = rows.get(&id) else {
-                        continue;
-                    };
-                    let Some(from) = found else {
-                        this.ambiguous.insert(id.join("/"));
-                        continue;
-                    };
-                    let is_refused = refused.contains(&[from, to]) || refused.contains(&[to, from]);
-                    this.pairs.extend((!is_refused).then(|| ProposedAlias {
-                        from: from.to_owned(),
-                        to: to.to_owned(),
-                        score: 1.0,
-                        reason: format!("same: {}", predicates.join(", ")),
-                    }));
+            let rows = RowsById::of(target, settings);
+            let kind = files.iter().position(|it| it.looked_up_by == *predicates);
+            this.is_by_key |= target.is_keyed;
+            for (file, role) in files.iter().zip(&mut roles) {
+                if file.looked_up_by == *predicates {
+                    role.kind = kind;
+                } else if refers(file, predicates) {
+                    role.refers = true;
+                    let ids = Vec::from_iter(ids(file.things.iter(), predicates, known));
+                    this.look_up(&ids, &rows, predicates);
                 }
             }
+        }
+        this.pairs.retain(|ProposedAlias { from, to, .. }| {
+            !refused.contains(&[from.as_str(), to]) && !refused.contains(&[to.as_str(), from])
+        });
+        let taking_part = files
+            .iter()
+            .zip(roles)
+            .filter(|(_, it)| it.refers || it.kind.is_some());
+        for (file, role) in taking_part {
+            let subjects = file.things.iter().flat_map(|it| it.stored_under());
+            this.roles
+                .extend(subjects.map(|it| (it.clone(), role.clone())));
         }
         this
     }
 
-    /// Whether the plan decides between the files of a pair, so that matching does not.
+    /// Pairs the rows of one file, given by their `ids`, with the rows that they refer to.
+    fn look_up(&mut self, ids: &[(Vec<String>, &str)], rows: &RowsById<'_>, predicates: &[String]) {
+        let mut spellings = BTreeMap::<_, BTreeSet<_>>::new();
+        for (id, _) in ids.iter().filter(|_| rows.is_keyed) {
+            spellings.entry(rows.value_of(id)).or_default().insert(id);
+        }
+        for (id, to) in ids {
+            let value = rows.value_of(id);
+            // Spellings of a shared key that one file uses side by side are different keys.
+            let is_one_key = spellings.get(&value).is_none_or(|it| it.len() == 1);
+            let by_value = || rows.by_value.get(&value).filter(|_| is_one_key);
+            match rows.as_written.get(id).or_else(by_value) {
+                Some(Some(from)) => self.pairs.push(ProposedAlias {
+                    from: (*from).to_owned(),
+                    to: (*to).to_owned(),
+                    score: 1.0,
+                    reason: format!("same: {}", predicates.join(", ")),
+                }),
+                Some(None) => self.ambiguous.extend([id.join("/")]),
+                None => {}
+            }
+        }
+    }
+
+    /// Whether the plan shows that the rows of a pair are different kinds of things, or joins their
+    /// files by a key.
     pub(super) fn overrules(&self, pair: &ProposedAlias) -> bool {
-        self.decided.iter().any(|(targets, prefix)| {
-            let is_between =
-                |one: &str, other: &str| targets.contains(one) && other.starts_with(prefix);
-            is_between(&pair.from, &pair.to) || is_between(&pair.to, &pair.from)
-        })
+        let roles = self.roles.get(&pair.from).zip(self.roles.get(&pair.to));
+        roles.is_some_and(|(one, other)| self.is_by_key || one.kind != other.kind)
     }
 }
 
 impl<'f> RowsById<'f> {
-    fn of(file: &'f SourceRows) -> Self {
+    fn of(file: &'f SourceRows, settings: &MergeSettings) -> Self {
         let copies = BTreeSet::from_iter(file.copies.values().flatten());
-        let originals = file
-            .things
-            .iter()
-            .enumerate()
-            .filter(|(at, _)| !copies.contains(at));
-        let ids = Vec::from_iter(ids(originals.map(|(_, it)| it), &file.looked_up_by));
+        let things = file.things.iter().enumerate();
+        let things = things.filter(|(at, it)| !copies.contains(at) && !file.lacks_key(it));
+        let ids = Vec::from_iter(ids(
+            things.map(|(_, it)| it),
+            &file.looked_up_by,
+            &KnownRows::default(),
+        ));
         let written = Vec::from_iter(ids.iter().map(|(id, _)| id.join("/")));
-        let case = KeyCase::of(written.iter().map(String::as_str));
         let mut this = Self {
-            case,
+            is_keyed: file.is_keyed,
+            case: KeyCase::of(written.iter().map(String::as_str), settings),
             as_written: BTreeMap::new(),
             by_value: BTreeMap::new(),
         };
         for (id, subject) in ids {
-            let value = this.value_of(&id);
-            for entry in [
-                this.as_written.entry(id.join("\0")),
-                this.by_value.entry(value),
-            ] {
-                entry.and_modify(|it| *it = None).or_insert(Some(subject));
-            }
+            let by_value = this.by_value.entry(this.value_of(&id));
+            by_value
+                .and_modify(|it| *it = None)
+                .or_insert(Some(subject));
+            this.as_written
+                .entry(id)
+                .and_modify(|it| *it = None)
+                .or_insert(Some(subject));
         }
         this
-    }
-
-    fn get(&self, id: &[String]) -> Option<Option<&'f str>> {
-        let written = self.as_written.get(&id.join("\0"));
-        written
-            .or_else(|| self.by_value.get(&self.value_of(id)))
-            .copied()
     }
 
     fn value_of(&self, id: &[String]) -> String {
@@ -115,17 +146,25 @@ impl<'f> RowsById<'f> {
 fn refers(file: &SourceRows, predicates: &[String]) -> bool {
     let is_key = file.key_predicates == BTreeSet::from_iter(predicates.iter().cloned());
     let are_own = is_key && file.key_counts().values().all(|it| *it == 1);
-    !(file.shares_subjects || are_own || file.looked_up_by == predicates)
-        && ids(file.things.iter(), predicates).next().is_some()
+    let has_id = ids(file.things.iter(), predicates, &KnownRows::default())
+        .next()
+        .is_some();
+    has_id && !file.shares_subjects && !are_own
 }
 
-/// The values of `predicates` in each thing that has them all, with the thing's subject.
+/// The values of `predicates` in each thing that has them all, with the thing's subject. A
+/// curator's decision goes before the file.
 fn ids<'f>(
     things: impl Iterator<Item = &'f SourceThing>,
     predicates: &[String],
+    known: &KnownRows,
 ) -> impl Iterator<Item = (Vec<String>, &'f str)> {
     things.filter_map(move |SourceThing { cells, subject, .. }| {
+        let decided = known.decided.get(subject);
         let value = |predicate: &String| {
+            if let Some(decided) = decided.and_then(|it| it.get(predicate)) {
+                return Some(decided.clone());
+            }
             let cell = cells.iter().find(|it| *it.predicate == **predicate)?;
             Some(match cell.value.stated() {
                 StatedValue::Text(text) => text.to_owned(),

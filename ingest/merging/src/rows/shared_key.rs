@@ -4,7 +4,8 @@
 use super::KnownRows;
 use super::identity::SubjectChooser;
 use super::source::{KeyNumbers, SourceRows, SourceThing, without_number};
-use intake::standard_time;
+use crate::plan::MergeSettings;
+use intake::{parsed_text, standard_time};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Keys that repeat in more than one of this many rows identify no rows, but refer to something.
@@ -15,6 +16,8 @@ const ROWS_PER_REPEAT: usize = 5;
 pub(super) enum KeyCase {
     Ignored,
     Matters,
+    /// Case is ignored, and so are the spellings of days, but not those of times.
+    OfOlderPlans,
 }
 
 /// Whether so many keys repeat that this is no slip.
@@ -31,14 +34,16 @@ pub(crate) fn are_many_repeats<Key: Ord>(keys: impl IntoIterator<Item = Key>) ->
 /// Returns the earlier spellings that differ from those of the files, by the latter.
 pub(super) fn unify_spellings(
     files: &mut [SourceRows],
-    prefix: &str,
+    settings: &MergeSettings,
     known: &KnownRows,
 ) -> BTreeMap<String, String> {
+    let prefix = &settings.prefix;
     let is_composite = files
         .iter()
         .any(|it| it.shares_subjects && it.key_predicates.len() > 1);
     let keyed = files.iter().filter(|it| it.shares_subjects);
-    let cases = keyed.map(|file| KeyCase::of(file.things.iter().map(|it| it.key.as_str())));
+    let cases =
+        keyed.map(|file| KeyCase::of(file.things.iter().map(|it| it.key.as_str()), settings));
     let case = cases.max().unwrap_or(KeyCase::Ignored);
     let key_value = |key: &str| case.value_of(key);
     let value_of = |key: &str| {
@@ -204,7 +209,13 @@ fn repeating_files(
 impl KeyCase {
     /// Case matters if it alone tells two keys of one file apart. Keys that many rows repeat show
     /// nothing, since people type one key in several ways.
-    pub(super) fn of<'k>(keys: impl Iterator<Item = &'k str> + Clone) -> Self {
+    pub(super) fn of<'k>(
+        keys: impl Iterator<Item = &'k str> + Clone,
+        settings: &MergeSettings,
+    ) -> Self {
+        if !settings.keys_by_time_and_case {
+            return Self::OfOlderPlans;
+        }
         let written = BTreeSet::from_iter(keys.clone());
         let folded = BTreeSet::from_iter(written.iter().map(|it| it.to_lowercase()));
         match folded.len() < written.len() && !are_many_repeats(keys) {
@@ -216,6 +227,10 @@ impl KeyCase {
     /// The value of a key: the same for `007`, `7` and `7.0`, for two spellings of a day or a time,
     /// and for texts that differ in spaces.
     pub(super) fn value_of(self, key: &str) -> String {
+        let standard_time = |text: &str| match self {
+            Self::OfOlderPlans => Some(parsed_text(text)?.as_str()?.to_owned()),
+            Self::Ignored | Self::Matters => standard_time(text),
+        };
         let part_value = |part: &str| {
             let (whole, fraction) = part.split_once('.').unwrap_or((part, ""));
             let is_whole_number = !whole.is_empty()
@@ -225,7 +240,7 @@ impl KeyCase {
             match is_whole_number {
                 true => format!("0{}", whole.trim_start_matches('0')),
                 false => standard_time(&part.replace("%2F", "/")).unwrap_or_else(|| match self {
-                    Self::Ignored => words().to_lowercase(),
+                    Self::Ignored | Self::OfOlderPlans => words().to_lowercase(),
                     Self::Matters => words(),
                 }),
             }

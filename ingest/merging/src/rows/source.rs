@@ -24,6 +24,8 @@ pub(crate) struct SourceRows {
     pub(crate) key_predicates: BTreeSet<String>,
     /// The predicates by which the rows of other files refer to these.
     pub(crate) looked_up_by: Vec<String>,
+    /// Whether the keys are the numbers of the rows, and so say nothing about a row.
+    pub(crate) has_row_numbers: bool,
     /// Whether any cell has a period.
     pub(crate) has_periods: bool,
     /// The key that stands in for a missing one. No other file has it.
@@ -103,6 +105,7 @@ impl SourceRows {
             shares_subjects: is_keyed,
             key_predicates: BTreeSet::new(),
             looked_up_by: file.place.link_predicates().map(str::to_owned).collect(),
+            has_row_numbers: file.place.row_numbers,
             has_periods: (things.iter().flat_map(|it| &it.cells)).any(|it| it.period != [None; 2]),
             keyless_subject: mapping.keyless_subject(),
             has_row_for_each_thing: mapping.has_row_for_each_thing(),

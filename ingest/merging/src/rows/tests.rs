@@ -22,7 +22,9 @@ fn crosswalk(matched: &MatchedRows, columns: &[usize]) -> String {
     }
     let paths = Vec::from_iter(matched.files.iter().map(|it| vec![it.source.clone()]));
     let mut text = Vec::new();
-    matched.write_crosswalk(&paths, &table, &mut text).unwrap();
+    matched
+        .write_crosswalk(&paths, &table, |_| false, &mut text)
+        .unwrap();
     let mut lines = String::new();
     for record in csv::Reader::from_reader(text.as_slice()).records() {
         let record = record.unwrap();

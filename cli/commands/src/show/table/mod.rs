@@ -96,7 +96,7 @@ impl TableCommand {
             }
             return self.write(counts(answer, group.as_deref()), format, console);
         }
-        let spool = RowSpool::of(client.table_replies(&terms, self.limit))?;
+        let spool = RowSpool::of(client.table_replies(&terms, self.limit), |_| {})?;
         self.must_be_merged(&spool.meta)?;
         let remarks = [spool.remarks(), warnings(&spool.meta)].concat();
         let details = CellDetails {

@@ -56,9 +56,10 @@ pub(crate) struct MarkedCells {
 }
 
 impl RowSpool {
-    /// Buffers all pages, processing each while the next is fetched.
+    /// Buffers all pages, processing each while the next is fetched. `see` gets each row.
     pub(crate) fn of(
         mut replies: impl Iterator<Item = Result<NodeReply, ClientError>> + Send,
+        mut see: impl FnMut(&ResolvedRow),
     ) -> Result<Self, CommandFailure> {
         let mut spool = Self {
             file: SpooledTempFile::new(MEMORY_BYTES_MAX),
@@ -77,7 +78,7 @@ impl RowSpool {
             scope.spawn(move || replies.all(|reply| queue.send(reply).is_ok()));
             fetched
                 .into_iter()
-                .try_for_each(|reply| spool.push(&reply?))
+                .try_for_each(|reply| spool.push(&reply?, &mut see))
         })?;
         Ok(spool)
     }
@@ -157,9 +158,14 @@ impl RowSpool {
         }
     }
 
-    fn push(&mut self, reply: &NodeReply) -> Result<(), CommandFailure> {
+    fn push(
+        &mut self,
+        reply: &NodeReply,
+        mut see: impl FnMut(&ResolvedRow),
+    ) -> Result<(), CommandFailure> {
         let TableAnswer { result, meta } = reply.parsed()?;
         for row in &result.rows {
+            see(row);
             self.columns.take(row).map_err(|error| {
                 CommandFailure::Refused(format!("{error}: choose some with --predicate"))
             })?;
