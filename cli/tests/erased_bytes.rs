@@ -174,3 +174,19 @@ fn a_text_index_that_was_left_behind_is_removed_whether_search_is_on_or_off() {
         assert_eq!(marked_files(cluster.folder()), [""; 0], "{is_on}");
     }
 }
+
+#[test]
+fn the_notes_of_an_erasure_reach_all_nodes_from_each() {
+    // One of three nodes holds only a copy of the global partition.
+    let cluster = ProcessCluster::start(3);
+    for node in 0..3 {
+        let subject = format!("hr://{node}");
+        let body = envelope_json(claim(&key(1), &subject, "is", MARK, 1).envelope());
+        let stored = cluster.clients[node].post("/v1/assert", &[], "application/json", &body);
+        stored.unwrap().taken().unwrap();
+        cluster.done(node, &["record", "erase", "--subject", &subject, "--yes"]);
+    }
+    for node in 0..3 {
+        cluster.done(node, &["node", "repair", "--now"]);
+    }
+}

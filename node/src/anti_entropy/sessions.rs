@@ -380,6 +380,7 @@ impl OpenSession<'_> {
                     shared: &self.terms.shared,
                     cutoff,
                     settled: &self.settled,
+                    purpose: self.terms.purpose,
                 };
                 let with = (self.peer, &mut self.conversation);
                 vec![Input::Fetched(
@@ -392,6 +393,7 @@ impl OpenSession<'_> {
                     shared: &self.terms.shared,
                     cutoff,
                     settled: &self.settled,
+                    purpose: self.terms.purpose,
                 };
                 let with = (self.peer, &mut self.conversation);
                 vec![Input::Given(this.give_wanted(with, &topic, wants).await?)]

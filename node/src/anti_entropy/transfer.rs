@@ -8,7 +8,7 @@ use crate::anti_entropy::{AntiEntropy, broken};
 use crate::replica::records::own_refusal;
 use ::cluster::anti_entropy::peer_sync::TransferLoad;
 use ::cluster::anti_entropy::question::WantedRecords;
-use ::cluster::anti_entropy::session::TransferResult;
+use ::cluster::anti_entropy::session::{SessionPurpose, TransferResult};
 use ::cluster::anti_entropy::{HomeDifference, SharedHomes};
 use ::cluster::frontier::RecordAdmission;
 use ::cluster::throttle::{StoredStep, rest_percent};
@@ -59,6 +59,14 @@ pub(crate) struct TransferTopic<'a> {
     pub(crate) cutoff: Stamp,
     /// For each partition, the stamp up to which a joining owner must match the peer exactly.
     pub(crate) settled: &'a BTreeMap<Home, Stamp>,
+    pub(crate) purpose: SessionPurpose,
+}
+
+impl TransferTopic<'_> {
+    /// Whether the peer is given a partition's records, and not only its tombstones.
+    fn gives_records_of(&self, home: Home) -> bool {
+        self.purpose == SessionPurpose::HandOver || !self.shared.apart.contains(&home)
+    }
 }
 
 impl AntiEntropy {
@@ -417,10 +425,10 @@ impl AntiEntropy {
             let mut records = Vec::with_capacity(found.len());
             for (home, element, found) in found {
                 match found {
-                    IdLookup::Found(record) => {
+                    IdLookup::Found(record) if topic.gives_records_of(home) => {
                         records.push(node_transport::rpc::encoding::to_wire(&record))
                     }
-                    IdLookup::Damaged(_) => moved
+                    IdLookup::Found(_) | IdLookup::Damaged(_) => moved
                         .left
                         .entry(home)
                         .or_default()

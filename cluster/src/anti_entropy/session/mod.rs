@@ -6,10 +6,11 @@
 //! store, and the peer keeps no state between them.
 //!
 //! Partitions at rest (not in transit) are compared as one set and repaired in both directions.
-//! Partitions in [`SharedHomes::apart`] are compared one by one and repaired in one direction. If
-//! few records seem to differ, a [sketch](model::sketch) finds them; if many do, the [Merkle
-//! tree](model::tree) does. If a sketch does not suffice, the session tries sketches of fewer
-//! partitions, and finally the tree of a single partition.
+//! Partitions in [`SharedHomes::apart`] are compared one by one and repaired in one direction,
+//! except that the tombstones of [`Home::GLOBAL`] go both ways. If few records seem to differ, a
+//! [sketch](model::sketch) finds them; if many do, the [Merkle tree](model::tree) does. If a sketch
+//! does not suffice, the session tries sketches of fewer partitions, and finally the tree of a
+//! single partition.
 //!
 //! It makes one request at a time. The caller must provide each response, or [`Input::Failed`].
 //!
@@ -619,7 +620,8 @@ impl SyncSession {
         let apart = self.terms.shared.apart_in(self.part.range);
         let (gives, fetches) = match (self.terms.purpose, apart) {
             (SessionPurpose::Repair, None) => (true, true),
-            (SessionPurpose::Repair, Some(_)) => (false, true),
+            // No owner asks a mere copy of the global partition for the notes that it has taken.
+            (SessionPurpose::Repair, Some(home)) => (home == Home::GLOBAL, true),
             (SessionPurpose::HandOver, _) => (true, false),
             (SessionPurpose::Compare, _) => (false, false),
         };
