@@ -5,10 +5,15 @@ use crate::canonical::write_number;
 use crate::lens::{
     ADDED_META_KEY, ANY_ORDER, DECISION_META_KEY, ORDER_META_KEY, POSITION_META_KEY,
 };
-use crate::record::{Assertion, Meta, Object};
+use crate::record::{Assertion, Meta, NO_MODEL, Object};
 
 /// Maximum number of characters that an embedding model is given.
 pub const EMBEDDED_CHARS_MAX: usize = 2_000;
+
+/// Whether a claim's author wants no model to see it, given the claim's `model` and `vector`.
+pub fn is_kept_from_models(model: Option<&str>, vector: &[f32]) -> bool {
+    model == Some(NO_MODEL) && vector.is_empty()
+}
 
 /// The text of which a model makes a claim's vector: its subject, predicate and value.
 pub fn embedded_text(claim: &Assertion) -> String {

@@ -3,14 +3,14 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import process from "node:process";
 import { createInterface } from "node:readline";
 import nodeTest from "node:test";
 import { setTimeout } from "node:timers/promises";
-import { AgentKey, embeddingService, Memory, sign } from "./stemedb.js";
+import { AgentKey, embeddingService, localZone, Memory, sign } from "./stemedb.js";
 
 const { STEMEDB } = process.env;
 const test = (name, body) => nodeTest(name, { skip: !STEMEDB, timeout: 300_000 }, body);
@@ -93,7 +93,7 @@ test("a retraction returns its id, and tells if it has no effect", async (contex
   assert.equal((await bob.withdraw(claim, "app://typo")).counts, false);
   assert.equal((await ann.ask("app://shop", "db")).value, "mysql");
   assert.equal((await ann.withdraw(claim, "app://typo")).counts, true);
-  assert.equal((await ann.ask("app://shop", "db")).value, undefined);
+  assert.equal(await ann.ask("app://shop", "db"), undefined);
   assert.deepEqual(warnings, []);
 });
 
@@ -227,7 +227,7 @@ test("similar answers the whole question, also without an index", async (context
     assert.equal((await bob.write("pet://lost", "pet", "none", { confidence: 0.9 })).holds, true);
     await ann.say("pet://fixed", "pet", "a cat");
     await ann.forget("pet://gone");
-    assert.deepEqual(valuesOf(await all(ann.known("pet://"))), ["a cat", undefined, "none"]);
+    assert.deepEqual(valuesOf(await all(ann.known("pet://"))), ["a cat", "none"]);
     assert.equal((await ann.contested("pet://")).length, 1);
     const { explanation } = await ann.ask("pet://lost", "pet");
     // Only queries have the filter `lifecycle`.
@@ -440,28 +440,96 @@ test("a tail finds the subjects that end in its whole segments", async (context)
 });
 
 /** Starts an embeddings service, which responds with `service.status`, or hangs if that is 0. */
-async function startService(context) {
-  const service = { status: 200, requests: 0 };
+async function startService(context, refusals = []) {
+  const service = { status: 200, texts: [] };
   const server = createServer(async (request, response) => {
-    const { input } = JSON.parse((await request.toArray()).join(""));
-    service.requests += 1;
+    const { input: [text] } = JSON.parse((await request.toArray()).join(""));
+    service.texts.push(text);
     if (!service.status) return;
-    response.statusCode = input[0].length > 300 ? 500 : service.status;
-    response.end(JSON.stringify({ data: [{ embedding: await embed(input[0]) }] }));
+    const refusal = refusals.find(({ longer_than = 0, times = Infinity }) =>
+      text.length > longer_than && service.texts.length <= times
+    );
+    response.statusCode = refusal?.status ?? service.status;
+    if (refusal?.retry_after) response.setHeader("retry-after", refusal.retry_after);
+    response.end(refusal?.says ?? JSON.stringify({ data: [{ embedding: await embed(text) }] }));
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
   context.after(() => server.close().closeAllConnections());
   return Object.assign(service, { url: `http://127.0.0.1:${server.address().port}` });
 }
 
-test("a service gets a shorter text after a refusal, and a pause after a hang", async (context) => {
+test("a service is asked as by every client", async (context) => {
+  const cases = JSON.parse(readFileSync(new URL("../embedding_cases.json", import.meta.url)));
+  await Promise.all(cases.map(async ({ name, refusals, length, ...expected }) => {
+    const [{ url, texts }, began] = [await startService(context, refusals), performance.now()];
+    const embedded = await embeddingService(url, "toy").embed("a".repeat(length))
+      .then(() => texts.at(-1).length, () => null);
+    assert.deepEqual([embedded, texts.length], [expected.embedded, expected.requests], name);
+    assert.ok(performance.now() - began >= expected.paused_ms - 5, name);
+  }));
+});
+
+test("a service gets a pause after a hang", async (context) => {
   const service = await startService(context);
-  const vector = await embeddingService(service.url, "toy").embed("dog ".repeat(200));
-  assert.deepEqual([vector, service.requests], [await embed("dog"), 3]);
   service.status = 0;
   const hasty = embeddingService(service.url, "toy", { timeoutMs: 1 });
   await assert.rejects(hasty.embed("dog"), /no answer/);
   await assert.rejects(hasty.embed("dog"), /within a minute/);
+});
+
+test("a prefix covers whole segments in every call", async (context) => {
+  const { bob, indexed, warnings } = await startNode(context);
+  const own = ["a://1", "a://1/cat"];
+  for (const subject of ["a://1-b", ...own, "a://12", "a://adam"]) {
+    await bob.say(subject, "drinks", "tea");
+  }
+  await indexed();
+  async function subjects(items) {
+    const found = [];
+    for await (const item of await items) found.push((item.answer ?? item).subject);
+    return found.sort();
+  }
+  assert.deepEqual(await subjects(bob.known("a://1", { limit: 2 })), own);
+  assert.deepEqual(await subjects(bob.table("a://1", { limit: 2 })), own);
+  assert.deepEqual(await subjects(bob.search("tea", { prefix: "a://1" })), own);
+  assert.deepEqual(await subjects(bob.feed("a://1", { start: "start", follow: false })), own);
+  const { groups } = await bob.count("a://1", { group: "drinks" });
+  assert.deepEqual(groups, [{ value: "tea", rows: 2 }]);
+  assert.equal((await bob.count("a://1", { partial: true })).rows, 4);
+  assert.deepEqual(warnings, []);
+  assert.equal((await bob.count("a://ada")).rows, 1);
+  assert.match(warnings.join(), /any name that begins with a:..ada/);
+});
+
+test("an ended value keeps its past, and a forgotten one is no answer", async (context) => {
+  const { bob, warnings } = await startNode(context);
+  const fact = ["a://hal", "employer"];
+  await bob.say(...fact, "Acme", { period: "since 2019" });
+  await bob.say(...fact, "Acme", { period: "2019-2024" });
+  assert.match(warnings.join(), /since 2019/);
+  await bob.end(...fact, "Acme", { on: "2025-06-30" });
+  assert.equal(await bob.ask(...fact), undefined);
+  assert.equal((await bob.ask(...fact, { valid_at: "2025-03" })).value, "Acme");
+  await bob.forget("a://hal");
+  assert.deepEqual(await bob.about("a://hal", { valid_at: "2020" }), []);
+});
+
+test("a claim that is not indexed is sent to no model", async (context) => {
+  const { url, bob, indexed } = await startNode(context);
+  const service = await startService(context);
+  await bob.say("a://1", "is", "open", { meaning: "" });
+  await bob.say("a://2", "is", "secret", { index: false });
+  await indexed();
+  const cyd = new Memory(url, await AgentKey.create(), embeddingService(service.url, "toy"));
+  assert.equal(await cyd.embedMissing(), 1);
+  assert.deepEqual(service.texts, ["hello", "a://1 is open"]);
+});
+
+test("a zone without a name keeps its summer time", (context) => {
+  const { TZ } = process.env;
+  context.after(() => TZ === undefined ? delete process.env.TZ : process.env.TZ = TZ);
+  process.env.TZ = "CET-1CEST,M3.5.0,M10.5.0/3";
+  assert.match(localZone(), /^CET-1CEST;M3.5.0;M10.5.0.3,/);
 });
 
 test("a named model finds only its own vectors, and adds the missing ones", async (context) => {
@@ -478,7 +546,7 @@ test("a named model finds only its own vectors, and adds the missing ones", asyn
   }
   await ann.say("a://unnamed", "is", "a dog");
   await cyd.say("a://named", "is", "a dog");
-  service.status = 503;
+  service.status = 401;
   await cyd.say("a://later", "is", "a hound");
   assert.deepEqual(await found(cyd, "hound"), ["a://later"]);
   assert.match(warnings.join(), /has no vector.*by words alone/s);

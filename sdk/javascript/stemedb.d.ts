@@ -38,14 +38,21 @@ export interface Fields extends ActTerms, Body {
   meta?: Record<string, string>;
   /** The text to embed, or one for each value, if not the claim itself. Empty for no vector. */
   meaning?: string | readonly string[];
+  /** With `false`, no model ever sees the claim. */
+  index?: boolean;
 }
 
 /** The options for an OpenAI-compatible embeddings service, like `http://127.0.0.1:11434/v1`. */
 export function embeddingService(
   address: string,
   model: string,
-  options?: { apiKey?: string; timeoutMs?: number },
-): { embed: (text: string) => Promise<number[]>; model: string };
+  options?: { apiKey?: string; timeoutMs?: number; similarity?: number },
+): {
+  embed: (text: string) => Promise<number[]>;
+  embedPatiently: (text: string) => Promise<number[]>;
+  model: string;
+  similarity?: number;
+};
 
 export interface MemoryOptions {
   /** That of a cluster that asks for one. */
@@ -54,6 +61,10 @@ export interface MemoryOptions {
   ack?: "zones" | "local" | "1" | "all";
   /** Makes the vector of a text. Without `model`, all agents must use the same function. */
   embed?: (text: string) => ArrayLike<number> | Promise<ArrayLike<number>>;
+  /** Takes the place of `embed` in `embedMissing`, which may wait for minutes. */
+  embedPatiently?: MemoryOptions["embed"];
+  /** The least cosine at which a search finds a claim by its meaning; 0.3 unless given. */
+  similarity?: number;
   /** Names the model behind `embed`. Its vectors are compared with no others. */
   model?: string;
   /** Is told why an answer may lack claims, or a retraction has no effect; else the console is. */
@@ -210,18 +221,26 @@ export class Memory {
   add(subject: string, predicate: string, value: Values, more?: Fields): Promise<Receipt>;
   /** Takes values out of this agent's list. Returns how many were in it. */
   remove(subject: string, predicate: string, value: Values, terms?: ActTerms): Promise<number>;
+  /** Makes this agent's values stop holding `on` a day, or else now. Returns how many claims. */
+  end(
+    subject: string,
+    predicate: string,
+    value?: Values,
+    terms?: Omit<ActTerms, "period"> & { on?: Time },
+  ): Promise<number>;
   /** Retracts this agent's claims. Returns how many. */
   forget(subject: string, predicate?: string, value?: Values, terms?: ActTerms): Promise<number>;
   /** Retracts one claim, and warns if that has no effect. Returns the id of the retraction. */
   retract(claim: string, subject: string, reason?: string): Promise<string>;
   /** Like `retract`, and returns whether the retraction counts. */
   withdraw(claim: string, subject: string, reason?: string): Promise<Retraction>;
+  /** What holds; `undefined` if no claim counts. */
   ask(subject: string, predicate: string, terms?: Terms): Promise<Answer | undefined>;
   /** The answer of each period in the order of time, after that of the undated claims. */
   timeline(subject: string, predicate: string, terms?: Terms): Promise<Answer[]>;
   /** All that is known of a subject. */
   about(subject: string, terms?: Terms): Promise<Answer[]>;
-  /** All that is known of subjects that begin so, in the order of their names. */
+  /** All that is known under a prefix. `user://1` matches `user://12` only with `partial`. */
   known(prefix?: string, terms?: Terms): AsyncGenerator<Answer, void>;
   /** All that is known of the subjects that end in these path segments, like `tls/verify`. */
   endingIn(tail: string, terms?: Terms): AsyncGenerator<Answer, void>;
@@ -238,7 +257,7 @@ export class Memory {
   /** Questions by what their claims mean, the nearest first. A text needs `embed`. */
   similar(text: string | ArrayLike<number>, terms?: Terms): Promise<Hits>;
   /** Adds a vector to each claim that has none of `model`, and returns their number. */
-  embedMissing(prefix?: string): Promise<number>;
+  embedMissing(prefix?: string, options?: { partial?: boolean }): Promise<number>;
   /** Each claim as it comes, verified, also while nodes fail. */
   feed(prefix?: string, options?: FeedOptions): AsyncGenerator<FeedClaim, void>;
   /** The time of the cluster, as `as_of` and `feed` take it. */

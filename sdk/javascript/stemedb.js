@@ -41,15 +41,22 @@ const WORDS_BYTES_MAX = 1024;
 const SIMILARITY = 0.3;
 /** The key of `meta` under which a claim names the model of its vector. */
 const MODEL_MARK = "stemedb.model";
+/** A claim that has no vector, and names this model, is never sent to any model. */
+const NO_MODEL = "none";
 /** A named model is given this many characters of a text, as by every other client. */
 const EMBEDDED_CHARS_MAX = 2000;
 /** Every model takes a text of this length, so that a refusal must have another reason. */
 const SHORT_TEXT_CHARS = 128;
+/** What services say of a text that exceeds the model's context. */
+const TOO_LONG = /too (large|long)|context (length|size)|maximum input length|must have less than/i;
+/** How long a call, and a request of `embedMissing`, pause in all while a service is busy. */
+const [PATIENCE_OF_CALLS_MS, PATIENCE_OF_JOBS_MS] = [3000, 300_000];
 const EMBEDDING_REPLY_BYTES_MAX = 1 << 20;
 /** How long an embeddings service is left alone after a timeout. */
 const EMBEDDING_PAUSE_MS = 60_000;
 /** The terms that say how a question is resolved. The others select the claims that match. */
 const ANSWER_TERMS = ["lens", "as_of", "valid_at", "half_life", "compare", "tolerance", "aliases"];
+const NARROWING_TERMS = ["subject", "prefix", "tail", "predicate"];
 /** A feed says something more often than that, be it only that there is nothing. */
 const FEED_SILENCE_MS = 60_000;
 /** A feed remembers so many claims: after a fail-over the next node tells the last ones again. */
@@ -223,9 +230,10 @@ export function joinTokens(...tokens) {
   return largest.slice(-TOKEN_PARTS_MAX).sort().join();
 }
 
-/** The options `embed` and `model` for an OpenAI-compatible embeddings service.
+/** The options of a memory for an OpenAI-compatible embeddings service. The rules for retries are
+ * those of the other clients: `embedding_cases.json` has the cases.
  * @type {typeof import("./stemedb.d.ts").embeddingService} */
-export function embeddingService(address, model, { apiKey, timeoutMs = 5000 } = {}) {
+export function embeddingService(address, model, { apiKey, timeoutMs = 30_000, similarity } = {}) {
   if (!/^https?:\/\//.test(address)) {
     throw new TypeError("the embeddings service needs a URL like http://127.0.0.1:11434/v1");
   }
@@ -236,35 +244,77 @@ export function embeddingService(address, model, { apiKey, timeoutMs = 5000 } = 
   if (apiKey) headers.set("authorization", `Bearer ${apiKey}`);
   let pausedUntil = 0;
 
-  /** @param {string} text @returns {Promise<number[]>} */
-  async function embed(text) {
-    if (performance.now() < pausedUntil) {
-      throw new StemeError("the embeddings service hung, and is tried again within a minute");
-    }
-    const body = JSON.stringify({ model, input: [text] });
+  /** @param {string} body @returns {Promise<{ response: Response, reply: string }>} */
+  async function post(body, isSecond = false) {
     const signal = AbortSignal.timeout(timeoutMs + body.length);
-    let response, reply;
     try {
-      response = await fetch(url, { method: "POST", headers, body, signal, redirect: "manual" });
-      reply = await textUpTo(response, EMBEDDING_REPLY_BYTES_MAX);
+      const response = await fetch(url, {
+        method: "POST",
+        headers,
+        body,
+        signal,
+        redirect: "manual",
+      });
+      return { response, reply: await textUpTo(response, EMBEDDING_REPLY_BYTES_MAX) };
     } catch (cause) {
+      // A service may have closed a connection that was idle.
+      if (!signal.aborted && !isSecond) return await post(body, true);
       if (signal.aborted) pausedUntil = performance.now() + EMBEDDING_PAUSE_MS;
       throw Object.assign(new StemeError(`no answer from the embeddings service: ${cause}`), {
         cause,
       });
     }
-    const vector = response.ok && JSON.parse(reply).data?.[0]?.embedding;
-    if (Array.isArray(vector)) return vector;
-    // Some services refuse a text that is too long for the model.
-    const letters = [...text];
-    if ([400, 413, 422, 500].includes(response.status) && letters.length > SHORT_TEXT_CHARS) {
-      return await embed(letters.slice(0, letters.length / 2).join(""));
-    }
-    throw new StemeError(
-      `the embeddings service answered ${response.status}: ${reply.slice(0, 200)}`,
-    );
   }
-  return { embed, model };
+
+  /** @param {string} text @param {number} patienceMs @returns {Promise<number[]>} */
+  async function embed(text, patienceMs) {
+    if (performance.now() < pausedUntil) {
+      throw new StemeError("the embeddings service hung, and is tried again within a minute");
+    }
+    const letters = [...text].slice(0, EMBEDDED_CHARS_MAX);
+    const body = JSON.stringify({ model, input: [letters.join("")] });
+    for (let [retries, pausedMs] = [0, 0];; retries += 1) {
+      const { response, reply } = await post(body);
+      const vector = response.ok && JSON.parse(reply).data?.[0]?.embedding;
+      if (Array.isArray(vector)) return vector;
+      const cause = refusalCause(response.status, reply);
+      if (cause === "too long" && letters.length > SHORT_TEXT_CHARS) {
+        return await embed(letters.slice(0, letters.length / 2).join(""), patienceMs);
+      }
+      const pauseMs = askedPauseMs(response.headers) ?? Math.min(500 * 2 ** retries, 8000);
+      pausedMs += pauseMs;
+      const mayPass = cause === "loading" || cause === "busy" || cause === "error" && retries < 2;
+      if (!mayPass || pausedMs > Math.max(patienceMs, cause === "loading" ? timeoutMs : 0)) {
+        throw new StemeError(
+          `the embeddings service answered ${response.status}: ${reply.slice(0, 200)}`,
+        );
+      }
+      await new Promise((resolve) => setTimeout(resolve, pauseMs));
+    }
+  }
+  return {
+    embed: (text) => embed(text, PATIENCE_OF_CALLS_MS),
+    embedPatiently: (text) => embed(text, PATIENCE_OF_JOBS_MS),
+    model,
+    similarity,
+  };
+}
+
+/** What the refusal of an embeddings service is due to.
+ * @param {number} status @param {string} reply */
+function refusalCause(status, reply) {
+  if (status === 429 && reply.includes("insufficient_quota")) return "other";
+  if (status === 503 && /loading model/i.test(reply)) return "loading";
+  if (status === 429 || status === 503) return "busy";
+  if (status === 413 || [400, 422, 500].includes(status) && TOO_LONG.test(reply)) return "too long";
+  return status === 408 || status === 409 || status >= 500 ? "error" : "other";
+}
+
+/** The pause for which a service asks, if it gives a number. @param {Headers} headers */
+function askedPauseMs(headers) {
+  const number = (/** @type {string} */ name) => Number(headers.get(name) ?? NaN);
+  const ms = [number("retry-after-ms"), number("retry-after") * 1000].find((ms) => ms >= 0);
+  return ms === undefined ? ms : Math.max(ms, 100);
 }
 
 /** Reads the body of a response, unless it is too long.
@@ -286,7 +336,9 @@ export class Memory {
   #nodes;
   #key;
   #embed;
+  #embedPatiently;
   #model;
+  #similarity;
   #ack;
   #warn;
   /** The time of the last record on each question, while the clock has not passed `#latest`. */
@@ -304,12 +356,22 @@ export class Memory {
   constructor(
     nodes,
     key,
-    { accessKey, ack, embed, model, onWarning = (text) => console.warn(text) } = {},
+    {
+      accessKey,
+      ack,
+      embed,
+      embedPatiently,
+      model,
+      similarity,
+      onWarning = (text) => console.warn(text),
+    } = {},
   ) {
     this.#nodes = new Nodes([nodes].flat(), accessKey, onWarning);
     this.#key = key;
     this.#embed = embed;
+    this.#embedPatiently = embedPatiently;
     this.#model = model;
+    this.#similarity = similarity ?? SIMILARITY;
     this.#ack = ack;
     this.#warn = onWarning;
   }
@@ -360,6 +422,14 @@ export class Memory {
     return (await this.#act("remove", { subject, predicate, value }, { ...terms })).ended;
   }
 
+  /** Makes this agent's values, or some of them, stop holding. They still hold for earlier times.
+   * @type {Declared["end"]} */
+  async end(subject, predicate, value, { on, ...terms } = {}) {
+    const when = typeof on === "string" || on === undefined ? { period: on } : { valid_from: on };
+    must(on !== null && on !== "", "empty", "on", "a day or a time");
+    return (await this.#act("end", { subject, predicate, value }, { ...terms, ...when })).ended;
+  }
+
   /** Retracts what this agent said of a subject, or of a predicate or value of it.
    * @type {Declared["forget"]} */
   async forget(subject, predicate, value, terms = {}) {
@@ -390,6 +460,7 @@ export class Memory {
    * @returns {Promise<Retraction>}
    */
   async withdraw(claim, subject, reason = "") {
+    required({ claim, subject });
     const first = await this.#retraction(claim, subject.normalize(), reason);
     if (first.counts) return first;
     // A retraction must name the subject as its target does, and an answer may show an alias. The
@@ -404,7 +475,7 @@ export class Memory {
   }
 
   /**
-   * What holds, who says so, why it won, and what it overruled. Nothing if there is no claim.
+   * What holds, who says so, why it won, and what it overruled. Nothing if no claim counts.
    * Each of its `runners_up` has a `stance`: `supporting` or `opposing`. Its `confidence` is a
    * probability only if `confidence_kind` says so. A claim of a number may have a `unit`.
    * An answer that lists only its strongest claims has the `claims_from` that goes on.
@@ -415,13 +486,16 @@ export class Memory {
    * @returns {Promise<Answer | undefined>}
    */
   async ask(subject, predicate, terms = {}) {
-    return answersOf(await this.#nodes.page("/v1/query", { subject, predicate, ...terms }))[0];
+    required({ subject, predicate });
+    const page = await this.#nodes.page("/v1/query", { ...terms, subject, predicate });
+    return answersOf(page).find(hasClaims);
   }
 
   /** The answer of each period in the order of time, after that of the undated claims.
    * @type {Declared["timeline"]} */
-  timeline(subject, predicate, terms = {}) {
-    return this.about(subject, { ...terms, predicate, valid_at: "each" });
+  async timeline(subject, predicate, terms = {}) {
+    required({ predicate });
+    return await this.about(subject, { ...terms, predicate, valid_at: "each" });
   }
 
   /**
@@ -432,27 +506,32 @@ export class Memory {
    * @returns {Promise<Answer[]>}
    */
   async about(subject, terms = {}) {
+    required({ subject });
     const answers = [];
     for await (const answer of this.known("", { ...terms, subject })) answers.push(answer);
     return answers;
   }
 
   /**
-   * All that is known of subjects that begin so, in the order of their names.
+   * All that is known of the subjects under a prefix, in the order of their names. `user://1`
+   * never matches `user://12`, unless `partial` is true.
    *
    * @param {string} [prefix]
    * @param {Terms} [terms] of `GET /v1/query`
    * @returns {AsyncGenerator<Answer, void>}
    */
   async *known(prefix = "", terms = {}) {
-    const asked = { prefix: prefix || undefined, ...terms };
-    for await (const page of this.#nodes.pages("/v1/query", asked)) yield* answersOf(page);
+    const scope = await this.#scope(prefix, terms);
+    for await (const page of this.#nodes.pages("/v1/query", scope.terms, scope.has)) {
+      yield* answersOf(page).filter(hasClaims);
+    }
   }
 
   /** All that is known of the subjects that end in these path segments, like `tls/verify`.
    * @type {Declared["endingIn"]} */
-  endingIn(tail, terms = {}) {
-    return this.known("", { ...terms, tail });
+  async *endingIn(tail, terms = {}) {
+    required({ tail });
+    yield* this.known("", { ...terms, tail });
   }
 
   /**
@@ -462,8 +541,9 @@ export class Memory {
    * @param {Terms} [terms] of `GET /v1/table`
    * @returns {AsyncGenerator<import("./stemedb.d.ts").Row, void>}
    */
-  table(prefix = "", terms = {}) {
-    return this.#nodes.rows({ prefix: prefix || undefined, ...terms });
+  async *table(prefix = "", terms = {}) {
+    const scope = await this.#scope(prefix, terms);
+    yield* this.#nodes.rows(scope.terms, scope.has);
   }
 
   /**
@@ -474,8 +554,11 @@ export class Memory {
    * @returns {Promise<import("./stemedb.d.ts").RowCounts>}
    */
   async count(prefix = "", terms = {}) {
-    const asked = { prefix: prefix || undefined, ...terms };
-    return (await this.#nodes.tablePage("/v1/table/count", asked)).result;
+    const { parts } = await this.#scope(prefix, terms);
+    const pages = await Promise.all(
+      parts.map((it) => this.#nodes.tablePage("/v1/table/count", it)),
+    );
+    return pages.map(({ result }) => result).reduce(addedCounts);
   }
 
   /**
@@ -487,7 +570,14 @@ export class Memory {
    * @returns {Promise<HistoryClaim[]>}
    */
   async history(subject, predicate, terms = {}) {
-    const asked = { lens: "none", valid_at: "any", subject, predicate, ...terms };
+    required({ subject, ...predicate !== undefined && { predicate } });
+    const asked = {
+      lens: "none",
+      valid_at: "any",
+      ...terms,
+      subject,
+      ...predicate && { predicate },
+    };
     const pages = [];
     for await (const page of this.#nodes.pages("/v1/query", asked)) pages.push(historyOf(page));
     const claims = pages.flat().sort((one, other) => saidAt(other) - saidAt(one));
@@ -511,11 +601,15 @@ export class Memory {
    * @returns {Promise<Conflict[]>}
    */
   async contested(prefix = "", { limit = 20, ...terms } = {}) {
-    const asked = { prefix: prefix || undefined, open: "questions", valid_at: "each", ...terms };
+    const scope = await this.#scope(prefix, { open: "questions", valid_at: "each", ...terms });
     /** @type {Conflict[]} */
     const hottest = [];
     if (Number(limit) === 0) return hottest;
-    const pages = this.#nodes.pages("/v1/skeptic", { ...asked, ranked: true, limit });
+    const pages = this.#nodes.pages(
+      "/v1/skeptic",
+      { ...scope.terms, ranked: true, limit },
+      scope.has,
+    );
     for await (const { result } of pages) hottest.push(...result.answers.map(conflictOf));
     return hottest;
   }
@@ -528,6 +622,8 @@ export class Memory {
    * @returns {Promise<Hits>}
    */
   async search(words, terms = {}) {
+    must(["string", "number"].includes(typeof words), "wrong_type", "words", "a text");
+    const { terms: scoped, has } = await this.#scope("", terms);
     // Only the first words count, and nodes refuse a long text.
     const text = String(words).normalize();
     const q = text.slice(
@@ -538,16 +634,19 @@ export class Memory {
       ? await this.#vectorOrWarn(text, "the search goes by words alone")
       : undefined;
     if (!vector?.some(Boolean)) {
-      return await this.#hits({ q, ...terms, ...(!terms.vector && { similarity: undefined }) });
+      return await this.#hits(
+        { q, ...scoped, ...(!terms.vector && { similarity: undefined }) },
+        has,
+      );
     }
-    const similarity = terms.similarity ?? SIMILARITY;
-    const asked = { q, vector, model: this.#model, ...terms, similarity };
-    return await this.#hits(asked).catch((error) => {
+    const similarity = terms.similarity ?? this.#similarity;
+    const asked = { q, vector, model: this.#model, ...scoped, similarity };
+    return await this.#hits(asked, has).catch((error) => {
       // A named model may have changed its length since the stored vectors were made.
       const isOfModel = asked.model && ["model", "vector"].includes(error.problem?.field);
       if (!(error.problem?.status >= 500 || isOfModel)) throw error;
       this.#warn(`the search goes by words alone: ${error.message}`);
-      return this.#hits({ q, ...terms, similarity: undefined });
+      return this.#hits({ q, ...scoped, similarity: undefined }, has);
     });
   }
 
@@ -555,44 +654,50 @@ export class Memory {
    * Questions by what their claims mean, the nearest first. A text needs `embed`.
    *
    * @param {string | ArrayLike<number>} text or its vector
-   * @param {Terms} [terms] of `GET /v1/search`; `similarity` is 0.3 unless given
+   * @param {Terms} [terms] of `GET /v1/search`; `similarity` is that of the memory unless given
    * @returns {Promise<Hits>}
    */
   async similar(text, terms = {}) {
     const vector = typeof text === "string" ? await this.#vector(text) : vectorOf(text);
+    const { terms: scoped, has } = await this.#scope("", terms);
     const asked = {
       model: this.#model,
-      ...terms,
-      similarity: terms.similarity ?? SIMILARITY,
+      ...scoped,
+      similarity: terms.similarity ?? this.#similarity,
       vector,
     };
-    const hits = await this.#hits(asked).catch((error) => {
+    const hits = await this.#hits(asked, has).catch((error) => {
       if (!error.problem || error.problem.field === "vector") throw error;
     });
     // A query takes a request for each hit, but sees what the index lacks, and has more filters.
     return hits && !hits.index_behind
       ? hits
-      : await this.#nearest({ valid_at: "latest", ...asked });
+      : await this.#nearest({ valid_at: "latest", ...asked }, has);
   }
 
   /** Adds a vector to each claim that has none of `model`, and returns their number.
    * @type {Declared["embedMissing"]} */
-  async embedMissing(prefix = "") {
+  async embedMissing(prefix = "", { partial = false } = {}) {
     const model = this.#model;
     if (!model) throw new TypeError("this memory has no `model`, which names its vectors");
     const address = `/v1/records?${queryOf({ ack: this.#ack })}`;
     const headers = { "content-type": "application/x-ndjson" };
-    const dimensions = (await this.#vector("hello")).length;
-    const wanted = { model, dimensions, writable: true };
-    const terms = { ...wanted, prefix: prefix || undefined, cursor: undefined };
+    const embed = (/** @type {string} */ text) => this.#vector(text, this.#embedPatiently);
+    const dimensions = (await embed("hello")).length;
+    const { terms, has } = await this.#scope(prefix, {
+      model,
+      dimensions,
+      writable: true,
+      partial,
+    });
     let added = 0;
     do {
       const page = await this.#nodes.request(`/v1/unembedded?${queryOf(terms)}`);
       if (page.index_behind) this.#warn("the latest claims may get no vector: an index is behind");
-      for (const { id: target, subject, text } of page.claims) {
-        const vector = await this.#vector(text).then(inWholeNumbers, async (error) => {
+      for (const { id: target, subject, text } of page.claims.filter(has)) {
+        const vector = await embed(text).then(inWholeNumbers, async (error) => {
           // A model that fails on a plain word too is itself at fault, so that error is thrown.
-          await this.#vector("hello");
+          await embed("hello");
           this.#warn(`skipped the claim ${target} on ${JSON.stringify(subject)}: ${error}`);
         });
         if (!vector) continue;
@@ -620,10 +725,12 @@ export class Memory {
   async *feed(prefix = "", { start = "now", follow = true, signal, ...terms } = {}) {
     const begin = typeof start === "number" ? new Date(start) : start;
     const from = begin === "now" ? await this.now() : begin;
-    const asked = { kind: "assertion", prefix: prefix || undefined, ...terms, from, follow };
+    // Subjects below the prefix may come later, so the request is not narrowed.
+    const { wide, has } = await this.#scope(prefix, /** @type {Terms} */ (terms));
+    const asked = { kind: "assertion", ...wide, from, follow };
     const told = new Set();
     for await (const { record, id, received_at } of this.#nodes.follow(asked, signal)) {
-      if (!record || told.has(id)) continue;
+      if (!record || told.has(id) || !has(record)) continue;
       told.add(id);
       if (told.size > TOLD_MAX) told.delete(told.values().next().value);
       yield { ...record, id: await verify(record), received_at, value: valueOf(record) };
@@ -635,6 +742,54 @@ export class Memory {
   async now() {
     // This counts no rows. A table has the present time, and a query may have an older one.
     return (await this.#nodes.request("/v1/table/count?subject=agent://")).meta.as_of;
+  }
+
+  /**
+   * The subjects of a prefix. A node's `prefix` matches any beginning, so a request is narrowed to
+   * `terms`, and its result is filtered with `has`. The `parts` together cover just these subjects.
+   *
+   * @param {string} first the prefix, unless `given` has one @param {Terms} given
+   */
+  async #scope(first, { partial, ...given }) {
+    const text = given.prefix || first;
+    must(typeof text === "string", "wrong_type", "prefix", "a text");
+    for (const name of NARROWING_TERMS.filter((name) => name in given && !given[name])) {
+      this.#warn(`\`${name}\` has no value, so it narrows nothing`);
+    }
+    const prefix = text.normalize();
+    const exists = (/** @type {Terms} */ terms) =>
+      this.#nodes.page("/v1/query", {
+        ...terms,
+        lens: "none",
+        valid_at: "any",
+        limit: 1,
+        claims: 1,
+      })
+        .then(({ result }) => result.answers.length > 0, (error) => {
+          // The call's own request reports a malformed or forbidden prefix.
+          if (!(error.problem?.status < 500)) throw error;
+        });
+    const endsInName = !partial && /:\/\/.*[\p{L}\p{N}]$/su.test(prefix);
+    const hasChildren = endsInName && await exists({ prefix: `${prefix}/` });
+    // A number is a whole id even if nothing is stored on it, unless it begins a date.
+    const isId = /\/\d+$/.test(prefix) && !hasChildren;
+    const isSubject = endsInName &&
+      (await exists({ subject: prefix }) || isId && !await exists({ prefix: `${prefix}-` }));
+    const isWhole = isSubject || hasChildren;
+    if (endsInName && !isWhole) {
+      const advice = "end the prefix with a slash, or pass `partial: true`";
+      this.#warn(`any name that begins with ${prefix} matches: ${advice}`);
+    }
+    /** @type {RequestTerms} */
+    const wide = { ...given, prefix: prefix || undefined };
+    /** @type {RequestTerms[]} */
+    const parts = isWhole ? [] : [wide];
+    if (isSubject) parts.push({ ...given, prefix: undefined, subject: prefix });
+    if (hasChildren) parts.push({ ...given, prefix: `${prefix}/` });
+    /** A node may list a subject under an alias. @type {SubjectFilter} */
+    const has = ({ subject }) =>
+      !isWhole || !subject?.startsWith(prefix) || (subject[prefix.length] ?? "/") === "/";
+    return { terms: parts.length === 1 ? parts[0] : wide, parts, wide, has };
   }
 
   /** Carries out an act that states values, and reads whether they hold.
@@ -649,9 +804,8 @@ export class Memory {
     // A list is in two zones only if each of its values is.
     const { ack } = stored.find((one) => one.ack !== "zones") ?? stored[0];
     // The write stands even if it cannot be read.
-    const answer = await this.ask(operands.subject, operands.predicate, { valid_at }).catch(() =>
-      undefined
-    );
+    const question = { subject: operands.subject, predicate: operands.predicate, valid_at };
+    const [answer] = await this.#nodes.page("/v1/query", question).then(answersOf).catch(() => []);
     const stances = new Map(claimsOf(answer).map(({ id, stance }) => [id, stance]));
     for (const { claim } of answer?.excluded ?? []) stances.set(claim.id, "opposing");
     const isListed = ids.every((id) => stances.has(id));
@@ -662,7 +816,9 @@ export class Memory {
   /** Acts read before they write, so those on one question take turns.
    * @param {string} act @param {Operands} operands @param {Fields} fields */
   async #act(act, operands, fields) {
-    const question = JSON.stringify([operands.subject, operands.predicate]).normalize();
+    const { subject, predicate } = operands;
+    required({ subject, ...(act !== "forget" || predicate !== undefined) && { predicate } });
+    const question = JSON.stringify([subject, predicate]).normalize();
     const perform = async () => {
       const { request, extras } = requestOf(act, operands, fields);
       Object.assign(request, { agent: this.#key.id, now: this.#moment(question) });
@@ -692,9 +848,9 @@ export class Memory {
       const claims = [];
       for (const { record, value } of drafts.claims) {
         if (drafts.basis && record.meta?.decision) record.meta.basis = drafts.basis;
-        // Before format version 4, a claim cannot name the model of its vector.
-        const own = this.#model && !drafts.marks ? { ...extras, meaning: "" } : extras;
-        claims.push(await this.#completed(record, value - (drafts.adopted?.length ?? 0), own));
+        const place = value - (drafts.adopted?.length ?? 0);
+        const isCopy = request.act === "end";
+        claims.push(isCopy ? record : await this.#completed(record, place, extras, drafts.marks));
       }
       const stored = await this.#sendAll("/v1/assert", claims);
       done.stored.push(...stored.filter((_, at) => !drafts.claims[at].repeated));
@@ -703,6 +859,7 @@ export class Memory {
         if (!repeated && (named?.includes(canonical(target.object)) ?? true)) done.retracted += 1;
       }
       done.ended += drafts.effect.ended.count;
+      if (drafts.effect.outlasting && !done.first) this.#warn(drafts.effect.explanation);
       done.first ??= drafts;
       [request.cursor, before] = [drafts.cursor, progress];
     } while (request.cursor);
@@ -722,14 +879,16 @@ export class Memory {
   }
 
   /** A drafted claim with the caller's own fields.
-   * @param {any} record @param {number} value negative if adopted @param {Fields} extras */
-  async #completed(record, value, { meaning, meta, ...more }) {
+   * @param {any} record @param {number} value negative if adopted @param {Fields} extras
+   * @param {boolean} [hasMarks] Before format version 4, a claim cannot name a model. */
+  async #completed(record, value, { meaning, meta, index = true, ...more }, hasMarks) {
     const meant = Array.isArray(meaning) ? meaning[value] : meaning;
     const text = meant ?? `${record.subject} ${record.predicate} ${record.object.value}`;
-    const vector = this.#embed && text && !more.vector
+    const vector = this.#embed && index && text && !more.vector && (hasMarks || !this.#model)
       ? await this.#vectorOrWarn(text, "the claim has no vector until `embedMissing` adds it")
       : undefined;
     if (vector && this.#model) meta = { ...meta, [MODEL_MARK]: this.#model };
+    if (!index && hasMarks) meta = { ...meta, [MODEL_MARK]: NO_MODEL };
     return { ...record, vector, ...more, ...meta && { meta: { ...record.meta, ...meta } } };
   }
 
@@ -756,14 +915,16 @@ export class Memory {
   }
 
   /** Goes over the pages of a search, which may be short or empty although more follows.
-   * @param {RequestTerms} terms @returns {Promise<Hits>} */
-  async #hits({ limit = 10, ...terms }) {
+   * @param {RequestTerms} terms @param {SubjectFilter} has @returns {Promise<Hits>} */
+  async #hits({ limit = 10, ...terms }, has) {
     const hits = [];
     let isBehind = false;
     do {
       terms.limit = Math.min(Number(limit) - hits.length, HITS_MAX);
       const { result, meta } = await this.#nodes.page("/v1/search", { valid_at: "each", ...terms });
-      for (const hit of result.hits) hits.push({ ...hit, answer: withValues(hit.answer) });
+      for (const hit of result.hits) {
+        if (has(hit.answer)) hits.push({ ...hit, answer: withValues(hit.answer) });
+      }
       isBehind ||= Boolean(meta.index_behind);
       terms.cursor = meta.cursor;
     } while (terms.cursor && hits.length < Number(limit));
@@ -788,14 +949,14 @@ export class Memory {
   }
 
   /** Queries by a vector. That resolves only the near claims, so each question is asked again.
-   * @param {RequestTerms} terms @returns {Promise<Hits>} */
-  async #nearest({ limit = 10, ...terms }) {
+   * @param {RequestTerms} terms @param {SubjectFilter} has @returns {Promise<Hits>} */
+  async #nearest({ limit = 10, ...terms }, has) {
     const resolving = Object.entries(terms).filter(([name]) => ANSWER_TERMS.includes(name));
     const [hits, seen] = [/** @type {Hit[]} */ ([]), new Set()];
     for (let most = Number(limit);; most *= 4) {
       terms.limit = Math.min(most, PAGE_MAX);
       const answers = answersOf(await this.#nodes.page("/v1/query", terms));
-      for (const near of answers.filter(({ winner }) => winner)) {
+      for (const near of answers.filter(({ winner }) => winner).filter(has)) {
         const question = { subject: near.subject, predicate: near.predicate };
         if (hits.length >= Number(limit) || seen.has(canonical(question))) continue;
         seen.add(canonical(question));
@@ -810,12 +971,12 @@ export class Memory {
   }
 
   /** @param {string} text */
-  async #vector(text) {
-    if (!this.#embed) {
+  async #vector(text, embed = this.#embed) {
+    if (!embed) {
       throw new TypeError("this memory has no `embed`, which makes vectors of texts");
     }
-    if (!this.#model) return vectorOf(await this.#embed(text));
-    const vector = vectorOf(await this.#embed([...text].slice(0, EMBEDDED_CHARS_MAX).join("")));
+    if (!this.#model) return vectorOf(await embed(text));
+    const vector = vectorOf(await embed([...text].slice(0, EMBEDDED_CHARS_MAX).join("")));
     if (vector.length > 4096 || !vector.some(Boolean) || !vector.every(Number.isFinite)) {
       throw new StemeError("a vector needs up to 4,096 finite numbers, not all of them zero");
     }
@@ -845,6 +1006,33 @@ export class Memory {
   }
 }
 
+/** Throws unless each argument is a text that is not empty, so that none widens a call.
+ * @param {Record<string, unknown>} names */
+function required(names) {
+  for (const [field, name] of Object.entries(names)) {
+    must(typeof name === "string", "wrong_type", field, "a text");
+    must(name !== "", "empty", field, "a name");
+  }
+}
+
+/** The counts of two tables together.
+ * @param {import("./stemedb.d.ts").RowCounts} one
+ * @param {import("./stemedb.d.ts").RowCounts} other */
+function addedCounts(one, other) {
+  const groups = new Map();
+  for (const group of [...one.groups, ...other.groups]) {
+    const key = canonical({ ...group, rows: 0 });
+    groups.set(key, { ...group, rows: group.rows + (groups.get(key)?.rows ?? 0) });
+  }
+  const dated = (one.dated ?? 0) + (other.dated ?? 0);
+  return {
+    rows: one.rows + other.rows,
+    ...dated && { dated },
+    groups: [...groups.values()].sort((first, second) => second.rows - first.rows),
+    groups_left_out: one.groups_left_out + other.groups_left_out,
+  };
+}
+
 // Acts.
 
 /** @typedef {{ subject: string, predicate?: string, value?: Values }} Operands */
@@ -865,7 +1053,7 @@ const [DAY_MS, DAYS_BEFORE_1970] = [86_400_000, 719_528];
  * @param {string} act @param {Operands} operands @param {Fields} fields */
 function requestOf(act, { subject, predicate, value }, { unit, ...fields }) {
   const units = unit ?? fields.meta?.unit;
-  const values = value === undefined && act === "forget"
+  const values = value === undefined && (act === "forget" || act === "end")
     ? undefined
     : [value].flat().map((one, at) => ({
       object: objectOf(one),
@@ -908,6 +1096,20 @@ async function checkDrafts(sent, drafts) {
     [request.subject, ...subjects].includes(subject) &&
     [request.predicate ?? predicate, ...predicates].includes(predicate);
   check(!follows || await verify(follows) && isOwn(follows), "follows");
+  for (const { record, target } of retractions) {
+    const retracted = { target: recordId(target), subject: target.subject };
+    const asked = { v: 1, kind: "retraction", authors: [agent], timestamp, reason, ...retracted };
+    check(act !== "say" && act !== "add" && isOwn(target), "retractions");
+    check(canonical(record) === canonical(asked), "retractions");
+  }
+  if (act === "end") {
+    for (const { record, value } of claims) {
+      const original = drafts.originals?.[value];
+      check(original && await verify(original) && isOwn(original), "originals");
+      check(isShorterCopy(record, { ...original, authors: [agent] }), "claims");
+    }
+    return;
+  }
   const isExact = (request.valid_from ?? request.valid_to) !== undefined ||
     request.period === "all";
   const period = isExact
@@ -928,13 +1130,21 @@ async function checkDrafts(sent, drafts) {
     check(String(endsOf(record)) === String([from, to]), "period");
     check(canonical(record) === canonical(askedClaim(request, follows, record, value)), "claims");
   }
-  for (const { record, target } of retractions) {
-    const retracted = { target: recordId(target), subject: target.subject };
-    const asked = { v: 1, kind: "retraction", authors: [agent], timestamp, reason, ...retracted };
-    check(act !== "say" && act !== "add" && isOwn(target), "retractions");
+  for (const { target } of retractions) {
     check(endsOf(target).every((end) => from <= end && end <= to), "period");
-    check(canonical(record) === canonical(asked), "retractions");
   }
+}
+
+/** Whether a claim only repeats another for a part of its period, and outside any edition.
+ * @param {any} copy @param {any} original */
+function isShorterCopy(copy, original) {
+  const [[from, to], [first, last]] = [endsOf(original), endsOf(copy)];
+  const kept = Object.entries(original.meta ?? {})
+    .filter(([key]) => key !== "period" && key !== "stemedb.edition");
+  const meta = kept.length ? Object.fromEntries(kept) : undefined;
+  const { v, valid_from, valid_to } = copy;
+  const asked = { ...original, signatures: undefined, v, valid_from, valid_to, meta };
+  return from <= first && last <= to && last < Infinity && canonical(copy) === canonical(asked);
 }
 
 /** The claim that was asked for, with the draft's period and the node's other choices.
@@ -994,6 +1204,7 @@ function endsOf({ v, valid_from, valid_to }) {
 
 /**
  * @typedef {Record<string, unknown>} RequestTerms Terms, and perhaps a vector.
+ * @typedef {(listed: { subject?: string }) => boolean} SubjectFilter
  * @typedef {Pick<Receipt, "id" | "received_at" | "ack"> & { effect?: Omit<Retraction, "id"> }}
  *   Stored
  */
@@ -1078,12 +1289,14 @@ class Nodes {
   }
 
   /** All pages, or those with the first `limit` answers. Fails at the end if some are missing.
-   * @param {string} path @param {RequestTerms} terms @returns {AsyncGenerator<any, void>} */
-  async *pages(path, { limit = Infinity, ...terms }) {
+   * @param {string} path @param {RequestTerms} terms @param {SubjectFilter} [has]
+   * @returns {AsyncGenerator<any, void>} */
+  async *pages(path, { limit = Infinity, ...terms }, has = () => true) {
     let [left, damaged] = [Number(limit), /** @type {any} */ (undefined)];
     do {
       terms.limit = Math.min(left, PAGE_MAX);
       const page = await this.page(path, terms);
+      page.result.answers = page.result.answers.filter(has);
       yield page;
       left -= page.result.answers.length;
       damaged ??= page.meta.damaged?.[0];
@@ -1096,13 +1309,14 @@ class Nodes {
   }
 
   /** All rows of a table, or the first `limit`.
-   * @param {RequestTerms} terms @returns {AsyncGenerator<any, void>} */
-  async *rows({ limit = Number.MAX_SAFE_INTEGER, ...terms }) {
+   * @param {RequestTerms} terms @param {SubjectFilter} has @returns {AsyncGenerator<any, void>} */
+  async *rows({ limit = Number.MAX_SAFE_INTEGER, ...terms }, has) {
     let [left, absent] = [Number(limit), /** @type {string[] | undefined} */ (undefined)];
     do {
       const { result, meta } = await this.tablePage("/v1/table", { ...terms, limit: left }, absent);
-      yield* result.rows;
-      left -= result.rows.length;
+      const rows = result.rows.filter(has);
+      yield* rows;
+      left -= rows.length;
       [terms.cursor, absent] = [meta.cursor, meta.absent];
     } while (terms.cursor && left > 0);
   }
@@ -1278,7 +1492,25 @@ export function localZone() {
   const minutesBehind = new Date().getTimezoneOffset();
   const offset = new Date(Math.abs(minutesBehind) * 60_000).toISOString().slice(11, 16);
   const name = new Intl.DateTimeFormat().resolvedOptions().timeZone;
-  return `${name},${minutesBehind > 0 ? "-" : "+"}${offset}`;
+  return `${zoneRule(name) ?? name},${minutesBehind > 0 ? "-" : "+"}${offset}`;
+}
+
+/** The POSIX rule of a zone that Node.js cannot name, with semicolons for its commas.
+ * @param {string | undefined} name */
+function zoneRule(name) {
+  const { process, Deno } = /** @type {any} */ (globalThis);
+  // Deno would ask its user for permission.
+  if (Deno || !process) return undefined;
+  let rule = process.env?.TZ?.replace(/^:/, "") ?? (name ? "" : "/etc/localtime");
+  try {
+    // The last line of a zone's file is its rule.
+    const lines = rule.startsWith("/") &&
+      process.getBuiltinModule("fs").readFileSync(rule, "latin1");
+    if (lines) rule = lines.trimEnd().split("\n").at(-1);
+  } catch {
+    return undefined;
+  }
+  return /^[ -~]+,[ -~]+$/.test(rule) ? rule.replaceAll(",", ";") : undefined;
 }
 
 /** Milliseconds since the Unix epoch. A word such as `today` means that day's local start.
@@ -1379,6 +1611,12 @@ function* warningsOf(meta) {
  * @param {any} answer @returns {any[]} */
 function claimsOf(answer) {
   return [answer?.winner ?? [], answer?.beside ?? [], answer?.runners_up ?? []].flat();
+}
+
+/** Whether any claim counts in an answer, with a lens or without.
+ * @param {any} answer */
+function hasClaims(answer) {
+  return !answer.runners_up || claimsOf(answer).length > 0;
 }
 
 /** The claims that hold, those of a list in its order.

@@ -1,11 +1,13 @@
 //! The time zone that decides when a user's days begin.
 
-use jiff::Timestamp;
 use jiff::civil::{Date, Time};
 use jiff::tz::{Offset, TimeZone};
+use jiff::{SignedDuration, Timestamp};
 
 /// The largest offset of any time zone from UTC, in seconds.
 pub(crate) const OFFSET_SECONDS_MAX: i32 = 14 * 3600;
+
+const YEAR: SignedDuration = SignedDuration::from_hours(366 * 24);
 
 /// A user's time zone, with the name that requests give it. The default is UTC.
 #[derive(Clone, Debug)]
@@ -27,8 +29,9 @@ impl UserZone {
     /// The description of a valid zone, for error messages.
     pub const EXPECTED: &str = "a time zone such as `Europe/Berlin` or `-05:00`";
 
-    /// Parses an IANA name or an offset. Of a comma-separated list, the first known zone is used,
-    /// so that a client can add its offset for nodes that do not know the name.
+    /// Parses an IANA name, an offset, or a POSIX rule with semicolons for its commas. Of a
+    /// comma-separated list, the first known zone is used, so that a client can add its offset for
+    /// nodes that do not know the name.
     pub fn parse(text: &str) -> Option<Self> {
         text.split(',').map(str::trim).find_map(|name| {
             if ["UTC", "Etc/UTC", "Z", "+00:00"].contains(&name) {
@@ -36,12 +39,57 @@ impl UserZone {
             }
             let rules = offset(name)
                 .map(TimeZone::fixed)
-                .or_else(|| TimeZone::get(name).ok())?;
+                .or_else(|| TimeZone::get(name).ok())
+                .or_else(|| posix(name))?;
+            // A node of an earlier release reads no rule, and needs the rest of the list.
+            let name = if name.contains(';') { text } else { name };
             Some(Self {
                 name: name.to_owned(),
                 rules,
             })
         })
+    }
+
+    /// The name for requests of a zone that has none, given as the POSIX rule of `TZ`.
+    pub fn name_of_rule(rule: &str) -> Option<String> {
+        Some(rule.replace(',', ";")).filter(|it| posix(it).is_some())
+    }
+
+    /// The name for requests of a zone that has none, given as a copy of its file: the zone whose
+    /// clocks have agreed with it for the longest time. `None` if none agrees around `now`.
+    pub fn name_of_file(tzif: &[u8], now: Timestamp) -> Option<String> {
+        Self::name_like(&TimeZone::tzif("", tzif).ok()?, now)
+    }
+
+    /// Like [`Self::name_of_file`], for rules that are loaded.
+    pub fn name_like(rules: &TimeZone, now: Timestamp) -> Option<String> {
+        let next_year = now.checked_add(YEAR).ok()?;
+        // Without summer time, the offset says all.
+        rules.preceding(next_year).next()?;
+        let changes = |zone: &TimeZone| {
+            let all = zone
+                .preceding(next_year)
+                .take_while(|it| it.timestamp() > Timestamp::UNIX_EPOCH);
+            Vec::from_iter(all.map(|it| (it.timestamp(), it.offset())))
+        };
+        let own = changes(rules);
+        let agreement = |name: &str| {
+            let zone = TimeZone::get(name)
+                .ok()
+                .filter(|it| it.to_offset(now) == rules.to_offset(now))?;
+            let other = changes(&zone);
+            let equal = own
+                .iter()
+                .zip(&other)
+                .take_while(|(one, other)| one == other)
+                .count();
+            (equal > 0).then_some((equal, own.len() == other.len()))
+        };
+        let names = jiff::tz::db().available().map(|it| it.to_string());
+        let rated = names
+            .filter(|it| it.contains('/'))
+            .filter_map(|it| Some((agreement(&it)?, it)));
+        rated.max().map(|(_, name)| name)
     }
 
     /// The name that [`UserZone::parse`] reads.
@@ -84,6 +132,17 @@ impl UserZone {
     }
 }
 
+/// Parses a POSIX rule with summer time, like `CET-1CEST;M3.5.0;M10.5.0/3`.
+fn posix(text: &str) -> Option<TimeZone> {
+    let rules = TimeZone::posix(&text.replace(';', ",")).ok()?;
+    let mut offsets = rules
+        .following(Timestamp::UNIX_EPOCH)
+        .take(2)
+        .map(|it| it.offset());
+    (text.contains(';') && offsets.all(|it| it.seconds().abs() <= OFFSET_SECONDS_MAX))
+        .then(|| rules.clone())
+}
+
 /// Parses `-05:00` or `+02:00`. The plus is optional, because a query string turns it into a space.
 fn offset(text: &str) -> Option<Offset> {
     let time = Time::strptime("%H:%M", text.strip_prefix(['+', '-']).unwrap_or(text)).ok()?;
@@ -108,4 +167,20 @@ fn a_zone_is_the_first_known_name_or_offset() {
     for wrong in ["", "Mars/Olympus", "+15:00", "+-01:00"] {
         assert_eq!(epoch(wrong), None, "{wrong}");
     }
+}
+
+#[test]
+fn a_zone_without_a_name_keeps_its_summer_time() {
+    let [winter, summer] = ["2025-01-15T00:00Z", "2025-07-15T00:00Z"].map(|it| it.parse().unwrap());
+    let rule = "CET-1CEST,M3.5.0,M10.5.0/3";
+    let alike = UserZone::name_like(&TimeZone::posix(rule).unwrap(), winter);
+    for name in [UserZone::name_of_rule(rule), alike] {
+        let zone = UserZone::parse(&format!("{},+01:00", name.unwrap())).unwrap();
+        assert_eq!(
+            [winter, summer].map(|it| zone.offset_seconds(it)),
+            [3600, 7200]
+        );
+    }
+    assert_eq!(UserZone::name_of_rule("Europe/Berlin"), None);
+    assert_eq!(UserZone::name_like(&TimeZone::UTC, winter), None);
 }

@@ -13,6 +13,8 @@ pub mod admin;
 #[cfg(feature = "messages")]
 pub mod answer;
 #[cfg(feature = "messages")]
+pub mod embedding;
+#[cfg(feature = "messages")]
 pub mod export;
 #[cfg(feature = "messages")]
 pub mod request;

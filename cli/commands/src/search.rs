@@ -16,7 +16,7 @@ use std::path::Path;
 use stemedb_client::typed::understood;
 use stemedb_client::{EmbeddingService, MeaningSearch, NodeClient};
 use terminal::console::{CommandConsole, TextTone, tell};
-use terminal::embedding_flags::{EmbeddingFlags, lacking_note, words_only};
+use terminal::embedding_flags::{EmbeddingFlags, SimilarityFlag, lacking_note, words_only};
 use terminal::failure::CommandFailure;
 use terminal::text::harmless;
 use terminal::time_flags;
@@ -84,6 +84,9 @@ pub struct SearchCommand {
     /// The service with which the words are also searched by meaning.
     #[command(flatten)]
     pub embedding: EmbeddingFlags,
+    /// How near in meaning a claim must be.
+    #[command(flatten)]
+    pub threshold: SimilarityFlag,
     /// How to resolve conflicts, as in `query`
     #[arg(long)]
     pub lens: Option<String>,
@@ -141,7 +144,8 @@ impl SearchCommand {
             .embedding
             .service()?
             .filter(|_| !words.trim().is_empty());
-        let answer = match service.map(|it| by_meaning(client, &it, &words, &parameters)) {
+        let near = Vec::from_iter(parameters.iter().cloned().chain(self.threshold.parameter()));
+        let answer = match service.map(|it| by_meaning(client, &it, &words, &near)) {
             Some(Ok(answer)) => answer,
             failed => {
                 let answer = reply(client, "/v1/search", &parameters)?.taken()?;

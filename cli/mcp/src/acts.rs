@@ -68,6 +68,8 @@ pub(super) fn remember(
     lines.extend(is_quoted_list(&given.values()?).then(|| QUOTED_LIST.to_owned()));
     lines.extend(is_retyped.then(|| RETYPED.to_owned()));
     let is_partial = done.effect.unread || done.effect.abridged;
+    let outlasting = done.effect.outlasting_note();
+    lines.extend(outlasting.map(|note| format!("{note} To end it, call forget with ended.")));
     lines.extend(is_partial.then_some(done.effect.explanation));
     lines.extend(unembedded.map(|why| format!("A later search will add its vector: {why}.")));
     lines.extend(hints);
@@ -75,21 +77,31 @@ pub(super) fn remember(
 }
 
 pub(super) fn forget(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String, CommandFailure> {
-    let mut act = request(call, given, ActKind::Forget)?;
+    let ended = given.text("ended");
+    let kind = ended.as_ref().map_or(ActKind::Forget, |_| ActKind::End);
+    let mut act = request(call, given, kind)?;
+    if ended.is_some() && act.period.is_some() {
+        return Err(CommandFailure::Usage(
+            "give either ended or period".to_owned(),
+        ));
+    }
+    act.period = ended.or(act.period);
     if act.predicate.is_none() && given.has("property") {
         let what = "property is empty: leave it out to forget the whole subject";
         return Err(CommandFailure::Usage(what.to_owned()));
     }
     let lock = call.lock(&act.subject);
-    match_stored_types(call, &mut act, ActKind::Forget);
+    match_stored_types(call, &mut act, kind);
     let done = call.client.act(&act, &call.memory.key.secret)?;
     drop(lock);
 
     let left = afterwards(call, &act, &done).map(|page| remaining(call, &page));
     if !done.retracted.is_empty() {
-        return Ok(bounded(joined(
-            &[forgotten(&done), left.unwrap_or_default()].concat(),
-        )));
+        let said = match kind == ActKind::End {
+            true => vec!["Ended. It still holds for earlier times.".to_owned()],
+            false => forgotten(&done),
+        };
+        return Ok(bounded(joined(&[said, left.unwrap_or_default()].concat())));
     }
     if done.effect.leaves_values() {
         return Err(CommandFailure::Refused(done.effect.explanation));

@@ -6,12 +6,38 @@
 use super::size::cut;
 use answers::labels::with_stated_names;
 use api_types::answer::{Claim, NamedSource};
+use model::AgentId;
 use serde_json::json;
+use signing::identities::identity_of;
+use signing::key_folder::NamedKey;
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use stemedb_client::NodeClient;
 
 /// Self-declared names and source titles are truncated to this many bytes.
 const NAME_BYTES_MAX: usize = 120;
+
+/// How long a server relies on what it has learned of its key's identity.
+const IDENTITY_KEPT: Duration = Duration::from_secs(10);
+
+/// The identity for which the agent's key signs, with the time at which that was looked up.
+#[derive(Default)]
+pub(super) struct OwnIdentity(Mutex<Option<(AgentId, Duration)>>);
+
+impl OwnIdentity {
+    /// Asks the node from time to time. A failure only costs the name.
+    pub(super) fn get(&self, client: &NodeClient, key: &NamedKey, now: Duration) -> AgentId {
+        let known = *host::lock(&self.0);
+        if let Some((identity, _)) = known.filter(|(_, at)| now < *at + IDENTITY_KEPT) {
+            return identity;
+        }
+        let found = identity_of(client, key.agent_id()).ok();
+        let identity = found.or(known.map(|(it, _)| it)).unwrap_or(key.agent_id());
+        *host::lock(&self.0) = Some((identity, now));
+        identity
+    }
+}
 
 /// The names of the agents and sources on one page of answers, by id.
 #[derive(Clone, Copy)]

@@ -80,8 +80,9 @@ impl ToolCall<'_> {
     pub(super) fn search_by_meaning(
         &self,
         meaning: &MeaningSearch,
-        terms: RequestTerms,
+        mut terms: RequestTerms,
     ) -> Result<Value, CommandFailure> {
+        terms.extend(self.memory.threshold.parameter());
         self.page(terms, |terms| self.client.search_by_meaning(meaning, terms))
     }
 

@@ -27,7 +27,10 @@ pub(super) fn changes(
         true => Ok(format!("since {since}")),
         false => time_flags::for_stamp_parameter(since),
     };
-    let subject = given.text("subject");
+    let subject = given
+        .has("subject")
+        .then(|| given.name("subject"))
+        .transpose()?;
     let mut terms = vec![
         ("from", from),
         ("aliases", "follow".to_owned()),

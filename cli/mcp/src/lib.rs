@@ -31,10 +31,12 @@ mod tools;
 mod values;
 
 use arguments::ToolArguments;
+use authors::OwnIdentity;
 use axum::http::HeaderMap;
 use axum::http::request::Parts;
 use call::{SubjectLocks, ToolCall};
 use client_key::{KEY_HINT, client_key};
+use host::clock::NodeClock as _;
 use host::clock::SystemClock;
 use meaning::AgentEmbedder;
 use notes::{MarkNotes, with_notes};
@@ -57,7 +59,7 @@ use std::time::Duration;
 use stemedb_client::NodeClient;
 use terminal::connection::{MACHINE_HINT, NodeArguments};
 use terminal::console::warn;
-use terminal::embedding_flags::EmbeddingFlags;
+use terminal::embedding_flags::{EmbeddingFlags, SimilarityFlag};
 use terminal::escaping::harmless;
 use terminal::failure::CommandFailure;
 use tokio::task::JoinHandle;
@@ -109,6 +111,9 @@ pub struct McpCommand {
     /// The service with which claims are also found by meaning.
     #[command(flatten)]
     pub embedding: EmbeddingFlags,
+    /// How near in meaning a claim must be.
+    #[command(flatten)]
+    pub threshold: SimilarityFlag,
 }
 
 impl McpCommand {
@@ -142,6 +147,8 @@ impl McpCommand {
             clock: Arc::new(SystemClock::start()),
             locks: Arc::default(),
             embedder: self.embedding.service()?.map(embedder).map(Arc::new),
+            threshold: self.threshold,
+            identity: Arc::default(),
         };
         let failed = |error: io::Error| CommandFailure::of("cannot serve agents", &error);
         let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -173,6 +180,8 @@ struct AgentMemory {
     clock: Arc<SystemClock>,
     locks: Arc<SubjectLocks>,
     embedder: Option<Arc<AgentEmbedder>>,
+    threshold: SimilarityFlag,
+    identity: Arc<OwnIdentity>,
 }
 
 impl AgentMemory {
@@ -185,9 +194,18 @@ impl AgentMemory {
     ) -> Result<String, CommandFailure> {
         let mut arguments = ToolArguments::checked(tool.fields, given)?;
         let notes = MarkNotes::default();
+        let client = self.client(headers)?;
+        let mut names = KeyFolder::new(&self.keys, true).names();
+        // The claims of a linked key are shown as those of its identity.
+        let identity = self
+            .identity
+            .get(&client, &self.key, self.clock.monotonic());
+        names
+            .entry(identity.to_string())
+            .or_insert_with(|| self.key.name.clone());
         let call = ToolCall {
-            client: notes.collect_from(self.client(headers)?),
-            names: KeyFolder::new(&self.keys, true).names(),
+            client: notes.collect_from(client),
+            names,
             memory: self,
         };
         arguments.scope = PrefixScope::find(&call, arguments.text("prefix").unwrap_or_default())?;
@@ -235,7 +253,10 @@ impl ServerHandler for AgentMemory {
         _: Option<PaginatedRequestParams>,
         _: RequestContext<RoleServer>,
     ) -> Result<ListToolsResult, ErrorData> {
-        let tools = TOOLS.iter().map(AgentTool::described).collect();
+        let tools = TOOLS
+            .iter()
+            .map(|it| it.described(self.embedder.is_some()))
+            .collect();
         let mut listed = ListToolsResult::with_all_items(tools);
         listed.ttl_ms = Some(TOOLS_KEPT_MS);
         listed.cache_scope = Some(CacheScope::Public);

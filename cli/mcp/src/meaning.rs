@@ -1,11 +1,14 @@
 //! The vectors of `remember` and `search`. No tool fails because the embeddings service does.
 
 use super::call::{RequestTerms, ToolCall, with};
+use api_types::answer::UnembeddedClaim;
+use api_types::embedding::BATCH_TEXTS_MAX;
 use host::clock::NodeClock;
 use model::acts::DraftedClaim;
 use model::canonical::canonical_bytes;
 use model::claim_text::embedded_text;
-use model::record::{BODY_BYTES_MAX, Embedding, OpaqueKind as _, Vector};
+use model::record::{BODY_BYTES_MAX, Embedding, OpaqueKind as _};
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use stemedb_client::{ClientError, EmbeddingError, EmbeddingService, MeaningSearch};
@@ -18,14 +21,16 @@ const SLOW_FAILURE: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_secs(60);
 /// A search stops adding missing vectors after this time.
 const FILLING_MAX: Duration = Duration::from_secs(2);
-/// Number of missing vectors that are added at a time.
-const FILLED_AT_ONCE: usize = 32;
+/// Maximum number of refused claims that a server remembers, and does not try again.
+const REFUSED_MAX: usize = 10_000;
 
 /// The embeddings service of an MCP server.
 pub(super) struct AgentEmbedder {
     service: EmbeddingService,
     clock: Arc<dyn NodeClock>,
     pause: Mutex<ServicePause>,
+    /// The ids of the claims whose texts the service has refused.
+    refused: Mutex<BTreeSet<String>>,
 }
 
 /// Keeps a service that hangs from slowing down every call. A quick failure causes no pause.
@@ -41,10 +46,11 @@ impl AgentEmbedder {
             service,
             clock,
             pause: Mutex::default(),
+            refused: Mutex::default(),
         }
     }
 
-    /// Gives drafted claims their vectors. After a failure, they are unchanged.
+    /// Gives drafted claims their vectors. After a failure, some are unchanged.
     pub(super) fn complete(
         &self,
         call: &ToolCall<'_>,
@@ -58,7 +64,18 @@ impl AgentEmbedder {
             return Err(CommandFailure::Refused(why.to_owned()));
         }
         let texts = Vec::from_iter(drafts.iter().map(|it| embedded_text(&it.claim)));
-        for (draft, vector) in drafts.iter_mut().zip(self.embed(&texts)?) {
+        let mut vectors = Vec::new();
+        let mut outcome = self.unless_paused(|| {
+            let done = self
+                .service
+                .embed_each(&Vec::from_iter(texts.iter().map(String::as_str)));
+            vectors = done.vectors;
+            done.failure.map_or(Ok(()), Err)
+        });
+        for (draft, vector) in drafts.iter_mut().zip(vectors) {
+            let Ok(vector) = vector.map_err(|why| outcome = Err(why.into())) else {
+                continue;
+            };
             let mut claim = draft.claim.clone();
             claim.vector = vector;
             claim.meta.set_model(self.service.model());
@@ -67,14 +84,17 @@ impl AgentEmbedder {
                 draft.claim = claim;
             }
         }
-        Ok(())
+        outcome
     }
 
     /// Embeds the words of a search.
     pub(super) fn meaning_of(&self, words: &str) -> Result<MeaningSearch, CommandFailure> {
         Ok(MeaningSearch {
             model: self.service.model().clone(),
-            vector: self.embed(&[words])?.pop().unwrap_or_default(),
+            vector: self
+                .unless_paused(|| self.service.embed(&[words]))?
+                .pop()
+                .unwrap_or_default(),
         })
     }
 
@@ -113,21 +133,33 @@ impl AgentEmbedder {
         let until = self.clock.monotonic() + FILLING_MAX;
         let model = &meaning.model;
         let dimensions = meaning.vector.as_slice().len();
-        terms.push(("limit", FILLED_AT_ONCE.to_string()));
+        terms.push(("limit", BATCH_TEXTS_MAX.to_string()));
         terms.push(("writable", "true".to_owned()));
+        // The first text shows how many the service embeds in the time that is left.
+        let mut count = 1;
         loop {
             let page = match call.client.unembedded(model, dimensions, &terms) {
                 // An agent that may only read relies on the vectors of others.
                 Err(ClientError::Problem { status: 403, .. }) => return Ok(false),
                 page => page?,
             };
-            let texts = Vec::from_iter(page.claims.iter().map(|claim| claim.text.as_str()));
-            let vectors = self.unless_paused(|| self.service.embed_or_skip(&texts))?;
-            *skipped += vectors.iter().filter(|it| it.is_none()).count();
-            let vectors = page.claims.iter().zip(vectors);
-            let vectors = vectors.filter_map(|(claim, vector)| Some((claim, vector?)));
-            call.client
-                .add_vectors(model, vectors, &call.memory.key.secret, call.now())?;
+            let mut claims = page.claims;
+            let is_refused = |it: &mut UnembeddedClaim| host::lock(&self.refused).contains(&it.id);
+            *skipped += claims.extract_if(.., is_refused).count();
+            while !claims.is_empty() {
+                let began = self.clock.monotonic();
+                let batch = Vec::from_iter(claims.drain(..count.min(claims.len())));
+                *skipped += self.fill(call, &batch)?;
+                let now = self.clock.monotonic();
+                let per_text = now.saturating_sub(began).as_micros() / batch.len() as u128;
+                let fitting = until.saturating_sub(now).as_micros() / per_text.max(1);
+                count = usize::try_from(fitting)
+                    .unwrap_or(usize::MAX)
+                    .min(4 * batch.len());
+                if count == 0 {
+                    return Ok(!claims.is_empty() || page.cursor.is_some());
+                }
+            }
             if page.cursor.is_none() || self.clock.monotonic() >= until {
                 return Ok(page.cursor.is_some());
             }
@@ -135,8 +167,31 @@ impl AgentEmbedder {
         }
     }
 
-    fn embed(&self, texts: &[impl AsRef<str>]) -> Result<Vec<Vector>, CommandFailure> {
-        self.unless_paused(|| self.service.embed(texts))
+    /// Stores the vectors of these claims, and returns how many the service refuses.
+    fn fill(
+        &self,
+        call: &ToolCall<'_>,
+        claims: &[UnembeddedClaim],
+    ) -> Result<usize, CommandFailure> {
+        let began = self.clock.monotonic();
+        host::lock(&self.pause).must_be_over(began)?;
+        let key = &call.memory.key.secret;
+        let done = call
+            .client
+            .embed_claims(&self.service, claims, key, call.now())?;
+        let mut refused = host::lock(&self.refused);
+        let room = REFUSED_MAX.saturating_sub(refused.len());
+        refused.extend(done.skipped.iter().take(room).map(|(it, _)| it.id.clone()));
+        drop(refused);
+        match done.failure {
+            Some(error) => Err(self.noted(error, began)),
+            None => Ok(done.skipped.len()),
+        }
+    }
+
+    fn noted(&self, error: EmbeddingError, began: Duration) -> CommandFailure {
+        host::lock(&self.pause).note(&error, began, self.clock.monotonic());
+        error.into()
     }
 
     fn unless_paused<T>(
@@ -145,11 +200,7 @@ impl AgentEmbedder {
     ) -> Result<T, CommandFailure> {
         let began = self.clock.monotonic();
         host::lock(&self.pause).must_be_over(began)?;
-        let vectors = request();
-        if let Err(error) = &vectors {
-            host::lock(&self.pause).note(error, began, self.clock.monotonic());
-        }
-        Ok(vectors?)
+        request().map_err(|error| self.noted(error, began))
     }
 }
 

@@ -23,6 +23,8 @@ pub(super) struct AgentTool {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ToolEffect {
     Reads,
+    /// Reads, and adds missing vectors if the server has an embeddings service.
+    Searches,
     Adds,
     Removes,
 }
@@ -104,7 +106,7 @@ pub(super) static TOOLS: [AgentTool; 9] = [
             VALID_AT,
             CURSOR,
         ],
-        effect: ToolEffect::Reads,
+        effect: ToolEffect::Searches,
         run: search::search,
     },
     AgentTool {
@@ -176,6 +178,10 @@ pub(super) static TOOLS: [AgentTool; 9] = [
             )
             .of(FieldKind::Values),
             ToolField::text("reason", "The reason, shown in the history"),
+            ToolField::text(
+                "ended",
+                "If it was true and is no more: since which day, or today",
+            ),
             PERIOD,
             UNIT,
         ],
@@ -206,7 +212,10 @@ pub(super) static TOOLS: [AgentTool; 9] = [
 ];
 
 impl AgentTool {
-    pub(super) fn described(&self) -> Tool {
+    /// Describes the tool for a server that `embeds`: it sends texts to an embeddings service.
+    pub(super) fn described(&self, embeds: bool) -> Tool {
+        let only_reads =
+            self.effect == ToolEffect::Reads || self.effect == ToolEffect::Searches && !embeds;
         let fields = self.fields.iter();
         let properties = fields.clone().map(|it| (it.name.to_owned(), schema(it)));
         let required: Vec<_> = fields
@@ -219,11 +228,11 @@ impl AgentTool {
             ("required".to_owned(), json!(required)),
         ]);
         let mut hints = ToolAnnotations::new()
-            .read_only(self.effect == ToolEffect::Reads)
+            .read_only(only_reads)
             .destructive(self.effect == ToolEffect::Removes)
-            .open_world(false);
+            .open_world(embeds && matches!(self.effect, ToolEffect::Searches | ToolEffect::Adds));
         // The protocol gives this hint a meaning only for tools that write.
-        hints.idempotent_hint = (self.effect != ToolEffect::Reads).then_some(true);
+        hints.idempotent_hint = (!only_reads).then_some(true);
         let mut tool = Tool::new(self.name, self.about, schema);
         tool.annotations = Some(hints);
         tool
@@ -266,17 +275,19 @@ mod tests {
     #[test]
     fn a_schema_has_no_list_as_a_type_and_no_rare_keyword() {
         for tool in &TOOLS {
-            assert_plain(&json!(tool.described().input_schema));
+            assert_plain(&json!(tool.described(false).input_schema));
         }
     }
 
     #[test]
     fn only_forget_is_marked_destructive() {
         for tool in &TOOLS {
-            let hints = tool.described().annotations.unwrap();
+            let hints = tool.described(false).annotations.unwrap();
             let writes = ["remember", "forget"].contains(&tool.name);
             assert_eq!(hints.destructive_hint, Some(tool.name == "forget"));
             assert_eq!(hints.read_only_hint, Some(!writes));
+            let hints = tool.described(true).annotations.unwrap();
+            assert_eq!(hints.read_only_hint, Some(!writes && tool.name != "search"));
         }
     }
 }

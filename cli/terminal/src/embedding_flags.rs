@@ -1,7 +1,10 @@
 //! The flags that name an embeddings service, and the notes of a search by meaning.
 
 use crate::failure::CommandFailure;
+use crate::time_flags::duration_ms;
+use std::time::Duration;
 use stemedb_client::EmbeddingService;
+use stemedb_client::api_types::embedding::TIMEOUT_DEFAULT;
 
 /// The variable with the service's API key. A flag would show the key in the list of processes.
 const API_KEY_VARIABLE: &str = "STEMEDB_EMBED_API_KEY";
@@ -32,6 +35,41 @@ pub struct EmbeddingFlags {
         hide_env_values = true
     )]
     pub embed_model: Option<String>,
+    /// How long the service may take for a text [default: 30s; 2m in `record embed`]
+    #[arg(
+        long,
+        value_name = "TIME",
+        env = "STEMEDB_EMBED_TIMEOUT",
+        hide_env_values = true
+    )]
+    #[arg(value_parser = duration_ms)]
+    pub embed_timeout: Option<u64>,
+}
+
+/// The threshold of a search by meaning.
+#[derive(Clone, Copy, Debug, Default, clap::Args)]
+pub struct SimilarityFlag {
+    /// The least cosine similarity of a claim without the words; 0.8 suits E5 [default: 0.3]
+    #[arg(
+        long,
+        value_name = "NUMBER",
+        env = "STEMEDB_EMBED_SIMILARITY",
+        hide_env_values = true
+    )]
+    #[arg(value_parser = similarity)]
+    pub similarity: Option<f64>,
+}
+
+impl SimilarityFlag {
+    /// The parameter of a search by meaning, if the flag is given.
+    pub fn parameter(self) -> Option<(&'static str, String)> {
+        self.similarity.map(|it| ("similarity", it.to_string()))
+    }
+}
+
+fn similarity(text: &str) -> Result<f64, &'static str> {
+    let number = text.parse().ok().filter(|it| (0.0..=1.0).contains(it));
+    number.ok_or("expected a number from 0 to 1")
 }
 
 impl EmbeddingFlags {
@@ -42,7 +80,12 @@ impl EmbeddingFlags {
             .map(|text| text.as_deref().map(str::trim).filter(|it| !it.is_empty()));
         match given {
             [None, None, _] => Ok(None),
-            [Some(url), Some(model), key] => Ok(Some(EmbeddingService::new(url, model, key)?)),
+            [Some(url), Some(model), key] => {
+                let wait = self
+                    .embed_timeout
+                    .map_or(TIMEOUT_DEFAULT, Duration::from_millis);
+                Ok(Some(EmbeddingService::new(url, model, key)?.within(wait)))
+            }
             _ => Err(Self::incomplete()),
         }
     }

@@ -23,6 +23,8 @@ pub struct ActDraft {
     /// The agent's signed claim from which the new claims inherit fields: the last item of the list
     /// that they extend, or the decision that they correct.
     pub follows: Option<Envelope>,
+    /// For `end`, the signed claims of which `claims` are copies.
+    pub originals: Vec<Envelope>,
     /// For a decision, what the sources state. The client adds it to each claim's `meta`, because
     /// released clients refuse a drafted claim with a key that they do not know.
     pub basis: Option<DecisionBasis>,
@@ -42,7 +44,8 @@ pub struct ActDraft {
 /// An unsigned claim drafted for one value of an act.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DraftedClaim {
-    /// Index of the claim's value, counting the adopted values first and then the act's own.
+    /// Index of the claim's value, counting the adopted values first and then the act's own. For
+    /// `end`, the index of its original.
     pub value: usize,
     /// The body of the new claim, for the agent to sign.
     pub claim: Assertion,
@@ -69,6 +72,8 @@ pub struct ActEffect {
     /// Replaced claims that count again. This happens if their period differs from that of the
     /// claim that had replaced them.
     pub restored: OwnClaims,
+    /// Earlier claims of a stated value that still count right after the act's period.
+    pub outlasting: OwnClaims,
     /// The number of decisions that the act would retract, if the agent were a curator in office.
     pub staying_decisions: usize,
     /// Whether the new claims are a decision.

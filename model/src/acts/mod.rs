@@ -1,16 +1,18 @@
-//! Acts: high-level edits (say, correct, decide, add, remove, forget) that expand into records.
+//! Acts: high-level edits (say, correct, decide, add, remove, forget, end) that expand into
+//! records.
 //!
 //! [`Act::draft`] is a pure function from the claims on a question to unsigned records and their
 //! effect. It has no rule of its own about which claims count: it asks the [timeline], before and
 //! after. [`Act::verify`] is the client's side: it refuses drafts that say anything else.
 //!
 //! Invariants: an act changes nothing outside its period, retracts only claims that its agent
-//! signed alone, and states only values that it names or asks to adopt.
+//! signed alone, and states only values that it names, asks to adopt or has signed before.
 //!
 //! [timeline]: crate::timeline
 
 mod claim_effect;
 mod draft;
+mod ending;
 mod format_3;
 mod marking;
 mod matching;
@@ -56,6 +58,8 @@ crate::named_enum! {
         Forget = "forget",
         /// Like `Forget`, but restores any claim that a retracted claim had replaced.
         Retract = "retract",
+        /// Makes the agent's values stop holding at the start of the period, and keeps their past.
+        End = "end",
     }
 }
 
@@ -131,9 +135,12 @@ pub enum ActRefusal {
 }
 
 impl ActKind {
-    /// Whether acts of this kind create claims.
+    /// Whether acts of this kind state new values.
     pub fn states(self) -> bool {
-        !matches!(self, Self::Remove | Self::Forget | Self::Retract)
+        !matches!(
+            self,
+            Self::Remove | Self::Forget | Self::Retract | Self::End
+        )
     }
 }
 
@@ -150,6 +157,7 @@ impl Act {
         let view = AgentView::of(question, self.agent);
         match self.kind.states() {
             true => stating::draft(self, &view),
+            false if self.kind == ActKind::End => ending::draft(self, &view),
             false => retracting::draft(self, &view),
         }
     }
@@ -189,6 +197,8 @@ impl Act {
     /// Whether drafting this act needs the claims of other agents.
     pub fn reads_others(&self) -> bool {
         let is_exact = matches!(self.period, ActPeriod::Exact(_));
-        self.kind == ActKind::Decide || self.adopts || (self.kind.states() && !is_exact)
+        matches!(self.kind, ActKind::Decide | ActKind::End)
+            || self.adopts
+            || (self.kind.states() && !is_exact)
     }
 }

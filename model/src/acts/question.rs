@@ -1,12 +1,15 @@
 //! A question as an act sees it: which claims are the agent's, and which count in a period.
 
-use super::{ActEffect, OwnClaim, OwnClaims};
+use super::records::claim_id;
+use super::{ActEffect, DraftedClaim, OwnClaim, OwnClaims};
+use crate::id::ArchivedAgentId;
 use crate::lens::{self, Cardinality, ExclusionReason, LensContext, LensTerms, Rule, StoredClaim};
 use crate::record::{ArchivedStoredBody, StoredBody, Validity};
 use crate::timeline::{PERIOD_META_KEY, QuestionTimeline, TimelineTerms};
-use crate::{AgentId, Assertion, Stamp, ValidTime};
+use crate::{AgentId, Assertion, RecordId, Stamp, ValidTime};
 use rkyv::rancor::{Panic, ResultExt as _};
-use std::collections::BTreeSet;
+use rkyv::util::AlignedVec;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The input for drafting an act: the claims on one question, including aliases, and the limits.
 #[derive(Clone, Copy)]
@@ -28,6 +31,21 @@ pub struct ActQuestion<'a> {
 
 /// A set of indices into a question's claims. Drafts are numbered after the stored claims.
 pub(super) type ClaimSet = BTreeSet<usize>;
+
+/// Archives drafts, so that [`AgentView::as_stored`] can show them to the lens.
+pub(super) fn unsigned_archives<'a>(
+    drafts: impl IntoIterator<Item = &'a DraftedClaim>,
+) -> BTreeMap<RecordId, AlignedVec> {
+    let archive = |DraftedClaim { claim, .. }: &DraftedClaim| {
+        let unsigned = StoredBody {
+            body: claim.clone(),
+            signatures: Vec::new(),
+        };
+        let bytes = rkyv::to_bytes::<Panic>(&unsigned).always_ok();
+        (claim_id(claim), bytes)
+    };
+    drafts.into_iter().map(archive).collect()
+}
 
 /// The claims on a question, classified from one agent's point of view.
 pub(super) struct AgentView<'a> {
@@ -129,6 +147,23 @@ impl<'a> AgentView<'a> {
         Some(rkyv::deserialize::<StoredBody<Assertion>, Panic>(archive).always_ok())
     }
 
+    /// Drafts as if they were stored now, by the agent's `identity` if its key is linked to one.
+    pub(super) fn as_stored<'b>(
+        &self,
+        archives: &'b BTreeMap<RecordId, AlignedVec>,
+        identity: Option<&'b [ArchivedAgentId]>,
+    ) -> Vec<StoredClaim<'b>> {
+        let drafts = archives.iter().map(|(id, bytes)| {
+            let archive = rkyv::access::<ArchivedStoredBody<Assertion>, Panic>(bytes).always_ok();
+            let mut claim = StoredClaim::of(*id, self.question.as_of, archive);
+            if let Some(identity) = identity {
+                claim.attribute_to(identity);
+            }
+            claim
+        });
+        drafts.collect()
+    }
+
     /// The agent's own claims that count at some moment of a period.
     pub(super) fn before(&self, period: Validity) -> ClaimSet {
         &self.after(period, &[], &ClaimSet::new()) & &self.own
@@ -162,6 +197,20 @@ impl<'a> AgentView<'a> {
         stored: &ClaimSet,
         drafts: &[StoredClaim<'_>],
     ) -> ClaimSet {
+        let mut counting = ClaimSet::new();
+        self.sweep(period, stored, drafts, |_, claims| counting.extend(claims));
+        counting
+    }
+
+    /// Passes each period of the timeline within `period` to `take`, in the order of time, with
+    /// those of the stored claims and drafts that count in it.
+    pub(super) fn sweep(
+        &self,
+        period: Validity,
+        stored: &ClaimSet,
+        drafts: &[StoredClaim<'_>],
+        mut take: impl FnMut(Validity, &mut dyn Iterator<Item = usize>),
+    ) {
         let mut all: Vec<_> = self.each(stored).collect();
         all.extend((self.question.claims.len()..).zip(drafts));
         all.retain(|(_, claim)| period.overlap(claim.validity).is_some());
@@ -173,11 +222,13 @@ impl<'a> AgentView<'a> {
             chosen: &|_| true,
         };
         let timeline = QuestionTimeline::new(&claims, self.question.context, how);
-        let mut counting = ClaimSet::new();
         for period in timeline.periods_within(period) {
-            counting.extend(period.claims.iter().filter_map(|at| positions.get(*at)));
+            let mut claims = period
+                .claims
+                .iter()
+                .filter_map(|at| positions.get(*at).copied());
+            take(period.validity, &mut claims);
         }
-        counting
     }
 
     /// Compares which of the agent's claims count before and after an act.

@@ -7,7 +7,7 @@ use super::format_3::{self, AdoptedList};
 use super::marking;
 use super::matching::ValueIndex;
 use super::period::{covers, shared};
-use super::question::{AgentView, ClaimSet};
+use super::question::{AgentView, ClaimSet, unsigned_archives};
 use super::records::{StatementTerms, claim_id};
 use super::retracting::must_lie_in;
 use super::rounds::ActTargets;
@@ -18,9 +18,8 @@ use crate::basis::{ArchivedClaim, QuestionSources};
 use crate::comparison::{UNIT_META_KEY, comparison_key, unit_key, unit_of_truth};
 use crate::id::ArchivedAgentId;
 use crate::lens::{ClaimValue, StoredClaim, TIMESTAMP_LEAD_MS_MAX};
-use crate::record::{ArchivedStoredBody, ClaimMarks, Lifecycle, StoredBody, Validity};
+use crate::record::{ClaimMarks, Lifecycle, Validity};
 use crate::{Assertion, Envelope, InputRefusal, Timestamp, ValidTime};
-use rkyv::rancor::{Panic, ResultExt as _};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefusal> {
@@ -46,7 +45,8 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
         | ActKind::Decide
         | ActKind::Remove
         | ActKind::Forget
-        | ActKind::Retract => ClaimSet::new(),
+        | ActKind::Retract
+        | ActKind::End => ClaimSet::new(),
     };
     let is_marked = act.accepts_marks && view.question.format >= ClaimMarks::SINCE;
     let is_unmarked_addition = act.kind == ActKind::Add && !is_marked;
@@ -115,7 +115,21 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
     };
     replace(act, view, &before, &mut draft)?;
     draft.effect.decides = decides;
+    draft.effect.outlasting = view.listed(&outlasting(act, view, draft.period.validity));
     Ok(draft)
+}
+
+/// The agent's claims of the act's values that run through the end of `period`. Whoever gives a
+/// value an end may expect that it stops holding.
+fn outlasting(act: &Act, view: &AgentView<'_>, period: Validity) -> ClaimSet {
+    let Some(end) = period.to() else {
+        return ClaimSet::new();
+    };
+    let holding = view.those(&view.list_at(end), |it| {
+        it.validity.overlap(period).is_some()
+    });
+    let index = ValueIndex::of(view, &holding);
+    act.values.iter().flat_map(|it| index.same(it)).collect()
 }
 
 fn sources<'a>(view: &AgentView<'a>) -> QuestionSources<'a> {
@@ -271,17 +285,7 @@ fn replace(
 ) -> Result<(), ActRefusal> {
     let period = draft.period.validity;
     let new = draft.claims.iter().filter(|it| !it.is_repeated);
-    let archives = new.map(|DraftedClaim { claim, .. }| {
-        let unsigned = StoredBody {
-            body: claim.clone(),
-            signatures: Vec::new(),
-        };
-        (
-            claim_id(claim),
-            rkyv::to_bytes::<Panic>(&unsigned).always_ok(),
-        )
-    });
-    let mut archives: BTreeMap<_, _> = archives.collect();
+    let mut archives = unsigned_archives(new);
     // An act with a timestamp may have been carried out before, with or without its basis.
     let mut drafted_ids = BTreeMap::from_iter(archives.keys().map(|id| (*id, *id)));
     if let Some(basis) = &draft.basis {
@@ -302,15 +306,7 @@ fn replace(
     stated.extend((view.question.claims.len()..).take(archives.len()));
     let identities = &view.question.context.standing.identities;
     let identity = identities.authors(&[ArchivedAgentId(act.agent.0)]);
-    let drafts = archives.iter().map(|(id, bytes)| {
-        let archive = rkyv::access::<ArchivedStoredBody<Assertion>, Panic>(bytes).always_ok();
-        let mut claim = StoredClaim::of(*id, view.question.as_of, archive);
-        if let Some(identity) = &identity {
-            claim.attribute_to(identity);
-        }
-        claim
-    });
-    let drafts: Vec<_> = drafts.collect();
+    let drafts = view.as_stored(&archives, identity.as_deref());
 
     let mut after = view.after(period, &drafts, &ClaimSet::new());
     let earlier = &unreplaced(act, view, drafts.first()) - &stated;
@@ -359,8 +355,11 @@ fn unreplaced(act: &Act, view: &AgentView<'_>, new: Option<&StoredClaim<'_>>) ->
         _ if !view.has_many_values() => ClaimSet::new(),
         ActKind::Correct => earlier(),
         ActKind::Decide => view.decisions(&earlier()),
-        ActKind::Say | ActKind::Add | ActKind::Remove | ActKind::Forget | ActKind::Retract => {
-            ClaimSet::new()
-        }
+        ActKind::Say
+        | ActKind::Add
+        | ActKind::Remove
+        | ActKind::Forget
+        | ActKind::Retract
+        | ActKind::End => ClaimSet::new(),
     }
 }

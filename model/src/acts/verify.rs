@@ -69,15 +69,26 @@ impl Act {
             "only claims on the requested subject and predicate",
         )?;
         draft.follows.clone().map(accept).transpose()?;
+        for original in &draft.originals {
+            accept(original.clone())?;
+        }
+        let is_end = self.kind == ActKind::End;
         for drafted in &draft.retractions {
             let is_asked = !matches!(self.kind, ActKind::Say | ActKind::Add)
-                && covers(self.period.reach(), drafted.target.validity)
+                && (is_end || covers(self.period.reach(), drafted.target.validity))
                 && *drafted == self.retraction(drafted.target.clone())?;
             ensure(
                 is_asked,
                 "retractions",
                 "only the requested retractions, within the requested period",
             )?;
+        }
+        if is_end {
+            return ensure(
+                self.are_copies(draft)?,
+                "claims",
+                "only copies of the agent's claims",
+            );
         }
         let may_adopt = self.adopts && draft.follows.is_none();
         ensure(
@@ -169,6 +180,12 @@ fn earlier_claims(draft: &ActDraft) -> impl Iterator<Item = &Assertion> {
         .iter()
         .map(|it| &it.target)
         .chain(followed(draft))
+        .chain(
+            draft
+                .originals
+                .iter()
+                .filter_map(|it| it.body().assertion()),
+        )
 }
 
 fn ensure(holds: bool, field: &'static str, expected: &'static str) -> Result<(), InputRefusal> {

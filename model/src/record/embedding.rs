@@ -9,6 +9,8 @@ use crate::time::Timestamp;
 
 /// The meta key under which a claim names the model of its own vector.
 pub const MODEL_META_KEY: &str = "stemedb.model";
+/// A claim that has no vector, and names this as its model, is never sent to any model.
+pub const NO_MODEL: &str = "none";
 
 /// The vector that a model made of a claim. It is stored in the claim's partition. Not signed.
 #[derive(Clone, Debug, PartialEq)]

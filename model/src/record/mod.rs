@@ -41,7 +41,7 @@ pub use alias::{Alias, ArchivedAlias};
 pub use assertion::{ArchivedAssertion, ArchivedObject, Assertion, Lifecycle, Object, SourceClass};
 pub use distinct_names::{DistinctNames, DistinctPredicates, DistinctSubjects};
 pub use edition::{CellKey, ClaimCell, Edition};
-pub use embedding::{Embedding, MODEL_META_KEY};
+pub use embedding::{Embedding, MODEL_META_KEY, NO_MODEL};
 pub use epoch::{ArchivedEpoch, Epoch, EpochSuccession, Supersession};
 pub use field::{
     ArchivedVector, Authors, Brief, Confidence, Content, FiniteNumber, Meta, ModelName, Predicate,

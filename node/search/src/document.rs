@@ -132,6 +132,8 @@ impl ClaimText<'_> {
                     .map(|author| ClaimLink::Citation(source, author)),
             );
         }
+        let is_kept = model::claim_text::is_kept_from_models(self.model, &self.vector);
+        links.extend(is_kept.then_some(ClaimLink::KeptFromModels));
         let mut stored = vec![
             (fields.vector, vectors::stored(self.model, &self.vector)),
             (fields.image, self.image.map(Vec::from)),

@@ -35,6 +35,8 @@ impl ClaimFinder {
                 let segment = part.segment;
                 let mut lacking =
                     Vec::from_iter(prepared.walk(segment, true)?.map(|it| it.document));
+                let kept = segment.linked(&[ClaimLink::KeptFromModels.hash()])?;
+                lacking.retain(|document| kept.binary_search(document).is_err());
                 for (length, embedded) in segment.vectors.by_length(Some(model)) {
                     if dimensions.is_none_or(|it| it as usize == length) {
                         lacking.retain(|document| embedded.binary_search(document).is_err());

@@ -78,6 +78,8 @@ pub(crate) enum ClaimLink<'a> {
     Likeness,
     /// The claim that has the vector of this embedding record.
     Embedding(&'a RecordId),
+    /// Claims that must get no vector.
+    KeptFromModels,
 }
 
 impl ClaimLink<'_> {
@@ -95,6 +97,7 @@ impl ClaimLink<'_> {
                 )
             }
             Self::Likeness => 0,
+            Self::KeptFromModels => 1,
             // A claim may cite any id as its source, so the two hashes must differ.
             Self::Embedding(id) => !key(id),
         }

@@ -4,6 +4,8 @@
 //! Records come and go as JSON, like over HTTP, and are read by the same strict reader as on a
 //! node.
 
+mod embedding;
+
 use api_types::acts::{ActDrafts, ActRequest};
 use api_types::json::{envelope_json, parse_envelope};
 use api_types::request::RequestBody as _;
@@ -16,12 +18,16 @@ use model::{
 };
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
+use std::time::SystemTime;
 
 /// The native functions of the Python package, as `_model.pyi` describes them.
 #[pymodule]
 mod _model {
     #[pymodule_export]
-    use super::{accept, check_act, draft_unread, holds, period_name, public_key, sign, validity};
+    use super::{
+        accept, check_act, draft_unread, embedding::embed_texts, holds, period_name, public_key,
+        sign, validity, zone_of_file, zone_of_rule,
+    };
 }
 
 /// Converts a refusal to a Python `ValueError` with the arguments `(code, field, expected)`.
@@ -86,6 +92,18 @@ fn validity(envelope: &str) -> PyResult<[Option<i64>; 2]> {
 #[pyfunction]
 fn period_name(text: &str, now: u64, zone: &str) -> String {
     UserClock::new(UserZone::parse(zone).unwrap_or_default(), now).period_name(text)
+}
+
+/// Returns the name for requests of the zone with this POSIX rule.
+#[pyfunction]
+fn zone_of_rule(rule: &str) -> Option<String> {
+    UserZone::name_of_rule(rule)
+}
+
+/// Returns the name for requests of the zone of which `tzif` is the file.
+#[pyfunction]
+fn zone_of_file(tzif: &[u8], now: SystemTime) -> Option<String> {
+    UserZone::name_of_file(tzif, now.try_into().ok()?)
 }
 
 /// Raises an error unless the records that a node drafted match the requested act.

@@ -1,12 +1,16 @@
 """Named models, vectors that come later, and the tails of subjects."""
 
 import json
+from pathlib import Path
 from types import SimpleNamespace
+from typing import Any
 
 import httpx
 import pytest
 from own_node import wait_for_index
 from stemedb import Embedder, EmbeddingError, EmbeddingService, Memory
+
+CASES = json.loads((Path(__file__).parents[2] / "embedding_cases.json").read_text())
 
 
 def embed(text: str) -> list[float]:
@@ -68,17 +72,55 @@ def test_a_model_gets_the_same_text_at_once_as_later() -> None:
     assert sorted([*texts[:4], "hello"]) == sorted(texts[4:])
 
 
-def test_a_service_gets_its_key_and_a_shorter_text_after_a_refusal() -> None:
+@pytest.mark.parametrize("case", CASES, ids=[case["name"] for case in CASES])
+def test_a_service_is_asked_as_by_every_client(case: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    pauses = list[float]()
+    monkeypatch.setattr(
+        "stemedb.embedders.time", SimpleNamespace(sleep=pauses.append, monotonic=int)
+    )
+
     def respond(request: httpx.Request) -> httpx.Response:
         assert request.url.path == "/v1/embeddings"
         assert request.headers["authorization"] == "Bearer key"
         length = len(json.loads(request.content)["input"][0])
-        status = 500 if length > 300 else 200
-        return httpx.Response(status, json={"data": [{"embedding": [length]}]})
+        for it in case["refusals"]:
+            if length > it.get("longer_than", 0) and len(pauses) <= it.get("times", 99):
+                headers = {"retry-after": it["retry_after"]} if "retry_after" in it else {}
+                return httpx.Response(it["status"], headers=headers, text=it.get("says", ""))
+        return httpx.Response(200, json={"data": [{"embedding": [length]}]})
 
     transport = httpx.MockTransport(respond)
     service = EmbeddingService("http://localhost", "toy", api_key="key", transport=transport)
-    assert service("a" * 9000) == [250]
+    try:
+        (embedded,) = service("a" * case["length"])
+    except EmbeddingError:
+        embedded = 0
+    assert embedded == (case["embedded"] or 0)
+    assert (len(pauses), sum(pauses) * 1000) == (case["requests"], case["paused_ms"])
+
+
+def test_the_vectors_before_a_failure_are_stored(ann: Memory) -> None:
+    ann.say_all([(f"paid://{number}", "is", number) for number in range(40)])
+    ann.say("paid://hidden", "is", "secret", index=False)
+    wait_for_index()
+    quota = [1, 1]
+
+    def respond(request: httpx.Request) -> httpx.Response:
+        assert b"secret" not in request.content
+        if not quota:
+            return httpx.Response(429, text="insufficient_quota")
+        quota.pop()
+        texts = json.loads(request.content)["input"]
+        data = [{"index": at, "embedding": [1]} for at in range(len(texts))]
+        return httpx.Response(200, json={"data": data})
+
+    service = EmbeddingService("http://localhost", "paid", transport=httpx.MockTransport(respond))
+    with Memory("bob", embed=service) as bob:
+        with pytest.raises(EmbeddingError, match="429"):
+            bob.embed_missing("paid://")
+        wait_for_index()
+        quota += [1, 1]
+        assert bob.embed_missing("paid://") == 8
 
 
 def test_a_model_that_hangs_is_left_alone_for_a_minute(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -40,7 +40,7 @@ pub use client::{NodeClient, TransientNode};
 pub use ed25519_dalek::SigningKey;
 pub use embedding_service::{EmbeddingError, EmbeddingService};
 pub use error::{CertificateFault, ClientError};
-pub use meaning::MeaningSearch;
+pub use meaning::{EmbeddedClaims, MeaningSearch};
 pub use notice::ClientNotice;
 pub use patience::in_turn;
 pub use reply::{AnswerMark, NodeReply, describe};

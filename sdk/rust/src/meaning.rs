@@ -1,6 +1,6 @@
 //! Searches by meaning, and adds vectors to the claims that lack one.
 
-use crate::{ClientError, NodeClient, NodeReply, sign};
+use crate::{ClientError, EmbeddingError, EmbeddingService, NodeClient, NodeReply, sign};
 use api_types::answer::{UnembeddedClaim, UnembeddedClaims};
 use ed25519_dalek::SigningKey;
 use model::record::{Authors, Embedding, ModelName, OpaqueKind as _, Subject, Vector};
@@ -19,7 +19,48 @@ pub struct MeaningSearch {
     pub vector: Vector,
 }
 
+/// What became of some claims that lacked a vector.
+#[derive(Debug)]
+pub struct EmbeddedClaims<'a> {
+    /// The number of vectors that were stored.
+    pub added: usize,
+    /// The claims whose texts the service refuses, with its reasons.
+    pub skipped: Vec<(&'a UnembeddedClaim, EmbeddingError)>,
+    /// The failure of the service that left the other claims without a vector.
+    pub failure: Option<EmbeddingError>,
+}
+
 impl NodeClient {
+    /// Has `service` embed these claims, and stores every vector that it gives, also if it then
+    /// fails.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`NodeClient::add_vectors`].
+    pub fn embed_claims<'a>(
+        &self,
+        service: &EmbeddingService,
+        claims: &'a [UnembeddedClaim],
+        key: &SigningKey,
+        now: Timestamp,
+    ) -> Result<EmbeddedClaims<'a>, ClientError> {
+        let done = service.embed_each(&Vec::from_iter(claims.iter().map(|it| it.text.as_str())));
+        let (mut vectors, mut skipped) = (Vec::new(), Vec::new());
+        for (claim, vector) in claims.iter().zip(done.vectors) {
+            match vector {
+                Ok(vector) => vectors.push((claim, vector)),
+                Err(why) => skipped.push((claim, why)),
+            }
+        }
+        let added = vectors.len();
+        self.add_vectors(service.model(), vectors, key, now)?;
+        Ok(EmbeddedClaims {
+            added,
+            skipped,
+            failure: done.failure,
+        })
+    }
+
     /// Fetches one page of `/v1/search`, ranked by `meaning` and by the words in `q`, if any.
     ///
     /// # Errors

@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 
 from by_http import held_in
-from door import PREDICATE, UNDATED, Door, Step, User, given
+from door import PREDICATE, UNDATED, Door, SpoiltCall, Step, User, given
 
 from nodes import PATIENCE_S, Unheld, environment, without_load_notices
 
@@ -34,6 +34,18 @@ class Commands(Door):
             return offered_years(refusal)
         return []
 
+    def takes(self, call: SpoiltCall) -> bool:
+        """A command line has only texts, and leaves out only the last ones."""
+        if call.arguments[call.spoilt] != "" or call.name in ("timeline", "history", "say"):
+            return False
+        command = ["record", "value", call.name] if call.is_act else ["query"]
+        key = self.user.key.name if call.is_act else None
+        try:
+            self.run(*command, *call.arguments.values(), *call.values, key=key)
+        except Unheld:
+            return False
+        return True
+
     def holds(self, step: Step) -> list[str]:
         said = self.run("query", step.subject, PREDICATE, "--json", valid_at=step.period)
         return held_in(json.loads(said)["result"]["answers"])
@@ -46,7 +58,7 @@ class Commands(Door):
         return [answer.get("period") or UNDATED for answer in said["answers"]]
 
     def search(self, step: Step) -> list[str]:
-        said = self.run("search", step.words, "--json", prefix=step.subject, valid_at="each")
+        said = self.run("search", step.words, "--json", subject=step.subject, valid_at="each")
         return held_in([hit["answer"] for hit in json.loads(said)["result"]["hits"]])
 
     def run(self, *words: str, **flags: str | None) -> str:

@@ -4,7 +4,7 @@ import json
 from typing import Any
 
 import httpx
-from door import PREDICATE, UNDATED, Door, Step, User, given, shown
+from door import PREDICATE, UNDATED, Door, SpoiltCall, Step, User, given, shown
 from stemedb.signing import now_ms, sign
 from stemedb.tokens import JoinedTokens
 from stemedb.values import to_object
@@ -30,6 +30,12 @@ class Http(Door):
             [sign(one["record"], self.key) for one in drafts["claims"] + drafts["retractions"]]
         )
         return []
+
+    def takes(self, call: SpoiltCall) -> bool:
+        """A read without a subject is a scan, so only acts count."""
+        request = request_of(Step("", call.name, values=[*call.values]), self.key.id)
+        body = given(**request | call.arguments)
+        return call.is_act and self.node.post("/v1/acts?marks=true", json=body).is_success
 
     def holds(self, step: Step) -> list[str]:
         return held_in(self.read("query", step, valid_at=step.period)["answers"])

@@ -9,10 +9,12 @@ const { STEMEDB_URL, STEMEDB_ACCESS_KEY, SEED } = process.env;
 const key = await AgentKey.create(Buffer.from(JSON.parse(SEED)).toString("hex"));
 const memory = new Memory(STEMEDB_URL, key, { accessKey: STEMEDB_ACCESS_KEY });
 
-const heldIn = ({ list, winner }) => list.map((value) => `${value} ${winner.unit ?? ""}`.trim());
+const heldIn = ({ list = [], winner } = {}) =>
+  list.map((value) => `${value} ${winner.unit ?? ""}`.trim());
 const label = ({ period }) => period?.label ?? "undated";
 
 async function take({ act, read, subject, predicate, value, terms, period, words }) {
+  if (act === "end") terms = { on: period };
   switch (read) {
     case "holds":
       return heldIn(await memory.ask(subject, predicate, { valid_at: period }));
@@ -30,6 +32,12 @@ async function take({ act, read, subject, predicate, value, terms, period, words
   }
 }
 
+/** Whether a call with a spoilt argument is carried out. */
+function takes({ call, given }) {
+  return memory[call](...given.map((one) => one ?? undefined)).then(() => true, () => false);
+}
+
 for await (const line of createInterface(process.stdin)) {
-  console.log(JSON.stringify(await take(JSON.parse(line))));
+  const step = JSON.parse(line);
+  console.log(JSON.stringify(await (step.call ? takes : take)(step)));
 }

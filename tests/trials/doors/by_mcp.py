@@ -7,7 +7,7 @@ from typing import Any
 
 from by_commands import offered_years
 from by_program import Dialogue
-from door import PREDICATE, UNDATED, Door, Step, User, given
+from door import PREDICATE, UNDATED, Door, SpoiltCall, Step, User, given
 
 from nodes import Unheld
 
@@ -16,6 +16,7 @@ HELLO = {
     "capabilities": {},
     "clientInfo": {"name": "doors", "version": "1"},
 }
+TOOLS = dict.fromkeys(["remove", "end", "forget"], "forget") | {"about": "ask"}
 YEAR = re.compile(r" \[(\d{4})\]")
 PERIOD = re.compile(r' \[(\d{4}[-\d]*|period ".*?")\]')
 
@@ -34,13 +35,34 @@ class Mcp(Door):
         return step.act != "decide"
 
     def act(self, step: Step) -> list[str]:
-        tool = "forget" if step.act in ("remove", "forget") else "remember"
         terms = step.terms() | {"value": step.value(), "add": step.act == "add" or None}
+        terms |= {"ended": step.period, "period": None} if step.act == "end" else {}
         try:
-            self.call(tool, subject=step.subject, property=PREDICATE, **terms)
+            self.call(
+                TOOLS.get(step.act, "remember"), subject=step.subject, property=PREDICATE, **terms
+            )
         except Unheld as refusal:
             return offered_years(refusal)
         return []
+
+    def takes(self, call: SpoiltCall) -> bool:
+        """The tools that read take an empty property as none, since models send one."""
+        if call.name in ("timeline", "remove") or (call.spoilt == "predicate" and not call.is_act):
+            return False
+        tool = TOOLS.get(call.name, "remember" if call.is_act else call.name)
+        arguments = {
+            "subject": call.arguments["subject"],
+            "property": call.arguments.get("predicate"),
+        }
+        arguments |= {
+            "value": call.values or None,
+            "ended": "today" if call.name == "end" else None,
+        }
+        try:
+            self.call(tool, **arguments)
+        except Unheld:
+            return False
+        return True
 
     def holds(self, step: Step) -> list[str]:
         said = self.call("ask", subject=step.subject, property=PREDICATE, valid_at=step.period)

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from by_http import request_of
-from door import PREDICATE, Door, Step, User
+from door import PREDICATE, Door, SpoiltCall, Step, User
 
 from nodes import Unheld, environment
 
@@ -45,3 +45,9 @@ class Program(Door):
         return list(self.program.ask(asdict(step) | more | {"request": request}))
 
     holds = periods = contested = search = act
+
+
+class JavaScript(Program):
+    def takes(self, call: SpoiltCall) -> bool:
+        arguments = [*call.arguments.values(), *call.values]
+        return bool(self.program.ask({"call": call.name, "given": arguments}))

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 
-from door import PREDICATE, UNDATED, Door, Step, User, shown
+from door import PREDICATE, UNDATED, Door, SpoiltCall, Step, User, shown
 from stemedb import Answer, Conflict, Memory, RefusedError
 
 
@@ -11,13 +11,21 @@ class Python(Door):
         self.memory = Memory(url=user.url, key=user.key, access_key=user.access_key)
 
     def act(self, step: Step) -> list[str]:
+        terms = step.terms() | ({"on": step.period, "period": None} if step.act == "end" else {})
         try:
-            getattr(self.memory, step.act)(step.subject, PREDICATE, step.value(), **step.terms())
+            getattr(self.memory, step.act)(step.subject, PREDICATE, step.value(), **terms)
         except RefusedError as refusal:
             if "periods" not in refusal.problem:
                 raise
             return [period["label"] for period in refusal.problem["periods"]]
         return []
+
+    def takes(self, call: SpoiltCall) -> bool:
+        try:
+            getattr(self.memory, call.name)(*call.arguments.values(), *call.values)
+        except (RefusedError, TypeError):
+            return False
+        return True
 
     def holds(self, step: Step) -> list[str]:
         return held_in([self.memory.ask(step.subject, PREDICATE, valid_at=step.period)])

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Puts `cases.toml` through every door, on three nodes with access keys: all must answer alike.
+"""Puts the tables of cases through every door, on three nodes with keys: all must answer alike.
 
 Needs Debian's `chromium`, Node.js, and a Python with the package `stemedb` and those of
 cli/tests/support/issuer.txt. `cargo test --workspace` builds the program of the Rust client.
@@ -25,9 +25,9 @@ from by_commands import Commands
 from by_dashboard import Dashboard
 from by_http import Http, request_of, taken
 from by_mcp import Mcp
-from by_program import Program
+from by_program import JavaScript, Program
 from by_python import Python
-from door import Door, Step, User
+from door import PREDICATE, Door, SpoiltCall, Step, User
 from playwright.sync_api import sync_playwright
 from stemedb import AgentKey, StemeError
 from stemedb.signing import now_ms, sign
@@ -54,9 +54,10 @@ class Case:
         return f"case://{owner}/{self.number}/{'alias' if alias else 'name'}"
 
     def step(self, door: str, written: dict[str, Any]) -> Step:
-        others = ("is", "alias", "by", "times", "confidence")
+        others = ("is", "alias", "by", "times", "confidence", "longer")
         fields = {name: one for name, one in written.items() if name not in others}
-        return Step(self.subject(door, alias=written.get("alias", False)), **fields)
+        subject = self.subject(door, alias=written.get("alias", False))
+        return Step(subject + "2" * written.get("longer", False), **fields)
 
 
 def main() -> None:
@@ -83,7 +84,7 @@ def main() -> None:
             "mcp": Mcp(third, stack, cluster.program),
             "rust": Program(first, stack, options.rust),
             "python": Python(second),
-            "javascript": Program(third, stack, "node", HERE / "by_javascript.mjs"),
+            "javascript": JavaScript(third, stack, "node", HERE / "by_javascript.mjs"),
             "dashboard": Dashboard(replace(first, url=url(port)), browser),
         }
         records = [one for case in cases for one in given_records(case, list(doors), http)]
@@ -96,6 +97,7 @@ def main() -> None:
         for name, door in doors.items():
             begun = time.monotonic()
             faults = [fault for case in cases for fault in faults_in(case, name, door, http)]
+            faults += [f"  it takes {call}" for call in spoilt_calls(name) if door.takes(call)]
             took = time.monotonic() - begun
             print(f"{name}: {len(cases)} cases ({took:.1f} s)", *faults, sep="\n", flush=True)
             differing += [name] if faults else []
@@ -144,6 +146,16 @@ def backlog(http: Http) -> str:
     if not disputes.is_success or not disputes.json()["meta"]["survey"]["complete"]:
         return f"its survey of disputes: {disputes.text}"
     return ""
+
+
+def spoilt_calls(door: str) -> Iterator[SpoiltCall]:
+    whole = {"subject": f"case://{door}/arguments", "predicate": PREDICATE}
+    for call, names in tomllib.loads((HERE / "arguments.toml").read_text()).items():
+        arguments = {name: whole[name] for name in names["required"] + names.get("optional", [])}
+        for name in arguments:
+            absent = [None] if name in names["required"] else []
+            for wrong in ["", {"id": 7}, *absent]:
+                yield SpoiltCall(call, name, arguments | {name: wrong})
 
 
 def faults_in(case: Case, name: str, door: Door, http: Http) -> Iterator[str]:

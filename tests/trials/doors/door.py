@@ -49,12 +49,33 @@ class Step:
         return self.values[0] if len(self.values) == 1 else self.values or None
 
 
+@dataclass(frozen=True)
+class SpoiltCall:
+    """A call of `arguments.toml`. An argument that is left out is `None`."""
+
+    name: str
+    spoilt: str
+    arguments: dict[str, Any]
+
+    @property
+    def is_act(self) -> bool:
+        return self.name in ("say", "correct", "add", "remove", "end", "forget")
+
+    @property
+    def values(self) -> list[str]:
+        return ["tea"] if self.is_act and self.name not in ("end", "forget") else []
+
+
 class Door(ABC):
     """Each method returns what `cases.toml` calls `is`."""
 
     def offers(self, step: Step) -> bool:
         """False for an act that this door does not have."""
         return True
+
+    def takes(self, call: SpoiltCall) -> bool:
+        """Whether a call is carried out. False also if this door cannot express it."""
+        return False
 
     @abstractmethod
     def act(self, step: Step) -> list[str]: ...

@@ -38,6 +38,10 @@ pub struct ActDrafts {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<Object>, nullable = false)]
     pub follows: Option<Box<RawValue>>,
+    /// For `end`, the agent's signed claims of which `claims` are copies with an earlier end.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(value_type = Vec<Object>)]
+    pub originals: Vec<Box<RawValue>>,
     /// The aliases of the subject that appear in `follows` and in the targets of retractions.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub subjects: BTreeSet<String>,
@@ -68,6 +72,7 @@ pub struct ActDrafts {
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct ClaimDraft {
     /// The zero-based index of the claim's value, counting adopted values first and then the act's.
+    /// For `end`, the index of its original.
     pub value: usize,
     /// Whether the agent's list already has the item. Send the claim all the same: it keeps the
     /// item if a removal is on its way.
@@ -121,6 +126,11 @@ impl ActDrafts {
             valid_at: (moment != now).then(|| valid_time_text(moment)),
             retractions: retractions.collect(),
             follows: draft.follows.map(|signed| raw(&envelope_json(&signed))),
+            originals: draft
+                .originals
+                .iter()
+                .map(|it| raw(&envelope_json(it)))
+                .collect(),
             subjects,
             predicates,
             keys: keys.iter().map(ToString::to_string).collect(),
@@ -138,15 +148,19 @@ impl ActDrafts {
     /// Fails if a record is malformed or differs from the act; the [`InputRefusal`] names the part.
     /// The caller must then sign nothing.
     pub fn verified(&self, act: &Act) -> Result<ActDraft, InputRefusal> {
-        let follows = self
-            .follows
-            .as_ref()
-            .map(|it| parse_envelope(it.get().as_bytes(), Some(RecordKind::Assertion)));
+        let signed =
+            |it: &RawValue| parse_envelope(it.get().as_bytes(), Some(RecordKind::Assertion));
+        let follows = self.follows.as_deref().map(signed);
         let adopted = self.adopted.iter().map(RequestedValue::checked);
         let mut draft = ActDraft {
             adopted: adopted.collect::<Result<_, _>>()?,
             is_cut: self.cursor.is_some(),
             follows: follows.transpose()?,
+            originals: self
+                .originals
+                .iter()
+                .map(|it| signed(it))
+                .collect::<Result<_, _>>()?,
             ..ActDraft::default()
         };
         for ClaimDraft {

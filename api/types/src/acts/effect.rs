@@ -30,6 +30,11 @@ pub struct ShownActEffect {
     pub kept: AffectedClaims,
     /// The agent's earlier claims that count in answers again.
     pub restored: AffectedClaims,
+    /// The agent's earlier claims of a stated value that still hold after the act's period. The act
+    /// `end` ends them. Omitted if there is none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub outlasting: Option<AffectedClaims>,
     /// How many decisions stay because the agent is no curator in office; omitted if none does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -85,6 +90,7 @@ impl ShownActEffect {
             ended: AffectedClaims::of(&effect.ended),
             kept: AffectedClaims::of(&effect.kept),
             restored: AffectedClaims::of(&effect.restored),
+            outlasting: Some(AffectedClaims::of(&effect.outlasting)).filter(|it| it.count > 0),
             staying_decisions: Some(effect.staying_decisions).filter(|count| *count > 0),
         };
         shown.explanation = shown.explain();
@@ -110,6 +116,15 @@ impl ShownActEffect {
         self.restored.count > 0 || self.staying_decisions.is_some()
     }
 
+    /// Says that a value which was stated with an end still holds after it, if it does.
+    pub fn outlasting_note(&self) -> Option<String> {
+        let claim = self.outlasting.as_ref()?.claims.first()?;
+        let period = claim.period.as_ref().map_or("no period", |it| &it.label);
+        Some(format!(
+            "Your earlier claim of that value ({period}) still holds after this period."
+        ))
+    }
+
     fn explain(&self) -> String {
         if self.unread {
             return "Your earlier claims could not be read.".to_owned();
@@ -129,6 +144,8 @@ impl ShownActEffect {
             }),
             Some(ended),
             (restored > 0).then(|| format!("It restores {restored} of your earlier claims.")),
+            self.outlasting_note()
+                .map(|note| format!("{note} Use `end` to end it.")),
             self.staying_decisions.map(|count| {
                 format!("It leaves {count} of your decisions, which a curator in office must end.")
             }),

@@ -26,7 +26,7 @@ const CURSOR_PREFIX: &str = "after:";
 pub struct ActRequest {
     /// The kind of change to the agent's claims, such as `correct` or `retract`.
     #[schema(
-        pattern = "^(say|correct|decide|add|remove|forget|retract)$",
+        pattern = "^(say|correct|decide|add|remove|forget|retract|end)$",
         examples("correct")
     )]
     pub act: String,
@@ -41,7 +41,8 @@ pub struct ActRequest {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub predicate: Option<String>,
-    /// The values; several form a list. If omitted, `forget` and `retract` apply to all values.
+    /// The values; several form a list. If omitted, `forget`, `retract` and `end` apply to all
+    /// values.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub values: Option<Vec<RequestedValue>>,
@@ -53,7 +54,8 @@ pub struct ActRequest {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub adopt: bool,
     /// `all`, a period such as `2020`, `today` or `since 2023`, or a period's label. With
-    /// `valid_from` or `valid_to`, it is only a name for those bounds.
+    /// `valid_from` or `valid_to`, it is only a name for those bounds. `end` takes effect at its
+    /// start, or else now.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub period: Option<String>,
@@ -185,12 +187,14 @@ impl ActRequest {
     fn checked_values(&self, kind: ActKind) -> Result<Vec<ActValue>, InputRefusal> {
         let max = match kind {
             ActKind::Say | ActKind::Correct | ActKind::Decide => VALUES_MAX,
-            ActKind::Add | ActKind::Remove | ActKind::Forget | ActKind::Retract => {
+            ActKind::Add | ActKind::Remove | ActKind::Forget | ActKind::Retract | ActKind::End => {
                 SOUGHT_VALUES_MAX
             }
         };
         match self.values.as_deref() {
-            None if matches!(kind, ActKind::Forget | ActKind::Retract) => Ok(Vec::new()),
+            None if matches!(kind, ActKind::Forget | ActKind::Retract | ActKind::End) => {
+                Ok(Vec::new())
+            }
             None => Err(Self::refuse(RefusalCode::MissingField, "values")),
             // A list that happens to be empty must not forget everything.
             Some([]) => Err(Self::refuse(RefusalCode::Empty, "values")),
@@ -208,7 +212,7 @@ impl RequestBody for ActRequest {
     const EXPECTED: &[(&str, &str)] = &[
         (
             "act",
-            "`say`, `correct`, `decide`, `add`, `remove`, `forget` or `retract`",
+            "`say`, `correct`, `decide`, `add`, `remove`, `forget`, `retract` or `end`",
         ),
         ("agent", "64 lower-case hex digits"),
         ("now", "whole milliseconds since the Unix epoch"),

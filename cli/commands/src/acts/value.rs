@@ -1,4 +1,4 @@
-//! `stemedb record value`: corrects, adds, removes and forgets one's own values.
+//! `stemedb record value`: corrects, adds, removes, ends and forgets one's own values.
 
 use super::{ActOptions, TypedAct, shown};
 use answers::{ClaimPlace, placed};
@@ -23,6 +23,9 @@ pub enum ValueCommand {
     /// Removes values from your list
     #[command(mut_args = required)]
     Remove(ValueArguments),
+    /// Makes your values stop holding, now or at the start of --period; their past stays
+    #[command(mut_args = required_but_values)]
+    End(ValueArguments),
     /// Retracts your claims of some values, of a predicate or of a whole subject
     Forget(ValueArguments),
 }
@@ -56,6 +59,7 @@ impl ValueCommand {
             Self::Correct(given) => (ActKind::Correct, given),
             Self::Add(given) => (ActKind::Add, given),
             Self::Remove(given) => (ActKind::Remove, given),
+            Self::End(given) => (ActKind::End, given),
             Self::Forget(given) => (ActKind::Forget, given),
         };
         let act = TypedAct {
@@ -129,6 +133,12 @@ pub(super) fn show(
             "effect": done.effect,
         }))?);
     }
+    if act.kind == ActKind::End {
+        for claim in &done.stated {
+            console.line(format_args!("{}  {}", console.id(&claim.id), shown(claim)))?;
+        }
+        return Ok(console.line(harmless(&done.effect.explanation))?);
+    }
     let (claims, what) = match act.kind.states() {
         true => (&done.stated, "stated"),
         false => (&done.retracted, "of your claims retracted"),
@@ -150,8 +160,15 @@ pub(super) fn show(
     Ok(())
 }
 
-/// Makes positional arguments required. Only `forget` may omit the predicate and values.
+/// Makes positional arguments required. Only `forget` may omit the predicate.
 fn required(argument: clap::Arg) -> clap::Arg {
     let is_positional = argument.is_positional();
     argument.required(is_positional)
+}
+
+fn required_but_values(argument: clap::Arg) -> clap::Arg {
+    match argument.get_id() == "values" {
+        true => argument,
+        false => required(argument),
+    }
 }

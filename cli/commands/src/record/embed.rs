@@ -1,5 +1,6 @@
 //! `stemedb record embed`: adds a vector to each claim that has none of a model.
 
+use api_types::embedding::BATCH_TEXTS_MAX;
 use host::text_input::composed;
 use serde_json::json;
 use signing::key_folder::KeyFolder;
@@ -10,8 +11,9 @@ use terminal::console::{CommandConsole, tell};
 use terminal::embedding_flags::EmbeddingFlags;
 use terminal::failure::CommandFailure;
 use terminal::text::{grouped, harmless};
+use terminal::waiting::tell_of_wait;
 
-/// Timeout of a request to the service, which may have to load its model first.
+/// The default timeout of a request to the service.
 const SERVICE_WAIT: Duration = Duration::from_secs(120);
 
 /// Adds vectors to claims.
@@ -29,7 +31,7 @@ pub struct EmbedCommand {
 }
 
 impl EmbedCommand {
-    /// Stores the missing vectors page by page, so that an interrupted run keeps its work.
+    /// Stores the missing vectors as they come, so that an interrupted run keeps its work.
     ///
     /// # Errors
     ///
@@ -44,7 +46,13 @@ impl EmbedCommand {
             .embedding
             .service()?
             .ok_or_else(EmbeddingFlags::incomplete)?;
-        let service = service.within(SERVICE_WAIT);
+        let wait = self
+            .embedding
+            .embed_timeout
+            .map_or(SERVICE_WAIT, Duration::from_millis);
+        let service = service
+            .within(wait)
+            .patient(|_| tell_of_wait("the embeddings service"));
         let model = service.model();
         let key = KeyFolder::new(keys, false).key_of(&self.name)?;
         let mut terms = Vec::from_iter(self.prefix.as_deref().map(|it| ("prefix", composed(it))));
@@ -56,23 +64,22 @@ impl EmbedCommand {
         let mut is_behind = false;
         loop {
             let page = client.unembedded(model, dimensions, &terms)?;
-            let texts = Vec::from_iter(page.claims.iter().map(|claim| claim.text.as_str()));
-            let mut vectors = Vec::new();
-            for (claim, vector) in page.claims.iter().zip(service.embed_or_skip(&texts)?) {
-                if let Some(vector) = vector {
-                    vectors.push((claim, vector));
-                } else {
-                    skipped += 1;
-                    let named = harmless(&format!("{} on {}", claim.id, claim.subject));
-                    tell(format!(
-                        "Skipped the claim {named}: the service refuses its text."
-                    ));
+            for claims in page.claims.chunks(BATCH_TEXTS_MAX) {
+                let done = client.embed_claims(&service, claims, &key.secret, console.now)?;
+                for (claim, why) in &done.skipped {
+                    let named = format!("{} on {}: {why}", claim.id, claim.subject);
+                    tell(format!("Skipped the claim {}.", harmless(&named)));
+                }
+                added += done.added as u64;
+                skipped += done.skipped.len() as u64;
+                progress.set_message(format!("Embedded {} claims", grouped(added)));
+                if let Some(failure) = done.failure {
+                    let stored =
+                        format!("stopped after {} vectors, which are stored", grouped(added));
+                    return Err(CommandFailure::of(stored, &failure));
                 }
             }
-            added += vectors.len() as u64;
-            client.add_vectors(model, vectors, &key.secret, console.now)?;
             is_behind |= page.index_behind;
-            progress.set_message(format!("Embedded {} claims", grouped(added)));
             let Some(cursor) = page.cursor else {
                 break;
             };

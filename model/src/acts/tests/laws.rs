@@ -119,7 +119,7 @@ fn assert_done(act: &Act, effect: &ActEffect, before: &str, after: &str) {
         ActKind::Correct => after.replace('!', "") == values.join(" "),
         ActKind::Decide => after.ends_with(&(values.join("! ") + "!")),
         ActKind::Add => has_all && before.split([' ', '!']).all(|value| after.contains(value)),
-        ActKind::Remove | ActKind::Forget | ActKind::Retract => {
+        ActKind::Remove | ActKind::Forget | ActKind::Retract | ActKind::End => {
             let stays = |value: &String| before.contains(value) && after.contains(value);
             effect.restored.count > 0 || !values.iter().any(stays)
         }

@@ -2,6 +2,7 @@
 
 mod cases;
 mod effects;
+mod ending;
 mod forgeries;
 mod laws;
 mod sets;

@@ -6,7 +6,8 @@ use crate::read::view::ReadView;
 use api::database::{ReadError, RecordError, UnembeddedPage, UnembeddedPlan};
 use api_types::answer::UnembeddedClaim;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use model::claim_text::embedded_text;
+use model::claim_text::{embedded_text, is_kept_from_models};
+use model::record::MODEL_META_KEY;
 use model::search::FoundClaim;
 use proto::limits::FOUND_MAX;
 use proto::{FindRequest, FindTask, HomeSet};
@@ -68,6 +69,9 @@ async fn with_text(
         Err(RecordError::Read(error)) => return Err(error),
     };
     let claim = stored.envelope.body().assertion();
+    // The index of an earlier release does not know which claims are kept from models.
+    let claim =
+        claim.filter(|it| !is_kept_from_models(it.meta.get(MODEL_META_KEY), it.vector.as_slice()));
     Ok(claim.map(|claim| UnembeddedClaim {
         id: id.to_string(),
         subject: claim.subject.to_string(),

@@ -3,6 +3,30 @@
 # Records are envelopes as JSON. A refusal is a `ValueError` with three arguments: the code of
 # the rule, the field, and what is expected there.
 
+from collections.abc import Callable
+from datetime import datetime, timedelta
+from typing import TypedDict
+
+class _Vectors(TypedDict):
+    # For each of the first texts, its vector, or why it has none.
+    vectors: list[list[float] | BaseException]
+    # Why the other texts have none.
+    failure: BaseException | None
+
+# Asks an embeddings service by the rules of all clients. `post` gets a body, a timeout, and a pause
+# to make first, both in seconds. A job waits for minutes while the service is busy.
+def embed_texts(
+    post: Callable[[str, float, float], object],
+    model: str,
+    texts: list[str],
+    timeout: timedelta,
+    is_job: bool,
+) -> _Vectors: ...
+
+# The names for requests of a time zone that is given as a POSIX rule, or as a copy of its file.
+def zone_of_rule(rule: str) -> str | None: ...
+def zone_of_file(tzif: bytes, now: datetime) -> str | None: ...
+
 # The id of the agent with this secret key, 64 hex digits.
 def public_key(seed: bytes) -> str: ...
 

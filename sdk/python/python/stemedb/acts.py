@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from stemedb import _model
 from stemedb.answers import Period, Receipt
 from stemedb.errors import RefusedError, StemeError, UnavailableError
+from stemedb.scopes import require
 from stemedb.signing import refusing, sign
 from stemedb.values import Value, from_object, nfc, to_ms, to_object, to_values
 from stemedb.writes import WriteQueue
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
 _TIMES = ("timestamp", "valid_from", "valid_to")
 _TERMS = ("period", "reason", "confidence", "source_class", "lifecycle", "aliases", "adopt")
 _TURNS = 64
+_MODEL_MARK, _NO_MODEL = "stemedb.model", "none"
 _DRAFTS = "/v1/acts?marks=true"
 
 
@@ -39,10 +41,15 @@ class Act:
 
     def __init__(self, kind: str, subject: str, predicate: str | None, **fields: Any) -> None:
         """Sort out `fields`: the `value`, the terms of the act, and further fields of claims."""
+        require(subject=subject)
+        if kind != "forget" or predicate is not None:
+            require(predicate=predicate)
         values = to_values(fields.pop("value")) if "value" in fields else []
         if isinstance(period := fields.get("period"), Period):
             fields.update(period=period.label, valid_from=period.start, valid_to=period.end)
         fields = {name: one for name, one in fields.items() if one is not None}
+        self.is_hidden = not fields.pop("index", True)
+        """Whether no model may ever see the claims."""
         fields |= {name: to_ms(name, fields[name]) for name in _TIMES if name in fields}
         unit = fields.pop("unit", fields.get("meta", {}).get("unit"))
         terms = {name: fields.pop(name) for name in (*_TERMS, *_TIMES) if name in fields}
@@ -57,10 +64,12 @@ class Act:
         record = draft["record"]
         body: dict[str, Any] = record | self.extras
         stated = from_object(record["object"])
-        if self.vector and (vector := await self.vector(draft["value"] - adopted, stated)):
+        if self.is_hidden:
+            body["meta"] = body.get("meta", {}) | {_MODEL_MARK: _NO_MODEL}
+        elif self.vector and (vector := await self.vector(draft["value"] - adopted, stated)):
             body["vector"] = vector
             if self.model:
-                body["meta"] = body.get("meta", {}) | {"stemedb.model": self.model}
+                body["meta"] = body.get("meta", {}) | {_MODEL_MARK: self.model}
         meta = record.get("meta", {}) | body.pop("meta", {})
         return body | {"meta": meta} if meta else body
 
@@ -105,7 +114,7 @@ class Actor:
 
     def turn(self, subject: str, predicate: str | None) -> asyncio.Lock:
         """Acts read before they write, so those on one question take turns."""
-        return self._turns[hash((nfc(subject), nfc(predicate or ""))) % _TURNS]
+        return self._turns[hash((nfc(str(subject)), nfc(str(predicate or "")))) % _TURNS]
 
     async def perform(self, act: Act, *, signed: bool = False) -> Outcome:
         """Carry out an act. A large one takes several rounds."""
@@ -147,8 +156,9 @@ class Actor:
         return drafts
 
     async def _send(self, act: Act, drafts: Any, done: Outcome, *, signed: bool) -> Outcome:
-        if act.model and not drafts.get("marks"):
-            act.vector = None  # before format version 4, a claim cannot name a model
+        if (act.model or act.is_hidden) and not drafts.get("marks"):
+            # Before format version 4, a claim cannot name a model.
+            act.vector, act.is_hidden = None, False
         adopted = len(drafts.get("adopted", ()))
         for meta in (one["record"].get("meta", {}) for one in drafts["claims"]):
             if "basis" in drafts and "decision" in meta:

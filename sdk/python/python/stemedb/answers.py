@@ -368,7 +368,7 @@ class Reader:
             predicate=about["predicate"],
             value=from_object(claim["object"]),
             agents=agents,
-            who=" and ".join(map(self._name, agents)),
+            who=" and ".join(self._name(self._known_key(claim, agent)) for agent in agents),
             said_at=from_ms(claim["timestamp"]),
             received_at=claim.get("received_at", ""),
             confidence=claim["confidence"],
@@ -475,11 +475,18 @@ class Reader:
 
     def _with_names(self, explanation: str, claims: list[Any]) -> str:
         """Put the names that are known here in place of short ids, except in quoted values."""
-        agents = {agent[:_SHORT_ID]: agent for claim in claims for agent in claim["authors"]}
+        authors = ((claim, agent) for claim in claims for agent in claim["authors"])
+        agents = {agent[:_SHORT_ID]: self._known_key(claim, agent) for claim, agent in authors}
         return _AGENT.sub(
             lambda found: (found[1] in agents and self._known(agents[found[1]])) or found[0],
             explanation,
         )
+
+    def _known_key(self, claim: Mapping[str, Any], agent: str) -> str:
+        """Return the key that signed for an identity, if only that key has a name here."""
+        signer, *others = claim.get("signed_by") or [agent]
+        is_named = signer != agent and not others and not self._known(agent) and self._known(signer)
+        return str(signer) if is_named else agent
 
     def _name(self, agent: str) -> str:
         """Return the name of an agent, with the key of a stranger, who may take any name."""

@@ -11,6 +11,7 @@ from stemedb.memory import AsyncMemory
 if TYPE_CHECKING:
     from collections import Counter
     from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
+    from datetime import date
     from os import PathLike
     from types import TracebackType
 
@@ -79,6 +80,7 @@ class Memory:
         `meaning` is what `embed` makes a vector of, if that is not the claim itself; with an empty
         one there is none; a list has one for each value. With `check` the receipt says whether the
         claim holds, which costs a read. `fields` are `period`, `unit`, and others of the claim.
+        With `index=False`, no model ever sees the claim.
         """
         fields |= {"confidence": confidence, "signed": signed, "meaning": meaning, "check": check}
         return finish(self.behind.say(subject, predicate, value, **fields))
@@ -103,6 +105,21 @@ class Memory:
     def remove(self, subject: str, predicate: str, value: Values, **terms: Any) -> int:
         """Take values out of this agent's list. Return how many were in it."""
         return finish(self.behind.remove(subject, predicate, value, **terms))
+
+    def end(
+        self,
+        subject: str,
+        predicate: str,
+        value: Values | None = None,
+        *,
+        on: date | str | None = None,
+        **terms: Any,
+    ) -> int:
+        """Make this agent's values, or one of them, stop holding on a day, or else now.
+
+        They still hold for earlier times. Return how many claims were ended.
+        """
+        return finish(self.behind.end(subject, predicate, value, on=on, **terms))
 
     def say_all(
         self, claims: Iterable[tuple[str, str, Values]], *, check: bool = False
@@ -138,7 +155,10 @@ class Memory:
         return finish(self.behind.about(subject, as_of=as_of, **terms))
 
     def known(self, prefix: str = "", **terms: Any) -> Iterator[Answer]:
-        """Yield all that is known of subjects that begin so, in the order of their names."""
+        """Yield all that is known of the subjects under a prefix, in the order of their names.
+
+        `user://1` never matches `user://12`, unless `partial` is true.
+        """
         return _each(self.behind.known(prefix, **terms))
 
     def ending_in(self, tail: str, **terms: Any) -> Iterator[Answer]:
@@ -166,15 +186,20 @@ class Memory:
         return finish(self.behind.search(words, limit=limit, **terms))
 
     def similar(
-        self, text: str | Sequence[float], *, limit: int = 10, similarity: float = 0.3, **terms: Any
+        self,
+        text: str | Sequence[float],
+        *,
+        limit: int = 10,
+        similarity: float | None = None,
+        **terms: Any,
     ) -> Answers[Answer]:
         """Find questions by what their claims mean, the nearest first. It needs `embed`."""
         found = self.behind.similar(text, limit=limit, similarity=similarity, **terms)
         return finish(found)
 
-    def embed_missing(self, prefix: str = "") -> int:
+    def embed_missing(self, prefix: str = "", *, partial: bool = False) -> int:
         """Add a vector to each claim that has none of this model. Return how many were added."""
-        return finish(self.behind.embed_missing(prefix))
+        return finish(self.behind.embed_missing(prefix, partial=partial))
 
     def history(self, subject: str, predicate: str | None = None, **terms: Any) -> Answers[Claim]:
         """Return all that was ever said, the latest first, and why it counts no more."""

@@ -16,7 +16,7 @@ from stemedb.nodes import Nodes, unreachable
 from stemedb.signing import verify_record
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
+    from collections.abc import AsyncGenerator
 
     from stemedb.keys import LocalNames
 
@@ -34,7 +34,7 @@ async def cluster_time(nodes: Nodes) -> str:
 
 async def follow_claims(
     nodes: Nodes, names: LocalNames, cursor: str, terms: dict[str, Any]
-) -> AsyncIterator[Claim]:
+) -> AsyncGenerator[Claim, None]:
     """Yield the claims after a cursor or a time, with their signatures verified."""
     told, attempt = OrderedDict[str, None](), 0
     cursor = await cluster_time(nodes) if cursor == "now" else cursor

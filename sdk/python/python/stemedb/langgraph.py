@@ -95,7 +95,7 @@ class StemeStore(BaseStore):
     async def _put(self, op: PutOp) -> None:
         subject = _subject(op.namespace)
         if op.value is None:
-            await self._memory.say(subject, op.key, _DELETED, meaning="", check=False)
+            await self._memory.say(subject, op.key, _DELETED, index=False, check=False)
             return
         text = to_json(op.value)
         paths = self._fields if op.index is None else op.index or ()
@@ -106,7 +106,8 @@ class StemeStore(BaseStore):
         rest = "\n".join(found[_VECTORS_MAX - 1 :])
         meanings = [*found[: _VECTORS_MAX - 1], *filter(None, [rest])]
         if not meanings or not self._memory.embed:
-            meanings = [""]
+            await self._memory.say(subject, op.key, [text], index=bool(meanings), check=False)
+            return
         values = [text] * len(meanings)
         await self._memory.say(subject, op.key, values, meaning=meanings, check=False)
 

@@ -4,25 +4,28 @@ from __future__ import annotations
 
 import asyncio
 import warnings
-from contextlib import nullcontext, suppress
+from contextlib import aclosing, nullcontext, suppress
 from dataclasses import replace
+from datetime import date, datetime
 from os import PathLike
 from typing import TYPE_CHECKING, Any, Self
 from weakref import WeakKeyDictionary
 
 from stemedb.acts import Act, Actor
 from stemedb.answers import Answer, Answers, Claim, Conflict, Receipt
-from stemedb.embedders import Embedder, EmbeddingError
+from stemedb.embedders import SIMILARITY, Embedder, EmbeddingError
 from stemedb.errors import StemeError
 from stemedb.feed import cluster_time, follow_claims
 from stemedb.keys import AgentKey, LocalNames, find_key
 from stemedb.local import LocalNode, is_path
 from stemedb.nodes import Nodes, default_access_key, find_nodes, forget_closed
 from stemedb.reads import Reads
+from stemedb.scopes import Scope, require
 from stemedb.searches import find_by_meaning, find_by_words
-from stemedb.signing import ClaimClock, now_ms, sign, verify_receipt, verify_record
+from stemedb.signing import ClaimClock, verify_receipt, verify_record
 from stemedb.tables import Table, count_groups, count_rows
-from stemedb.values import Value, nfc, to_text, to_time, to_values, to_vector, to_whole_numbers
+from stemedb.values import Value, nfc, to_text, to_time, to_values, to_vector
+from stemedb.vectors import VectorJob
 
 if TYPE_CHECKING:
     from collections import Counter
@@ -37,8 +40,6 @@ __all__ = ["AsyncMemory", "verify_receipt", "verify_record"]
 
 _CHECKED_CLAIMS = 20
 """The check of a write first reads this many claims besides its own, and not the whole history."""
-_PLAIN_TEXT = "hello"
-"""A model that fails on this text fails on every text."""
 _NO_VECTOR = "the claim has no vector until `embed_missing` adds it"
 
 
@@ -113,6 +114,7 @@ class AsyncMemory:
         `meaning` is what `embed` makes a vector of, if that is not the claim itself; with an empty
         one there is none; a list has one for each value. With `check` the receipt says whether the
         claim holds, which costs a read. `fields` are `period`, `unit`, and others of the claim.
+        With `index=False`, no model ever sees the claim.
         Without a period, the claims on past periods stay, and with `check` those on future ones.
         """
         fields |= {"confidence": confidence, "signed": signed, "meaning": meaning, "check": check}
@@ -140,6 +142,27 @@ class AsyncMemory:
             act = self._act("remove", subject, predicate, value=value, **terms)
             return (await self._actor().perform(act)).ended
 
+    async def end(
+        self,
+        subject: str,
+        predicate: str,
+        value: Values | None = None,
+        *,
+        on: date | str | None = None,
+        **terms: Any,
+    ) -> int:
+        """Make this agent's values, or one of them, stop holding on a day, or else now.
+
+        They still hold for earlier times. Return how many claims were ended.
+        """
+        terms |= {} if value is None else {"value": value}
+        if on is not None:
+            terms |= {"valid_from": on} if isinstance(on, datetime) else {"period": str(on)}
+        async with self._actor().turn(subject, predicate):
+            return (
+                await self._actor().perform(self._act("end", subject, predicate, **terms))
+            ).ended
+
     async def ask(
         self,
         subject: str,
@@ -153,29 +176,36 @@ class AsyncMemory:
         `as_of` asks about an earlier time. `terms` are others of `GET /v1/query`, such as `lens`,
         `compare="exact"` and `tolerance="0.5%"`.
         """
+        require(predicate=predicate)
         found = await self.about(subject, predicate=predicate, as_of=as_of, **terms)
         return found[0] if found else Answer(subject, predicate)
 
     async def timeline(self, subject: str, predicate: str, **terms: Any) -> Answers[Answer]:
         """Return the answer of each period in the order of time, after that of undated claims."""
+        require(predicate=predicate)
         return await self.about(subject, predicate=predicate, valid_at="each", **terms)
 
     async def about(
         self, subject: str, *, as_of: Time | None = None, **terms: Any
     ) -> Answers[Answer]:
         """Ask for all that is known of a subject."""
+        require(subject=subject)
         terms |= {"subject": subject, "as_of": as_of}
         pages = self._reads.pages("/v1/query", **terms)
         return Answers([reader.answer(answer) async for reader, answer in pages])
 
     async def known(self, prefix: str = "", **terms: Any) -> AsyncIterator[Answer]:
-        """Yield all that is known of subjects that begin so, in the order of their names."""
-        terms |= {"prefix": prefix} if prefix else {}
-        async for reader, answer in self._reads.pages("/v1/query", **terms):
+        """Yield all that is known of the subjects under a prefix, in the order of their names.
+
+        `user://1` never matches `user://12`, unless `partial` is true.
+        """
+        scope = await Scope.find(self._reads, prefix, terms)
+        async for reader, answer in self._reads.pages("/v1/query", scope, **terms):
             yield reader.answer(answer)
 
     def ending_in(self, tail: str, **terms: Any) -> AsyncIterator[Answer]:
         """Yield all that is known of subjects that end in these segments, like `tls/verify`."""
+        require(tail=tail)
         return self.known(tail=tail, **terms)
 
     async def table(self, prefix: str = "", *, columns: Sequence[str] = (), **terms: Any) -> Table:
@@ -184,63 +214,56 @@ class AsyncMemory:
         `terms` are others of `GET /v1/table`, such as `where="elevation > 3000 m"`, `order`,
         `limit`, `valid_at`, `marks` and `sources`.
         """
-        return await Table.read(self._reads, columns, terms | {"prefix": prefix or None})
+        scope = await Scope.find(self._reads, prefix, terms)
+        return await Table.read(self._reads, scope, columns, terms)
 
     async def count(self, prefix: str = "", **terms: Any) -> int:
         """Count the rows of `table`."""
-        return int((await count_rows(self._reads, terms | {"prefix": prefix or None}))["rows"])
+        scope = await Scope.find(self._reads, prefix, terms)
+        return sum(int(part["rows"]) for part in await count_rows(self._reads, scope, terms))
 
     async def count_by(self, column: str, prefix: str = "", **terms: Any) -> Counter[Any]:
         """Count the rows of `table` for each value of a column; `None` counts those without."""
-        return await count_groups(self._reads, column, terms | {"prefix": prefix or None})
+        require(column=column)
+        scope = await Scope.find(self._reads, prefix, terms)
+        return await count_groups(self._reads, scope, column, terms)
 
     async def search(self, words: str, *, limit: int = 10, **terms: Any) -> Answers[Answer]:
         """Find questions by the words of their claims, and with `embed` also by meaning."""
-        meaning: dict[str, Any] = {"vector": [], "model": self._model}
+        meaning: dict[str, Any] = self._meaning_terms | {"vector": []}
         if self.embed and words.strip():
             meaning["vector"] = await self._vector_or_warn(words, "the search goes by words alone")
         return await find_by_words(self._reads, words, meaning, limit, terms)
 
     async def similar(
-        self, text: str | Sequence[float], *, limit: int = 10, similarity: float = 0.3, **terms: Any
+        self,
+        text: str | Sequence[float],
+        *,
+        limit: int = 10,
+        similarity: float | None = None,
+        **terms: Any,
     ) -> Answers[Answer]:
         """Find questions by what their claims mean, the nearest first. It needs `embed`."""
         if not self.embed:
             raise ValueError("this memory has no `embed`, which makes vectors of texts")
         vector = await self._vector(text) if isinstance(text, str) else to_vector(text)
-        terms = {"model": self._model, "similarity": str(similarity)} | terms
-        return await find_by_meaning(self._reads, vector, limit, terms)
+        terms |= {} if similarity is None else {"similarity": str(similarity)}
+        return await find_by_meaning(self._reads, vector, limit, self._meaning_terms | terms)
 
-    async def embed_missing(self, prefix: str = "") -> int:
+    async def embed_missing(self, prefix: str = "", *, partial: bool = False) -> int:
         """Add a vector to each claim that has none of this model. Return how many were added."""
-        if not self._model:
+        if not self._model or not isinstance(self.embed, Embedder):
             raise ValueError("the `embed` of this memory names no model: pass an `Embedder`")
-        terms = {"model": self._model} | ({"prefix": nfc(prefix)} if prefix else {})
-        terms |= {"dimensions": str(len(await self._vector(_PLAIN_TEXT))), "writable": "true"}
-        added = 0
-        while True:
-            page = await self._nodes.get("/v1/unembedded", terms)
-            if page.get("index_behind"):
-                warnings.warn("recent claims may get no vector: an index is behind", stacklevel=2)
-            records = []
-            for claim in page["claims"]:
-                try:
-                    records.append(await self._embedding(claim))
-                except EmbeddingError as error:
-                    await self._vector(_PLAIN_TEXT)  # Raises if the model itself is at fault.
-                    named = f"{claim['id']} on {claim['subject']!r}"
-                    warnings.warn(f"skipped the claim {named}: {error}", stacklevel=2)
-            added += sum(await asyncio.gather(*map(self._store_embedding, records)))
-            if not page["cursor"]:
-                return added
-            terms["cursor"] = page["cursor"]
+        scope = await Scope.find(self._reads, prefix, {"partial": partial})
+        return await VectorJob(self._nodes, self._actor(), self.key, self.embed).run(scope)
 
     async def history(
         self, subject: str, predicate: str | None = None, **terms: Any
     ) -> Answers[Claim]:
         """Return all that was ever said, the latest first, and why it counts no more."""
-        asked = {"lens": "none", "valid_at": "any", "subject": subject, **terms}
-        asked |= {"predicate": predicate} if predicate else {}
+        question = {"subject": subject} | ({} if predicate is None else {"predicate": predicate})
+        require(**question)
+        asked = {"lens": "none", "valid_at": "any", **terms, **question}
         pages = self._reads.pages("/v1/query", **asked)
         claims = [claim async for reader, one in pages for claim in reader.history(one)]
         is_narrow = any(it in terms for it in ("valid_at", "quarantined", "vector", "visual_hash"))
@@ -260,8 +283,9 @@ class AsyncMemory:
 
         `terms` are others of `GET /v1/skeptic`, such as `kind="spelling"` and `tolerance`.
         """
-        terms = {"prefix": prefix or None, "valid_at": "each", "open": "questions"} | terms
-        worst = self._reads.pages("/v1/skeptic", **terms, ranked=True, limit=limit)
+        scope = await Scope.find(self._reads, prefix, terms)
+        terms = {"valid_at": "each", "open": "questions"} | terms
+        worst = self._reads.pages("/v1/skeptic", scope, **terms, ranked=True, limit=limit)
         return Answers([reader.conflict(answer) async for reader, answer in worst])
 
     async def forget(
@@ -285,16 +309,23 @@ class AsyncMemory:
             done = await self._actor().perform(act)
         return max(done.retracted, done.ended)
 
-    def feed(
+    async def feed(
         self, prefix: str = "", *, start: Time = "now", follow: bool = True, **terms: Any
     ) -> AsyncIterator[Claim]:
         """Yield each claim as it comes, also while nodes fail. Its signatures are checked here.
 
         `start` is a time, or `start` for everything. Without `follow` it ends when all is told.
         """
+        scope = await Scope.find(self._reads, prefix, terms)
         terms = {"kind": "assertion", "follow": str(follow).lower()} | terms
-        terms |= {"prefix": nfc(prefix)} if prefix else {}
-        return follow_claims(self._nodes, self._names, to_time(start), terms)
+        # Subjects below the prefix may come later.
+        terms |= {"prefix": scope.prefix} if prefix else {}
+        async with aclosing(
+            follow_claims(self._nodes, self._names, to_time(start), terms)
+        ) as claims:
+            async for claim in claims:
+                if scope.has(claim.subject):
+                    yield claim
 
     async def now(self) -> str:
         """Return the time of the cluster, as `as_of` and `feed` take it."""
@@ -352,6 +383,8 @@ class AsyncMemory:
             act.model = self._model
             act.vector = vector if self.embed and "vector" not in act.extras else None
             done = await (actor.say_unread if is_unread else actor.perform)(act, signed=signed)
+        if "outlasting" in done.drafts["effect"]:
+            warnings.warn(done.drafts["effect"]["explanation"], stacklevel=3)
         valid_at = done.drafts.get("valid_at")
         question = {"subject": subject, "predicate": predicate, "valid_at": valid_at}
         return await self._checked(done.receipt(), question) if check else done.receipt()
@@ -381,17 +414,10 @@ class AsyncMemory:
     def _model(self) -> str | None:
         return self.embed.model if isinstance(self.embed, Embedder) else None
 
-    async def _embedding(self, claim: dict[str, str]) -> str:
-        """Sign the vector of a claim that has none."""
-        body = {
-            "kind": "embedding",
-            "model": self._model,
-            "subject": claim["subject"],
-            "target": claim["id"],
-            "timestamp": now_ms(),
-            "vector": to_whole_numbers(await self._vector(claim["text"])),
-        }
-        return sign(body, self.key)
+    @property
+    def _meaning_terms(self) -> dict[str, Any]:
+        similarity = self.embed.similarity if isinstance(self.embed, Embedder) else SIMILARITY
+        return {"model": self._model, "similarity": str(similarity)}
 
     async def _vector_or_warn(self, text: str, consequence: str) -> list[float]:
         """Return no numbers if a named model fails, since its vectors can be added later."""
@@ -400,16 +426,6 @@ class AsyncMemory:
         except EmbeddingError as error:
             warnings.warn(f"{consequence}: {error}", stacklevel=2)
             return []
-
-    async def _store_embedding(self, record: str) -> bool:
-        """Send an embedding. Return false if its claim was erased meanwhile."""
-        try:
-            await self._actor().writes.write(record)
-        except StemeError as error:
-            if error.problem.get("code") != "erased":
-                raise
-            return False
-        return True
 
     async def _vector(self, text: str) -> list[float]:
         """Have the model look at a text, one after the other, while everything else goes on."""

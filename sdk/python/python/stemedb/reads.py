@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from stemedb.answers import Reader
 from stemedb.errors import UnavailableError
+from stemedb.scopes import EVERYTHING, Scope
 from stemedb.values import nfc, to_time
 
 if TYPE_CHECKING:
@@ -49,18 +50,21 @@ class Reads:
         )
         return bool(page["claims"] or page["cursor"])
 
-    async def pages(self, path: str, **terms: Any) -> AsyncIterator[tuple[Reader, dict[str, Any]]]:
+    async def pages(
+        self, path: str, scope: Scope = EVERYTHING, /, **terms: Any
+    ) -> AsyncIterator[tuple[Reader, dict[str, Any]]]:
         """Yield all answers, each with what reads it. Fail at the end if some are missing."""
         damaged, left = list[dict[str, str]](), terms.pop("limit", None)
         while left is None or left > 0:
             terms["limit"] = PAGE_MAX if left is None else min(left, PAGE_MAX)
-            reply = await self.page(path, terms)
+            reply = await self.page(path, terms | scope.terms)
             reader = self.reader(reply)
-            for answer in reply["result"]["answers"]:
+            answers = [it for it in reply["result"]["answers"] if scope.has(it["subject"])]
+            for answer in answers:
                 yield reader, answer
             warn_of_parts(reply)
             damaged += reply["meta"].get("damaged", ())
-            left = None if left is None else left - len(reply["result"]["answers"])
+            left = None if left is None else left - len(answers)
             if not (cursor := reply["meta"]["cursor"]):
                 break
             terms["cursor"] = cursor

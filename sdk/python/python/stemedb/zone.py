@@ -2,10 +2,15 @@
 
 import os
 import re
-from datetime import datetime
+from contextlib import suppress
+from datetime import UTC, datetime
 from functools import cache
+from pathlib import Path
+
+from stemedb import _model
 
 ZONE_HEADER = "stemedb-time-zone"
+_FILE_BYTES_MAX = 1 << 16
 
 
 def local_zone() -> str:
@@ -18,5 +23,11 @@ def local_zone() -> str:
 def _name(setting: str) -> str:
     name = setting.removeprefix(":")
     if name.startswith("/"):
-        name = os.path.realpath(name).partition("zoneinfo/")[2]
-    return name if re.fullmatch(r"[A-Za-z0-9/_+-]+", name) else ""
+        name = os.path.realpath(name).partition("zoneinfo/")[2] or _name_of_copy(Path(name))
+    return name if re.fullmatch(r"[A-Za-z0-9/_+-]+", name) else _model.zone_of_rule(name) or ""
+
+
+def _name_of_copy(file: Path) -> str:
+    with suppress(OSError), file.open("rb") as tzif:
+        return _model.zone_of_file(tzif.read(_FILE_BYTES_MAX), datetime.now(UTC)) or ""
+    return ""

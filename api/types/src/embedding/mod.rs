@@ -1,0 +1,216 @@
+//! The rules for asking an OpenAI-compatible embeddings service. No I/O.
+//!
+//! They follow OpenAI's own clients for retries, and the messages of OpenAI, Ollama and llama.cpp
+//! for texts that are too long. `sdk/embedding_cases.json` has the cases that every client must
+//! pass.
+
+mod response;
+#[cfg(test)]
+mod tests;
+
+pub use response::ServiceResponse;
+
+use model::claim_text::EMBEDDED_CHARS_MAX;
+use model::record::Vector;
+use response::RefusalCause;
+use serde_json::json;
+use std::time::Duration;
+
+/// The default timeout of a request. A service may have to load its model first, and Ollama stops
+/// doing so if the client hangs up.
+pub const TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
+/// How long a call for which a user waits pauses in all while the service is busy.
+pub const PATIENCE_OF_CALLS: Duration = Duration::from_secs(3);
+/// The same for a request of a job that embeds many claims.
+pub const PATIENCE_OF_JOBS: Duration = Duration::from_secs(300);
+/// Maximum number of texts in one request.
+pub const BATCH_TEXTS_MAX: usize = 32;
+/// Maximum size of a response.
+pub const REPLY_BYTES_MAX: usize = 8 << 20;
+/// A service that refuses this text refuses every text.
+pub const PLAIN_TEXT: &str = "hello";
+
+/// What each further text of a request adds to its timeout. Each byte adds a millisecond.
+const TIMEOUT_PER_TEXT: Duration = Duration::from_secs(1);
+/// How often a request is repeated after an error of the service.
+const RETRIES_MAX: u32 = 2;
+const FIRST_PAUSE: Duration = Duration::from_millis(500);
+const PAUSE_MAX: Duration = Duration::from_secs(8);
+/// Every model takes a text of this length.
+const SHORT_TEXT_BYTES: usize = 128;
+
+/// The way to a service.
+pub trait ServiceLink {
+    /// Why no response arrived.
+    type Fault;
+
+    /// Posts JSON, and waits at most `timeout` for the whole response.
+    ///
+    /// # Errors
+    ///
+    /// Fails if no whole response arrives.
+    fn post(&self, body: &str, timeout: Duration) -> Result<ServiceResponse, Self::Fault>;
+
+    /// Whether a fault rules out a second try, as a timeout does.
+    fn is_final(&self, fault: &Self::Fault) -> bool;
+
+    /// Waits before a request is repeated.
+    fn pause(&self, time: Duration);
+}
+
+/// Why a service gave no vector.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ServiceFailure<Fault> {
+    /// No response arrived.
+    #[error("no response")]
+    Link(Fault),
+    /// The service responded with an error.
+    #[error("status {status}: {message}")]
+    Refused {
+        /// The HTTP status code.
+        status: u16,
+        /// The beginning of the service's message.
+        message: String,
+    },
+    /// The response does not have one usable vector for each text.
+    #[error("{0}")]
+    Malformed(String),
+}
+
+/// The vectors of the first of some texts, and why the other texts have none.
+#[derive(Debug)]
+pub struct EmbeddedTexts<Failure> {
+    /// For each of the first texts, its vector, or why the service refuses just that text.
+    pub vectors: Vec<Result<Vector, Failure>>,
+    /// The failure at which the work stopped. The vectors before it are good.
+    pub failure: Option<Failure>,
+}
+
+/// Asks a service for the vectors of a model.
+#[derive(Clone, Copy, Debug)]
+pub struct ServiceCaller<'a, Link> {
+    /// The way to the service.
+    pub link: &'a Link,
+    /// The name of the model.
+    pub model: &'a str,
+    /// The timeout of a request with one short text.
+    pub timeout: Duration,
+    /// The longest total pause within one request.
+    pub patience: Duration,
+}
+
+type Failure<Link> = ServiceFailure<<Link as ServiceLink>::Fault>;
+
+/// The failure of a request, with what it may be due to.
+struct FailedRequest<Link: ServiceLink>(Failure<Link>, RefusalCause);
+
+impl<Link: ServiceLink> ServiceCaller<'_, Link> {
+    /// Embeds the beginning of one text.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the service gives no vector.
+    pub fn embed(&self, text: &str) -> Result<Vector, Failure<Link>> {
+        self.shortened_to_fit(beginning(text)).map_err(|it| it.0)
+    }
+
+    /// Embeds the beginning of each text. A text that the service refuses costs no other its vector.
+    pub fn embed_each(&self, texts: &[&str]) -> EmbeddedTexts<Failure<Link>> {
+        let texts = Vec::from_iter(texts.iter().map(|it| beginning(it)));
+        let mut vectors = Vec::new();
+        let mut batches = texts.chunks(BATCH_TEXTS_MAX);
+        let done = batches.try_for_each(|it| self.embed_batch(it, &mut vectors));
+        EmbeddedTexts {
+            vectors,
+            failure: done.err(),
+        }
+    }
+
+    /// Halves a refused batch until the refused texts are found.
+    fn embed_batch(
+        &self,
+        texts: &[&str],
+        vectors: &mut Vec<Result<Vector, Failure<Link>>>,
+    ) -> Result<(), Failure<Link>> {
+        let outcome = match texts {
+            [text] => self.shortened_to_fit(text).map(|it| vec![it]),
+            _ => self.request(texts),
+        };
+        match outcome {
+            Ok(found) => vectors.extend(found.into_iter().map(Ok)),
+            Err(FailedRequest(failure, cause)) if !cause.may_be_text() => return Err(failure),
+            Err(FailedRequest(failure, _)) if texts.len() == 1 => {
+                self.embed(PLAIN_TEXT)?;
+                vectors.push(Err(failure));
+            }
+            Err(_) => {
+                let (first, second) = texts.split_at(texts.len() / 2);
+                self.embed_batch(first, vectors)?;
+                self.embed_batch(second, vectors)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Embeds a text, and halves it while the service says that it is too long.
+    fn shortened_to_fit(&self, text: &str) -> Result<Vector, FailedRequest<Link>> {
+        match self.request(&[text]) {
+            Err(FailedRequest(_, RefusalCause::TooLong)) if text.len() > SHORT_TEXT_BYTES => {
+                self.shortened_to_fit(text.split_at(text.floor_char_boundary(text.len() / 2)).0)
+            }
+            outcome => Ok(outcome?.pop().unwrap_or_default()),
+        }
+    }
+
+    /// Sends one request, and repeats it as long as that may help.
+    fn request(&self, texts: &[&str]) -> Result<Vec<Vector>, FailedRequest<Link>> {
+        let body = json!({"model": self.model, "input": texts}).to_string();
+        let further_texts = u32::try_from(texts.len().saturating_sub(1)).unwrap_or(u32::MAX);
+        let extra = TIMEOUT_PER_TEXT * further_texts + Duration::from_millis(body.len() as u64);
+        let timeout = self.timeout.saturating_add(extra);
+        let (mut retries, mut paused) = (0, Duration::ZERO);
+        loop {
+            // A service may have closed a connection that was idle.
+            let response =
+                self.link
+                    .post(&body, timeout)
+                    .or_else(|fault| match self.link.is_final(&fault) {
+                        true => Err(fault),
+                        false => self.link.post(&body, timeout),
+                    });
+            let response = response
+                .map_err(|it| FailedRequest(ServiceFailure::Link(it), RefusalCause::Service))?;
+            let Some(cause) = response.refusal_cause() else {
+                let vectors = response.vectors(texts.len());
+                return vectors.map_err(|why| {
+                    FailedRequest(ServiceFailure::Malformed(why), RefusalCause::Request)
+                });
+            };
+            let backoff = FIRST_PAUSE
+                .saturating_mul(2_u32.saturating_pow(retries))
+                .min(PAUSE_MAX);
+            let pause = response.asked_pause().unwrap_or(backoff);
+            paused = paused.saturating_add(pause);
+            let is_repeated = match cause {
+                RefusalCause::Loading => paused <= self.patience.max(self.timeout),
+                RefusalCause::Busy => paused <= self.patience,
+                RefusalCause::Error => paused <= self.patience && retries < RETRIES_MAX,
+                RefusalCause::TooLong | RefusalCause::Request | RefusalCause::Service => false,
+            };
+            if !is_repeated {
+                let (status, message) = (response.status, response.message());
+                return Err(FailedRequest(
+                    ServiceFailure::Refused { status, message },
+                    cause,
+                ));
+            }
+            self.link.pause(pause);
+            retries += 1;
+        }
+    }
+}
+
+fn beginning(text: &str) -> &str {
+    let end = text.char_indices().nth(EMBEDDED_CHARS_MAX);
+    end.map_or(text, |(end, _)| text.split_at(end).0)
+}

@@ -1,0 +1,158 @@
+use super::*;
+use serde::Deserialize;
+use serde_json::Value;
+use std::cell::{Cell, RefCell};
+
+#[derive(Deserialize)]
+struct ServiceCase {
+    name: String,
+    refusals: Vec<PlannedRefusal>,
+    /// The length of the text.
+    length: usize,
+    /// The length of the text that gets a vector, if one does.
+    embedded: Option<f32>,
+    requests: usize,
+    paused_ms: u128,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct PlannedRefusal {
+    status: u16,
+    says: String,
+    retry_after: Option<String>,
+    times: Option<usize>,
+    longer_than: usize,
+}
+
+/// A service whose vector of a text is the text's length.
+#[derive(Default)]
+struct PlayedService {
+    refusals: RefCell<Vec<PlannedRefusal>>,
+    requests: Cell<usize>,
+    paused: Cell<Duration>,
+}
+
+impl ServiceLink for PlayedService {
+    type Fault = ();
+
+    fn post(&self, body: &str, _: Duration) -> Result<ServiceResponse, ()> {
+        self.requests.set(self.requests.get() + 1);
+        let asked: Value = body.parse().unwrap();
+        let texts = asked["input"].as_array().unwrap().iter();
+        let lengths = Vec::from_iter(texts.map(|it| it.as_str().unwrap().len()));
+        let mut refusals = self.refusals.borrow_mut();
+        let due = refusals.iter_mut().find(|it| {
+            it.times != Some(0) && lengths.iter().any(|length| *length > it.longer_than)
+        });
+        let Some(refusal) = due else {
+            let data = lengths.iter().enumerate().rev();
+            let data = Vec::from_iter(data.map(|(at, it)| json!({"index": at, "embedding": [it]})));
+            return Ok(ServiceResponse {
+                status: 200,
+                body: json!({ "data": data }).to_string().into_bytes(),
+                ..ServiceResponse::default()
+            });
+        };
+        refusal.times = refusal.times.map(|it| it - 1);
+        Ok(ServiceResponse {
+            status: refusal.status,
+            retry_after: refusal.retry_after.clone(),
+            retry_after_ms: None,
+            body: refusal.says.clone().into_bytes(),
+        })
+    }
+
+    fn is_final(&self, (): &()) -> bool {
+        false
+    }
+
+    fn pause(&self, time: Duration) {
+        self.paused.set(self.paused.get() + time);
+    }
+}
+
+impl PlayedService {
+    fn of(refusals: Vec<PlannedRefusal>) -> Self {
+        Self {
+            refusals: refusals.into(),
+            ..Self::default()
+        }
+    }
+
+    fn caller(&self, patience: Duration) -> ServiceCaller<'_, Self> {
+        ServiceCaller {
+            link: self,
+            model: "toy",
+            timeout: TIMEOUT_DEFAULT,
+            patience,
+        }
+    }
+}
+
+#[test]
+fn the_cases_of_all_clients_hold() {
+    let cases = include_str!("../../../../sdk/embedding_cases.json");
+    for case in serde_json::from_str::<Vec<ServiceCase>>(cases).unwrap() {
+        let service = PlayedService::of(case.refusals);
+        let vector = service
+            .caller(PATIENCE_OF_CALLS)
+            .embed(&"a".repeat(case.length));
+        let seen = (
+            vector.ok().map(|it| it.as_slice()[0]),
+            service.requests.get(),
+            service.paused.get().as_millis(),
+        );
+        assert_eq!(
+            seen,
+            (case.embedded, case.requests, case.paused_ms),
+            "{}",
+            case.name
+        );
+    }
+}
+
+#[test]
+fn a_job_skips_only_the_refused_text_and_keeps_its_vectors_at_a_failure() {
+    let embedded = |status, longer_than| {
+        let service = PlayedService::of(vec![PlannedRefusal {
+            status,
+            longer_than,
+            ..PlannedRefusal::default()
+        }]);
+        let texts = [vec!["a"; BATCH_TEXTS_MAX], vec!["bb", "refused", "ccc"]].concat();
+        let done = service.caller(PATIENCE_OF_JOBS).embed_each(&texts);
+        let later = done.vectors.iter().skip(BATCH_TEXTS_MAX - 1);
+        (
+            Vec::from_iter(later.map(|it| Some(it.as_ref().ok()?.as_slice()[0]))),
+            done.failure.is_some(),
+        )
+    };
+    for status in [400, 403, 500] {
+        assert_eq!(
+            embedded(status, 5),
+            (vec![Some(1.0), Some(2.0), None, Some(3.0)], false)
+        );
+        assert_eq!(embedded(status, 0), (Vec::new(), true));
+    }
+    assert_eq!(embedded(429, 5), (vec![Some(1.0)], true));
+}
+
+#[test]
+fn a_reply_needs_one_usable_vector_for_each_text() {
+    for (data, is_usable) in [
+        ("[2]", true),
+        ("[]", false),
+        ("[0]", false),
+        ("[null]", false),
+    ] {
+        let response = ServiceResponse {
+            body: format!(r#"{{"data":[{{"embedding":{data}}}]}}"#).into_bytes(),
+            ..ServiceResponse::default()
+        };
+        assert_eq!(
+            [1, 2].map(|it| response.vectors(it).is_ok()),
+            [is_usable, false]
+        );
+    }
+}
