@@ -478,7 +478,7 @@ test("a service gets a pause after a hang", async (context) => {
 });
 
 test("a prefix covers whole segments in every call", async (context) => {
-  const { bob, indexed, warnings } = await startNode(context);
+  const { bob, alias, indexed, warnings } = await startNode(context);
   const own = ["a://1", "a://1/cat"];
   for (const subject of ["a://1-b", ...own, "a://12", "a://adam"]) {
     await bob.say(subject, "drinks", "tea");
@@ -497,6 +497,8 @@ test("a prefix covers whole segments in every call", async (context) => {
   assert.deepEqual(groups, [{ value: "tea", rows: 2 }]);
   assert.equal((await bob.count("a://1", { partial: true })).rows, 4);
   assert.deepEqual(warnings, []);
+  await alias("a://1", "a://12");
+  assert.equal((await subjects(bob.table("a://1"))).length, 2);
   assert.equal((await bob.count("a://ada")).rows, 1);
   assert.match(warnings.join(), /any name that begins with a:..ada/);
 });
@@ -507,6 +509,8 @@ test("an ended value keeps its past, and a forgotten one is no answer", async (c
   await bob.say(...fact, "Acme", { period: "since 2019" });
   await bob.say(...fact, "Acme", { period: "2019-2024" });
   assert.match(warnings.join(), /since 2019/);
+  await assert.rejects(bob.forget(fact[0], undefined, undefined, { predicate: "x" }), /predicate/);
+  await assert.rejects(bob.end(...fact, "Acme", "2025-06-30"), /options/);
   await bob.end(...fact, "Acme", { on: "2025-06-30" });
   assert.equal(await bob.ask(...fact), undefined);
   assert.equal((await bob.ask(...fact, { valid_at: "2025-03" })).value, "Acme");
@@ -530,6 +534,8 @@ test("a zone without a name keeps its summer time", (context) => {
   context.after(() => TZ === undefined ? delete process.env.TZ : process.env.TZ = TZ);
   process.env.TZ = "CET-1CEST,M3.5.0,M10.5.0/3";
   assert.match(localZone(), /^CET-1CEST;M3.5.0;M10.5.0.3,/);
+  process.env.TZ = "<+0530>-5:30";
+  assert.match(localZone(), /^\+05:30,/);
 });
 
 test("a named model finds only its own vectors, and adds the missing ones", async (context) => {

@@ -305,8 +305,9 @@ export function embeddingService(address, model, { apiKey, timeoutMs = 30_000, s
 function refusalCause(status, reply) {
   if (status === 429 && reply.includes("insufficient_quota")) return "other";
   if (status === 503 && /loading model/i.test(reply)) return "loading";
+  const isTooLong = [400, 422, 429, 500].includes(status) && TOO_LONG.test(reply);
+  if (status === 413 || isTooLong) return "too long";
   if (status === 429 || status === 503) return "busy";
-  if (status === 413 || [400, 422, 500].includes(status) && TOO_LONG.test(reply)) return "too long";
   return status === 408 || status === 409 || status >= 500 ? "error" : "other";
 }
 
@@ -424,9 +425,13 @@ export class Memory {
 
   /** Makes this agent's values, or some of them, stop holding. They still hold for earlier times.
    * @type {Declared["end"]} */
-  async end(subject, predicate, value, { on, ...terms } = {}) {
-    const when = typeof on === "string" || on === undefined ? { period: on } : { valid_from: on };
+  async end(subject, predicate, value, options = {}) {
+    must(options?.constructor === Object, "wrong_type", "options", "an object like { on }");
+    const { on, ...terms } = options;
     must(on !== null && on !== "", "empty", "on", "a day or a time");
+    // A number of up to four digits is a year.
+    const isTime = on instanceof Date || /:|^\d{5,}$/.test(String(on));
+    const when = on === undefined ? {} : isTime ? { valid_from: on } : { period: String(on) };
     return (await this.#act("end", { subject, predicate, value }, { ...terms, ...when })).ended;
   }
 
@@ -570,7 +575,7 @@ export class Memory {
    * @returns {Promise<HistoryClaim[]>}
    */
   async history(subject, predicate, terms = {}) {
-    required({ subject, ...predicate !== undefined && { predicate } });
+    required({ subject, predicate: predicate ?? "any" });
     const asked = {
       lens: "none",
       valid_at: "any",
@@ -726,11 +731,11 @@ export class Memory {
     const begin = typeof start === "number" ? new Date(start) : start;
     const from = begin === "now" ? await this.now() : begin;
     // Subjects below the prefix may come later, so the request is not narrowed.
-    const { wide, has } = await this.#scope(prefix, /** @type {Terms} */ (terms));
+    const { wide, covers } = await this.#scope(prefix, /** @type {Terms} */ (terms));
     const asked = { kind: "assertion", ...wide, from, follow };
     const told = new Set();
     for await (const { record, id, received_at } of this.#nodes.follow(asked, signal)) {
-      if (!record || told.has(id) || !has(record)) continue;
+      if (!record || told.has(id) || !covers(record)) continue;
       told.add(id);
       if (told.size > TOLD_MAX) told.delete(told.values().next().value);
       yield { ...record, id: await verify(record), received_at, value: valueOf(record) };
@@ -751,45 +756,56 @@ export class Memory {
    * @param {string} first the prefix, unless `given` has one @param {Terms} given
    */
   async #scope(first, { partial, ...given }) {
-    const text = given.prefix || first;
+    const text = given.prefix || (first ?? (given.subject || given.tail ? "" : null));
     must(typeof text === "string", "wrong_type", "prefix", "a text");
     for (const name of NARROWING_TERMS.filter((name) => name in given && !given[name])) {
       this.#warn(`\`${name}\` has no value, so it narrows nothing`);
     }
     const prefix = text.normalize();
-    const exists = (/** @type {Terms} */ terms) =>
-      this.#nodes.page("/v1/query", {
-        ...terms,
-        lens: "none",
-        valid_at: "any",
-        limit: 1,
-        claims: 1,
-      })
-        .then(({ result }) => result.answers.length > 0, (error) => {
-          // The call's own request reports a malformed or forbidden prefix.
-          if (!(error.problem?.status < 500)) throw error;
-        });
-    const endsInName = !partial && /:\/\/.*[\p{L}\p{N}]$/su.test(prefix);
-    const hasChildren = endsInName && await exists({ prefix: `${prefix}/` });
-    // A number is a whole id even if nothing is stored on it, unless it begins a date.
-    const isId = /\/\d+$/.test(prefix) && !hasChildren;
-    const isSubject = endsInName &&
-      (await exists({ subject: prefix }) || isId && !await exists({ prefix: `${prefix}-` }));
+    const endsInName = !partial && /[^/:]$/u.test(prefix);
+    const names = endsInName ? await this.#namesAt({ subject: prefix }) : undefined;
+    const hasChildren = endsInName && await this.#namesAt({ prefix: `${prefix}/` });
+    const isSubject = names || endsInName && !hasChildren && await this.#isUnusedId(prefix);
     const isWhole = isSubject || hasChildren;
-    if (endsInName && !isWhole) {
-      const advice = "end the prefix with a slash, or pass `partial: true`";
-      this.#warn(`any name that begins with ${prefix} matches: ${advice}`);
-    }
     /** @type {RequestTerms} */
     const wide = { ...given, prefix: prefix || undefined };
     /** @type {RequestTerms[]} */
     const parts = isWhole ? [] : [wide];
     if (isSubject) parts.push({ ...given, prefix: undefined, subject: prefix });
     if (hasChildren) parts.push({ ...given, prefix: `${prefix}/` });
-    /** A node may list a subject under an alias. @type {SubjectFilter} */
-    const has = ({ subject }) =>
+    /** False for a name that only begins like the prefix. @type {SubjectFilter} */
+    const covers = ({ subject }) =>
       !isWhole || !subject?.startsWith(prefix) || (subject[prefix.length] ?? "/") === "/";
-    return { terms: parts.length === 1 ? parts[0] : wide, parts, wide, has };
+    /** A node may list a subject under an alias. @type {SubjectFilter} */
+    const has = (listed) =>
+      parts.length === 1 || names?.includes(String(listed.subject)) || covers(listed);
+    return { terms: parts.length === 1 ? parts[0] : wide, parts, wide, has, covers };
+  }
+
+  /** A number is a whole id even if nothing is stored on it, unless it begins a date. Warns if
+   * the guess matters. @param {string} prefix is no subject, and has none below it */
+  async #isUnusedId(prefix) {
+    const beginsDate = /\/\d{4}$/.test(prefix) &&
+      await this.#namesAt({ prefix: `${prefix}-` });
+    const isId = /\/\d+$/.test(prefix) && !beginsDate;
+    if (isId && await this.#namesAt({ prefix })) {
+      this.#warn(`there is no subject ${prefix}: longer numbers match only with \`partial: true\``);
+    } else if (!isId && !/[-_.]$/.test(prefix)) {
+      const advice = "end the prefix with a slash, or pass `partial: true`";
+      this.#warn(`any name that begins with ${prefix} matches: ${advice}`);
+    }
+    return isId;
+  }
+
+  /** The names of a subject; nothing if `terms` select no claim.
+   * @param {Terms} terms @returns {Promise<string[] | undefined>} */
+  #namesAt(terms) {
+    const asked = { ...terms, lens: "none", valid_at: "any", limit: 1, claims: 1 };
+    return this.#nodes.page("/v1/query", asked)
+      .then(({ result, meta }) => result.answers.length ? meta.names ?? [] : undefined, (error) => {
+        // The call's own request reports a malformed or forbidden prefix.
+        if (!(error.problem?.status < 500)) throw error;
+      });
   }
 
   /** Carries out an act that states values, and reads whether they hold.
@@ -1076,6 +1092,10 @@ function requestOf(act, { subject, predicate, value }, { unit, ...fields }) {
   }
   for (const name of ["subject", "predicate", "period", "reason"]) {
     request[name] &&= request[name].normalize();
+  }
+  const unknown = Object.keys(extras).find((name) => name !== "meta" && extras[name] !== undefined);
+  if (unknown && ["remove", "end", "forget"].includes(act)) {
+    throw new TypeError(`${act} takes no option ${unknown}`);
   }
   return { request, extras };
 }
@@ -1510,6 +1530,11 @@ function zoneRule(name) {
   } catch {
     return undefined;
   }
+  // A rule without summer time is an offset, which counts westwards.
+  const [, sign, hours, minutes = "00"] =
+    /^(?:[A-Z]{3,}|<.+>)([+-]?)(\d\d?)(?::(\d\d))?$/.exec(rule) ?? [];
+  const isNamed = name && name !== "UTC";
+  if (hours && !isNamed) return `${sign === "-" ? "+" : "-"}${hours.padStart(2, "0")}:${minutes}`;
   return /^[ -~]+,[ -~]+$/.test(rule) ? rule.replaceAll(",", ";") : undefined;
 }
 

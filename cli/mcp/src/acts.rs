@@ -77,6 +77,11 @@ pub(super) fn remember(
 }
 
 pub(super) fn forget(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String, CommandFailure> {
+    let is_empty = |name: &&str| given.has(name) && given.text(name).is_none();
+    if let Some(name) = ["ended", "period"].into_iter().find(is_empty) {
+        let what = format!("{name} is empty: leave it out to forget the value for all times");
+        return Err(CommandFailure::Usage(what));
+    }
     let ended = given.text("ended");
     let kind = ended.as_ref().map_or(ActKind::Forget, |_| ActKind::End);
     let mut act = request(call, given, kind)?;
@@ -98,6 +103,9 @@ pub(super) fn forget(call: &ToolCall<'_>, given: &ToolArguments) -> Result<Strin
     let left = afterwards(call, &act, &done).map(|page| remaining(call, &page));
     if !done.retracted.is_empty() {
         let said = match kind == ActKind::End {
+            true if done.stated.is_empty() => {
+                vec!["Ended at its start, so it never held.".to_owned()]
+            }
             true => vec!["Ended. It still holds for earlier times.".to_owned()],
             false => forgotten(&done),
         };

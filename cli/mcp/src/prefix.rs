@@ -29,13 +29,12 @@ impl PrefixScope {
         };
         let has_children = ends_in_name(&text) && exists("prefix", format!("{text}/"))?;
         // A number is a whole id even if nothing is stored on it, unless it begins a date.
-        let is_id = text
-            .rsplit('/')
-            .next()
-            .is_some_and(|last| last.parse::<u64>().is_ok());
+        let last = text.rsplit('/').next().unwrap_or_default();
+        let begins_date =
+            || Ok::<_, CommandFailure>(last.len() == 4 && exists("prefix", format!("{text}-"))?);
         let is_subject = ends_in_name(&text)
             && (exists("subject", text.clone())?
-                || (is_id && !has_children && !exists("prefix", format!("{text}-"))?));
+                || (last.parse::<u64>().is_ok() && !has_children && !begins_date()?));
         Ok(Self {
             is_subject,
             has_children,
@@ -81,7 +80,10 @@ impl PrefixScope {
 
     /// The warning for a prefix that ends inside a name.
     pub(super) fn note(&self) -> Option<String> {
-        (ends_in_name(&self.text) && !self.is_whole()).then(|| {
+        (self.text.contains("://")
+            && self.text.ends_with(char::is_alphanumeric)
+            && !self.is_whole())
+        .then(|| {
             format!(
                 "There is no subject {}, so any name that begins so matches.",
                 self.text
@@ -91,5 +93,5 @@ impl PrefixScope {
 }
 
 fn ends_in_name(prefix: &str) -> bool {
-    prefix.contains("://") && prefix.ends_with(char::is_alphanumeric)
+    prefix.ends_with(|last| last != '/' && last != ':')
 }

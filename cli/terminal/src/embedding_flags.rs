@@ -49,7 +49,7 @@ pub struct EmbeddingFlags {
 /// The threshold of a search by meaning.
 #[derive(Clone, Copy, Debug, Default, clap::Args)]
 pub struct SimilarityFlag {
-    /// The least cosine similarity of a claim without the words; 0.8 suits E5 [default: 0.3]
+    /// The least cosine similarity of a claim without the words; 0.78 suits E5 [default: 0.3]
     #[arg(
         long,
         value_name = "NUMBER",

@@ -230,7 +230,7 @@ impl Act {
         })
     }
 
-    /// Whether each claim of a draft only says again what the agent has signed, for an earlier time.
+    /// Whether each claim of a draft only repeats what the agent has signed, for an earlier time.
     pub(super) fn are_copies(&self, draft: &ActDraft) -> Result<bool, InputRefusal> {
         for DraftedClaim { value, claim, .. } in &draft.claims {
             let Some(original) = draft

@@ -46,3 +46,18 @@ def test_a_zone_without_a_name_keeps_its_summer_time(
     assert local_zone().startswith("Europe/")
     monkeypatch.setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3")
     assert local_zone().startswith("CET-1CEST;M3.5.0;M10.5.0/3,")
+
+
+def test_an_unknown_argument_forgets_nothing(ann: Memory) -> None:
+    ann.say("unknown://1", "job", "Acme")
+    with pytest.raises(TypeError, match="property"):
+        ann.forget("unknown://1", property="job")
+    assert ann.end("unknown://1", "job", on="2999-06-30T12:00:00Z") == 1
+    assert ann.ask("unknown://1", "job", valid_at="2999-06-30T11:00:00Z").value == "Acme"
+
+
+def test_a_number_is_a_whole_id_also_without_claims(ann: Memory) -> None:
+    ann.say_all([(f"ids://{name}", "is", 1) for name in ("1-old", "12", "a_", "a_b")])
+    with pytest.warns(UserWarning, match="there is no subject ids://1"):
+        assert ann.count("ids://1") == 0
+    assert ann.count("ids://a_") == 1

@@ -47,6 +47,7 @@ class Case:
     name: str
     steps: list[dict[str, Any]]
     given: list[dict[str, Any]] = field(default_factory=list)
+    without: list[str] = field(default_factory=list)
 
     def subject(self, door: str, *, alias: bool = False) -> str:
         """Each door has its own, unless the case only reads."""
@@ -160,7 +161,7 @@ def spoilt_calls(door: str) -> Iterator[SpoiltCall]:
 
 def faults_in(case: Case, name: str, door: Door, http: Http) -> Iterator[str]:
     """An act that a door does not have goes over HTTP, and the door reads what came of it."""
-    for written in case.steps:
+    for written in [] if name in case.without else case.steps:
         step = case.step(name, written)
         try:
             if step.act:

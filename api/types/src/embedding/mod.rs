@@ -114,7 +114,7 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
         self.shortened_to_fit(beginning(text)).map_err(|it| it.0)
     }
 
-    /// Embeds the beginning of each text. A text that the service refuses costs no other its vector.
+    /// Embeds the beginning of each text. A refused text costs no other its vector.
     pub fn embed_each(&self, texts: &[&str]) -> EmbeddedTexts<Failure<Link>> {
         let texts = Vec::from_iter(texts.iter().map(|it| beginning(it)));
         let mut vectors = Vec::new();

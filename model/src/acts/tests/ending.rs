@@ -1,6 +1,7 @@
 //! Values that stop holding, and keep their past.
 
 use super::*;
+use proptest::collection::vec;
 use proptest::prelude::*;
 
 const YEARS: [i64; 7] = [5, 15, 25, 35, 45, 50, 65];
@@ -67,7 +68,7 @@ fn a_client_signs_only_copies_of_its_own_claims() {
 proptest! {
     #[test]
     fn an_end_changes_nothing_before_it_and_only_its_value_after_it(
-        lines in proptest::collection::vec("(say|say|add) (a|b|c|a b)( @10-30| @20-99| @35||)", 1..6),
+        lines in vec("(say|say|add) (a|b|c|a b)( @10-30| @20-99| @35||)", 1..6),
         value in "[abc]",
         is_cut: bool,
     ) {

@@ -58,6 +58,8 @@ class Act:
         if values:
             self.request["values"] = [_stated(one, unit) for one in values]
         self.extras = fields
+        if kind in ("remove", "end", "forget") and (unknown := sorted(fields.keys() - {"meta"})):
+            raise TypeError(f"{kind} takes no argument {unknown[0]!r}")
 
     async def completed(self, draft: dict[str, Any], adopted: int) -> dict[str, Any]:
         """Return a drafted claim with the caller's own fields."""

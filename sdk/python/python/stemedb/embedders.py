@@ -66,7 +66,8 @@ class Embedder:
         try:
             vector = to_vector(self._function(text[:_TEXT_CHARS_MAX]))
         except Exception as error:
-            if (now := time.monotonic()) >= began + _SLOW_FAILURE_S:
+            is_slow = (now := time.monotonic()) >= began + _SLOW_FAILURE_S
+            if is_slow and not isinstance(error, ValueError):  # A refusal is no hang.
                 self._paused_until = now + _PAUSE_S
             raise EmbeddingError(f"{self.model} made no vector: {error!r}") from error
         if len(vector) > _DIMENSIONS_MAX or not any(vector) or not all(map(isfinite, vector)):
@@ -148,7 +149,7 @@ class EmbeddingService(Embedder):
                 for chunk in response.iter_bytes():
                     body += chunk
                     if len(body) > _REPLY_BYTES_MAX or time.monotonic() > deadline:
-                        raise ValueError("the response is too long or too slow")
+                        raise TimeoutError("the response is too long or too slow")
         except (httpx.NetworkError, httpx.RemoteProtocolError) as error:
             raise ConnectionError(error) from error
         header = response.headers.get

@@ -6,7 +6,6 @@ import asyncio
 import warnings
 from contextlib import aclosing, nullcontext, suppress
 from dataclasses import replace
-from datetime import date, datetime
 from os import PathLike
 from typing import TYPE_CHECKING, Any, Self
 from weakref import WeakKeyDictionary
@@ -30,6 +29,7 @@ from stemedb.vectors import VectorJob
 if TYPE_CHECKING:
     from collections import Counter
     from collections.abc import AsyncIterator, Callable, Iterable, Sequence
+    from datetime import date
     from types import TracebackType
 
     import httpx
@@ -157,7 +157,7 @@ class AsyncMemory:
         """
         terms |= {} if value is None else {"value": value}
         if on is not None:
-            terms |= {"valid_from": on} if isinstance(on, datetime) else {"period": str(on)}
+            terms |= {"valid_from": on} if ":" in str(on) else {"period": str(on)}
         async with self._actor().turn(subject, predicate):
             return (
                 await self._actor().perform(self._act("end", subject, predicate, **terms))
@@ -324,7 +324,7 @@ class AsyncMemory:
             follow_claims(self._nodes, self._names, to_time(start), terms)
         ) as claims:
             async for claim in claims:
-                if scope.has(claim.subject):
+                if scope.covers(claim.subject):
                     yield claim
 
     async def now(self) -> str:

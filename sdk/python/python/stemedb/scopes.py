@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import warnings
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
@@ -13,6 +14,7 @@ if TYPE_CHECKING:
     from stemedb.reads import Reads
 
 _NARROWING = ("subject", "prefix", "tail", "predicate")
+_NUMBER, _YEAR = re.compile(r"/\d+$"), re.compile(r"/\d{4}$")
 
 
 def require(**names: object) -> None:
@@ -35,35 +37,45 @@ class Scope:
     prefix: str = ""
     is_subject: bool = False
     has_children: bool = False
+    names: tuple[str, ...] = ()
+    """All names of the subject. A node may list it under any of them."""
 
     @classmethod
-    async def find(cls, reads: Reads, prefix: str, terms: dict[str, Any]) -> Scope:
+    async def find(cls, reads: Reads, prefix: str | None, terms: dict[str, Any]) -> Scope:
         """Ask whether a prefix ends with a whole segment. Take `partial` out of `terms`."""
+        if prefix is None and (terms.get("subject") or terms.get("tail")):
+            prefix = ""
         if not isinstance(prefix, str):
             raise TypeError(f"prefix: expected a text, not {prefix!r}")
         for name in (it for it in _NARROWING if it in terms and not terms[it]):
             warnings.warn(f"`{name}` has no value, so it narrows nothing", stacklevel=3)
         prefix = nfc(prefix)
-        if terms.pop("partial", False) or "://" not in prefix or not prefix[-1].isalnum():
+        if terms.pop("partial", False) or not prefix or prefix.endswith(("/", ":")):
             return cls(prefix)
 
-        async def exists(name: str, value: str) -> bool:
+        async def names(name: str, value: str) -> tuple[str, ...]:
             asked = {name: value, "lens": "none", "valid_at": "any", "limit": 1, "claims": 1}
             try:
-                return bool((await reads.page("/v1/query", asked))["result"]["answers"])
+                reply = await reads.page("/v1/query", asked)
             except RefusedError:
-                return False  # The call's own request reports a malformed or forbidden prefix.
+                return ()  # The call's own request reports a malformed or forbidden prefix.
+            return (
+                tuple(reply["meta"].get("names") or [value]) if reply["result"]["answers"] else ()
+            )
 
-        has_children = await exists("prefix", f"{prefix}/")
+        itself, child = await names("subject", prefix), await names("prefix", f"{prefix}/")
+        if itself or child:
+            return cls(prefix, bool(itself), bool(child), itself)
         # A number is a whole id even if nothing is stored on it, unless it begins a date.
-        is_id = prefix.rpartition("/")[2].isdecimal() and not has_children
-        is_subject = await exists("subject", prefix) or (
-            is_id and not await exists("prefix", f"{prefix}-")
-        )
-        if not is_subject and not has_children:
+        begins_date = _YEAR.search(prefix) and await names("prefix", f"{prefix}-")
+        is_id = bool(_NUMBER.search(prefix)) and not begins_date
+        if is_id and await names("prefix", prefix):
+            advice = "longer numbers match only with `partial=True`"
+            warnings.warn(f"there is no subject {prefix}: {advice}", stacklevel=3)
+        elif not is_id and not prefix.endswith(tuple("-_.")):
             advice = "end the prefix with a slash, or pass `partial=True`"
             warnings.warn(f"any name that begins with {prefix} matches: {advice}", stacklevel=3)
-        return cls(prefix, is_subject, has_children)
+        return cls(prefix, is_id)
 
     @classmethod
     async def within(cls, reads: Reads, terms: dict[str, Any]) -> Scope:
@@ -84,7 +96,11 @@ class Scope:
         return itself + below or [{"prefix": self.prefix} if self.prefix else {}]
 
     def has(self, subject: str) -> bool:
-        """Whether a subject that a node has listed is in the scope. It may be under an alias."""
+        """Whether a subject that a node has listed for `terms` is in the scope."""
+        return len(self.parts) == 1 or subject in self.names or self.covers(subject)
+
+    def covers(self, subject: str) -> bool:
+        """Return false for a name that only begins like the prefix."""
         rest = subject.removeprefix(self.prefix) if subject.startswith(self.prefix) else ""
         return not (self.is_subject or self.has_children) or rest[:1] in ("", "/")
 
