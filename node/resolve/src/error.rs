@@ -4,6 +4,8 @@ use plans::ReadError;
 use std::error::Error;
 use storage::store;
 
+const DAMAGED: &str = "a record is damaged on disk";
+
 /// Why the context of a question could not be loaded.
 #[derive(Debug)]
 pub enum ContextError {
@@ -24,12 +26,15 @@ impl From<ContextError> for ReadError {
         match error {
             ContextError::Read(error) => error,
             ContextError::Damaged(position) => Self::NotReady {
-                what: format!(
-                    "a record is damaged on disk at {position}; try again when it is repaired"
-                ),
+                what: format!("{DAMAGED} at {position}; try again when it is repaired"),
             },
         }
     }
+}
+
+/// Whether a read has failed for a damaged record, which may never be repaired.
+pub fn is_damage(error: &ReadError) -> bool {
+    matches!(error, ReadError::NotReady { what } if what.starts_with(DAMAGED))
 }
 
 /// Converts a local store error into an error for the client, logging unexpected ones in full.

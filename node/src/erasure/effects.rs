@@ -55,7 +55,14 @@ impl Erasures {
         id: RecordId,
         claim: &Assertion,
     ) -> Result<RelatedClaims, EraseError> {
-        let answer = self.claims_beside(claim).await.map_err(not_read)?;
+        let answer = match self.claims_beside(claim).await {
+            // An erasure must not wait for another record, which may be lost for good.
+            Err(error) if resolve::error::is_damage(&error) => {
+                tracing::warn!(%id, %error, "the claims beside an erased one cannot be read");
+                None
+            }
+            answer => answer.map_err(not_read)?,
+        };
         let Some(erasure) = answer.as_deref().and_then(|it| ClaimErasure::of(it, id)) else {
             return Ok(RelatedClaims::default());
         };
