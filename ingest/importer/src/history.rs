@@ -24,7 +24,7 @@ pub struct ImportHistory {
 /// An import as `--json` prints it.
 #[derive(Debug, Serialize)]
 pub struct HistoryEntry {
-    /// Its name.
+    /// The name of the import.
     pub import: String,
     /// When it began, in milliseconds since 1970.
     pub at: u64,

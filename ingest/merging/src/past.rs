@@ -10,7 +10,7 @@ use stemedb_client::{ClientError, NodeClient};
 pub struct PastRecord<Body> {
     /// The id of the record.
     pub id: String,
-    /// Its fields.
+    /// The fields of the record.
     pub record: Body,
 }
 

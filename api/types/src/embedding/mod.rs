@@ -21,7 +21,7 @@ use std::time::Duration;
 pub const TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 /// How long a call for which a user waits pauses in all while the service is busy.
 pub const PATIENCE_OF_CALLS: Duration = Duration::from_secs(3);
-/// The same for a request of a job that embeds many claims.
+/// The longest total pause within one request of a job that embeds many claims.
 pub const PATIENCE_OF_JOBS: Duration = Duration::from_secs(300);
 /// Maximum number of texts in one request.
 pub const BATCH_TEXTS_MAX: usize = 32;
@@ -30,7 +30,7 @@ pub const REPLY_BYTES_MAX: usize = 8 << 20;
 /// A service that refuses this text refuses every text.
 pub const PLAIN_TEXT: &str = "hello";
 
-/// What each further text of a request adds to its timeout. Each byte adds a millisecond.
+/// The time that each further text adds to the timeout of a request. Each byte adds a millisecond.
 const TIMEOUT_PER_TEXT: Duration = Duration::from_secs(1);
 /// How often a request is repeated after an error of the service.
 const RETRIES_MAX: u32 = 2;

@@ -9,7 +9,7 @@ use std::time::Duration;
 const MESSAGE_CHARS_MAX: usize = 200;
 /// The shortest pause, also if a service asks for none.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
-/// What services say of a text that exceeds the model's context.
+/// The phrases with which services refuse a text that exceeds the model's context.
 const TOO_LONG: [&str; 6] = [
     "too large",
     "too long",
@@ -32,7 +32,7 @@ pub struct ServiceResponse {
     pub body: Vec<u8>,
 }
 
-/// What a refusal is due to.
+/// The cause of a service's refusal, which decides whether the request is repeated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RefusalCause {
     /// The service is loading its model.
