@@ -2,9 +2,9 @@
 
 use super::audit::{AnswerFacts, AuditedQuestion, noted};
 use super::body;
+use super::compat;
 use super::context::SharedState;
 use super::describe::{LongQueryProblems, QueryProblems, RecordProblems};
-use super::earlier_importers;
 use super::served::Requester;
 use super::{App, DescribedRoutes};
 use crate::answer;
@@ -253,7 +253,7 @@ pub(crate) async fn resolve(
         page if is_long(&page) => ask(app, request.plan.clone().unrelayed()).await?,
         page => page,
     };
-    earlier_importers::must_not_mislead(&who, query, &page)?;
+    compat::must_not_mislead(&who, query, &page)?;
     if request.plan.first_period.is_some() && page.next_period.is_none() {
         page.next.clone_from(&request.resumed);
     }

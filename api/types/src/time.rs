@@ -3,7 +3,7 @@
 pub use dates::{TimeEdge, UserClock, UserZone, is_relative};
 
 use dates::{PeriodStyle, ReadDay, day_start_ms};
-use model::legacy;
+use model::compat;
 use model::lens::HalfLife;
 use model::record::Validity;
 use model::time::Duration;
@@ -50,7 +50,7 @@ pub fn valid_time(text: &str) -> Option<ValidTime> {
         };
         ValidTime::from_ms(ms).filter(|time| *time <= ValidTime::EPOCH)
     };
-    let later = || Some(legacy::decode_time(moment(text)?.into()));
+    let later = || Some(compat::decode_time(moment(text)?.into()));
     period(text)
         .and_then(Validity::from)
         .or_else(early)

@@ -6,7 +6,7 @@ use host::text_input::composed;
 use model::record::{
     Confidence, Lifecycle, Meta, Predicate, SourceClass, Subject, Validity, Vector,
 };
-use model::{AgentId, Assertion, InputRefusal, RecordId, RecordKind, Timestamp, ValidTime, legacy};
+use model::{AgentId, Assertion, InputRefusal, RecordId, RecordKind, Timestamp, ValidTime, compat};
 use signing::options::{SigningOptions, object, post_for_effect, record_id, source_class};
 use signing::schemes::SchemeChoice;
 use signing::{refused, signed_line, sole_author};
@@ -161,7 +161,7 @@ fn valid_bound(text: &str) -> Result<ValidTime, String> {
     let is_unsigned = text.parse::<u64>().is_ok();
     let early =
         api_types::time::valid_time(text).filter(|time| !is_unsigned && *time <= ValidTime::EPOCH);
-    early.map_or_else(|| Ok(legacy::decode_time(parse_moment(text)?.into())), Ok)
+    early.map_or_else(|| Ok(compat::decode_time(parse_moment(text)?.into())), Ok)
 }
 
 fn lifecycle(word: &str) -> Result<Lifecycle, String> {

@@ -48,7 +48,7 @@ impl ControlState {
 fn an_upgraded_cluster_counts_nodes_until_an_operator_chooses() {
     let upgraded = super::TimedRuling {
         at: model::Stamp::from_bits(7),
-        ..super::legacy::founded()
+        ..super::compat::founded()
     };
     let mut effects = super::effects::RulingEffects::default();
     effects.apply(&upgraded);

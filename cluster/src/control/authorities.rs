@@ -2,8 +2,8 @@
 //! and since when. [`super::authority_log`] keeps them.
 
 use super::{
-    ENTRIES_SINCE, FormatVersion, KeyFamily, LIFELONG_SINCE, RuledSetting, TYPED_SINCE, forms,
-    legacy,
+    ENTRIES_SINCE, FormatVersion, KeyFamily, LIFELONG_SINCE, RuledSetting, TYPED_SINCE, compat,
+    forms,
 };
 use crate::wire::{self, WireError};
 use model::record::SourceClass;
@@ -169,7 +169,7 @@ impl AuthorityRuling {
             | Self::Unblock(id)
             | Self::Retire(id, _)
             | Self::WithdrawWork(id)
-            | Self::Enrol(id, _) => legacy::is_reserved(id),
+            | Self::Enrol(id, _) => compat::is_reserved(id),
             Self::OpenTiers(_)
             | Self::OpenAgents(_)
             | Self::Set(_)

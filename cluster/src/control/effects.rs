@@ -2,7 +2,7 @@
 //!
 //! Rulings are applied one at a time, each in logarithmic time. Cloning takes constant time.
 
-use super::legacy::GrantReader;
+use super::compat::GrantReader;
 use super::{AuthorityRuling, ChosenSettings, PrefixAppointment, RuledSetting, TimedRuling};
 use model::lens::{AuthorStanding, LensFeature, LensSettings};
 use model::{AgentId, CuratorSet, SharedMap, Stamp, SubjectPrefix};

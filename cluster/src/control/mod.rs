@@ -34,6 +34,7 @@ mod authorities;
 mod authority_log;
 pub mod automatic;
 mod command;
+mod compat;
 mod effects;
 mod enrolments;
 mod entries;
@@ -41,7 +42,6 @@ mod entries;
 pub(crate) mod fixture;
 mod forms;
 mod high_water;
-mod legacy;
 #[cfg(test)]
 mod lifetime_tests;
 mod liveness;

@@ -3,7 +3,7 @@
 //! Each change is a ruling, so it takes effect after the last time mark and is included in backups.
 
 use super::{
-    AuthorityRuling, FormatVersion, LIFELONG_SINCE, TYPED_SINCE, TimedRuling, forms, legacy,
+    AuthorityRuling, FormatVersion, LIFELONG_SINCE, TYPED_SINCE, TimedRuling, compat, forms,
 };
 use crate::zones::{AckPolicy, Durability};
 use model::lens::{Lens, LensSettings, LensVersion};
@@ -52,7 +52,7 @@ impl RuledSetting {
     pub fn history<'a>(
         rulings: impl IntoIterator<Item = &'a TimedRuling>,
     ) -> impl Iterator<Item = (Stamp, Self)> {
-        let mut reader = legacy::GrantReader::default();
+        let mut reader = compat::GrantReader::default();
         rulings.into_iter().flat_map(move |ruled| {
             let changes = reader.read(ruled).into_iter();
             changes.map(|change| (ruled.at, change))
@@ -64,7 +64,7 @@ impl RuledSetting {
     pub fn rulings(self, active: FormatVersion, asked: Stamp) -> Option<Vec<AuthorityRuling>> {
         match active >= TYPED_SINCE {
             true => Some(vec![AuthorityRuling::Set(self)]),
-            false => legacy::write(&self, asked),
+            false => compat::write(&self, asked),
         }
     }
 
@@ -87,7 +87,7 @@ impl TimedRuling {
     /// `lenses` in force.
     pub fn founded(format: FormatVersion, lenses: LensVersion) -> Vec<Self> {
         if format < TYPED_SINCE {
-            return vec![legacy::founded()];
+            return vec![compat::founded()];
         }
         let rulings = RuledSetting::founded(lenses).map(AuthorityRuling::Set);
         let activated = (format >= LIFELONG_SINCE).then_some(AuthorityRuling::Activated(format));

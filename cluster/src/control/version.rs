@@ -8,7 +8,7 @@ use std::fmt;
 
 /// The format version that introduced typed [settings](super::RuledSetting), quarantines and early
 /// times.
-pub const TYPED_SINCE: FormatVersion = FormatVersion(model::legacy::TYPED_SINCE);
+pub const TYPED_SINCE: FormatVersion = FormatVersion(model::compat::TYPED_SINCE);
 
 /// The format version that lets curators retire, keeps enrolments as rulings, and sends the control
 /// state in parts, so that it can grow over the life of a cluster.

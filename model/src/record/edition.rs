@@ -6,8 +6,8 @@
 use super::field::{Authors, Predicate, Subject};
 use super::opaque_kind::members;
 use super::{OpaqueKind, OpaqueTopic};
+use crate::compat::TYPED_SINCE;
 use crate::id::RecordId;
-use crate::legacy::TYPED_SINCE;
 use crate::time::Timestamp;
 use std::collections::BTreeSet;
 

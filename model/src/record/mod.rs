@@ -209,7 +209,7 @@ impl RecordBody {
             return KnownKind::read(&opaque.canonical).map_or(1, |(kind, _)| kind.since);
         }
         if matches!(self, Self::Retraction(retraction) if retraction.has_quarantine_scope()) {
-            return crate::legacy::TYPED_SINCE;
+            return crate::compat::TYPED_SINCE;
         }
         let Some(claim) = self.assertion() else {
             return 1;

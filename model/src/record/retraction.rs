@@ -1,8 +1,8 @@
 //! Retractions, and quarantines.
 
 use super::field::{ArchivedSubject, Authors, Brief, Subject};
+use crate::compat::{self, TYPED_SINCE};
 use crate::id::RecordId;
-use crate::legacy::{self, TYPED_SINCE};
 use crate::refusal::InputRefusal;
 use crate::time::Timestamp;
 use rkyv::{Archive, Deserialize, Serialize};
@@ -59,7 +59,7 @@ macro_rules! readers {
             /// Whether this is a quarantine, in either the typed or the legacy encoding.
             pub fn is_quarantine(&self) -> bool {
                 self.has_quarantine_scope()
-                    || legacy::decode_quarantine(self.reason.as_str()).is_some()
+                    || compat::decode_quarantine(self.reason.as_str()).is_some()
             }
 
             /// The reason without the legacy `quarantine: ` prefix.
@@ -67,7 +67,7 @@ macro_rules! readers {
                 let reason = self.reason.as_str();
                 match self.has_quarantine_scope() {
                     true => reason,
-                    false => legacy::decode_quarantine(reason).unwrap_or(reason),
+                    false => compat::decode_quarantine(reason).unwrap_or(reason),
                 }
             }
 
@@ -87,7 +87,7 @@ impl Retraction {
     /// Converts a quarantine to the legacy encoding if format `version` requires it.
     pub(super) fn spell_for(&mut self, version: u16) -> Result<(), InputRefusal> {
         if version < TYPED_SINCE && self.has_quarantine_scope() {
-            self.reason = Brief::new(legacy::encode_quarantine(self.reason.as_str()))?;
+            self.reason = Brief::new(compat::encode_quarantine(self.reason.as_str()))?;
             self.scope = self.subject().cloned().into();
         }
         Ok(())

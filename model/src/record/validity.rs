@@ -5,7 +5,7 @@
 //! negative bound, or else by [`Validity::EXACT_BODY_VERSION`].
 
 use super::BODY_VERSION;
-use crate::legacy::{self, AFTER_DAY_CODES, TYPED_SINCE};
+use crate::compat::{self, AFTER_DAY_CODES, TYPED_SINCE};
 use crate::refusal::{InputRefusal, RefusalCode};
 use crate::time::ValidTime;
 use rkyv::{Archive, Deserialize, Serialize};
@@ -146,7 +146,7 @@ impl Validity {
         if version >= TYPED_SINCE {
             return Self::new(self.from(), self.to());
         }
-        let coded = |time: Option<ValidTime>, field| match time.map(legacy::encode_time) {
+        let coded = |time: Option<ValidTime>, field| match time.map(compat::encode_time) {
             None => Ok(None),
             Some(Some(number)) => Ok(Some(number.ms().cast_signed())),
             Some(None) => Err(out_of_range(field, WHOLE_DAY)),
@@ -198,7 +198,7 @@ impl From<&ArchivedValidity> for Validity {
 fn time_of(stored: i64) -> ValidTime {
     match stored < 0 {
         true => ValidTime(stored + EARLY_BIAS),
-        false => legacy::decode_time(ValidTime(stored)),
+        false => compat::decode_time(ValidTime(stored)),
     }
 }
 

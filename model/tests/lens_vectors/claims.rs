@@ -76,7 +76,7 @@ pub(super) fn terms(json: &Json) -> LensTerms {
     LensTerms {
         as_of: text(json, "as_of").parse().unwrap(),
         valid_at: timestamp(&json["valid_at"])
-            .map(|number| model::legacy::decode_time(number.into())),
+            .map(|number| model::compat::decode_time(number.into())),
         half_life: match json["half_life"].as_str() {
             Some("off") => HalfLife::Off,
             Some("class") => HalfLife::Class,

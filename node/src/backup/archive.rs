@@ -4,10 +4,10 @@
 //! is still in the repository. Findings report when the node has no restorable backup, and a metric
 //! shows when the last complete one was made.
 
+use super::compat::RecordCounts;
 use super::erasure::ErasedFrames;
 use super::neighbours::BackupNeighbours;
 use super::note::{BackupTimes, SnapshotNote};
-use super::older_members::RecordCounts;
 use super::retention::{DAY_MS, expired_nodes};
 use super::writer::{BackupWriter, ClusterContents, NodeContents, WriterSetup};
 use super::{Ancestor, BackupKeys, BackupPin, BackupRepository, ControlCopy, RepositoryError};

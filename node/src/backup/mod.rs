@@ -12,6 +12,7 @@
 mod archive;
 mod bucket;
 pub(crate) mod choice;
+mod compat;
 mod copier;
 pub(crate) mod coverage;
 pub(crate) mod erasure;
@@ -21,7 +22,6 @@ mod key;
 mod layout;
 mod neighbours;
 mod note;
-mod older_members;
 mod pin;
 pub(crate) mod points;
 pub(crate) mod reading;
@@ -39,9 +39,9 @@ mod tests;
 pub(crate) use repository::LOG_BYTES_MAX;
 
 pub(crate) use archive::{BackupOrder, BackupTerms, ClusterCoverage, NodeBackups, run};
+pub(crate) use compat::RecordCounts;
 pub use key::{BackupKeyError, BackupKeys};
 pub(crate) use note::BackupTimes;
-pub(crate) use older_members::RecordCounts;
 pub use pin::BackupPin;
 pub(crate) use repository::{BackupRepository, RepositoryError};
 pub(crate) use retention::kept_for_ms;

@@ -3,8 +3,8 @@
 //! Two nodes with the same `backup.address` may still write to different disks, for example if a
 //! network share is not mounted on one of them. A restore reads a single location.
 
+use super::compat::OlderMembers;
 use super::note::BackupTimes;
-use super::older_members::OlderMembers;
 use super::repository::snapshots;
 use super::retention::taken_at;
 use super::{BackupRepository, RepositoryError};

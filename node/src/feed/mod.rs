@@ -7,11 +7,11 @@
 
 mod backlog;
 mod change_source;
+mod compat;
 mod reach;
 mod reader;
 mod relay;
 mod relays;
-mod reorder;
 mod snapshot;
 mod subscriber_slots;
 mod table_slots;

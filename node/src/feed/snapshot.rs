@@ -6,8 +6,8 @@
 //! continue at the same place.
 
 use super::change_source::FeedListener;
+use super::compat::ReorderBuffer;
 use super::relay::stream_from;
-use super::reorder::ReorderBuffer;
 use super::{from_wire, wire_homes};
 use crate::read::gather::ask::AskError;
 use crate::read::gather::cover::OwnerReply;

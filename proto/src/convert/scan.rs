@@ -17,7 +17,7 @@ use model::lens::VotePoll;
 use model::near::SimilarityQuery;
 use model::record::{Predicate, Subject, Vector};
 use model::search::QuestionScope;
-use model::{AgentId, Question, QuestionSelector, RecordId, Stamp, Timestamp, ValidTime, legacy};
+use model::{AgentId, Question, QuestionSelector, RecordId, Stamp, Timestamp, ValidTime, compat};
 use std::collections::BTreeSet;
 
 /// Selects the questions that a scan returns.
@@ -217,14 +217,14 @@ impl ValidMoments {
             Self::Unknown | Self::Any => (0, 0),
             // A time without a legacy encoding is sent as unspecified, which only makes the
             // receiver omit fewer claims.
-            Self::Between(first, last) => legacy::encode_time(first)
-                .zip(legacy::encode_time(last))
+            Self::Between(first, last) => compat::encode_time(first)
+                .zip(compat::encode_time(last))
                 .map_or((0, 0), |(first, last)| (first.ms(), last.ms())),
         }
     }
 
     fn from_wire(first: u64, last: u64, any: bool) -> Result<Self, MalformedMessage> {
-        let time = |number| Some(legacy::decode_time(Timestamp::from_ms(number)?.into()));
+        let time = |number| Some(compat::decode_time(Timestamp::from_ms(number)?.into()));
         let between = time(first).zip(time(last));
         match between.filter(|(first, last)| first <= last) {
             Some(_) if (first, last, any) == (0, 0, true) => Ok(Self::Any),
@@ -616,7 +616,7 @@ mod tests {
             VoteForm::Newest(RecordId([7; 32])),
         ]);
         let between = (1..9_u64, 0..9_u64).prop_map(|(first, more)| {
-            let at = |ms| legacy::decode_time(Timestamp::from_ms(ms).unwrap().into());
+            let at = |ms| compat::decode_time(Timestamp::from_ms(ms).unwrap().into());
             ValidMoments::Between(at(first), at(first + more))
         });
         let valid = prop_oneof![

@@ -2,7 +2,7 @@
 
 use crate::time::{period, valid_time, valid_time_text};
 use model::ValidTime;
-use model::legacy::AFTER_DAY_CODES;
+use model::compat::AFTER_DAY_CODES;
 use model::record::Validity;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

@@ -3,7 +3,7 @@
 use super::{JsonFields, UnsignedClaim, timestamp};
 use api_types::time::valid_time;
 use common::text::iso_moment;
-use model::legacy::TYPED_SINCE;
+use model::compat::TYPED_SINCE;
 use model::record::Validity;
 use model::{InputRefusal, ValidTime};
 use serde_json::value::RawValue;

@@ -2,10 +2,10 @@
 //!
 //! The database holds this history. The merge's sources follow from their editions; the aliases
 //! that it made and its last result are records of its curator. Before format version 4, the
-//! [journal](super::journal) stands in for the database.
+//! [journal](super::compat) stands in for the database.
 
+use super::compat::MergeJournal;
 use super::fingerprint::{of_same_inputs, with_table};
-use super::journal::MergeJournal;
 use super::{MergeTarget, PublishedRows};
 use crate::aliases::{AliasKind, AliasWriter, KnownAlias, NamePair, NameRelation, known};
 use crate::consent::PlanConsent;

@@ -1,13 +1,13 @@
 //! Brings the database in line with the matched rows, and writes only what differs.
 
+mod compat;
 mod fingerprint;
 mod history;
-mod journal;
 mod tie_rule;
 
+pub use compat::JOURNAL_FOLDER;
+pub(crate) use compat::was_run_unasked;
 pub use history::MergeHistory;
-pub use journal::JOURNAL_FOLDER;
-pub(crate) use journal::was_run_unasked;
 
 use crate::aliases::{AliasWriter, NamePair, NameRelation, NameVerdicts, known, must_fit};
 use crate::plan::file::PlanFile;

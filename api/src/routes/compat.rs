@@ -4,6 +4,8 @@
 //! signs such a claim again, or another of the same date, takes it for overruled by a curator. It
 //! would retract the edition's claim too, and report success. Its claim may equal a stored one, so
 //! no rule over the records can help. But it asks for the cell's claims before it retracts any.
+//!
+//! This stays for as long as the importers of 0.1 and 0.2 are supported.
 
 use super::served::Requester;
 use crate::database::{AnswerPage, ClaimView, ResolvedQuestion};

@@ -2,8 +2,10 @@
 //!
 //! Nobody has the private key of such an id, so a release that does not know the id stores the
 //! grant without any effect on answers. Rulings are never rewritten, so every release must read
-//! this encoding. It is written only until version 3 is active. `docs/internals/formats.md` lists
-//! the ids; no other module knows them.
+//! this encoding. `docs/internals/formats.md` lists the ids; no other module knows them.
+//!
+//! It is written only until version 3 is active. The code that writes it may go once no release
+//! that the upgrade guide names can run below that version.
 
 use super::{AuthorityRuling, PrefixAppointment, RuledSetting, TimedRuling};
 use crate::zones::{AckPolicy, Durability};

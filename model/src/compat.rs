@@ -1,7 +1,8 @@
 //! Legacy encodings for data that formats 1 and 2 have no type for.
 //!
-//! Signed records never change, and released clients still send these encodings, so every release
-//! reads them. They are written only for a cluster in which [`TYPED_SINCE`] is not active.
+//! Signed records never change, and released clients still send these encodings, so the decoders
+//! stay for good. The encoders serve clusters in which [`TYPED_SINCE`] is not active, and may go
+//! once no release that the upgrade guide names can run below that version.
 //!
 //! | what | spelling |
 //! |---|---|

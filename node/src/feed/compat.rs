@@ -2,6 +2,8 @@
 //!
 //! Such an owner sends a snapshot as it would a feed: in several sorted passes, each up to the
 //! stable time of each partition. So a later pass may have earlier records of another partition.
+//!
+//! This may go once a node can no longer share a cluster with release 0.3.0.
 
 use model::{RecordId, Stamp};
 use std::collections::BTreeMap;

@@ -2,6 +2,8 @@
 //!
 //! Such a member reports how many records it has, and so does each of its snapshots. If the two
 //! numbers keep differing while no new snapshot arrives, its backups to this location have stopped.
+//!
+//! This may go once a node can no longer share a cluster with release 0.3.0.
 
 use super::fetch::find;
 use super::{BackupRepository, RepositoryError};
