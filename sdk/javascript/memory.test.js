@@ -327,7 +327,7 @@ test("early years are signed, verified and found", async (context) => {
 /** Has acts drafted as before format version 4, when an addition adopts the values of others. */
 function withoutMarks(context) {
   const send = fetch;
-  const unmarked = (url, options) => send(String(url).replace("?marks=true", ""), options);
+  const unmarked = (url, options) => send(String(url).replace("marks=true&", ""), options);
   context.mock.method(globalThis, "fetch", unmarked);
 }
 
@@ -514,6 +514,9 @@ test("an ended value keeps its past, and a forgotten one is no answer", async (c
   await bob.end(...fact, "Acme", { on: "2025-06-30" });
   assert.equal(await bob.ask(...fact), undefined);
   assert.equal((await bob.ask(...fact, { valid_at: "2025-03" })).value, "Acme");
+  await bob.say(...fact, "Globex");
+  assert.equal((await bob.ask(...fact)).value, "Globex");
+  assert.equal((await bob.ask(...fact, { valid_at: "2025-03" })).value, "Acme");
   await bob.forget("a://hal");
   assert.deepEqual(await bob.about("a://hal", { valid_at: "2020" }), []);
 });
@@ -534,8 +537,25 @@ test("a zone without a name keeps its summer time", (context) => {
   context.after(() => TZ === undefined ? delete process.env.TZ : process.env.TZ = TZ);
   process.env.TZ = "CET-1CEST,M3.5.0,M10.5.0/3";
   assert.match(localZone(), /^CET-1CEST;M3.5.0;M10.5.0.3,/);
+  process.env.TZ = "CET-1CEST";
+  assert.match(localZone(), /^CET-1CEST;M3.2.0;M11.1.0,/);
   process.env.TZ = "<+0530>-5:30";
   assert.match(localZone(), /^\+05:30,/);
+});
+
+test("today begins when a rule's clocks say so", async (context) => {
+  const { bob } = await startNode(context);
+  const { TZ } = process.env;
+  context.after(() => TZ === undefined ? delete process.env.TZ : process.env.TZ = TZ);
+  // One of the two has summer time.
+  for (const rule of ["AAA-1BBB,M3.5.0,M10.5.0/3", "AAA-10BBB,M10.1.0,M4.1.0/3"]) {
+    process.env.TZ = rule;
+    await bob.say("a://bound", "in", rule, { valid_from: "today" });
+    await bob.say("a://named", "in", rule, { period: "since today" });
+    const [bound, named] = [await bob.ask("a://bound", "in"), await bob.ask("a://named", "in")];
+    assert.ok(bound.winner.valid_from);
+    assert.equal(bound.winner.valid_from, named.winner.valid_from, rule);
+  }
 });
 
 test("a named model finds only its own vectors, and adds the missing ones", async (context) => {

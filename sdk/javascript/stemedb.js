@@ -268,14 +268,14 @@ export function embeddingService(address, model, { apiKey, timeoutMs = 30_000, s
 
   /** @param {string} text @param {number} patienceMs @returns {Promise<number[]>} */
   async function embed(text, patienceMs) {
-    if (performance.now() < pausedUntil) {
+    if (performance.now() < pausedUntil && patienceMs < PATIENCE_OF_JOBS_MS) {
       throw new StemeError("the embeddings service hung, and is tried again within a minute");
     }
     const letters = [...text].slice(0, EMBEDDED_CHARS_MAX);
     const body = JSON.stringify({ model, input: [letters.join("")] });
     for (let [retries, pausedMs] = [0, 0];; retries += 1) {
       const { response, reply } = await post(body);
-      const vector = response.ok && JSON.parse(reply).data?.[0]?.embedding;
+      const vector = response.ok && firstVector(reply);
       if (Array.isArray(vector)) return vector;
       const cause = refusalCause(response.status, reply);
       if (cause === "too long" && letters.length > SHORT_TEXT_CHARS) {
@@ -308,7 +308,17 @@ function refusalCause(status, reply) {
   const isTooLong = [400, 422, 429, 500].includes(status) && TOO_LONG.test(reply);
   if (status === 413 || isTooLong) return "too long";
   if (status === 429 || status === 503) return "busy";
-  return status === 408 || status === 409 || status >= 500 ? "error" : "other";
+  // A proxy may send its own error page with the status of a success.
+  return status < 300 || status === 408 || status === 409 || status >= 500 ? "error" : "other";
+}
+
+/** The vector in the reply of an embeddings service, if it has one. @param {string} reply */
+function firstVector(reply) {
+  try {
+    return JSON.parse(reply).data[0].embedding;
+  } catch {
+    return undefined;
+  }
 }
 
 /** The pause for which a service asks, if it gives a number. @param {Headers} headers */
@@ -689,6 +699,10 @@ export class Memory {
     const headers = { "content-type": "application/x-ndjson" };
     const embed = (/** @type {string} */ text) => this.#vector(text, this.#embedPatiently);
     const dimensions = (await embed("hello")).length;
+    const usable = (/** @type {number[]} */ vector) => {
+      must(vector.length === dimensions, "out_of_range", "vector", `${dimensions} elements`);
+      return inWholeNumbers(vector);
+    };
     const { terms, has } = await this.#scope(prefix, {
       model,
       dimensions,
@@ -700,7 +714,7 @@ export class Memory {
       const page = await this.#nodes.request(`/v1/unembedded?${queryOf(terms)}`);
       if (page.index_behind) this.#warn("the latest claims may get no vector: an index is behind");
       for (const { id: target, subject, text } of page.claims.filter(has)) {
-        const vector = await embed(text).then(inWholeNumbers, async (error) => {
+        const vector = await embed(text).then(usable).catch(async (error) => {
           // A model that fails on a plain word too is itself at fault, so that error is thrown.
           await embed("hello");
           this.#warn(`skipped the claim ${target} on ${JSON.stringify(subject)}: ${error}`);
@@ -859,14 +873,14 @@ export class Memory {
       const drafts = await this.#drafts(request);
       await checkDrafts(request, drafts);
       const retractions = drafts.retractions.map((/** @type {any} */ { record }) => record);
-      const progress = JSON.stringify([drafts.cursor, retractions[0]]);
-      if (progress === before) throw new StemeError("the node drafts the same retractions again");
+      const progress = JSON.stringify([drafts.cursor, retractions[0], drafts.originals]);
+      if (progress === before) throw new StemeError("the node drafts the same records again");
       const claims = [];
       for (const { record, value } of drafts.claims) {
         if (drafts.basis && record.meta?.decision) record.meta.basis = drafts.basis;
         const place = value - (drafts.adopted?.length ?? 0);
-        const isCopy = request.act === "end";
-        claims.push(isCopy ? record : await this.#completed(record, place, extras, drafts.marks));
+        const isEnd = request.act === "end";
+        claims.push(isEnd ? record : await this.#completed(record, place, extras, drafts.marks));
       }
       const stored = await this.#sendAll("/v1/assert", claims);
       done.stored.push(...stored.filter((_, at) => !drafts.claims[at].repeated));
@@ -1053,7 +1067,7 @@ function addedCounts(one, other) {
 
 /** @typedef {{ subject: string, predicate?: string, value?: Values }} Operands */
 
-const DRAFTS_PATH = "/v1/acts?marks=true";
+const DRAFTS_PATH = "/v1/acts?marks=true&ends=true";
 /** The keys of `meta` that do not count towards its limit. */
 const MARKS = ["stemedb.edition", MODEL_MARK, "stemedb.spares", "stemedb.statement"];
 const USUAL_WEIGHT = { confidence: 0.5, source_class: "community", lifecycle: "proposed" };
@@ -1119,14 +1133,16 @@ async function checkDrafts(sent, drafts) {
   for (const { record, target } of retractions) {
     const retracted = { target: recordId(target), subject: target.subject };
     const asked = { v: 1, kind: "retraction", authors: [agent], timestamp, reason, ...retracted };
-    check(act !== "say" && act !== "add" && isOwn(target), "retractions");
+    check(!["say", "add", "end"].includes(act) && isOwn(target), "retractions");
     check(canonical(record) === canonical(asked), "retractions");
   }
+  const originals = drafts.originals ?? [];
+  for (const original of originals) check(await verify(original) && isOwn(original), "originals");
   if (act === "end") {
+    const from = request.valid_from ?? (request.period ? drafts.period?.valid_from : request.now);
     for (const { record, value } of claims) {
-      const original = drafts.originals?.[value];
-      check(original && await verify(original) && isOwn(original), "originals");
-      check(isShorterCopy(record, { ...original, authors: [agent] }), "claims");
+      check(originals[value] && endsOf(record)[0] >= from, "claims");
+      check(canonical(record) === canonical(askedEnd(request, originals[value], record)), "claims");
     }
     return;
   }
@@ -1136,7 +1152,7 @@ async function checkDrafts(sent, drafts) {
     ? request
     : request.period
     ? drafts.period
-    : act === "add" && follows || {};
+    : act === "add" && follows || periodAfterEnd(request, drafts) || {};
   check(period, "period");
   // The node replaces a word such as `today` with its date.
   const words = isExact ? [] : request.period?.toLowerCase().split(" ") ?? [];
@@ -1155,16 +1171,31 @@ async function checkDrafts(sent, drafts) {
   }
 }
 
-/** Whether a claim only repeats another for a part of its period, and outside any edition.
- * @param {any} copy @param {any} original */
-function isShorterCopy(copy, original) {
-  const [[from, to], [first, last]] = [endsOf(original), endsOf(copy)];
-  const kept = Object.entries(original.meta ?? {})
-    .filter(([key]) => key !== "period" && key !== "stemedb.edition");
-  const meta = kept.length ? Object.fromEntries(kept) : undefined;
-  const { v, valid_from, valid_to } = copy;
-  const asked = { ...original, signatures: undefined, v, valid_from, valid_to, meta };
-  return from <= first && last <= to && last < Infinity && canonical(copy) === canonical(asked);
+/** The period that the node gave a statement without one, since its agent has ended a value.
+ * @param {any} request @param {any} drafts */
+function periodAfterEnd({ act, now }, { originals, period }) {
+  const hasEnded = ["deprecated", "rejected"].includes(originals?.[0]?.lifecycle);
+  const [from, to] = endsOf(period ?? {});
+  return ["say", "correct"].includes(act) && hasEnded && from <= now && now < to && period;
+}
+
+/** The claim that ends the value of `original`, with the draft's period.
+ * @param {any} request @param {any} original @param {any} draft */
+function askedEnd({ agent, now, reason, timestamp }, original, draft) {
+  const { kind, subject, predicate, object, confidence, source_class } = original;
+  const { v, valid_from, valid_to } = draft;
+  const meta = {
+    reason: reason || undefined,
+    [MODEL_MARK]: original.meta?.[MODEL_MARK] === NO_MODEL ? NO_MODEL : undefined,
+    unit: original.meta?.unit || undefined,
+  };
+  return {
+    ...{ kind, subject, predicate, object, confidence, source_class, v, valid_from, valid_to },
+    authors: [agent],
+    timestamp: timestamp ?? Math.min(Math.max(draft.timestamp, now), now + AHEAD_MS_MAX),
+    lifecycle: "deprecated",
+    meta: Object.values(meta).some(Boolean) ? meta : undefined,
+  };
 }
 
 /** The claim that was asked for, with the draft's period and the node's other choices.
@@ -1507,6 +1538,12 @@ function queryOf(terms) {
   return query;
 }
 
+/** A POSIX rule with summer time: its two offsets, and the day and time of both changes. */
+const SUMMER_RULE = new RegExp(
+  `^(?:[A-Z]+|<.+?>)([-+:\\d]+)(?:[A-Z]+|<.+?>)([-+:\\d]*)` +
+    ";M([.\\d]+)(?:/([-+:\\d]+))?".repeat(2),
+);
+
 /** The name of the local time zone, and its offset for nodes that do not know the name. */
 export function localZone() {
   const minutesBehind = new Date().getTimezoneOffset();
@@ -1535,6 +1572,8 @@ function zoneRule(name) {
     /^(?:[A-Z]{3,}|<.+>)([+-]?)(\d\d?)(?::(\d\d))?$/.exec(rule) ?? [];
   const isNamed = name && name !== "UTC";
   if (hours && !isNamed) return `${sign === "-" ? "+" : "-"}${hours.padStart(2, "0")}:${minutes}`;
+  // Like the C library, take the days of the United States for a summer time that names none.
+  if (/^[A-Z]{3,}[-+:\d]+[A-Z]{3,}[-+:\d]*$/.test(rule)) rule += ",M3.2.0,M11.1.0";
   return /^[ -~]+,[ -~]+$/.test(rule) ? rule.replaceAll(",", ";") : undefined;
 }
 
@@ -1544,8 +1583,41 @@ function msOf(time) {
   if (time === "now") return Date.now();
   const place = DAY_WORDS.indexOf(String(time));
   if (place < 0) return new Date(time).getTime();
-  const now = new Date();
-  return new Date(now.getFullYear(), now.getMonth(), now.getDate() + place - 1).getTime();
+  const aheadMs = zoneOffsets();
+  const day = (Math.floor((Date.now() + aheadMs(Date.now())) / DAY_MS) + place - 1) * DAY_MS;
+  return day - aheadMs(day - aheadMs(day));
+}
+
+/** Returns how far the local clocks are ahead of UTC at a time. Node.js applies no POSIX rule.
+ * @returns {(ms: number) => number} */
+function zoneOffsets() {
+  const parts = SUMMER_RULE.exec(localZone());
+  if (!parts) return (ms) => -new Date(ms).getTimezoneOffset() * 60_000;
+  const [, winter, summer, first, firstTime = "2", last, lastTime = "2"] = parts;
+  const winterMs = -clockMs(winter);
+  const summerMs = summer ? -clockMs(summer) : winterMs + clockMs("1");
+  return (ms) => {
+    const year = new Date(ms).getUTCFullYear();
+    const from = ruleDayMs(year, first) + clockMs(firstTime) - winterMs;
+    const to = ruleDayMs(year, last) + clockMs(lastTime) - summerMs;
+    const isSummer = from < to ? from <= ms && ms < to : from <= ms || ms < to;
+    return isSummer ? summerMs : winterMs;
+  };
+}
+
+/** The milliseconds of a time like `-3:30`. @param {string} time */
+function clockMs(time) {
+  const [hours, minutes = 0] = time.split(":").map((part) => Math.abs(Number(part)));
+  return (time.startsWith("-") ? -1 : 1) * (hours * 60 + minutes) * 60_000;
+}
+
+/** The start of a rule's day, such as `3.5.0` for the last Sunday in March.
+ * @param {number} year @param {string} day */
+function ruleDayMs(year, day) {
+  const [month, week, weekday] = day.split(".").map(Number);
+  const first = Date.UTC(year, month - 1);
+  const ms = first + ((weekday - new Date(first).getUTCDay() + 7) % 7 + 7 * (week - 1)) * DAY_MS;
+  return ms < Date.UTC(year, month) ? ms : ms - 7 * DAY_MS;
 }
 
 /** Fields with their times in milliseconds since the Unix epoch.

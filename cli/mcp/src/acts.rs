@@ -101,11 +101,8 @@ pub(super) fn forget(call: &ToolCall<'_>, given: &ToolArguments) -> Result<Strin
     drop(lock);
 
     let left = afterwards(call, &act, &done).map(|page| remaining(call, &page));
-    if !done.retracted.is_empty() {
+    if !done.retracted.is_empty() || !done.stated.is_empty() {
         let said = match kind == ActKind::End {
-            true if done.stated.is_empty() => {
-                vec!["Ended at its start, so it never held.".to_owned()]
-            }
             true => vec!["Ended. It still holds for earlier times.".to_owned()],
             false => forgotten(&done),
         };

@@ -1,26 +1,24 @@
 //! The act `end`: values stop holding at some moment, and hold as before until then.
 //!
-//! A claim can only be retracted as a whole. So the act signs a copy of the claim for each earlier
-//! period in which it counted, and retracts the claim. A copy keeps the timestamp, the marks and
-//! the position, and so its place among the other claims.
+//! The act retracts nothing. For each value it signs an **end**: a `deprecated` claim of that value
+//! that is valid from the moment on, and so replaces the original only from then on. The original
+//! keeps its votes, its vectors and its edition, and goes on replacing the agent's older claims.
 
 use super::matching::ValueIndex;
 use super::period::covers;
 use super::question::{AgentView, ClaimSet, unsigned_archives};
-use super::rounds::ActTargets;
-use super::{Act, ActDraft, ActPeriod, ActRefusal, DraftedClaim, NamedPeriod};
-use crate::id::ArchivedAgentId;
-use crate::lens::StoredClaim;
-use crate::record::{Authors, Meta, Validity};
-use crate::timeline::PERIOD_META_KEY;
-use crate::{Assertion, Envelope, InputRefusal, RefusalCode, ValidTime};
+use super::{Act, ActDraft, ActKind, ActPeriod, ActRefusal, DraftedClaim, NamedPeriod};
+use crate::canonical::canonical_bytes;
+use crate::comparison::UNIT_META_KEY;
+use crate::lens::{ClaimValue, StoredClaim};
+use crate::record::{Authors, Lifecycle, MODEL_META_KEY, Meta, NO_MODEL, Validity, Vector};
+use crate::{Assertion, Envelope, InputRefusal, RefusalCode, Timestamp, ValidTime};
 use std::collections::BTreeMap;
 
-/// How often a draft is checked for claims that would give way to its copies.
-const CHECKS_MAX: usize = 4;
-
-/// For some claims, periods that do not touch each other.
-type ClaimPeriods = BTreeMap<usize, Vec<Validity>>;
+/// The meta key under which an end has the reason of its act.
+const REASON_META_KEY: &str = "reason";
+/// The length of a leap year.
+const YEAR_MS_MAX: i64 = 366 * 86_400_000;
 
 pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefusal> {
     let end = act.end()?;
@@ -32,220 +30,239 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
         },
         ..ActDraft::default()
     };
-    let holding = view.list_at(end);
-    let ending = meant(act, view, &holding);
     let before = view.before(later);
-    let targets = ActTargets {
-        all: &with_replaced(act, view, &ending, &holding, end),
-        before: &before,
-        last: ending,
+    let begun = view.those(&before, |it| it.validity.from() <= Some(end));
+    let meant = meant(act, view, &begun);
+    let staying = match view.is_curator(act.agent) {
+        true => ClaimSet::new(),
+        false => view.decisions(&meant),
     };
-    let retracted = targets.retract(act, view, &mut draft)?;
-    draft_past(
-        act,
+    let timestamp = act.timestamp;
+    let timestamp = timestamp.unwrap_or_else(|| view.next_timestamp(act.now, &view.signed));
+    let stated = by_value(
         view,
-        &retracted,
-        Validity::new(None, Some(end))?,
-        &mut draft,
-    )?;
-    draft.effect = view.effect(&before, &view.after(later, &[], &retracted));
+        &view.those(&view.upheld_own(), StoredClaim::is_active),
+    );
+    for (value, claims) in by_value(view, &(&meant - &staying)) {
+        if draft.used_bytes > view.question.room_bytes {
+            draft.is_cut = true;
+            break;
+        }
+        let Some(signed) = view.in_order(&claims).pop().and_then(|at| view.decoded(at)) else {
+            continue;
+        };
+        let periods = view.each(stated.get(&value).unwrap_or(&claims));
+        for period in ended_periods(end, periods.map(|(_, it)| it.validity).collect()) {
+            let period = period.for_format(view.question.format)?;
+            draft.claims.push(DraftedClaim {
+                value: draft.originals.len(),
+                claim: act.end_of(&signed.body, period, timestamp)?,
+                is_repeated: false,
+            });
+        }
+        let original = Envelope::new(signed.body.into(), signed.signatures)?;
+        draft.used_bytes += canonical_bytes(original.body()).len();
+        draft.originals.push(original);
+    }
+    let archives = unsigned_archives(&draft.claims);
+    let identity = view.identity(act.agent);
+    let ends = view.as_stored(&archives, identity.as_deref());
+    draft.effect = view.effect(
+        &begun,
+        &(&view.after(later, &ends, &ClaimSet::new()) & &begun),
+    );
+    draft.effect.staying_decisions = staying.len();
     Ok(draft)
 }
 
 /// Those of the claims `holding` that state the act's values, or all if it names none.
 fn meant(act: &Act, view: &AgentView<'_>, holding: &ClaimSet) -> ClaimSet {
+    if act.values.is_empty() {
+        return holding.clone();
+    }
     let index = ValueIndex::of(view, holding);
-    match act.values.is_empty() {
-        true => holding.clone(),
-        false => act
-            .values
-            .iter()
-            .flat_map(|it| index.meant(it, holding))
-            .collect(),
-    }
+    let values = act.values.iter();
+    values.flat_map(|it| index.meant(it, holding)).collect()
 }
 
-/// Adds the claims that would take the place of `ending`: the agent's other claims that are valid
-/// at the end, and do not hold then.
-fn with_replaced(
-    act: &Act,
-    view: &AgentView<'_>,
-    ending: &ClaimSet,
-    holding: &ClaimSet,
-    end: ValidTime,
-) -> ClaimSet {
-    let context = view.question.context;
-    let staying = holding - ending;
-    let staying = BTreeMap::from_iter(
-        view.each(&staying)
-            .map(|(_, it)| (it.value.key(), it.list_order())),
-    );
-    let own = &view.own & &(&view.upheld | &view.dormant);
-    let replaced = view.those(&(&own - holding), |claim| {
-        let item = staying.get(&claim.value.key());
-        let repeats_item =
-            claim.marks.is_addition() && item.is_some_and(|it| *it < claim.list_order());
-        !ending.is_empty() && claim.validity.contains(end) && !repeats_item
-    });
-    let all = ending | &replaced;
-    match context.standing.curators.is_in_office(&act.agent) {
-        true => all,
-        false => &all - &view.decisions(&all),
-    }
+/// A value as it is written, under one name of the subject.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct StatedValue<'a> {
+    subject: &'a str,
+    value: ClaimValue<'a>,
+    unit: &'a str,
 }
 
-/// Drafts the copies by which the `earlier` time keeps its values.
-///
-/// An undated claim that stays may give way to the copies, since those have a closed period. It
-/// then gets copies too.
-fn draft_past(
-    act: &Act,
-    view: &AgentView<'_>,
-    retracted: &ClaimSet,
-    earlier: Validity,
-    draft: &mut ActDraft,
-) -> Result<(), InputRefusal> {
-    let staying = &view.upheld - retracted;
-    let sparing = view.those(&(&view.own & &staying), |it| it.marks.spares.is_some());
-    let before = PastClaims {
-        view,
-        earlier,
-        stored: &view.upheld,
-        drafts: &[],
-    };
-    let identities = &view.question.context.standing.identities;
-    let identity = identities.authors(&[ArchivedAgentId(act.agent.0)]);
-    let mut copied = before.periods(|at, _| retracted.contains(&at));
-    draft_copies(act, view, &copied, draft)?;
-    for _ in (0..CHECKS_MAX).take_while(|_| !sparing.is_empty()) {
-        let archives = unsigned_archives(&draft.claims);
-        let drafts = view.as_stored(&archives, identity.as_deref());
-        let after = PastClaims {
-            stored: &staying,
-            drafts: &drafts,
-            ..before
-        };
-        let kept = after.periods(|at, _| sparing.contains(&at));
-        let needed = before.periods(|at, period| {
-            has(&copied, at, period) || (sparing.contains(&at) && !has(&kept, at, period))
-        });
-        if needed == copied {
-            break;
+impl<'a> StatedValue<'a> {
+    fn of(claim: &StoredClaim<'a>) -> Self {
+        Self {
+            subject: claim.subject,
+            value: claim.value,
+            unit: claim.unit,
         }
-        copied = needed;
-        draft_copies(act, view, &copied, draft)?;
     }
-    Ok(())
 }
 
-fn has(periods: &ClaimPeriods, at: usize, period: Validity) -> bool {
-    (periods.get(&at).into_iter().flatten()).any(|it| covers(*it, period))
+fn by_value<'a>(view: &AgentView<'a>, claims: &ClaimSet) -> BTreeMap<StatedValue<'a>, ClaimSet> {
+    let mut groups = BTreeMap::<_, ClaimSet>::new();
+    for (at, claim) in view.each(claims) {
+        groups.entry(StatedValue::of(claim)).or_default().insert(at);
+    }
+    groups
 }
 
-/// Replaces the claims and the originals of `draft`.
-fn draft_copies(
-    act: &Act,
-    view: &AgentView<'_>,
-    copied: &ClaimPeriods,
-    draft: &mut ActDraft,
-) -> Result<(), InputRefusal> {
-    draft.claims.clear();
-    draft.originals.clear();
-    for (at, periods) in copied {
-        let Some(signed) = view.decoded(*at) else {
-            continue;
-        };
-        for period in periods {
-            draft.claims.push(DraftedClaim {
-                value: draft.originals.len(),
-                claim: act.copy_of(&signed.body, period.for_format(view.question.format)?)?,
-                is_repeated: false,
-            });
+/// The periods in which a value stops holding, given all the periods for which it is `stated`.
+/// Those that begin after the `end` are left out: whoever left a firm may have joined it again.
+fn ended_periods(end: ValidTime, mut stated: Vec<Validity>) -> Vec<Validity> {
+    stated.sort_unstable_by_key(|it| it.from());
+    let (begun, later) = stated.split_at(stated.partition_point(|it| it.from() <= Some(end)));
+    let last_end = begun
+        .iter()
+        .try_fold(end, |last, it| Some(last.max(it.to()?)));
+    let mut periods = Vec::new();
+    let mut from = end;
+    for period in later {
+        let to = period.from().into_iter().chain(last_end).min();
+        periods.extend(Validity::new(Some(from), to).ok());
+        match period.to() {
+            Some(to) => from = from.max(to),
+            None => return periods,
         }
-        let original = Envelope::new(signed.body.into(), signed.signatures)?;
-        draft.originals.push(original);
     }
-    Ok(())
+    periods.extend(Validity::new(Some(from), last_end).ok());
+    periods
 }
 
-/// The claims of a question in the time before an end.
-#[derive(Clone, Copy)]
-struct PastClaims<'a> {
-    view: &'a AgentView<'a>,
-    earlier: Validity,
-    stored: &'a ClaimSet,
-    drafts: &'a [StoredClaim<'a>],
+/// The agent's ends that have taken effect at `now`.
+fn past_ends(view: &AgentView<'_>, now: ValidTime) -> ClaimSet {
+    view.those(&view.upheld_own(), |it| {
+        !it.is_active() && it.validity.from().is_some_and(|from| from <= now)
+    })
 }
 
-impl PastClaims<'_> {
-    /// For each claim, those of the periods in which it counts that are wanted.
-    fn periods(self, is_wanted: impl Fn(usize, Validity) -> bool) -> ClaimPeriods {
-        let mut periods = ClaimPeriods::new();
-        (self.view).sweep(
-            self.earlier,
-            self.stored,
-            self.drafts,
-            |period, counting| {
-                let Some(period) = period.overlap(self.earlier) else {
-                    return;
-                };
-                for at in counting.filter(|at| is_wanted(*at, period)) {
-                    let own = periods.entry(at).or_default();
-                    let adjacent = own.pop_if(|last| last.to() == period.from());
-                    own.extend(Validity::new(adjacent.unwrap_or(period).from(), period.to()).ok());
-                }
-            },
-        );
-        periods
+/// The claims that an act without a period leaves alone: the past ends, and what they have ended.
+pub(super) fn closed_claims(view: &AgentView<'_>, now: ValidTime) -> ClaimSet {
+    let ends = past_ends(view, now);
+    if ends.is_empty() {
+        return ends;
+    }
+    let ended = by_value(view, &ends);
+    let past = &view.upheld_own() - &view.list_at(now);
+    view.those(&past, |it| ended.contains_key(&StatedValue::of(it)))
+}
+
+/// The period of a statement that names none, after its agent has ended a value.
+pub(super) struct PeriodAfterEnd {
+    pub validity: Validity,
+    /// The position of the latest end, which shows the client why the claims have a period.
+    pub end: usize,
+}
+
+impl PeriodAfterEnd {
+    /// An undated statement would replace the ended value in the past too. So it is dated: it
+    /// begins where the agent's last period has ended, and lasts until its next one begins.
+    pub(super) fn of(act: &Act, view: &AgentView<'_>) -> Option<Self> {
+        if !act.may_begin_at_end() || view.has_many_values() {
+            return None;
+        }
+        let now = act.now.into();
+        let ends = past_ends(view, now);
+        let (end, last) = view.each(&ends).max_by_key(|(_, it)| it.validity.from())?;
+        let stated = view.those(&view.upheld_own(), StoredClaim::is_active);
+        let periods = || view.each(&stated).map(|(_, it)| it.validity);
+        let ended = periods().filter_map(Validity::to).filter(|to| *to <= now);
+        let to = periods().filter_map(Validity::from).filter(|it| *it > now);
+        let validity = Validity::new(ended.max().max(last.validity.from()), to.min()).ok()?;
+        Some(Self { validity, end })
     }
 }
 
 impl Act {
     /// The first moment at which ended values do not hold.
     fn end(&self) -> Result<ValidTime, InputRefusal> {
+        if self.period == ActPeriod::Unnamed {
+            return Ok(self.now.into());
+        }
+        let period = self.period.reach();
+        // Whoever names the years in which a value held does not want it to end at their start.
+        let is_range = |from: &ValidTime| {
+            period
+                .to()
+                .is_some_and(|to| to.ms() - from.ms() > YEAR_MS_MAX)
+        };
         let expected =
             "the day from which the value no longer holds, such as 2025-06-30 or `today`";
-        match self.period {
-            ActPeriod::Unnamed => Ok(self.now.into()),
-            ActPeriod::Exact(_) | ActPeriod::Named { .. } => (self.period.reach().from())
-                .ok_or_else(|| InputRefusal::new(RefusalCode::UnknownValue, "period", expected)),
-        }
+        let unknown = || InputRefusal::new(RefusalCode::UnknownValue, "period", expected);
+        period.from().filter(|it| !is_range(it)).ok_or_else(unknown)
     }
 
-    /// Copies a claim for a part of its period. The copy belongs to no edition.
-    fn copy_of(&self, original: &Assertion, validity: Validity) -> Result<Assertion, InputRefusal> {
-        let mut meta = original.meta.clone();
-        meta.set_mark(None);
-        let mut pairs = meta.as_slice().to_vec();
-        pairs.retain(|(key, _)| key != PERIOD_META_KEY);
+    fn may_begin_at_end(&self) -> bool {
+        let replaces = matches!(self.kind, ActKind::Say | ActKind::Correct);
+        replaces && self.accepts_ends && self.period == ActPeriod::Unnamed
+    }
+
+    /// Builds the claim that the value of `original` does not hold during `validity`.
+    fn end_of(
+        &self,
+        original: &Assertion,
+        validity: Validity,
+        timestamp: Timestamp,
+    ) -> Result<Assertion, InputRefusal> {
+        let model = original.meta.get(MODEL_META_KEY);
+        let meta = [
+            (REASON_META_KEY, self.reason.as_ref().map(|it| it.as_str())),
+            (MODEL_META_KEY, model.filter(|it| *it == NO_MODEL)),
+            (UNIT_META_KEY, original.meta.get(UNIT_META_KEY)),
+        ];
+        let meta = Vec::from_iter(meta.into_iter().filter_map(|(key, text)| {
+            let text = text.filter(|it| !it.is_empty())?;
+            Some((key.to_owned(), text.to_owned()))
+        }));
         Ok(Assertion {
             authors: Authors::new(vec![self.agent])?,
+            timestamp,
+            subject: original.subject.clone(),
+            predicate: original.predicate.clone(),
+            object: original.object.clone(),
+            confidence: original.confidence,
+            source_class: original.source_class,
+            lifecycle: Lifecycle::Deprecated,
+            source_hash: None,
+            parent_hash: None,
+            epoch: None,
+            visual_hash: None,
+            vector: Vector::default(),
             validity,
-            meta: if pairs.is_empty() {
-                Meta::default()
-            } else {
-                Meta::new(pairs)?
+            meta: match meta.is_empty() {
+                true => Meta::default(),
+                false => Meta::new(meta)?,
             },
-            ..original.clone()
         })
     }
 
-    /// Whether each claim of a draft only repeats what the agent has signed, for an earlier time.
-    pub(super) fn are_copies(&self, draft: &ActDraft) -> Result<bool, InputRefusal> {
+    /// Whether each claim of a draft only ends one that the agent has signed, and not too early.
+    pub(super) fn are_ends(&self, draft: &ActDraft) -> Result<bool, InputRefusal> {
+        let later = Validity::new(Some(self.end()?), None)?;
         for DraftedClaim { value, claim, .. } in &draft.claims {
-            let Some(original) = draft
-                .originals
-                .get(*value)
-                .and_then(|it| it.body().assertion())
-            else {
+            let original = draft.originals.get(*value);
+            let Some(original) = original.and_then(|it| it.body().assertion()) else {
                 return Ok(false);
             };
-            let is_shorter =
-                claim.validity.to().is_some() && covers(original.validity, claim.validity);
-            if !is_shorter || *claim != self.copy_of(original, claim.validity)? {
+            let asked = self.end_of(original, claim.validity, claim.timestamp)?;
+            if !covers(later, claim.validity) || !self.is_timely(claim, None) || *claim != asked {
                 return Ok(false);
             }
         }
         Ok(true)
+    }
+
+    /// Whether a draft shows an end of the agent, after which `period` is the present one.
+    pub(super) fn begins_at_end(&self, draft: &ActDraft, period: &NamedPeriod) -> bool {
+        let shown = draft.originals.first();
+        let end = shown.and_then(|it| it.body().assertion());
+        self.may_begin_at_end()
+            && end.is_some_and(|it| !it.lifecycle.is_active())
+            && period.name.is_none()
+            && period.validity.contains(self.now.into())
     }
 }

@@ -11,9 +11,9 @@
 //! [timeline]: crate::timeline
 
 mod claim_effect;
+mod compat;
 mod draft;
 mod ending;
-mod format_3;
 mod marking;
 mod matching;
 mod period;
@@ -90,6 +90,9 @@ pub struct Act {
     /// Whether the client accepts drafts with [marks](crate::record::ClaimMarks). Released clients
     /// refuse them.
     pub accepts_marks: bool,
+    /// Whether the client accepts that a statement without a period begins where the agent has
+    /// ended a value. Released clients refuse that.
+    pub accepts_ends: bool,
     /// The period that the act applies to.
     pub period: ActPeriod,
     /// The reason to record in a decision or in retractions.
@@ -197,8 +200,6 @@ impl Act {
     /// Whether drafting this act needs the claims of other agents.
     pub fn reads_others(&self) -> bool {
         let is_exact = matches!(self.period, ActPeriod::Exact(_));
-        matches!(self.kind, ActKind::Decide | ActKind::End)
-            || self.adopts
-            || (self.kind.states() && !is_exact)
+        self.kind == ActKind::Decide || self.adopts || (self.kind.states() && !is_exact)
     }
 }

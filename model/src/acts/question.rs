@@ -3,10 +3,13 @@
 use super::records::claim_id;
 use super::{ActEffect, DraftedClaim, OwnClaim, OwnClaims};
 use crate::id::ArchivedAgentId;
-use crate::lens::{self, Cardinality, ExclusionReason, LensContext, LensTerms, Rule, StoredClaim};
+use crate::lens::{
+    self, Cardinality, ExclusionReason, LensContext, LensTerms, Rule, StoredClaim,
+    TIMESTAMP_LEAD_MS_MAX,
+};
 use crate::record::{ArchivedStoredBody, StoredBody, Validity};
 use crate::timeline::{PERIOD_META_KEY, QuestionTimeline, TimelineTerms};
-use crate::{AgentId, Assertion, RecordId, Stamp, ValidTime};
+use crate::{AgentId, Assertion, RecordId, Stamp, Timestamp, ValidTime};
 use rkyv::rancor::{Panic, ResultExt as _};
 use rkyv::util::AlignedVec;
 use std::collections::{BTreeMap, BTreeSet};
@@ -105,6 +108,33 @@ impl<'a> AgentView<'a> {
         self.question.context.cardinality == Cardinality::Many
     }
 
+    pub(super) fn is_curator(&self, agent: AgentId) -> bool {
+        self.question.context.standing.curators.is_in_office(&agent)
+    }
+
+    /// The identity of `agent` as the author of a claim, if its key is linked to one.
+    pub(super) fn identity(&self, agent: AgentId) -> Option<Vec<ArchivedAgentId>> {
+        let identities = &self.question.context.standing.identities;
+        identities.authors(&[ArchivedAgentId(agent.0)])
+    }
+
+    /// The agent's own claims that count in some period, or would if no other replaced them.
+    pub(super) fn upheld_own(&self) -> ClaimSet {
+        &self.own & &self.upheld
+    }
+
+    /// Picks a timestamp after all of the `earlier` claims, even those made in the same millisecond
+    /// or with a fast clock.
+    pub(super) fn next_timestamp(&self, now: Timestamp, earlier: &ClaimSet) -> Timestamp {
+        let later = self
+            .each(earlier)
+            .map(|(_, claim)| claim.clamped_timestamp().ms() + 1);
+        let believed = later.filter(|ms| *ms <= now.ms() + TIMESTAMP_LEAD_MS_MAX);
+        believed
+            .filter_map(Timestamp::from_ms)
+            .fold(now, Timestamp::max)
+    }
+
     /// The stored claims of a set, with their positions.
     pub(super) fn each(
         &self,
@@ -117,7 +147,7 @@ impl<'a> AgentView<'a> {
     pub(super) fn those(
         &self,
         set: &ClaimSet,
-        is_meant: impl Fn(&StoredClaim<'_>) -> bool,
+        is_meant: impl Fn(&StoredClaim<'a>) -> bool,
     ) -> ClaimSet {
         self.each(set)
             .filter_map(|(at, claim)| is_meant(claim).then_some(at))
@@ -198,19 +228,6 @@ impl<'a> AgentView<'a> {
         drafts: &[StoredClaim<'_>],
     ) -> ClaimSet {
         let mut counting = ClaimSet::new();
-        self.sweep(period, stored, drafts, |_, claims| counting.extend(claims));
-        counting
-    }
-
-    /// Passes each period of the timeline within `period` to `take`, in the order of time, with
-    /// those of the stored claims and drafts that count in it.
-    pub(super) fn sweep(
-        &self,
-        period: Validity,
-        stored: &ClaimSet,
-        drafts: &[StoredClaim<'_>],
-        mut take: impl FnMut(Validity, &mut dyn Iterator<Item = usize>),
-    ) {
         let mut all: Vec<_> = self.each(stored).collect();
         all.extend((self.question.claims.len()..).zip(drafts));
         all.retain(|(_, claim)| period.overlap(claim.validity).is_some());
@@ -223,12 +240,9 @@ impl<'a> AgentView<'a> {
         };
         let timeline = QuestionTimeline::new(&claims, self.question.context, how);
         for period in timeline.periods_within(period) {
-            let mut claims = period
-                .claims
-                .iter()
-                .filter_map(|at| positions.get(*at).copied());
-            take(period.validity, &mut claims);
+            counting.extend(period.claims.iter().filter_map(|at| positions.get(*at)));
         }
+        counting
     }
 
     /// Compares which of the agent's claims count before and after an act.

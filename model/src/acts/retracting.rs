@@ -149,7 +149,7 @@ fn replaced_by(
         let remaining = statements(&(counting - ending));
         emptied.retain(|period, _| !remaining.contains_key(period));
     }
-    view.those(&(&view.own & &view.upheld), |claim| {
+    view.those(&view.upheld_own(), |claim| {
         // A later addition that does not count is a repeated one, and was never replaced.
         let stated_at = emptied.get(&bounds(claim));
         stated_at.is_some_and(|time| !claim.marks.is_addition() || claim.timestamp < *time)

@@ -72,7 +72,7 @@ impl ActTargets<'_> {
     /// restored, it could make the act ambiguous, make a decision of it, or hide another target.
     fn hiding(&self, act: &Act, view: &AgentView<'_>, period: Validity) -> ClaimSet {
         let context = view.question.context;
-        let upheld = view.those(&(&view.own & &view.upheld), |it| {
+        let upheld = view.those(&view.upheld_own(), |it| {
             period.overlap(it.validity).is_some()
         });
         let may_give_way = view.each(&upheld).any(|(_, it)| it.marks.spares.is_some());

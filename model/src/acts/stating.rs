@@ -3,7 +3,8 @@
 //! The new claims get a timestamp after the agent's earlier ones, and [marks](super::marking) that
 //! say whether they replace those or add to them.
 
-use super::format_3::{self, AdoptedList};
+use super::compat::{self, AdoptedList};
+use super::ending::{PeriodAfterEnd, closed_claims};
 use super::marking;
 use super::matching::ValueIndex;
 use super::period::{covers, shared};
@@ -16,23 +17,23 @@ use super::{
 };
 use crate::basis::{ArchivedClaim, QuestionSources};
 use crate::comparison::{UNIT_META_KEY, comparison_key, unit_key, unit_of_truth};
-use crate::id::ArchivedAgentId;
-use crate::lens::{ClaimValue, StoredClaim, TIMESTAMP_LEAD_MS_MAX};
-use crate::record::{ClaimMarks, Lifecycle, Validity};
+use crate::lens::{ClaimValue, StoredClaim};
+use crate::record::{ClaimMarks, Validity};
 use crate::{Assertion, Envelope, InputRefusal, Timestamp, ValidTime};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefusal> {
-    let is_curator = view
-        .question
-        .context
-        .standing
-        .curators
-        .is_in_office(&act.agent);
+    let is_curator = view.is_curator(act.agent);
     if act.kind == ActKind::Decide && !is_curator {
         return Err(ActRefusal::NotCurator(act.agent));
     }
-    let named = act.period.on(view)?.or_else(|| period_of_list(act, view));
+    let after_end = PeriodAfterEnd::of(act, view);
+    let implied = after_end.as_ref().map(|it| NamedPeriod {
+        validity: it.validity,
+        name: None,
+    });
+    let named = act.period.on(view)?.or(implied);
+    let named = named.or_else(|| period_of_list(act, view));
     let mut period = named.clone().unwrap_or_default();
     period.validity = period.validity.for_format(view.question.format)?;
     let before = view.before(period.validity);
@@ -51,7 +52,7 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
     let is_marked = act.accepts_marks && view.question.format >= ClaimMarks::SINCE;
     let is_unmarked_addition = act.kind == ActKind::Add && !is_marked;
     let last = match is_unmarked_addition {
-        true => format_3::joined_claim(act, view, &followed),
+        true => compat::joined_claim(act, view, &followed),
         // A client checks an implied period against that of the claim which is followed.
         false if act.kind == ActKind::Add && act.period == ActPeriod::Unnamed => {
             let period_of = |at| Some(NamedPeriod::of(&view.decoded(at)?.body));
@@ -73,7 +74,7 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
     let mut adopted = AdoptedList::default();
     if is_unmarked_addition {
         if act.period != ActPeriod::Unnamed || joined.is_none() {
-            format_3::must_be_one_list(view, &before, joined)?;
+            compat::must_be_one_list(view, &before, joined)?;
         }
         if act.adopts && view.each(&before).all(|(_, it)| it.marks.is_addition()) {
             adopted = AdoptedList::of(act, view, period.validity)?;
@@ -101,13 +102,13 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
         true => added_claims(act, view, &followed, &adopted, &terms)?,
         false => stated_claims(act, &terms)?,
     };
-    let follows = last
-        .map(|it| Envelope::new(it.body.into(), it.signatures))
-        .transpose()?;
+    let [follows, end] = [last, after_end.and_then(|it| view.decoded(it.end))]
+        .map(|it| it.map(|it| Envelope::new(it.body.into(), it.signatures)));
     let mut draft = ActDraft {
         claims,
         adopted: adopted.values,
-        follows,
+        follows: follows.transpose()?,
+        originals: Vec::from_iter(end.transpose()?),
         basis: decides.then(|| sources(view).basis(period.validity)),
         period,
         is_marked,
@@ -190,8 +191,8 @@ fn lapsed(view: &AgentView<'_>) -> ClaimSet {
     view.those(&view.own, |claim| changes.lapse(&claim.id).is_some())
 }
 
-/// Picks a timestamp after all of the agent's claims, even those made in the same millisecond or
-/// with a fast clock. A decision also goes after other curators' decisions, as the newest wins.
+/// Picks a timestamp after all of the agent's claims. A decision also goes after other curators'
+/// decisions, as the newest wins.
 fn next_timestamp(act: &Act, view: &AgentView<'_>, decides: bool) -> Timestamp {
     let mut earlier = view.signed.clone();
     if decides {
@@ -200,13 +201,7 @@ fn next_timestamp(act: &Act, view: &AgentView<'_>, decides: bool) -> Timestamp {
             |claim: &StoredClaim<'_>| standing.has_curator(claim.signers(), claim.received_at);
         earlier.extend(view.those(&view.decisions(&view.upheld), is_by_curator));
     }
-    let later = view
-        .each(&earlier)
-        .map(|(_, claim)| claim.clamped_timestamp().ms() + 1);
-    let believed = later.filter(|ms| *ms <= act.now.ms() + TIMESTAMP_LEAD_MS_MAX);
-    believed
-        .filter_map(Timestamp::from_ms)
-        .fold(act.now, Timestamp::max)
+    view.next_timestamp(act.now, &earlier)
 }
 
 fn next_position(view: &AgentView<'_>, list: &ClaimSet) -> u64 {
@@ -304,8 +299,7 @@ fn replace(
         }
     }
     stated.extend((view.question.claims.len()..).take(archives.len()));
-    let identities = &view.question.context.standing.identities;
-    let identity = identities.authors(&[ArchivedAgentId(act.agent.0)]);
+    let identity = view.identity(act.agent);
     let drafts = view.as_stored(&archives, identity.as_deref());
 
     let mut after = view.after(period, &drafts, &ClaimSet::new());
@@ -330,10 +324,7 @@ fn replace(
             return Ok(());
         }
     }
-    let is_inactive = matches!(
-        act.lifecycle,
-        Some(Lifecycle::Deprecated | Lifecycle::Rejected)
-    );
+    let is_inactive = act.lifecycle.is_some_and(|it| !it.is_active());
     draft.effect = view.effect(before, &after);
     draft.effect.is_void = !is_inactive && !stated.is_subset(&after);
     draft.effect.is_new_question = act.kind == ActKind::Decide && view.question.claims.is_empty();
@@ -353,6 +344,9 @@ fn unreplaced(act: &Act, view: &AgentView<'_>, new: Option<&StoredClaim<'_>>) ->
     let earlier = || view.those(&(&view.own & &(&view.upheld | &lapsed(view))), is_earlier);
     match act.kind {
         _ if !view.has_many_values() => ClaimSet::new(),
+        ActKind::Correct if act.period == ActPeriod::Unnamed => {
+            &earlier() - &closed_claims(view, act.now.into())
+        }
         ActKind::Correct => earlier(),
         ActKind::Decide => view.decisions(&earlier()),
         ActKind::Say

@@ -11,7 +11,7 @@ use crate::acceptance::accept;
 use crate::comparison::UNIT_META_KEY;
 use crate::lens::{ORDER_META_KEY, POSITION_META_KEY, TIMESTAMP_LEAD_MS_MAX};
 use crate::record::ClaimMarks;
-use crate::{AgentId, Assertion, InputRefusal, RefusalCode};
+use crate::{AgentId, Assertion, InputRefusal, RefusalCode, Timestamp};
 use std::collections::BTreeSet;
 
 /// The aliases and keys used by the earlier claims that a draft refers to, as reported by the node.
@@ -72,10 +72,9 @@ impl Act {
         for original in &draft.originals {
             accept(original.clone())?;
         }
-        let is_end = self.kind == ActKind::End;
         for drafted in &draft.retractions {
-            let is_asked = !matches!(self.kind, ActKind::Say | ActKind::Add)
-                && (is_end || covers(self.period.reach(), drafted.target.validity))
+            let is_asked = !matches!(self.kind, ActKind::Say | ActKind::Add | ActKind::End)
+                && covers(self.period.reach(), drafted.target.validity)
                 && *drafted == self.retraction(drafted.target.clone())?;
             ensure(
                 is_asked,
@@ -83,12 +82,9 @@ impl Act {
                 "only the requested retractions, within the requested period",
             )?;
         }
-        if is_end {
-            return ensure(
-                self.are_copies(draft)?,
-                "claims",
-                "only copies of the agent's claims",
-            );
+        if self.kind == ActKind::End {
+            let expected = "only the requested ends of the agent's claims";
+            return ensure(self.are_ends(draft)?, "claims", expected);
         }
         let may_adopt = self.adopts && draft.follows.is_none();
         ensure(
@@ -127,19 +123,17 @@ impl Act {
         let of_list = joined
             .filter(|_| !marks.is_addition())
             .map(|last| last.timestamp);
-        let is_timely = match self.timestamp.or(of_list) {
-            Some(timestamp) => first.timestamp == timestamp,
-            None => (self.now.ms()..=self.now.ms() + TIMESTAMP_LEAD_MS_MAX)
-                .contains(&first.timestamp.ms()),
-        };
         ensure(
-            is_timely,
+            self.is_timely(first, of_list),
             "timestamp",
             "the requested timestamp, that of the list being extended, or a time shortly after now",
         )?;
         let period = NamedPeriod::of(first);
         let is_in_period = match &self.period {
-            ActPeriod::Unnamed => period == joined.map(NamedPeriod::of).unwrap_or_default(),
+            ActPeriod::Unnamed => {
+                period == joined.map(NamedPeriod::of).unwrap_or_default()
+                    || self.begins_at_end(draft, &period)
+            }
             ActPeriod::Exact(asked) => period == *asked,
             ActPeriod::Named { name, .. } => {
                 period.name.as_ref() == Some(name) && covers(self.period.reach(), period.validity)
@@ -167,6 +161,15 @@ impl Act {
             offset += u64::from(!(drafted.is_repeated && marks.is_addition()));
         }
         Ok(())
+    }
+
+    /// Whether a drafted claim has the act's timestamp, that of its list, or one shortly after now.
+    pub(super) fn is_timely(&self, claim: &Assertion, of_list: Option<Timestamp>) -> bool {
+        match self.timestamp.or(of_list) {
+            Some(timestamp) => claim.timestamp == timestamp,
+            None => (self.now.ms()..=self.now.ms() + TIMESTAMP_LEAD_MS_MAX)
+                .contains(&claim.timestamp.ms()),
+        }
     }
 }
 

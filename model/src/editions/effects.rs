@@ -8,7 +8,7 @@
 use super::holders::{CellClaims, CellHolder, CellState};
 use super::{ClaimRole, Confirmation, EditionId, SourceClaim, SourceEditions};
 use crate::lens::{Cardinality, ExclusionReason, StoredClaim, clamped};
-use crate::record::{EditionDating, Lifecycle, TableEdition};
+use crate::record::{EditionDating, TableEdition};
 use crate::{RecordId, Stamp, Timestamp, ValidTime};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -170,7 +170,7 @@ impl<'s> SourceEditions<'s> {
         let period = |it: &SourceClaim<'_>| (it.claim.validity.from(), it.claim.validity.to());
         let mut outdating = BTreeMap::new();
         let replaces = question.cardinality == Cardinality::One && !state.is_pruned;
-        for held in cell.held().filter(|it| replaces && is_active(it)) {
+        for held in cell.held().filter(|it| replaces && it.claim.is_active()) {
             let time = clamped(timestamp.unwrap_or(held.signed), held.claim.received_at);
             let earliest = outdating.entry(period(held)).or_insert(time);
             *earliest = time.min(*earliest);
@@ -184,7 +184,7 @@ impl<'s> SourceEditions<'s> {
             let undoable = own.edition().filter(|_| !own.is_relied_on);
             let undo = undoable.and_then(|it| self.undo_of(it));
             let is_earlier = own.is_marked() || own.is_adopted(state.adopts_until);
-            let is_outdated = is_active(own)
+            let is_outdated = own.claim.is_active()
                 && own.edition() >= last_ended
                 && !restated.contains(&own.signed)
                 && outdating.get(&period(own)) > Some(&own.signed);
@@ -289,11 +289,4 @@ fn overlapping(cells: &[DecidedCell<'_, '_, '_>]) -> Vec<usize> {
         })
     });
     Vec::from_iter(super::overlapping_spans(spans.collect()))
-}
-
-fn is_active(own: &SourceClaim<'_>) -> bool {
-    !matches!(
-        own.claim.lifecycle,
-        Lifecycle::Deprecated | Lifecycle::Rejected
-    )
 }

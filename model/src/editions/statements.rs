@@ -5,7 +5,7 @@
 
 use super::{ClaimExclusions, ContentDigest, cell_of, overlapping_spans};
 use crate::lens::{Cardinality, ExclusionReason, LensContext, StoredClaim};
-use crate::record::{ArchivedAssertion, ClaimCell, Lifecycle};
+use crate::record::{ArchivedAssertion, ClaimCell};
 use crate::{AgentId, RecordId, Stamp, Timestamp, ValidTime};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -136,14 +136,8 @@ fn statement<'a>(cell: &[CellClaim<'a, '_>], context: &LensContext) -> Option<Ce
     };
     let mut digests = Vec::from_iter(latest().map(|it| ContentDigest::of(it.archive)));
     let digest = ContentDigest::of_set(&mut digests);
-    let is_active = |it: &CellClaim<'_, '_>| {
-        !matches!(
-            it.claim.lifecycle,
-            Lifecycle::Deprecated | Lifecycle::Rejected
-        )
-    };
     let replaces_all = context.cardinality == Cardinality::One
-        && latest().all(|it| is_active(it) && it.claim.validity == first.claim.validity);
+        && latest().all(|it| it.claim.is_active() && it.claim.validity == first.claim.validity);
     let is_replaced = |it: &CellClaim<'_, '_>| {
         replaces_all && it.claim.validity == first.claim.validity
             || digests

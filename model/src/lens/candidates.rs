@@ -28,7 +28,6 @@ use super::{
 };
 use crate::comparison::{unit_in_force, unit_key};
 use crate::id::{ArchivedAgentId, RecordId};
-use crate::record::Lifecycle;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Who may overrule a claim.
@@ -256,8 +255,7 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
     }
 
     fn inactivity(&self, claim: &StoredClaim<'_>) -> Option<ExclusionReason> {
-        let is_inactive = matches!(claim.lifecycle, Lifecycle::Deprecated | Lifecycle::Rejected);
-        (is_inactive && !self.terms.include_inactive)
+        (!claim.is_active() && !self.terms.include_inactive)
             .then_some(ExclusionReason::Inactive(claim.lifecycle))
     }
 }

@@ -269,6 +269,11 @@ impl<'a> StoredClaim<'a> {
         self.authors = identities;
     }
 
+    /// Whether the claim asserts its value, as opposed to deprecating or rejecting it.
+    pub fn is_active(&self) -> bool {
+        self.lifecycle.is_active()
+    }
+
     /// Whether the claim, if it is active, replaces its authors' older claims of other values too.
     pub fn replaces_other_values(&self, cardinality: Cardinality) -> bool {
         match self.marks.role {

@@ -21,7 +21,6 @@ use super::order::{OrderedClaim, newest_first};
 use super::resolution::{DecidingReason, ListedClaims, WinningClaim};
 use super::{Cardinality, LensFeature, LensVersion, Millionths};
 use crate::id::{ArchivedAgentId, RecordId};
-use crate::record::Lifecycle;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// One claim from each of an author's two newest statements.
@@ -204,10 +203,7 @@ impl<'s, 'c, 'a> LastWordsByAuthor<'s, 'c, 'a> {
 
 /// Whether a claim asserts its value, as opposed to deprecating or rejecting it.
 pub(super) fn is_active(claim: &OrderedClaim<'_, '_>) -> bool {
-    match claim.claim.lifecycle {
-        Lifecycle::Proposed | Lifecycle::UnderReview | Lifecycle::Approved => true,
-        Lifecycle::Deprecated | Lifecycle::Rejected => false,
-    }
+    claim.claim.is_active()
 }
 
 /// A candidate with its score under the lens.

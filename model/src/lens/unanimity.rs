@@ -2,7 +2,6 @@
 
 use super::LensFeature;
 use super::{Lens, LensContext, LensTerms, StoredClaim};
-use crate::record::Lifecycle;
 
 /// Returns one of the claims if all state exactly the same single value and none is excluded. That
 /// value then wins under the lens, with this unit and period, and without a tie or conflict.
@@ -23,7 +22,7 @@ pub fn unanimous_claim<'c, 'a>(
         claim.value.key() == first.value.key()
             && (claim.unit, claim.validity) == (first.unit, first.validity)
             && claim.position.is_none()
-            && !matches!(claim.lifecycle, Lifecycle::Deprecated | Lifecycle::Rejected)
+            && claim.is_active()
             && claim.received_at <= terms.as_of
             && chosen(claim)
     };

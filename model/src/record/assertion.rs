@@ -41,6 +41,16 @@ word_enum! {
     }
 }
 
+impl Lifecycle {
+    /// Whether a claim in this state asserts its value, as opposed to deprecating or rejecting it.
+    pub fn is_active(self) -> bool {
+        match self {
+            Self::Proposed | Self::UnderReview | Self::Approved => true,
+            Self::Deprecated | Self::Rejected => false,
+        }
+    }
+}
+
 /// The value of a claim.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[rkyv(derive(Debug))]

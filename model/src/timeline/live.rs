@@ -5,7 +5,6 @@
 
 use super::QuestionTimeline;
 use crate::id::ArchivedAgentId;
-use crate::record::Lifecycle;
 use crate::time::{Timestamp, ValidTime};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -52,7 +51,7 @@ impl<'t> LiveClaims<'t> {
             replaces_earlier: claim.replaces_other_values(context.cardinality)
                 && !may_give_way
                 && !how.terms.include_inactive
-                && !matches!(claim.lifecycle, Lifecycle::Deprecated | Lifecycle::Rejected),
+                && claim.is_active(),
         };
         let own = self.by_authors.entry(claim.authors).or_default();
         match is_live {

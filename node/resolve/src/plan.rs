@@ -92,10 +92,7 @@ pub fn recent_statements(plan: &QueryPlan) -> u32 {
 pub(crate) fn lists_only_recent(plan: &QueryPlan) -> bool {
     !matches!(plan.rule(), Some(Rule::None | Rule::Constraints))
         && plan.filter.source.or(plan.filter.epoch).is_none()
-        && !matches!(
-            plan.filter.lifecycle,
-            Some(Lifecycle::Deprecated | Lifecycle::Rejected)
-        )
+        && plan.filter.lifecycle.is_none_or(Lifecycle::is_active)
         && plan.selection.near.is_none()
         && !plan.selection.quarantined
 }

@@ -162,7 +162,7 @@ impl ActRequest {
         self
     }
 
-    fn checked_period(&self) -> Result<ActPeriod, InputRefusal> {
+    fn checked_period(&self, kind: ActKind) -> Result<ActPeriod, InputRefusal> {
         let from = optional("valid_from", self.valid_from, ValidTime::from_ms)?;
         let validity = Validity::new(
             from,
@@ -173,6 +173,10 @@ impl ActRequest {
             (Some("all"), true) | (Some(""), _) => return Err(wrong("period")),
             (_, true) => exact(validity, self.period.clone()),
             (Some("all"), false) => exact(validity, None),
+            (Some(moment), false) if kind == ActKind::End && moment.contains(':') => {
+                let end = time::valid_time(moment).ok_or_else(|| wrong("period"))?;
+                exact(Validity::new(Some(end), None)?, None)
+            }
             (Some(name), false) => match by_ends(name) {
                 Some(validity) => exact(validity, self.period.clone()),
                 None => ActPeriod::Named {
@@ -271,7 +275,8 @@ impl RequestBody for ActRequest {
             is_list: self.list,
             adopts: self.adopt,
             accepts_marks: true,
-            period: self.checked_period()?,
+            accepts_ends: true,
+            period: self.checked_period(kind)?,
             reason: optional("reason", reason, |text| Brief::new(text).ok())?,
             confidence: self.confidence.map(Confidence::new).transpose()?,
             source_class: optional(

@@ -108,7 +108,7 @@ pub(super) fn show(
     done: &ActReceipt,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
-    if !act.kind.states() && done.retracted.is_empty() {
+    if !act.kind.states() && done.retracted.is_empty() && done.stated.is_empty() {
         if done.effect.leaves_values() {
             return Err(CommandFailure::Refused(harmless(&done.effect.explanation)));
         }

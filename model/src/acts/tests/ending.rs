@@ -1,6 +1,7 @@
 //! Values that stop holding, and keep their past.
 
 use super::*;
+use crate::timeline::{QuestionTimeline, TimelineTerms};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
@@ -26,6 +27,28 @@ fn an_ended_value_holds_until_its_end_and_nothing_takes_its_place() {
         ("say a; say b @65; end", "a,a,a,a,a,,b"),
         ("say a; end @40; say b", "a,a,a,a,b,b,b"),
         ("say a; end other @40", "a,a,a,a,a,a,a"),
+        ("say a; end @40; say b; say c", "a,a,a,a,c,c,c"),
+        ("say a; end @30; say b; end @45; correct c", "a,a,a,b,c,c,c"),
+        ("say a; end @30; say b @35-46; say c", "a,a,a,b,b,c,c"),
+        ("say a; say b @60-99; end @40; say c", "a,a,a,a,c,c,b"),
+        ("say a; end @40; say b released", "b,b,b,b,b,b,b"),
+        ("say a; end @40; end @20", "a,a,,,,,"),
+        ("say a @10-40; say a @45-99; end @20", ",a,,,a,a,a"),
+        ("say a; say a @45-46; end @30", "a,a,a,,a,,"),
+        // The agent's other value for a closed period does not shield the one that ends.
+        ("say old @10-20; say a; end a @15", "a,old,,,,,"),
+        ("say a; end a @60; add b", "a b,a b,a b,a b,a b,a b,b"),
+        ("add a; add a; end a @40", "a,a,a,a,,,"),
+        ("say 5:kg; end 5000:g @20", "5kg,5kg,,,,,"),
+        // The undated claims of others neither give way to the ended value, nor end with it.
+        (
+            "say old @5; say x; say y by2; say y by3; end x @40",
+            "old,y,y,y,y,y,y",
+        ),
+        (
+            "say old @5; say x; add y by2; end x @40",
+            "old,x y,x y,x y,y,y,y",
+        ),
     ] {
         assert_eq!(
             timeline(&ActScene::marked(lines)).join(","),
@@ -33,6 +56,33 @@ fn an_ended_value_holds_until_its_end_and_nothing_takes_its_place() {
             "{lines}"
         );
     }
+}
+
+#[test]
+fn a_range_of_years_is_no_end() {
+    assert!(ActScene::marked("say a").draft(&act("end @20-40")).is_err());
+}
+
+#[test]
+fn a_correction_of_many_values_leaves_the_past_of_an_ended_one() {
+    let lines = "say a b; end a @30; correct c";
+    let scene = ActScene::in_format(ClaimMarks::SINCE, Cardinality::Many, lines);
+    assert_eq!([25, 35].map(|year| scene.said(1, year)), ["a c", "c"]);
+}
+
+#[test]
+fn the_timeline_shows_an_undated_value_only_until_its_end() {
+    let scene = ActScene::marked("say a; end @40");
+    let (claims, _) = scene.claims();
+    let how = TimelineTerms {
+        lens: None,
+        terms: LensTerms::at(Stamp::end_of_ms(NOW_MS)),
+        chosen: &|_| true,
+    };
+    let timeline = QuestionTimeline::new(&claims, &scene.context, how);
+    let until = Validity::new(None, years(0, 40).to()).unwrap();
+    let periods = timeline.periods().map(|it| (it.validity, it.claims));
+    assert_eq!(Vec::from_iter(periods), [(until, vec![0])]);
 }
 
 #[test]
@@ -51,7 +101,7 @@ fn a_period_with_an_end_names_the_claim_that_outlasts_it() {
 }
 
 #[test]
-fn a_client_signs_only_copies_of_its_own_claims() {
+fn a_client_signs_only_the_requested_ends_of_its_own_claims() {
     let ending = act("end @40");
     let draft = ActScene::marked("say a @20-99").draft(&ending).unwrap();
     let foreign = ActScene::marked("say a @20-99 by2").draft(&act("end @40 by2"));
@@ -65,20 +115,35 @@ fn a_client_signs_only_copies_of_its_own_claims() {
     }
 }
 
+#[test]
+fn a_client_accepts_a_period_that_it_did_not_name_only_after_its_own_end() {
+    let saying = act("say b");
+    let draft = ActScene::marked("say a; end @40").draft(&saying).unwrap();
+    let mut forged = [draft.clone(), draft];
+    forged[0].originals.clear();
+    forged[1].claims[0].claim.validity = years(40, 45);
+    for draft in forged {
+        assert!(saying.verify(&draft, &OtherNames::default()).is_err());
+    }
+}
+
 proptest! {
     #[test]
     fn an_end_changes_nothing_before_it_and_only_its_value_after_it(
-        lines in vec("(say|say|add) (a|b|c|a b)( @10-30| @20-99| @35||)", 1..6),
+        lines in vec("(say|say|add) (a|b|c|a b)( @10-30| @20-99| @35||)( by2| by3||)", 1..7),
         value in "[abc]",
         is_cut: bool,
     ) {
         let mut scene = ActScene::marked(&lines.join(";"));
-        let before = YEARS.map(|year| scene.said(1, year));
+        let counting = |scene: &ActScene| YEARS.map(|year| [1, 2, 3].map(|by| scene.said(by, year)));
+        let mut expected = counting(&scene);
+        let past = timeline(&scene);
         scene.room_bytes = if is_cut { 0 } else { usize::MAX };
         scene.run(act(&format!("end {value} @45"))).unwrap();
-        let after = YEARS.map(|year| scene.said(1, year));
-        prop_assert_eq!(&after[..4], &before[..4]);
-        let staying = before[4].split(' ').filter(|it| *it != value);
-        prop_assert_eq!(&after[4], &Vec::from_iter(staying).join(" "));
+        for [own, ..] in &mut expected[4..] {
+            *own = Vec::from_iter(own.split(' ').filter(|it| *it != value)).join(" ");
+        }
+        prop_assert_eq!(counting(&scene), expected);
+        prop_assert_eq!(&timeline(&scene)[..4], &past[..4]);
     }
 }

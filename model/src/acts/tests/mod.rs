@@ -72,6 +72,7 @@ fn act(line: &str) -> Act {
         is_list: false,
         adopts: line.contains("adopting"),
         accepts_marks: !line.contains("released"),
+        accepts_ends: !line.contains("released"),
         period: ActPeriod::Unnamed,
         reason: (kind == ActKind::Decide).then(|| Brief::new("so").unwrap()),
         confidence: None,

@@ -7,7 +7,7 @@
 use crate::curation::curated::said_by;
 use crate::curation::decisions::{depends_on_sources, is_uncurated};
 use model::lens::{AuthorStanding, StoredClaim};
-use model::record::{Lifecycle, SparedPeriods};
+use model::record::SparedPeriods;
 use model::{AgentId, RecordId, Stamp};
 use proto::ValidMoments;
 use std::borrow::Cow;
@@ -90,12 +90,8 @@ impl<'a> StandingClaims<'a> {
 
     /// Whether a claim is certainly not excluded from an answer.
     fn counts(&mut self, claim: &StoredClaim<'_>) -> Result<bool, ReadError> {
-        let is_active = match claim.lifecycle {
-            Lifecycle::Proposed | Lifecycle::UnderReview | Lifecycle::Approved => true,
-            Lifecycle::Deprecated | Lifecycle::Rejected => false,
-        };
         // A claim dated too far in the future is treated as older than its timestamp.
-        if !is_active || claim.clamped_timestamp() != claim.timestamp {
+        if !claim.is_active() || claim.clamped_timestamp() != claim.timestamp {
             return Ok(false);
         }
         // A retired curator's claim does not replace her earlier decisions.

@@ -27,7 +27,7 @@ _TIMES = ("timestamp", "valid_from", "valid_to")
 _TERMS = ("period", "reason", "confidence", "source_class", "lifecycle", "aliases", "adopt")
 _TURNS = 64
 _MODEL_MARK, _NO_MODEL = "stemedb.model", "none"
-_DRAFTS = "/v1/acts?marks=true"
+_DRAFTS = "/v1/acts?marks=true&ends=true"
 
 
 class Act:
@@ -128,8 +128,9 @@ class Actor:
             drafts = await self._drafts(request)
             with refusing(request):
                 _model.check_act(json.dumps(request), json.dumps(drafts))
-            if (progress := (drafts.get("cursor"), drafts["retractions"][:1])) == before:
-                raise StemeError("the node drafts the same retractions again")
+            progress = (drafts.get("cursor"), drafts["retractions"][:1], drafts.get("originals"))
+            if progress == before:
+                raise StemeError("the node drafts the same records again")
             await self._send(act, drafts, done, signed=signed)
             if "cursor" not in drafts:
                 return done

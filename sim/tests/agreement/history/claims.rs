@@ -73,6 +73,18 @@ impl StepWriter<'_> {
             claim.source_class = self.one_of(SourceClass::ALL.as_ref());
             self.store(&by, claim);
         }
+        self.end_of_a_value();
+    }
+
+    /// Ends the value of an earlier claim, as the act `end` does.
+    fn end_of_a_value(&mut self) {
+        let earlier = self.earlier_claim();
+        let by = self.signer_of(&earlier);
+        let mut end = self.claim_beside(&by, &earlier);
+        end.object = earlier.body().assertion().unwrap().object.clone();
+        end.lifecycle = Lifecycle::Deprecated;
+        end.validity = Validity::new(Some(end.timestamp.into()), None).unwrap();
+        self.store(&by, end);
     }
 
     /// Stores a claim in an epoch.

@@ -3,6 +3,8 @@
 //! Such a claim is an ordinary statement. It must take the timestamp of the agent's list, or it
 //! would replace that list. An agent without a list can adopt (restate) the values of others, which
 //! it would contradict otherwise.
+//!
+//! The clients of 0.2.0 accept no other drafts, so this stays for as long as they are supported.
 
 use super::question::{AgentView, ClaimSet};
 use super::{Act, ActRefusal, ActValue, PeriodChoices};
