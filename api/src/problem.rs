@@ -610,7 +610,7 @@ impl From<SubmitError> for Problem {
 impl From<ReadError> for Problem {
     fn from(error: ReadError) -> Self {
         match error {
-            ReadError::NotReady { what } => {
+            ReadError::NotReady { what } | ReadError::Damaged { what } => {
                 Self::unavailable("not_ready", "Not ready", what, RETRY_AFTER_S)
             }
             ReadError::Unavailable { who, retry_after_s } => Self::unavailable(

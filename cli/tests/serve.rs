@@ -341,6 +341,35 @@ fn a_question_with_a_damaged_claim_is_not_answered_without_it_and_the_claim_can_
 }
 
 #[test]
+fn an_erasure_says_when_it_cannot_read_the_other_claims_on_its_question() {
+    let folder = tempfile::tempdir().unwrap();
+    let claims = [
+        claim(&key(1), "rot://x", "says", "beside the damage", 1),
+        claim(&key(1), "rot://y", "says", "elsewhere", 1),
+        claim(&key(2), "rot://x", "says", "the lost one", 1),
+    ];
+    let server = NodeServer::start(folder.path(), SMALL);
+    let url = format!("{}/v1/records", server.url);
+    assert_eq!(post(&client(), &url, &lines(&claims)).unwrap().0, 200);
+    assert!(server.terminate().success());
+    damage(folder.path(), "the lost one");
+
+    let server = NodeServer::start(folder.path(), SMALL);
+    let url = format!("{}/v1/admin/erase", server.admin_url);
+    for (claim, is_unread) in claims.iter().zip([true, false]) {
+        let order = format!(r#"{{"id":"{}"}}"#, claim.id());
+        let (status, body) = post(&client(), &url, order.as_bytes()).unwrap();
+        assert_eq!(status, 200, "{body}");
+        assert_eq!(
+            body.contains(r#""others_unread":true"#),
+            is_unread,
+            "{body}"
+        );
+    }
+    assert!(server.terminate().success());
+}
+
+#[test]
 fn with_less_room_than_the_reserve_writes_are_refused_and_reads_go_on() {
     let folder = tempfile::tempdir().unwrap();
     let first = claim(&key(1), "full://x", "n", "1", 1);

@@ -227,13 +227,7 @@ impl QueryPlan {
             half_life: self.half_life,
             comparison: self.comparison,
             statements: self.statements,
-            include_inactive: self
-                .filter
-                .lifecycle
-                .is_some_and(|lifecycle| match lifecycle {
-                    Lifecycle::Deprecated | Lifecycle::Rejected => true,
-                    Lifecycle::Proposed | Lifecycle::UnderReview | Lifecycle::Approved => false,
-                }),
+            include_inactive: self.filter.lifecycle.is_some_and(|it| !it.is_active()),
         }
     }
 }
@@ -574,6 +568,12 @@ pub enum ReadError {
     #[error("not ready: {what}")]
     NotReady {
         /// A human-readable description of the component that is not ready.
+        what: String,
+    },
+    /// A required record is damaged on disk. Retry, though it may never be repaired.
+    #[error("not ready: {what}")]
+    Damaged {
+        /// A human-readable description of the record and its position.
         what: String,
     },
     /// A required node did not respond. Retry.

@@ -39,13 +39,18 @@ impl GuardedDatabase<'_> {
         let mut round = match self.database.draft(plan).await {
             Ok(round) => round,
             Err(ActError::Read(
-                error @ (ReadError::Unavailable { .. } | ReadError::NotReady { .. }),
+                error @ (ReadError::Unavailable { .. }
+                | ReadError::NotReady { .. }
+                | ReadError::Damaged { .. }),
             )) => unread(error.into())?,
             Err(ActError::Read(error)) => return Err(error.into()),
             Err(ActError::Refused(refusal)) => return Err(refusal.into()),
         };
-        // The key must be able to send every retraction: a partly applied act could restore a claim
+        // The key must be able to send every record: a partly applied act could restore a claim
         // under an alias.
+        for drafted in &round.draft.claims {
+            self.must_write_on(&drafted.claim.subject)?;
+        }
         for drafted in &round.draft.retractions {
             self.must_write_on(&drafted.target.subject)?;
         }

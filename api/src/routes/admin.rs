@@ -83,6 +83,7 @@ pub(crate) async fn erase(
         still_at,
         also_erased: related.also_erased,
         same_value: related.same_value,
+        others_unread: related.are_unread,
         learned_records: Some(learned_records).filter(|count| *count > 0),
         in_files_of: files.nodes,
         not_purged_at: files.earlier_release,

@@ -4,8 +4,6 @@ use plans::ReadError;
 use std::error::Error;
 use storage::store;
 
-const DAMAGED: &str = "a record is damaged on disk";
-
 /// Why the context of a question could not be loaded.
 #[derive(Debug)]
 pub enum ContextError {
@@ -25,16 +23,13 @@ impl From<ContextError> for ReadError {
     fn from(error: ContextError) -> Self {
         match error {
             ContextError::Read(error) => error,
-            ContextError::Damaged(position) => Self::NotReady {
-                what: format!("{DAMAGED} at {position}; try again when it is repaired"),
+            ContextError::Damaged(position) => Self::Damaged {
+                what: format!(
+                    "a record is damaged on disk at {position}; try again when it is repaired"
+                ),
             },
         }
     }
-}
-
-/// Whether a read has failed for a damaged record, which may never be repaired.
-pub fn is_damage(error: &ReadError) -> bool {
-    matches!(error, ReadError::NotReady { what } if what.starts_with(DAMAGED))
 }
 
 /// Converts a local store error into an error for the client, logging unexpected ones in full.

@@ -18,6 +18,7 @@ use model::erasure::{ClaimPlace, ErasureNote, KeyStart, value_note};
 use model::lens::{ExclusionReason, Rule};
 use model::record::{CellKey, Import, TableEdition, Validity};
 use model::{AgentId, Assertion, Question, RecordBody, RecordId, Timestamp};
+use resolve::error::ContextError;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -57,9 +58,12 @@ impl Erasures {
     ) -> Result<RelatedClaims, EraseError> {
         let answer = match self.claims_beside(claim).await {
             // An erasure must not wait for another record, which may be lost for good.
-            Err(error) if resolve::error::is_damage(&error) => {
+            Err(error @ ReadError::Damaged { .. }) => {
                 tracing::warn!(%id, %error, "the claims beside an erased one cannot be read");
-                None
+                return Ok(RelatedClaims {
+                    are_unread: true,
+                    ..RelatedClaims::default()
+                });
             }
             answer => answer.map_err(not_read)?,
         };
@@ -83,6 +87,7 @@ impl Erasures {
         Ok(RelatedClaims {
             also_erased: erasure.copies().map(|it| it.id.to_string()).collect(),
             same_value: (same_value.take(NAMED_MAX).map(|it| it.id.to_string())).collect(),
+            are_unread: false,
         })
     }
 
@@ -102,7 +107,11 @@ impl Erasures {
         };
         plan.selection.follow_aliases = true;
         let view = ReadView::at_present(&self.gatherer).await?;
-        Ok(view.query(&plan).await?.answers.pop())
+        let mut page = view.query(&plan).await?;
+        match page.damaged.pop() {
+            Some(damaged) => Err(ContextError::Damaged(damaged.position).into()),
+            None => Ok(page.answers.pop()),
+        }
     }
 
     /// Notes that the import with the record `import` is undone, if there is one and it is.

@@ -35,6 +35,10 @@ pub struct RecordErasure {
     /// Up to 100 other claims on the question that have the erased value, and are not erased.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub same_value: Vec<String>,
+    /// True if another record on the question is damaged, so that only this claim is erased. Copies
+    /// of its value may stay, and a claim that it had replaced may count again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub others_unread: bool,
     /// How many records of learned models this request also erased, because they contained
     /// something that no other claim states. If there were any, run learning again.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -66,6 +70,8 @@ pub struct RelatedClaims {
     pub also_erased: Vec<String>,
     /// The ids of those that stay.
     pub same_value: Vec<String>,
+    /// Whether they are unknown, because a record on the question is damaged.
+    pub are_unread: bool,
 }
 
 /// The records that one request erases.

@@ -101,7 +101,7 @@ pub(super) async fn of_one_part(view: &ReadView, plan: QueryPlan) -> Result<Answ
     page.may_be_incomplete = view.may_be_incomplete(reads);
     match page.damaged.first() {
         Some(damaged) if page.answers.is_empty() && page.next.is_none() => {
-            Err(ReadError::NotReady {
+            Err(ReadError::Damaged {
                 what: format!(
                     "a claim on {} {} is damaged on disk at {}; send it again to repair it",
                     damaged.question.subject, damaged.question.predicate, damaged.position

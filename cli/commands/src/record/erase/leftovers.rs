@@ -111,7 +111,12 @@ pub(super) fn same_value_notes(related: &RelatedClaims) -> Vec<String> {
         "also erased, as copies by other imports:",
     );
     let staying = note(&related.same_value, "NOT erased:");
-    erased.into_iter().chain(staying).collect()
+    let unread = related.are_unread.then(|| {
+        "NOT checked: a record on the same question is damaged. Copies of the value may stay, and \
+         a claim that this one had replaced may count again: query the question once it is repaired"
+            .to_owned()
+    });
+    erased.into_iter().chain(staying).chain(unread).collect()
 }
 
 /// Says what else may still name the subjects. `history` lists the files that are known to.

@@ -30,13 +30,14 @@ const PAUSE_MIN: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// JSON fields that describe the erased records. They are kept from the first erasure response,
 /// because later polls no longer find those records.
-const FOUND: [&str; 14] = [
+const FOUND: [&str; 15] = [
     "records",
     "has_later_editions",
     "has_more_records",
     "ends_unchanged_cells",
     "also_erased",
     "same_value",
+    "others_unread",
     "kinds",
     "predicates",
     "ids",
@@ -323,7 +324,11 @@ impl ErasureAnswer {
             (status.to_owned(), report)
         } else {
             let record: RecordErasure = understood(json.clone())?;
-            (related.also_erased, related.same_value) = (record.also_erased, record.same_value);
+            related = RelatedClaims {
+                also_erased: record.also_erased,
+                same_value: record.same_value,
+                are_unread: record.others_unread,
+            };
             let report = SubjectErasure {
                 learned_records: record.learned_records.unwrap_or(0),
                 still_at: record.still_at,
