@@ -149,7 +149,7 @@ impl AgentEmbedder {
             while !claims.is_empty() {
                 let began = self.clock.monotonic();
                 let batch = Vec::from_iter(claims.drain(..count.min(claims.len())));
-                *skipped += self.fill(call, &batch)?;
+                *skipped += self.fill(call, dimensions, &batch)?;
                 let now = self.clock.monotonic();
                 let per_text = now.saturating_sub(began).as_micros() / batch.len() as u128;
                 let fitting = until.saturating_sub(now).as_micros() / per_text.max(1);
@@ -171,6 +171,7 @@ impl AgentEmbedder {
     fn fill(
         &self,
         call: &ToolCall<'_>,
+        dimensions: usize,
         claims: &[UnembeddedClaim],
     ) -> Result<usize, CommandFailure> {
         let began = self.clock.monotonic();
@@ -178,7 +179,7 @@ impl AgentEmbedder {
         let key = &call.memory.key.secret;
         let done = call
             .client
-            .embed_claims(&self.service, claims, key, call.now())?;
+            .embed_claims(&self.service, dimensions, claims, key, call.now())?;
         let mut refused = host::lock(&self.refused);
         let room = REFUSED_MAX.saturating_sub(refused.len());
         refused.extend(done.skipped.iter().take(room).map(|(it, _)| it.id.clone()));

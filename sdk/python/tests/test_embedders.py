@@ -44,6 +44,15 @@ def test_a_named_model_finds_only_its_own_vectors_and_adds_the_missing_ones(no_n
         assert ann.embed_missing("models://") == 0
 
 
+def test_a_vector_of_another_length_is_not_stored() -> None:
+    with Memory("bob") as bob:
+        bob.say("misfit://a", "is", "a dog")
+    wait_for_index()
+    embedder = Embedder("uneven", lambda text: [1.0] * (2 + ("dog" in text)))
+    with Memory("ann", embed=embedder) as ann, pytest.warns(UserWarning, match="2 elements"):
+        assert ann.embed_missing("misfit://") == 0
+
+
 def test_claims_get_new_vectors_after_their_models_length_has_changed() -> None:
     vector = [1.0]
     with Memory("ann", embed=Embedder("resized", lambda _: vector)) as ann:

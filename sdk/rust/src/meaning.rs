@@ -32,7 +32,7 @@ pub struct EmbeddedClaims<'a> {
 
 impl NodeClient {
     /// Has `service` embed these claims, and stores every vector that it gives, also if it then
-    /// fails.
+    /// fails. A vector whose length is not `dimensions` is skipped, since no search could use it.
     ///
     /// # Errors
     ///
@@ -40,6 +40,7 @@ impl NodeClient {
     pub fn embed_claims<'a>(
         &self,
         service: &EmbeddingService,
+        dimensions: usize,
         claims: &'a [UnembeddedClaim],
         key: &SigningKey,
         now: Timestamp,
@@ -48,7 +49,13 @@ impl NodeClient {
         let (mut vectors, mut skipped) = (Vec::new(), Vec::new());
         for (claim, vector) in claims.iter().zip(done.vectors) {
             match vector {
-                Ok(vector) => vectors.push((claim, vector)),
+                Ok(vector) if vector.as_slice().len() == dimensions => {
+                    vectors.push((claim, vector));
+                }
+                Ok(_) => {
+                    let why = format!("the vector does not have {dimensions} elements");
+                    skipped.push((claim, EmbeddingError::Malformed(why.into())));
+                }
                 Err(why) => skipped.push((claim, why)),
             }
         }

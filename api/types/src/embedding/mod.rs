@@ -143,6 +143,12 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
                 self.embed(PLAIN_TEXT)?;
                 vectors.push(Err(failure));
             }
+            // Each half that has the text would take another timeout.
+            Err(FailedRequest(_, RefusalCause::Hang)) => {
+                self.embed(PLAIN_TEXT)?;
+                let mut single = texts.chunks(1);
+                single.try_for_each(|text| self.embed_batch(text, vectors))?;
+            }
             Err(_) => {
                 let (first, second) = texts.split_at(texts.len() / 2);
                 self.embed_batch(first, vectors)?;
@@ -178,13 +184,17 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
                         true => Err(fault),
                         false => self.link.post(&body, timeout),
                     });
-            let response = response
-                .map_err(|it| FailedRequest(ServiceFailure::Link(it), RefusalCause::Service))?;
-            let Some(cause) = response.refusal_cause() else {
-                let vectors = response.vectors(texts.len());
-                return vectors.map_err(|why| {
-                    FailedRequest(ServiceFailure::Malformed(why), RefusalCause::Request)
-                });
+            let response = response.map_err(|fault| {
+                // Only a job has the time to find the one text on which a service hangs.
+                let cause = match self.link.is_final(&fault) && self.patience >= PATIENCE_OF_JOBS {
+                    true => RefusalCause::Hang,
+                    false => RefusalCause::Service,
+                };
+                FailedRequest(ServiceFailure::Link(fault), cause)
+            })?;
+            let FailedRequest(failure, cause) = match read::<Link>(&response, texts.len()) {
+                Ok(vectors) => return Ok(vectors),
+                Err(failed) => failed,
             };
             let backoff = FIRST_PAUSE
                 .saturating_mul(2_u32.saturating_pow(retries))
@@ -195,19 +205,35 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
                 RefusalCause::Loading => paused <= self.patience.max(self.timeout),
                 RefusalCause::Busy => paused <= self.patience,
                 RefusalCause::Error => paused <= self.patience && retries < RETRIES_MAX,
-                RefusalCause::TooLong | RefusalCause::Request | RefusalCause::Service => false,
+                RefusalCause::TooLong
+                | RefusalCause::Hang
+                | RefusalCause::Request
+                | RefusalCause::Service => false,
             };
             if !is_repeated {
-                let (status, message) = (response.status, response.message());
-                return Err(FailedRequest(
-                    ServiceFailure::Refused { status, message },
-                    cause,
-                ));
+                return Err(FailedRequest(failure, cause));
             }
             self.link.pause(pause);
             retries += 1;
         }
     }
+}
+
+/// Reads the vectors of `count` texts from a response.
+fn read<Link: ServiceLink>(
+    response: &ServiceResponse,
+    count: usize,
+) -> Result<Vec<Vector>, FailedRequest<Link>> {
+    if let Some(cause) = response.refusal_cause() {
+        let (status, message) = (response.status, response.message());
+        return Err(FailedRequest(
+            ServiceFailure::Refused { status, message },
+            cause,
+        ));
+    }
+    // A proxy may send its own error page with the status of a success.
+    let malformed = |why| FailedRequest(ServiceFailure::Malformed(why), RefusalCause::Error);
+    response.vectors(count).map_err(malformed)
 }
 
 fn beginning(text: &str) -> &str {

@@ -43,6 +43,8 @@ pub(super) enum RefusalCause {
     Error,
     /// A text is too long for the model.
     TooLong,
+    /// The service did not answer in time, which one text may cause.
+    Hang,
     /// Something else in the request, such as a text that a filter refuses.
     Request,
     /// Something that no other text would change, such as a quota that is used up.
@@ -63,7 +65,10 @@ struct ServiceVector {
 
 impl RefusalCause {
     pub(super) fn may_be_text(self) -> bool {
-        matches!(self, Self::Error | Self::TooLong | Self::Request)
+        matches!(
+            self,
+            Self::Error | Self::TooLong | Self::Hang | Self::Request
+        )
     }
 }
 

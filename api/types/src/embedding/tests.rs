@@ -3,6 +3,9 @@ use serde::Deserialize;
 use serde_json::Value;
 use std::cell::{Cell, RefCell};
 
+/// The status of a planned refusal at which the request times out.
+const HANG: u16 = 0;
+
 #[derive(Deserialize)]
 struct ServiceCase {
     name: String,
@@ -55,6 +58,9 @@ impl ServiceLink for PlayedService {
             });
         };
         refusal.times = refusal.times.map(|it| it - 1);
+        if refusal.status == HANG {
+            return Err(());
+        }
         Ok(ServiceResponse {
             status: refusal.status,
             retry_after: refusal.retry_after.clone(),
@@ -64,7 +70,7 @@ impl ServiceLink for PlayedService {
     }
 
     fn is_final(&self, (): &()) -> bool {
-        false
+        true
     }
 
     fn pause(&self, time: Duration) {
@@ -128,7 +134,7 @@ fn a_job_skips_only_the_refused_text_and_keeps_its_vectors_at_a_failure() {
             done.failure.is_some(),
         )
     };
-    for status in [400, 403, 500] {
+    for status in [200, 400, 403, 500, HANG] {
         assert_eq!(
             embedded(status, 5),
             (vec![Some(1.0), Some(2.0), None, Some(3.0)], false)

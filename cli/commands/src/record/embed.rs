@@ -65,7 +65,8 @@ impl EmbedCommand {
         loop {
             let page = client.unembedded(model, dimensions, &terms)?;
             for claims in page.claims.chunks(BATCH_TEXTS_MAX) {
-                let done = client.embed_claims(&service, claims, &key.secret, console.now)?;
+                let done =
+                    client.embed_claims(&service, dimensions, claims, &key.secret, console.now)?;
                 for (claim, why) in &done.skipped {
                     let named = format!("{} on {}: {why}", claim.id, claim.subject);
                     tell(format!("Skipped the claim {}.", harmless(&named)));

@@ -48,15 +48,20 @@ class VectorJob:
             if page.get("index_behind"):
                 warnings.warn("recent claims may get no vector: an index is behind", stacklevel=2)
             for start in range(0, len(page["claims"]), _BATCH_CLAIMS):
-                added += await self._embed(page["claims"][start : start + _BATCH_CLAIMS])
+                claims = page["claims"][start : start + _BATCH_CLAIMS]
+                added += await self._embed(claims, int(terms["dimensions"]))
             if not page["cursor"]:
                 return added
             terms["cursor"] = page["cursor"]
 
-    async def _embed(self, claims: list[dict[str, str]]) -> int:
+    async def _embed(self, claims: list[dict[str, str]], dimensions: int) -> int:
         """Store what the model has made, also if it then fails."""
         made = list[list[float] | EmbeddingError]()
-        vectors = self.embedder.embed_each([claim["text"] for claim in claims])
+        misfit = EmbeddingError(f"the vector does not have {dimensions} elements")
+        vectors = (
+            misfit if isinstance(one, list) and len(one) != dimensions else one
+            for one in self.embedder.embed_each([claim["text"] for claim in claims])
+        )
         try:
             async with self.actor.embedding:
                 await asyncio.to_thread(made.extend, vectors)
