@@ -147,6 +147,17 @@ fn an_unknown_time_zone_gets_a_warning() {
     }
 }
 
+#[test]
+fn a_prefix_that_ends_in_a_number_gets_a_warning() {
+    let folder = tempfile::tempdir().unwrap();
+    let warns = |words: &str| {
+        let told = errors(command(folder.path(), words).args(["--url", "./missing"]));
+        told.contains("longer numbers")
+    };
+    assert!(warns("show table --prefix user://1") && warns("search tea --prefix a://b/7"));
+    assert!(!warns("show table --prefix user://1/") && !warns("import a.csv --prefix user://1"));
+}
+
 fn command(folder: &Path, words: &str) -> Command {
     let mut command = Command::new(program());
     command

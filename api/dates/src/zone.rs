@@ -52,7 +52,9 @@ impl UserZone {
 
     /// The name for requests of a zone that has none, given as the POSIX rule of `TZ`.
     pub fn name_of_rule(rule: &str) -> Option<String> {
-        Some(rule.replace(',', ";")).filter(|it| posix(it).is_some())
+        // Like the C library, take the days of the United States for a summer time that names none.
+        let names = [rule.replace(',', ";"), format!("{rule};M3.2.0;M11.1.0")];
+        names.into_iter().find(|it| posix(it).is_some())
     }
 
     /// The name for requests of a zone that has none, given as a copy of its file: the zone whose

@@ -124,6 +124,12 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>, node: NodeFunctions) -
              Europe/Berlin"
         ));
     }
+    if let Some(prefix) = &arguments.open_prefix {
+        terminal::console::warn(&format!(
+            "the prefix {prefix:?} also selects subjects with longer numbers; end it with a slash \
+             for only the subjects below it"
+        ));
+    }
     // Standard output is not locked, because `mcp` writes to it from another thread.
     let mut out = io::BufWriter::new(io::stdout());
     let result = act(arguments, node, &mut CommandConsole::of_process(&mut out));
@@ -164,6 +170,7 @@ fn act(
         json,
         key_dir,
         mut command,
+        open_prefix: _,
     } = arguments;
     console.is_json = json;
     let target = NodeTarget::new(&at, key_dir.as_deref());

@@ -87,6 +87,9 @@ pub struct CliArguments {
     /// The command to run.
     #[command(subcommand)]
     pub command: CliCommand,
+    /// The command's `--prefix`, if it ends in a number, and so selects longer numbers too.
+    #[arg(skip)]
+    pub open_prefix: Option<String>,
 }
 
 /// The commands of `stemedb`.

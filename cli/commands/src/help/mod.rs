@@ -5,7 +5,7 @@
 use crate::arguments::{CliArguments, CliCommand};
 use clap::error::{ContextKind, ContextValue};
 use clap::parser::ValueSource;
-use clap::{Arg, Command, CommandFactory as _, FromArgMatches as _};
+use clap::{Arg, ArgMatches, Command, CommandFactory as _, FromArgMatches as _};
 use std::ffi::OsString;
 use terminal::connection::{AddressOrigin, AddressOrigins};
 
@@ -70,15 +70,31 @@ pub(super) fn parse(
         url: origin("node_url"),
         admin: origin("admin_url"),
     };
+    let open_prefix = open_prefix(&matches);
     let parsed = CliArguments::from_arg_matches_mut(&mut matches);
     let mut parsed = parsed.map_err(|error| error.format(&mut command))?;
     parsed.at.origins = origins;
+    parsed.open_prefix = open_prefix;
     if let CliCommand::Merge(merge) = &parsed.command
         && origins.url == AddressOrigin::Default
     {
         parsed.at.url = merge.own_folder();
     }
     Ok(parsed)
+}
+
+/// The `--prefix` that selects subjects, if it ends in a number: `user://1` selects `user://12`.
+fn open_prefix(matches: &ArgMatches) -> Option<String> {
+    match matches.subcommand() {
+        // These put their prefix before the names of rows.
+        Some(("import" | "merge", _)) => None,
+        Some((_, inner)) => open_prefix(inner),
+        None => {
+            let prefix = matches.try_get_one::<String>("prefix").ok()??;
+            let (_, last) = prefix.rsplit_once('/')?;
+            last.parse::<u64>().is_ok().then(|| prefix.clone())
+        }
+    }
 }
 
 /// If `error` is about an unknown top-level command, suggests similar commands of any level. clap
