@@ -49,10 +49,13 @@ pub(crate) fn join(scores: &RowScores<'_>, terms: &MatchTerms) -> Vec<ProposedAl
         }
         let linked = groups.pairs_across(pair.rows).filter(|it| *it != pair.rows);
         let linked = linked.filter(|rows| !terms.former_rows.joins(rows.map(subject)));
-        let linked = linked.filter_map(|rows| Some(chance(scores.evidence(rows)? + LINK_LOG_ODDS)));
+        let linked = linked
+            .filter_map(|rows| Some(chance(scores.evidence(rows, pair.rows)? + LINK_LOG_ODDS)));
+        // An objection has made its pair doubtful already. Lowered twice, nobody would review it.
+        let share_min = pair.objection.map_or(LINKED_SHARE_MIN, |_| 1.0);
         let chance = linked
             .fold(pair.chance, f32::min)
-            .max(LINKED_SHARE_MIN * pair.chance);
+            .max(share_min * pair.chance);
         let score = hundredths(chance);
         // Requeue the pair at its lower probability, so that no proposal depends on one with a
         // lower score.

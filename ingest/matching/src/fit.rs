@@ -15,6 +15,7 @@ use crate::kinds::ColumnKind;
 use crate::layout::ColumnLayout;
 use crate::objections::{OBJECTED_CHANCE_MAX, ObjectionRules, PairObjection};
 use crate::parallel::in_parts;
+use crate::reasons::SAME;
 use crate::source_pairs::SourcePair;
 use crate::weights::{FeaturePrior, FeatureWeight, LevelCounts, LevelShares, chance, combined};
 use std::collections::BTreeMap;
@@ -144,13 +145,14 @@ impl SourceFit {
         }
     }
 
-    /// The log-likelihood ratio of any two rows of these sources; `None` if they have nothing to
-    /// compare.
+    /// The log-likelihood ratio of two rows of these sources that joining `pair` would link; `None`
+    /// if they have nothing to compare.
     pub(crate) fn evidence(
         &self,
         comparer: &RowComparer,
         layout: &ColumnLayout,
         rows: [u32; 2],
+        pair: [u32; 2],
     ) -> Option<f32> {
         let mut ratios = Vec::new();
         let mut has_equal_key = None;
@@ -168,6 +170,10 @@ impl SourceFit {
         });
         ratios.sort_unstable_by(|a, b| b.total_cmp(a));
         let evidence = (!ratios.is_empty()).then(|| combined(ratios.into_iter()))?;
+        // Where the pair is equal, the difference lies between rows that are joined already.
+        comparer.compare(layout, pair, |feature, similarity| {
+            similarities.retain(|(other, _)| *other != feature || similarity < SAME);
+        });
         // A third row may identify two rows, but it cannot undo their differences.
         let objection = self.objections.against(comparer, rows, &similarities);
         let is_contradicted = matches!(

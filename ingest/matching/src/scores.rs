@@ -61,9 +61,10 @@ impl<'c> RowScores<'c> {
         self.fits.get(&ascending(sources))
     }
 
-    /// The log-likelihood ratio of any two rows; `None` if they have nothing to compare.
-    pub(crate) fn evidence(&self, rows: [u32; 2]) -> Option<f32> {
-        (self.fit_of(rows)?).evidence(self.comparer, &self.layout, rows)
+    /// The log-likelihood ratio of two rows that joining `pair` would link; `None` if they have
+    /// nothing to compare.
+    pub(crate) fn evidence(&self, rows: [u32; 2], pair: [u32; 2]) -> Option<f32> {
+        (self.fit_of(rows)?).evidence(self.comparer, &self.layout, rows, pair)
     }
 }
 

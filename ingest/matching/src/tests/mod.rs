@@ -217,6 +217,25 @@ fn a_vague_row_does_not_chain_two_different_ones() {
 }
 
 #[test]
+fn a_row_that_differs_from_two_joined_ones_in_one_column_stays_doubtful() {
+    let of_zagreb = |score| {
+        let mut all = RowTable::default();
+        for (source, money) in [("a", "EUR"), ("b", "EUR"), ("c", "HRK")] {
+            let row = |it| {
+                let (name, money) = (word(it, 0), word(it % 9, 1));
+                format!("z{source}://{it}|{name}|{money}|{}", 977 * (it + 9))
+            };
+            let odd = format!("{source}://1|Zagreb|{money}|4267558");
+            let lines = Vec::from_iter((0..60).map(row).chain([odd]));
+            add(&mut all, source, "name|money|people", &lines);
+        }
+        let found = rows(all, &above(score));
+        found.iter().filter(|it| !it.starts_with('z')).count()
+    };
+    assert_eq!([0.5, 0.1].map(of_zagreb), [1, 2]);
+}
+
+#[test]
 fn names_that_are_known_to_differ_are_not_joined_by_way_of_a_third() {
     let three = || {
         table(
