@@ -85,6 +85,21 @@ fn an_erased_claim_without_an_edition_still_ends_the_one_it_replaced() {
 }
 
 #[test]
+fn the_end_of_an_erased_value_goes_with_it() {
+    let node = NodeFolder::start();
+    node.run("identity add");
+    node.run("assert p://ada phone old");
+    let stored = node.json("assert p://ada phone secret");
+    node.run("record value end p://ada phone --period 2025");
+    node.run(&format!(
+        "record erase {} --yes",
+        stored["id"].as_str().unwrap()
+    ));
+    assert!(!node.prints("record export").contains("secret"));
+    assert!(node.json("query p://ada phone")["result"]["answers"][0]["winner"].is_null());
+}
+
+#[test]
 fn erasing_the_history_revives_no_undone_import_and_no_pruned_row() {
     let node = NodeFolder::start();
     import(&node, "ada,a bob,b cy,c", "");

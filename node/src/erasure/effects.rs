@@ -161,13 +161,29 @@ impl<'a> ClaimErasure<'a> {
         (self.others()).filter(|it| it.assertion.object == self.erased.assertion.object)
     }
 
-    /// The claims with which other imports of the same source have put the value into the cell.
+    /// The claims with which other imports of the same source have put the value into the cell, and
+    /// those with which the source has ended the value.
     fn copies(&self) -> impl Iterator<Item = &'a ClaimView> {
         self.same_value().filter(|it| self.is_copy(it))
     }
 
     /// Whether a claim with the same value is one of the [`Self::copies`].
     fn is_copy(&self, claim: &ClaimView) -> bool {
+        self.is_imported_copy(claim) || self.is_spent_end(claim)
+    }
+
+    /// Whether a claim with the same value ends it, and will have no claim left to end.
+    fn is_spent_end(&self, claim: &ClaimView) -> bool {
+        let is_active = |it: &ClaimView| it.assertion.lifecycle.is_active();
+        let stays = |it| is_active(it) && self.is_of_source(it) && !self.is_imported_copy(it);
+        !is_active(claim)
+            && claim.assertion.validity.from().is_some()
+            && is_active(self.erased)
+            && self.is_of_source(claim)
+            && !self.same_value().any(stays)
+    }
+
+    fn is_imported_copy(&self, claim: &ClaimView) -> bool {
         mark(claim).and(mark(self.erased)).is_some()
             && self.is_of_source(claim)
             && cell_key(claim) == cell_key(self.erased)

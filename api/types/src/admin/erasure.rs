@@ -29,7 +29,7 @@ pub struct RecordErasure {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub still_at: Vec<String>,
     /// The claims that this request also erased: other imports of the same source had put the same
-    /// value into the cell with them.
+    /// value into the cell with them, or the source had ended the value with them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub also_erased: Vec<String>,
     /// Up to 100 other claims on the question that have the erased value, and are not erased.

@@ -108,7 +108,7 @@ pub(super) fn same_value_notes(related: &RelatedClaims) -> Vec<String> {
     };
     let erased = note(
         &related.also_erased,
-        "also erased, as copies by other imports:",
+        "also erased, as copies by the same source:",
     );
     let staying = note(&related.same_value, "NOT erased:");
     let unread = related.are_unread.then(|| {
