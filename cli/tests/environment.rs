@@ -142,7 +142,14 @@ fn an_unknown_time_zone_gets_a_warning() {
         told.contains("names no time zone")
     };
     assert!(warns("Europe/Berln"));
-    for zone in ["Europe/Berlin", ":Asia/Tokyo", "JST-9", "UTC", ""] {
+    for zone in [
+        "Europe/Berlin",
+        ":Asia/Tokyo",
+        "JST-9",
+        "AAA3BBB",
+        "UTC",
+        "",
+    ] {
         assert!(!warns(zone), "{zone}");
     }
 }

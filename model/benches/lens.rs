@@ -266,6 +266,7 @@ fn crowd(criterion: &mut Criterion) {
         .zip(values.iter().cycle())
         .zip(0u32..)
         .map(|(((authors, name), value), number)| StoredClaim {
+            end: None,
             id: RecordId(*name),
             authors,
             value: model::lens::ClaimValue::Text(value),

@@ -32,6 +32,7 @@ fn the_example_comes_out_as_the_page_says() {
     let sources = || rows.iter().zip(&authors);
     let claims: Vec<_> = sources()
         .map(|(row, authors)| StoredClaim {
+            end: None,
             id: RecordId(authors[0].0),
             received_at: Stamp::ZERO,
             authors,

@@ -76,6 +76,7 @@ impl ClaimRow {
     fn claim(&self) -> StoredClaim<'_> {
         let made = NOW_MS - self.cells[7].parse::<u64>().unwrap() * DAY_MS;
         StoredClaim {
+            end: None,
             id: self.id(),
             received_at: Stamp::end_of_ms(made),
             authors: &self.author,
@@ -346,6 +347,7 @@ fn id(name: u8) -> RecordId {
 
 fn said(name: u8, value: &'static str, ms: u64) -> StoredClaim<'static> {
     StoredClaim {
+        end: None,
         id: id(name),
         received_at: Stamp::end_of_ms(ms),
         authors: &ANN,

@@ -327,7 +327,7 @@ test("early years are signed, verified and found", async (context) => {
 /** Has acts drafted as before format version 4, when an addition adopts the values of others. */
 function withoutMarks(context) {
   const send = fetch;
-  const unmarked = (url, options) => send(String(url).replace("marks=true&", ""), options);
+  const unmarked = (url, options) => send(String(url).replace("?marks=true", ""), options);
   context.mock.method(globalThis, "fetch", unmarked);
 }
 

@@ -315,7 +315,8 @@ function refusalCause(status, reply) {
 /** The vector in the reply of an embeddings service, if it has one. @param {string} reply */
 function firstVector(reply) {
   try {
-    return JSON.parse(reply).data[0].embedding;
+    const { embedding } = JSON.parse(reply).data[0];
+    return embedding.every(Number.isFinite) && embedding.some(Boolean) ? embedding : undefined;
   } catch {
     return undefined;
   }
@@ -441,7 +442,8 @@ export class Memory {
     must(on !== null && on !== "", "empty", "on", "a day or a time");
     // A number of up to four digits is a year.
     const isTime = on instanceof Date || /:|^\d{5,}$/.test(String(on));
-    const when = on === undefined ? {} : isTime ? { valid_from: on } : { period: String(on) };
+    const isNow = on === undefined || on === "now";
+    const when = isNow ? {} : isTime ? { valid_from: on } : { period: String(on) };
     return (await this.#act("end", { subject, predicate, value }, { ...terms, ...when })).ended;
   }
 
@@ -1067,7 +1069,7 @@ function addedCounts(one, other) {
 
 /** @typedef {{ subject: string, predicate?: string, value?: Values }} Operands */
 
-const DRAFTS_PATH = "/v1/acts?marks=true&ends=true";
+const DRAFTS_PATH = "/v1/acts?marks=true";
 /** The keys of `meta` that do not count towards its limit. */
 const MARKS = ["stemedb.edition", MODEL_MARK, "stemedb.spares", "stemedb.statement"];
 const USUAL_WEIGHT = { confidence: 0.5, source_class: "community", lifecycle: "proposed" };
@@ -1136,13 +1138,13 @@ async function checkDrafts(sent, drafts) {
     check(!["say", "add", "end"].includes(act) && isOwn(target), "retractions");
     check(canonical(record) === canonical(asked), "retractions");
   }
-  const originals = drafts.originals ?? [];
-  for (const original of originals) check(await verify(original) && isOwn(original), "originals");
   if (act === "end") {
     const from = request.valid_from ?? (request.period ? drafts.period?.valid_from : request.now);
     for (const { record, value } of claims) {
-      check(originals[value] && endsOf(record)[0] >= from, "claims");
-      check(canonical(record) === canonical(askedEnd(request, originals[value], record)), "claims");
+      const original = drafts.originals?.[value];
+      check(original && await verify(original) && isOwn(original), "originals");
+      check(endsOf(record)[0] >= from, "period");
+      check(canonical(record) === canonical(askedEnd(request, original, record)), "claims");
     }
     return;
   }
@@ -1152,7 +1154,7 @@ async function checkDrafts(sent, drafts) {
     ? request
     : request.period
     ? drafts.period
-    : act === "add" && follows || periodAfterEnd(request, drafts) || {};
+    : act === "add" && follows || {};
   check(period, "period");
   // The node replaces a word such as `today` with its date.
   const words = isExact ? [] : request.period?.toLowerCase().split(" ") ?? [];
@@ -1171,14 +1173,6 @@ async function checkDrafts(sent, drafts) {
   }
 }
 
-/** The period that the node gave a statement without one, since its agent has ended a value.
- * @param {any} request @param {any} drafts */
-function periodAfterEnd({ act, now }, { originals, period }) {
-  const hasEnded = ["deprecated", "rejected"].includes(originals?.[0]?.lifecycle);
-  const [from, to] = endsOf(period ?? {});
-  return ["say", "correct"].includes(act) && hasEnded && from <= now && now < to && period;
-}
-
 /** The claim that ends the value of `original`, with the draft's period.
  * @param {any} request @param {any} original @param {any} draft */
 function askedEnd({ agent, now, reason, timestamp }, original, draft) {
@@ -1186,7 +1180,8 @@ function askedEnd({ agent, now, reason, timestamp }, original, draft) {
   const { v, valid_from, valid_to } = draft;
   const meta = {
     reason: reason || undefined,
-    [MODEL_MARK]: original.meta?.[MODEL_MARK] === NO_MODEL ? NO_MODEL : undefined,
+    [MODEL_MARK]: NO_MODEL,
+    "stemedb.spares": "past",
     unit: original.meta?.unit || undefined,
   };
   return {
@@ -1194,7 +1189,7 @@ function askedEnd({ agent, now, reason, timestamp }, original, draft) {
     authors: [agent],
     timestamp: timestamp ?? Math.min(Math.max(draft.timestamp, now), now + AHEAD_MS_MAX),
     lifecycle: "deprecated",
-    meta: Object.values(meta).some(Boolean) ? meta : undefined,
+    meta,
   };
 }
 

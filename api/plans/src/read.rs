@@ -471,9 +471,16 @@ pub struct ClaimView {
     pub signed_by: Vec<AgentId>,
     /// The edition that confirms the claim, if any.
     pub confirmed: Option<Box<ShownConfirmation>>,
+    /// The moment at which its authors have ended the claim's value, if they have.
+    pub ends_at: Option<ValidTime>,
 }
 
 impl ClaimView {
+    /// The claim's validity up to the end of its value.
+    pub fn period(&self) -> Validity {
+        self.assertion.validity.until(self.ends_at)
+    }
+
     /// The number of short claims that take as much memory as this one. A page of periods or steps
     /// is limited by this cost, because it has a copy of the claim for each of them.
     pub fn page_cost(&self) -> usize {

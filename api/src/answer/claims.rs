@@ -392,12 +392,12 @@ impl<'a> NumberedClaims<'a> {
         })
     }
 
-    fn period(&self, claim: &model::Assertion) -> Option<ShownPeriod> {
-        if !self.tells_statements || !claim.validity.is_bounded() {
+    fn period(&self, claim: &ClaimView) -> Option<ShownPeriod> {
+        if !self.tells_statements {
             return None;
         }
-        let name = claim.meta.pairs().find(|(key, _)| *key == PERIOD_META_KEY);
-        ShownPeriod::of(claim.validity, name.map(|(_, name)| name))
+        let name = claim.assertion.meta.get(PERIOD_META_KEY);
+        ShownPeriod::of(claim.period(), name.filter(|_| claim.ends_at.is_none()))
     }
 
     fn claim(&self, number: usize) -> Option<Claim> {
@@ -453,9 +453,9 @@ impl<'a> NumberedClaims<'a> {
                 None => clamped(assertion.timestamp, view.received_at).ms(),
             }),
             received_at: Some(view.received_at.to_string()),
-            valid_from: assertion.validity.signed()[0],
-            valid_to: assertion.validity.signed()[1],
-            period: self.period(assertion),
+            valid_from: view.period().signed()[0],
+            valid_to: view.period().signed()[1],
+            period: self.period(view),
             parent_hash: assertion.parent_hash.map(|id| id.to_string()),
             source_hash: assertion.source_hash.map(|id| id.to_string()),
             cites: appraisal.cites && self.tells_statements,

@@ -29,10 +29,6 @@ const CLAIM_COPIES: usize = 5;
         "marks" = Option<bool>, Query,
         description = "Draft claims with the marks of format version 4, once it is active. Without \
             them, concurrent additions can be lost, and undated claims replace those on periods.",
-    ), (
-        "ends" = Option<bool>, Query,
-        description = "Let a statement without a period begin where the agent has ended a value. \
-            Without this, it replaces that value for the past too.",
     )),
     responses(
         (status = 200, description = "The unsigned records, and their effect.", body = ActDrafts),
@@ -53,7 +49,6 @@ pub(crate) async fn draft_act(
     // Released nodes ignore all parameters here, but refuse an unknown field in the body.
     let parameters = QueryParameters::parse_any(query.as_deref().unwrap_or_default());
     order.act.accepts_marks = parameters.is_wanted("marks")?;
-    order.act.accepts_ends = parameters.is_wanted("ends")?;
     order.act = in_zone(order.act, zone(&parameters, &headers)?);
     let act = order.act.clone();
     let memory = memory_for(&act, bytes.len());

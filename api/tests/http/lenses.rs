@@ -35,6 +35,7 @@ fn claim(
     ClaimView {
         confirmed: None,
         signed_by: Vec::new(),
+        ends_at: None,
         likeness: None,
         id: RecordId([id; 32]),
         received_at: Stamp::new(AS_OF_MS, 0).unwrap(),
@@ -73,6 +74,7 @@ fn page(lens: Lens, mut claims: Vec<ClaimView>, context: &LensContext) -> Answer
             .iter()
             .zip(&authors)
             .map(|(view, authors)| StoredClaim {
+                end: None,
                 id: view.id,
                 received_at: view.received_at,
                 authors,

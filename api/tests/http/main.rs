@@ -159,6 +159,7 @@ fn page() -> api::database::AnswerPage {
             Some(ClaimView {
                 confirmed: None,
                 signed_by: Vec::new(),
+                ends_at: None,
                 likeness: None,
                 id: canonical::id_of(&canonical::canonical_bytes(envelope.body())),
                 received_at: Stamp::new(1_785_000_000_000, 1).unwrap(),

@@ -23,8 +23,7 @@ pub struct ActDraft {
     /// The agent's signed claim from which the new claims inherit fields: the last item of the list
     /// that they extend, or the decision that they correct.
     pub follows: Option<Envelope>,
-    /// For `end`, the signed claims whose values end. For a statement that begins where a value has
-    /// ended, that end.
+    /// For `end`, the signed claims whose values end.
     pub originals: Vec<Envelope>,
     /// For a decision, what the sources state. The client adds it to each claim's `meta`, because
     /// released clients refuse a drafted claim with a key that they do not know.

@@ -1,17 +1,19 @@
 //! The act `end`: values stop holding at some moment, and hold as before until then.
 //!
-//! The act retracts nothing. For each value it signs an **end**: a `deprecated` claim of that value
-//! that is valid from the moment on, and so replaces the original only from then on. The original
+//! The act retracts nothing. For each value it signs an [end](crate::lens::apply_ends). The original
 //! keeps its votes, its vectors and its edition, and goes on replacing the agent's older claims.
 
 use super::matching::ValueIndex;
 use super::period::covers;
 use super::question::{AgentView, ClaimSet, unsigned_archives};
-use super::{Act, ActDraft, ActKind, ActPeriod, ActRefusal, DraftedClaim, NamedPeriod};
+use super::{Act, ActDraft, ActPeriod, ActRefusal, DraftedClaim};
 use crate::canonical::canonical_bytes;
 use crate::comparison::UNIT_META_KEY;
-use crate::lens::{ClaimValue, StoredClaim};
-use crate::record::{Authors, Lifecycle, MODEL_META_KEY, Meta, NO_MODEL, Validity, Vector};
+use crate::lens::{ClaimValue, ENDS_SINCE, StoredClaim};
+use crate::record::{
+    Authors, Lifecycle, MODEL_META_KEY, Meta, NO_MODEL, SPARES_META_KEY, SparedPeriods, Validity,
+    Vector,
+};
 use crate::{Assertion, Envelope, InputRefusal, RefusalCode, Timestamp, ValidTime};
 use std::collections::BTreeMap;
 
@@ -21,29 +23,51 @@ const REASON_META_KEY: &str = "reason";
 const YEAR_MS_MAX: i64 = 366 * 86_400_000;
 
 pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefusal> {
+    if view.question.format < ENDS_SINCE {
+        let expected = "no `end` until `stemedb node activate 5` has activated format version 5";
+        return Err(InputRefusal::new(RefusalCode::UnknownValue, "act", expected).into());
+    }
     let end = act.end()?;
     let later = Validity::new(Some(end), None)?;
-    let mut draft = ActDraft {
-        period: NamedPeriod {
-            validity: later,
-            name: None,
-        },
-        ..ActDraft::default()
-    };
-    let before = view.before(later);
-    let begun = view.those(&before, |it| it.validity.from() <= Some(end));
-    let meant = meant(act, view, &begun);
+    let has_begun = |it: &StoredClaim<'_>| it.validity.from() <= Some(end);
+    let begun = view.those(&view.before(later), has_begun);
+    let mut ending = meant(act, view, &begun);
     let staying = match view.is_curator(act.agent) {
         true => ClaimSet::new(),
-        false => view.decisions(&meant),
+        false => view.decisions(&ending),
     };
-    let timestamp = act.timestamp;
-    let timestamp = timestamp.unwrap_or_else(|| view.next_timestamp(act.now, &view.signed));
-    let stated = by_value(
-        view,
-        &view.those(&view.upheld_own(), StoredClaim::is_active),
-    );
-    for (value, claims) in by_value(view, &(&meant - &staying)) {
+    ending = &ending - &staying;
+    let identity = view.identity(act.agent);
+    loop {
+        let mut draft = ends_of(act, view, &ending, later)?;
+        let archives = unsigned_archives(&draft.claims);
+        let ends = view.as_stored(&archives, identity.as_deref());
+        let after = view.after(later, &ends, &ClaimSet::new());
+        // An undated claim may have given way to one that ends, and must not take its place.
+        let restored = &view.those(&(&after & &view.own), has_begun) - &(&begun | &ending);
+        if restored.is_empty() {
+            draft.effect = view.effect(&begun, &(&after & &begun));
+            draft.effect.staying_decisions = staying.len();
+            return Ok(draft);
+        }
+        ending.extend(restored);
+    }
+}
+
+/// Drafts as many ends of these claims' values as fit in one round.
+fn ends_of(
+    act: &Act,
+    view: &AgentView<'_>,
+    ending: &ClaimSet,
+    later: Validity,
+) -> Result<ActDraft, InputRefusal> {
+    let mut draft = ActDraft::default();
+    draft.period.validity = later;
+    let next = || view.next_timestamp(act.now, &view.signed);
+    let timestamp = act.timestamp.unwrap_or_else(next);
+    let stated = view.those(&view.upheld_own(), StoredClaim::is_active);
+    let stated = by_value(view, &stated);
+    for (value, claims) in by_value(view, ending) {
         if draft.used_bytes > view.question.room_bytes {
             draft.is_cut = true;
             break;
@@ -52,8 +76,7 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
             continue;
         };
         let periods = view.each(stated.get(&value).unwrap_or(&claims));
-        for period in ended_periods(end, periods.map(|(_, it)| it.validity).collect()) {
-            let period = period.for_format(view.question.format)?;
+        for period in ended_periods(act.end()?, periods.map(|(_, it)| it.validity).collect()) {
             draft.claims.push(DraftedClaim {
                 value: draft.originals.len(),
                 claim: act.end_of(&signed.body, period, timestamp)?,
@@ -64,14 +87,6 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
         draft.used_bytes += canonical_bytes(original.body()).len();
         draft.originals.push(original);
     }
-    let archives = unsigned_archives(&draft.claims);
-    let identity = view.identity(act.agent);
-    let ends = view.as_stored(&archives, identity.as_deref());
-    draft.effect = view.effect(
-        &begun,
-        &(&view.after(later, &ends, &ClaimSet::new()) & &begun),
-    );
-    draft.effect.staying_decisions = staying.len();
     Ok(draft)
 }
 
@@ -133,50 +148,6 @@ fn ended_periods(end: ValidTime, mut stated: Vec<Validity>) -> Vec<Validity> {
     periods
 }
 
-/// The agent's ends that have taken effect at `now`.
-fn past_ends(view: &AgentView<'_>, now: ValidTime) -> ClaimSet {
-    view.those(&view.upheld_own(), |it| {
-        !it.is_active() && it.validity.from().is_some_and(|from| from <= now)
-    })
-}
-
-/// The claims that an act without a period leaves alone: the past ends, and what they have ended.
-pub(super) fn closed_claims(view: &AgentView<'_>, now: ValidTime) -> ClaimSet {
-    let ends = past_ends(view, now);
-    if ends.is_empty() {
-        return ends;
-    }
-    let ended = by_value(view, &ends);
-    let past = &view.upheld_own() - &view.list_at(now);
-    view.those(&past, |it| ended.contains_key(&StatedValue::of(it)))
-}
-
-/// The period of a statement that names none, after its agent has ended a value.
-pub(super) struct PeriodAfterEnd {
-    pub validity: Validity,
-    /// The position of the latest end, which shows the client why the claims have a period.
-    pub end: usize,
-}
-
-impl PeriodAfterEnd {
-    /// An undated statement would replace the ended value in the past too. So it is dated: it
-    /// begins where the agent's last period has ended, and lasts until its next one begins.
-    pub(super) fn of(act: &Act, view: &AgentView<'_>) -> Option<Self> {
-        if !act.may_begin_at_end() || view.has_many_values() {
-            return None;
-        }
-        let now = act.now.into();
-        let ends = past_ends(view, now);
-        let (end, last) = view.each(&ends).max_by_key(|(_, it)| it.validity.from())?;
-        let stated = view.those(&view.upheld_own(), StoredClaim::is_active);
-        let periods = || view.each(&stated).map(|(_, it)| it.validity);
-        let ended = periods().filter_map(Validity::to).filter(|to| *to <= now);
-        let to = periods().filter_map(Validity::from).filter(|it| *it > now);
-        let validity = Validity::new(ended.max().max(last.validity.from()), to.min()).ok()?;
-        Some(Self { validity, end })
-    }
-}
-
 impl Act {
     /// The first moment at which ended values do not hold.
     fn end(&self) -> Result<ValidTime, InputRefusal> {
@@ -196,11 +167,6 @@ impl Act {
         period.from().filter(|it| !is_range(it)).ok_or_else(unknown)
     }
 
-    fn may_begin_at_end(&self) -> bool {
-        let replaces = matches!(self.kind, ActKind::Say | ActKind::Correct);
-        replaces && self.accepts_ends && self.period == ActPeriod::Unnamed
-    }
-
     /// Builds the claim that the value of `original` does not hold during `validity`.
     fn end_of(
         &self,
@@ -208,10 +174,11 @@ impl Act {
         validity: Validity,
         timestamp: Timestamp,
     ) -> Result<Assertion, InputRefusal> {
-        let model = original.meta.get(MODEL_META_KEY);
         let meta = [
             (REASON_META_KEY, self.reason.as_ref().map(|it| it.as_str())),
-            (MODEL_META_KEY, model.filter(|it| *it == NO_MODEL)),
+            // The original has the vector, or may be meant to have none.
+            (MODEL_META_KEY, Some(NO_MODEL)),
+            (SPARES_META_KEY, Some(SparedPeriods::Past.as_str())),
             (UNIT_META_KEY, original.meta.get(UNIT_META_KEY)),
         ];
         let meta = Vec::from_iter(meta.into_iter().filter_map(|(key, text)| {
@@ -233,10 +200,7 @@ impl Act {
             visual_hash: None,
             vector: Vector::default(),
             validity,
-            meta: match meta.is_empty() {
-                true => Meta::default(),
-                false => Meta::new(meta)?,
-            },
+            meta: Meta::new(meta)?,
         })
     }
 
@@ -254,15 +218,5 @@ impl Act {
             }
         }
         Ok(true)
-    }
-
-    /// Whether a draft shows an end of the agent, after which `period` is the present one.
-    pub(super) fn begins_at_end(&self, draft: &ActDraft, period: &NamedPeriod) -> bool {
-        let shown = draft.originals.first();
-        let end = shown.and_then(|it| it.body().assertion());
-        self.may_begin_at_end()
-            && end.is_some_and(|it| !it.lifecycle.is_active())
-            && period.name.is_none()
-            && period.validity.contains(self.now.into())
     }
 }

@@ -28,13 +28,15 @@ pub(super) fn marks(
 /// there are none, because a read cannot skip the history below a claim that spares periods.
 fn spared_periods(view: &AgentView<'_>, timestamp: Timestamp) -> Option<SparedPeriods> {
     let now = timestamp.into();
-    let others = view.those(&view.upheld, |claim| !claim.validity.contains(now));
+    let others = view.those(&view.upheld, |it| {
+        !it.is_end() && !it.period().contains(now)
+    });
     let mut choices = SparedPeriods::ALL
         .into_iter()
         .filter(|_| !others.is_empty());
     choices.find(|it| {
         view.each(&others)
-            .all(|(_, claim)| it.include(claim.validity, now))
+            .all(|(_, claim)| it.include(claim.period(), now))
     })
 }
 

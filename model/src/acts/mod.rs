@@ -90,9 +90,6 @@ pub struct Act {
     /// Whether the client accepts drafts with [marks](crate::record::ClaimMarks). Released clients
     /// refuse them.
     pub accepts_marks: bool,
-    /// Whether the client accepts that a statement without a period begins where the agent has
-    /// ended a value. Released clients refuse that.
-    pub accepts_ends: bool,
     /// The period that the act applies to.
     pub period: ActPeriod,
     /// The reason to record in a decision or in retractions.

@@ -106,10 +106,12 @@ impl PeriodChoices {
     /// The distinct periods of these claims.
     pub(super) fn of(view: &AgentView<'_>, claims: &ClaimSet) -> Self {
         let mut periods = BTreeMap::new();
-        for (at, claim) in view.each(claims).filter(|(_, it)| it.validity.is_bounded()) {
-            let bounds = (claim.validity.from(), claim.validity.to());
-            let (_, name) = periods.entry(bounds).or_insert((claim.validity, None));
-            *name = view.period_name(at).max(*name);
+        for (at, claim) in view.each(claims).filter(|(_, it)| it.period().is_bounded()) {
+            let period = claim.period();
+            let bounds = (period.from(), period.to());
+            let (_, name) = periods.entry(bounds).or_insert((period, None));
+            let own_name = view.period_name(at).filter(|_| claim.end.is_none());
+            *name = own_name.max(*name);
         }
         let left_out = periods.len().saturating_sub(Self::LISTED_MAX);
         let listed = periods.into_values().skip(left_out);
@@ -131,6 +133,6 @@ pub(super) fn covers(outer: Validity, inner: Validity) -> bool {
 
 /// The intersection of these claims' validity periods; `None` if it is empty.
 pub(super) fn shared(view: &AgentView<'_>, claims: &ClaimSet) -> Option<Validity> {
-    let mut periods = view.each(claims).map(|(_, claim)| claim.validity);
+    let mut periods = view.each(claims).map(|(_, claim)| claim.period());
     periods.try_fold(Validity::default(), Validity::overlap)
 }

@@ -57,7 +57,7 @@ pub(super) struct AgentView<'a> {
     pub upheld: ClaimSet,
     /// The claims that the agent's identity signed or co-signed, including excluded ones.
     pub signed: ClaimSet,
-    /// The unretracted claims that the agent signed alone.
+    /// The unretracted claims that the agent signed alone, without its ends of values.
     pub own: ClaimSet,
     /// The agent's unretracted claims that only an edition or an undo keeps from counting.
     pub dormant: ClaimSet,
@@ -79,7 +79,7 @@ impl<'a> AgentView<'a> {
         let is_signed =
             |claim: &StoredClaim<'_>| claim.authors.iter().any(|it| AgentId::from(it) == agent);
         view.signed = view.those(&view.upheld, is_signed);
-        view.own = view.those(&view.signed, |claim| claim.authors.len() == 1);
+        view.own = view.those(&view.signed, |it| it.authors.len() == 1 && !it.is_end());
         let context = question.context;
         let retracted = BTreeSet::from_iter(context.retractions.iter().map(|it| it.target));
         view.dormant = view.those(&view.own, |claim| {

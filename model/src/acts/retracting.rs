@@ -24,7 +24,7 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
     let meant = match needs_period.then(|| view.list_at(now)) {
         // As with `Add`, target the list that is valid now, if there is one.
         Some(list) if !list.is_empty() => view.those(&meant(act, view, &list), |claim| {
-            claim.validity.contains(now)
+            claim.period().contains(now)
         }),
         Some(_) | None => meant(act, view, &before),
     };
@@ -115,7 +115,7 @@ fn left_to_closed_periods(
     counting: &ClaimSet,
 ) -> ClaimSet {
     let cardinality = view.question.context.cardinality;
-    let undated = view.those(counting, |it| !it.validity.is_bounded());
+    let undated = view.those(counting, |it| !it.period().is_bounded());
     let stated = view.those(&undated, |it| it.replaces_other_values(cardinality));
     let newest = view.each(&stated).map(|(_, it)| it.timestamp).max();
     let is_ending = (view.each(&stated))
@@ -152,6 +152,7 @@ fn replaced_by(
     view.those(&view.upheld_own(), |claim| {
         // A later addition that does not count is a repeated one, and was never replaced.
         let stated_at = emptied.get(&bounds(claim));
-        stated_at.is_some_and(|time| !claim.marks.is_addition() || claim.timestamp < *time)
+        claim.end.is_none()
+            && stated_at.is_some_and(|time| !claim.marks.is_addition() || claim.timestamp < *time)
     })
 }

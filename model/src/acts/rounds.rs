@@ -81,7 +81,7 @@ impl ActTargets<'_> {
             true => &(self.all & self.before),
             false => self.all,
         };
-        let spared = view.those(targets, |it| may_give_way && it.validity.is_bounded());
+        let spared = view.those(targets, |it| may_give_way && it.period().is_bounded());
         // A replaced claim that waits for the final round must stay hidden until then.
         let staying = &(&upheld - self.all) | &(&spared - self.before);
         let key = |claim: &StoredClaim<'_>| comparison_key(context.referent(claim.value));

@@ -4,7 +4,6 @@
 //! say whether they replace those or add to them.
 
 use super::compat::{self, AdoptedList};
-use super::ending::{PeriodAfterEnd, closed_claims};
 use super::marking;
 use super::matching::ValueIndex;
 use super::period::{covers, shared};
@@ -27,13 +26,7 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
     if act.kind == ActKind::Decide && !is_curator {
         return Err(ActRefusal::NotCurator(act.agent));
     }
-    let after_end = PeriodAfterEnd::of(act, view);
-    let implied = after_end.as_ref().map(|it| NamedPeriod {
-        validity: it.validity,
-        name: None,
-    });
-    let named = act.period.on(view)?.or(implied);
-    let named = named.or_else(|| period_of_list(act, view));
+    let named = act.period.on(view)?.or_else(|| period_of_list(act, view));
     let mut period = named.clone().unwrap_or_default();
     period.validity = period.validity.for_format(view.question.format)?;
     let before = view.before(period.validity);
@@ -102,13 +95,13 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
         true => added_claims(act, view, &followed, &adopted, &terms)?,
         false => stated_claims(act, &terms)?,
     };
-    let [follows, end] = [last, after_end.and_then(|it| view.decoded(it.end))]
-        .map(|it| it.map(|it| Envelope::new(it.body.into(), it.signatures)));
+    let follows = last
+        .map(|it| Envelope::new(it.body.into(), it.signatures))
+        .transpose()?;
     let mut draft = ActDraft {
         claims,
         adopted: adopted.values,
-        follows: follows.transpose()?,
-        originals: Vec::from_iter(end.transpose()?),
+        follows,
         basis: decides.then(|| sources(view).basis(period.validity)),
         period,
         is_marked,
@@ -231,7 +224,8 @@ fn added_claims(
     adopted: &AdoptedList,
     terms: &StatementTerms<'_>,
 ) -> Result<Vec<DraftedClaim>, InputRefusal> {
-    let listed = ValueIndex::of(view, &(list | &adopted.claims));
+    let lasting = view.those(list, |it| covers(it.period(), terms.period.validity));
+    let listed = ValueIndex::of(view, &(&lasting | &adopted.claims));
     let is_exact = view.question.context.policy.comparison.exact;
     // A dated claim may hide a listed item in a part of the period that the act names.
     let is_divided = terms.marks.is_addition() && act.period != ActPeriod::Unnamed && {
@@ -326,6 +320,10 @@ fn replace(
     }
     let is_inactive = act.lifecycle.is_some_and(|it| !it.is_active());
     draft.effect = view.effect(before, &after);
+    if act.kind == ActKind::Add && act.period == ActPeriod::Unnamed {
+        // Clients report these as the list to which nothing had to be added.
+        draft.effect.kept = view.listed(&(&after & &view.list_at(act.now.into())));
+    }
     draft.effect.is_void = !is_inactive && !stated.is_subset(&after);
     draft.effect.is_new_question = act.kind == ActKind::Decide && view.question.claims.is_empty();
     match act.kind == ActKind::Decide && draft.effect.is_void {
@@ -339,14 +337,11 @@ fn replace(
 fn unreplaced(act: &Act, view: &AgentView<'_>, new: Option<&StoredClaim<'_>>) -> ClaimSet {
     let is_earlier = |claim: &StoredClaim<'_>| {
         act.timestamp.is_none_or(|time| claim.timestamp < time)
-            && !new.is_some_and(|it| it.spares(claim.validity))
+            && !new.is_some_and(|it| it.spares(claim.period()))
     };
     let earlier = || view.those(&(&view.own & &(&view.upheld | &lapsed(view))), is_earlier);
     match act.kind {
         _ if !view.has_many_values() => ClaimSet::new(),
-        ActKind::Correct if act.period == ActPeriod::Unnamed => {
-            &earlier() - &closed_claims(view, act.now.into())
-        }
         ActKind::Correct => earlier(),
         ActKind::Decide => view.decisions(&earlier()),
         ActKind::Say

@@ -130,10 +130,7 @@ impl Act {
         )?;
         let period = NamedPeriod::of(first);
         let is_in_period = match &self.period {
-            ActPeriod::Unnamed => {
-                period == joined.map(NamedPeriod::of).unwrap_or_default()
-                    || self.begins_at_end(draft, &period)
-            }
+            ActPeriod::Unnamed => period == joined.map(NamedPeriod::of).unwrap_or_default(),
             ActPeriod::Exact(asked) => period == *asked,
             ActPeriod::Named { name, .. } => {
                 period.name.as_ref() == Some(name) && covers(self.period.reach(), period.validity)

@@ -17,6 +17,7 @@
 //! supersede or replace it.
 
 use super::RetractionRule;
+use super::ends::take_yielding_to_ended;
 use super::order::{OrderedClaim, newest_first};
 use super::resolution::{ExcludedClaim, ExclusionReason};
 use super::spared_periods::take_yielding;
@@ -91,8 +92,10 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
         }
         remaining.sort_unstable_by(newest_first);
         let cardinality = self.context.cardinality;
-        if self.terms.valid_at.is_some() {
-            for claim in take_yielding(&mut remaining, cardinality) {
+        if let Some(moment) = self.terms.valid_at {
+            let mut yielding = take_yielding(&mut remaining, cardinality);
+            yielding.extend(take_yielding_to_ended(&mut remaining, moment, cardinality));
+            for claim in yielding {
                 exclude(&claim, ExclusionReason::NotValid);
             }
         }
@@ -101,6 +104,9 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
         for (claim, replaced) in remaining.into_iter().zip(replaced) {
             match replaced.map(ExclusionReason::Outdated) {
                 _ if self.inactivity(claim.claim).is_some() => {}
+                Some(_) if self.has_ended(claim.claim) => {
+                    exclude(&claim, ExclusionReason::NotValid)
+                }
                 Some(reason) => exclude(&claim, reason),
                 None => candidates.push(claim),
             }
@@ -240,6 +246,12 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
         self.terms
             .valid_at
             .is_none_or(|moment| claim.validity.contains(moment))
+    }
+
+    fn has_ended(&self, claim: &StoredClaim<'_>) -> bool {
+        claim
+            .end
+            .is_some_and(|end| self.terms.valid_at >= Some(end.at))
     }
 
     fn withdrawal(&self, claim: &StoredClaim<'_>) -> Option<ExclusionReason> {

@@ -3,8 +3,8 @@
 //! A [`StoredClaim`] borrows texts and authors from the archive, and copies only fixed-size fields.
 //! It never deserialises or revalidates a record.
 
-use super::Cardinality;
 use super::lists::{ADDED_META_KEY, ANY_ORDER, ORDER_META_KEY, POSITION_META_KEY};
+use super::{Cardinality, ValueEnd};
 use crate::comparison::{Quantity, UNIT_META_KEY};
 use crate::id::{ArchivedAgentId, RecordId};
 use crate::record::{
@@ -190,6 +190,8 @@ pub struct StoredClaim<'a> {
     pub epoch: Option<RecordId>,
     /// The period in which the claim is valid.
     pub validity: Validity,
+    /// The end of the claim's value, once [`super::apply_ends`] has found it.
+    pub end: Option<ValueEnd>,
 }
 
 impl<'a> StoredClaim<'a> {
@@ -227,6 +229,7 @@ impl<'a> StoredClaim<'a> {
             source: assertion.source_hash.as_ref().map(RecordId::from),
             epoch: assertion.epoch.as_ref().map(RecordId::from),
             validity: (&assertion.validity).into(),
+            end: None,
         };
         claim.read_meta(assertion.meta.pairs());
         claim

@@ -29,6 +29,7 @@ mod constraints;
 mod context;
 mod decay;
 mod decisions;
+mod ends;
 mod evidence;
 mod fallback;
 mod features;
@@ -70,6 +71,7 @@ pub use context::{
     VotePoll,
 };
 pub use decisions::{DECISION_META_KEY, KnownGold};
+pub use ends::{ENDS_SINCE, ValueEnd, apply_ends};
 pub use features::LensFeature;
 pub use fixed::{EXP2_ONE, LOG2_ONE, exp2_neg, log2};
 pub use joint::{JointChoice, JointRule};

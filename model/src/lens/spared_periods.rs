@@ -22,7 +22,8 @@ pub(super) fn take_yielding<'c, 'a>(
     claims: &mut Vec<OrderedClaim<'c, 'a>>,
     cardinality: Cardinality,
 ) -> Vec<OrderedClaim<'c, 'a>> {
-    let spares_some = |it: &OrderedClaim<'_, '_>| it.claim.marks.spares.is_some();
+    let spares_some =
+        |it: &OrderedClaim<'_, '_>| it.claim.marks.spares.is_some() && !it.claim.is_end();
     if !claims.iter().any(spares_some) || !claims.iter().any(is_dated) {
         return Vec::new();
     }

@@ -100,6 +100,13 @@ impl Validity {
         self.from().is_none_or(|from| from <= moment) && self.to().is_none_or(|to| moment < to)
     }
 
+    /// The part of the period before `end`; all of it if there is no end, or no such part.
+    #[must_use]
+    pub fn until(self, end: Option<ValidTime>) -> Self {
+        let before = end.and_then(|end| Self::new(None, Some(end)).ok());
+        before.and_then(|it| self.overlap(it)).unwrap_or(self)
+    }
+
     /// The time that two periods share; `None` if they are disjoint.
     pub fn overlap(self, other: Self) -> Option<Self> {
         let to = self.to().into_iter().chain(other.to()).min();

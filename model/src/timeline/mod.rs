@@ -164,8 +164,9 @@ impl<'t> QuestionTimeline<'t> {
     pub fn stated_periods(&self) -> Vec<TimelinePeriod> {
         let mut stated = BTreeMap::<_, (Validity, Vec<usize>)>::new();
         for (at, claim) in self.upheld_claims() {
-            let ends = (claim.validity.from(), claim.validity.to());
-            let (_, claims) = stated.entry(ends).or_insert((claim.validity, Vec::new()));
+            let period = claim.period();
+            let ends = (period.from(), period.to());
+            let (_, claims) = stated.entry(ends).or_insert((period, Vec::new()));
             claims.push(at);
         }
         let period = |(validity, valid): (_, Vec<_>)| TimelinePeriod {

@@ -5,10 +5,9 @@
 
 use super::QuestionTimeline;
 use super::live::LiveClaims;
-use crate::lens::StoredClaim;
 use crate::record::Validity;
 use crate::time::ValidTime;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// A time throughout which the same claims count.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,8 +22,7 @@ impl QuestionTimeline<'_> {
     /// Yields the question's periods in ascending order; there is at least one. Ignores `valid_at`.
     ///
     /// All the time in which only undated claims count forms one unbounded period, which comes
-    /// first, unless a dated `deprecated` claim ends one of them. Time in which no claim or gold
-    /// standard counts is omitted.
+    /// first. Time in which no claim or gold standard counts is omitted.
     pub fn periods(&self) -> impl Iterator<Item = TimelinePeriod> {
         let mut dated = self.periods_from(Validity::default()).peekable();
         let undated = self.undated().filter(|claims| {
@@ -83,18 +81,11 @@ impl QuestionTimeline<'_> {
     }
 
     /// The indices of the counting claims that have no validity period; `None` if there is no time
-    /// at which they are the only claims that count. It is empty if one of them has an end.
+    /// at which they are the only claims that count.
     fn undated(&self) -> Option<Vec<usize>> {
         let (dated, undated): (Vec<_>, Vec<_>) =
-            (self.upheld_claims()).partition(|(_, claim)| claim.validity.is_bounded());
-        let mut claims = self.counting(&Vec::from_iter(undated.iter().map(|(at, _)| *at)), None);
-        // An undated value that has an end must not be shown as one that holds at all other times.
-        let ends = dated.iter().filter(|(_, it)| !it.is_active());
-        let ends = BTreeSet::from_iter(ends.map(|(_, it)| (it.authors, it.value)));
-        let has_end = |it: &StoredClaim<'_>| ends.contains(&(it.authors, it.value));
-        if !ends.is_empty() && self.picked(&claims).iter().any(has_end) {
-            claims.clear();
-        }
+            (self.upheld_claims()).partition(|(_, claim)| claim.period().is_bounded());
+        let claims = self.counting(&Vec::from_iter(undated.into_iter().map(|(at, _)| at)), None);
         let all_begin = dated.iter().all(|(_, it)| it.validity.from().is_some());
         let all_end = dated.iter().all(|(_, it)| it.validity.to().is_some());
         let occurs = all_begin || all_end || self.all_time_from(None).any(|it| it.claims == claims);

@@ -25,7 +25,7 @@ use model::editions::{
 use model::identities::{Identities, name_with_id};
 use model::lens::{
     AuthorStanding, JointRule, KnownSource, LensContext, LensFeature, Millionths, SourceIdentity,
-    StoredClaim, VoteCount, VotePoll,
+    StoredClaim, VoteCount, VotePoll, apply_ends,
 };
 use model::record::{Predicate, PredicateRule, SourceClass};
 use model::{AgentId, Question, RecordId, Stamp, Timestamp};
@@ -172,7 +172,6 @@ impl<'a> ClaimContext<'a> {
             let confirmation = confirmations.get(&claim.id);
             claim.source = confirmation.and_then(|it| it.source).or(claim.source);
         }
-        let claims = &*claims;
         let admission = &self.standing.admission;
         let counts =
             |record: &&StoredRecord| admission.bar(&record.agents(), record.stamp()).is_none();
@@ -194,7 +193,7 @@ impl<'a> ClaimContext<'a> {
         let mut sources = BTreeMap::new();
         let mut superseded_epochs = BTreeMap::new();
         let mut trust = BTreeMap::new();
-        for claim in claims {
+        for claim in &*claims {
             if let Some(id) = claim.source {
                 sources.extend(self.source(id)?.map(|source| (id, source)));
             }
@@ -239,6 +238,7 @@ impl<'a> ClaimContext<'a> {
             trust,
             polls,
         };
+        apply_ends(claims, &context, as_of);
         if !context.decisions.is_empty() {
             let retracted_at = judgements.iter().filter_map(|record| {
                 let signed = record.retraction()?;

@@ -317,7 +317,12 @@ impl<'a> LoadedQuestion<'a> {
     pub fn views(&self, positions: impl Iterator<Item = usize>) -> Vec<ClaimView> {
         let near = self.plan.selection.near.as_ref();
         positions
-            .filter_map(|at| view(self.records.get(at)?, near, &self.added_vectors))
+            .filter_map(|at| {
+                Some(ClaimView {
+                    ends_at: self.claims.get(at)?.end.map(|it| it.at),
+                    ..view(self.records.get(at)?, near, &self.added_vectors)?
+                })
+            })
             .map(|view| confirmed(view, &self.context))
             .map(|view| attributed(view, &self.context.standing.identities))
             .collect()
@@ -400,6 +405,7 @@ fn view(
     Some(ClaimView {
         confirmed: None,
         signed_by: Vec::new(),
+        ends_at: None,
         likeness: near.and_then(|near| match added_vectors.get(&record.id()) {
             Some(added) => near.similarity_of_embedding(added),
             None => near.likeness(&assertion),

@@ -36,6 +36,11 @@ def test_a_value_that_outlasts_its_restatement_is_warned_of_and_can_be_ended(ann
         ann.say(*fact, "Acme", period="2019-2024")
     ann.end(*fact, on=date(2025, 1, 1))
     assert (ann.ask(*fact).value, ann.ask(*fact, valid_at="2024-12").value) == (None, "Acme")
+    told = ann.feed(fact[0], start="start", follow=False)
+    assert [claim.state for claim in told] == ["counts", "counts", "inactive"]
+    ann.say_all([(*fact, "Helio")])
+    past = ann.ask(*fact, valid_at="2024-12")
+    assert (ann.ask(*fact).value, past.value) == ("Helio", "Acme")
 
 
 def test_a_zone_without_a_name_keeps_its_summer_time(

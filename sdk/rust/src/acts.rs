@@ -90,7 +90,7 @@ impl NodeClient {
     fn drafts(&self, request: &ActRequest) -> Result<ActDrafts, ClientError> {
         let body = json!(request).to_string();
         let current = self.clone().reading_current();
-        let terms = ["marks", "ends"].map(|name| (name, "true".to_owned()));
+        let terms = [("marks", "true".to_owned())];
         let reply =
             self.in_turn(|| current.post(ACTS_PATH, &terms, "application/json", body.as_bytes()))?;
         serde_json::from_slice(reply.accepted()?).map_err(ClientError::NotUnderstood)

@@ -18,7 +18,6 @@ pub fn system_zone() -> UserZone {
 /// Returns the value of `TZ` if it names no zone, so that [`system_zone`] falls back to UTC.
 pub fn unknown_zone() -> Option<String> {
     let name = std::env::var_os("TZ")?;
-    TimeZone::try_system()
-        .is_err()
-        .then(|| name.to_string_lossy().into_owned())
+    let name = name.to_string_lossy().into_owned();
+    (TimeZone::try_system().is_err() && UserZone::name_of_rule(&name).is_none()).then_some(name)
 }

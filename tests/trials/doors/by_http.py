@@ -22,7 +22,7 @@ class Http(Door):
         )
 
     def act(self, step: Step) -> list[str]:
-        reply = self.node.post("/v1/acts?marks=true&ends=true", json=request_of(step, self.key.id))
+        reply = self.node.post("/v1/acts?marks=true", json=request_of(step, self.key.id))
         if reply.status_code == 409:
             return [period["label"] for period in reply.json()["periods"]]
         drafts = taken(reply)
@@ -35,7 +35,7 @@ class Http(Door):
         """A read without a subject is a scan, so only acts count."""
         request = request_of(Step("", call.name, values=[*call.values]), self.key.id)
         body = given(**request | call.arguments)
-        return call.is_act and self.node.post("/v1/acts?marks=true&ends=true", json=body).is_success
+        return call.is_act and self.node.post("/v1/acts?marks=true", json=body).is_success
 
     def holds(self, step: Step) -> list[str]:
         return held_in(self.read("query", step, valid_at=step.period)["answers"])

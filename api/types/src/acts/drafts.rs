@@ -38,8 +38,7 @@ pub struct ActDrafts {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<Object>, nullable = false)]
     pub follows: Option<Box<RawValue>>,
-    /// For `end`, the agent's signed claims whose values end. For a statement that begins where a
-    /// value has ended, that end.
+    /// For `end`, the agent's signed claims whose values end.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(value_type = Vec<Object>)]
     pub originals: Vec<Box<RawValue>>,

@@ -155,6 +155,8 @@ impl ActRequest {
     /// Replaces words such as `today` in the period, so that the client knows the name it signs.
     #[must_use]
     pub fn dated(mut self, zone: time::UserZone) -> Self {
+        // An end without a period takes effect now, to the millisecond.
+        (self.period).take_if(|it| it == "now" && self.act == ActKind::End.as_str());
         if self.valid_from.or(self.valid_to).is_none() {
             let clock = time::UserClock::new(zone, self.now);
             self.period = self.period.map(|text| clock.period_name(&text));
@@ -173,8 +175,8 @@ impl ActRequest {
             (Some("all"), true) | (Some(""), _) => return Err(wrong("period")),
             (_, true) => exact(validity, self.period.clone()),
             (Some("all"), false) => exact(validity, None),
-            (Some(moment), false) if kind == ActKind::End && moment.contains(':') => {
-                let end = time::valid_time(moment).ok_or_else(|| wrong("period"))?;
+            (Some(name), false) if kind == ActKind::End && name.contains(':') => {
+                let end = time::valid_time(name).ok_or_else(|| wrong("period"))?;
                 exact(Validity::new(Some(end), None)?, None)
             }
             (Some(name), false) => match by_ends(name) {
@@ -222,7 +224,10 @@ impl RequestBody for ActRequest {
         ("now", "whole milliseconds since the Unix epoch"),
         ("timestamp", "whole milliseconds since the Unix epoch"),
         ("subject", "a string"),
-        ("predicate", "a string; only `forget` may omit it"),
+        (
+            "predicate",
+            "a string; only forgetting a whole subject needs none",
+        ),
         (
             "values",
             "1 to 10,000 typed values; to add, remove or forget, at most 1,000",
@@ -275,7 +280,6 @@ impl RequestBody for ActRequest {
             is_list: self.list,
             adopts: self.adopt,
             accepts_marks: true,
-            accepts_ends: true,
             period: self.checked_period(kind)?,
             reason: optional("reason", reason, |text| Brief::new(text).ok())?,
             confidence: self.confidence.map(Confidence::new).transpose()?,

@@ -120,8 +120,13 @@ pub(super) fn show(
         .join(" ");
         let period = act.options.period.as_ref();
         let period = period.map_or_else(String::new, |it| format!(" (period {it})"));
+        let when = if act.kind == ActKind::End {
+            " that holds then"
+        } else {
+            ""
+        };
         return Err(CommandFailure::Refused(format!(
-            "you have no such claim: {}{period}",
+            "you have no such claim{when}: {}{period}",
             named.trim_end()
         )));
     }

@@ -4,6 +4,7 @@
 
 use host::text_input::composed;
 use model::Timestamp;
+use model::record::Lifecycle;
 use serde_json::Value;
 use signing::key_folder::KeyFolder;
 use std::collections::BTreeMap;
@@ -186,8 +187,15 @@ fn said(record: &Value, console: &CommandConsole<'_>) -> String {
                 .map(Value::to_string)
                 .unwrap_or_default();
             let question = format!("{}  {}", text("subject"), text("predicate"));
+            let stage = text("lifecycle");
+            let is_ended = Lifecycle::from_word(&stage).is_some_and(|it| !it.is_active());
+            let stage = if is_ended {
+                format!(", {stage}")
+            } else {
+                String::new()
+            };
             format!(
-                "{question}  {}  ({}, {confidence})",
+                "{question}  {}  ({}, {confidence}{stage})",
                 strong(&object()),
                 text("source_class")
             )

@@ -24,13 +24,23 @@ fn an_ended_value_holds_until_its_end_and_nothing_takes_its_place() {
             "a b c,a b c,a b c,a c,a,a,a",
         ),
         ("say a @10-30; say a b; end a @45", "a b,a,a,a b,b,b,b"),
-        ("say a; say b @65; end", "a,a,a,a,a,,b"),
+        ("say a; say b @65; end @50", "a,a,a,a,a,,b"),
+        ("say a; end", "a,a,a,a,a,a,"),
         ("say a; end @40; say b", "a,a,a,a,b,b,b"),
         ("say a; end other @40", "a,a,a,a,a,a,a"),
         ("say a; end @40; say b; say c", "a,a,a,a,c,c,c"),
         ("say a; end @30; say b; end @45; correct c", "a,a,a,b,c,c,c"),
         ("say a; end @30; say b @35-46; say c", "a,a,a,b,b,c,c"),
         ("say a; say b @60-99; end @40; say c", "a,a,a,a,c,c,b"),
+        ("say a; end @40; say b; forget b", "a,a,a,a,,,"),
+        ("say a; end @40; say b; remove b", "a,a,a,a,,,"),
+        ("say old; say a; end @40; forget a", ",,,,,,"),
+        ("say a; end @40; add b", "a,a,a,a,b,b,b"),
+        ("say a; end @40; add a @30-99", "a,a,a,a,a,a,a"),
+        ("say a b; end a @40; add a", "a b,a b,a b,a b,b a,b a,b a"),
+        ("add a; end @20; add a @40-99; remove a", "a,a,,,,,"),
+        ("say b @60-99; say a; end @60", "a,a,a,a,a,a,"),
+        ("say a; end @40; say b by2; say b by3", "a,a,a,a,b,b,b"),
         ("say a; end @40; say b released", "b,b,b,b,b,b,b"),
         ("say a; end @40; end @20", "a,a,,,,,"),
         ("say a @10-40; say a @45-99; end @20", ",a,,,a,a,a"),
@@ -59,15 +69,21 @@ fn an_ended_value_holds_until_its_end_and_nothing_takes_its_place() {
 }
 
 #[test]
-fn a_range_of_years_is_no_end() {
-    assert!(ActScene::marked("say a").draft(&act("end @20-40")).is_err());
+fn what_could_lose_the_past_is_refused() {
+    for (scene, line) in [
+        (ActScene::marked("say a"), "end @20-40"),
+        (ActScene::marked("say a by2; end @40 by2"), "decide b"),
+        (ActScene::in_format(4, Cardinality::One, "say a"), "end"),
+    ] {
+        assert!(scene.draft(&act(line)).is_err(), "{line}");
+    }
 }
 
 #[test]
 fn a_correction_of_many_values_leaves_the_past_of_an_ended_one() {
     let lines = "say a b; end a @30; correct c";
-    let scene = ActScene::in_format(ClaimMarks::SINCE, Cardinality::Many, lines);
-    assert_eq!([25, 35].map(|year| scene.said(1, year)), ["a c", "c"]);
+    let scene = ActScene::in_format(lens::ENDS_SINCE, Cardinality::Many, lines);
+    assert_eq!([25, 35].map(|year| scene.said(1, year)), ["a", "c"]);
 }
 
 #[test]
@@ -115,18 +131,6 @@ fn a_client_signs_only_the_requested_ends_of_its_own_claims() {
     }
 }
 
-#[test]
-fn a_client_accepts_a_period_that_it_did_not_name_only_after_its_own_end() {
-    let saying = act("say b");
-    let draft = ActScene::marked("say a; end @40").draft(&saying).unwrap();
-    let mut forged = [draft.clone(), draft];
-    forged[0].originals.clear();
-    forged[1].claims[0].claim.validity = years(40, 45);
-    for draft in forged {
-        assert!(saying.verify(&draft, &OtherNames::default()).is_err());
-    }
-}
-
 proptest! {
     #[test]
     fn an_end_changes_nothing_before_it_and_only_its_value_after_it(
@@ -145,5 +149,17 @@ proptest! {
         }
         prop_assert_eq!(counting(&scene), expected);
         prop_assert_eq!(&timeline(&scene)[..4], &past[..4]);
+    }
+
+    #[test]
+    fn later_acts_treat_an_ended_value_like_one_for_a_closed_period(
+        lines in vec("(say|add|remove|forget) (b|c|b c)( @10-30| @45-99|||)( by2||)", 1..5),
+    ) {
+        let [ended, closed] = ["say a @20-99; end @40", "say a @20-40"].map(|start| {
+            let mut scene = ActScene::marked(start);
+            let done = Vec::from_iter(lines.iter().map(|it| scene.run(act(it)).is_ok()));
+            (done, YEARS.map(|year| [1, 2].map(|by| scene.said(by, year))))
+        });
+        prop_assert_eq!(ended, closed);
     }
 }

@@ -72,7 +72,6 @@ fn act(line: &str) -> Act {
         is_list: false,
         adopts: line.contains("adopting"),
         accepts_marks: !line.contains("released"),
-        accepts_ends: !line.contains("released"),
         period: ActPeriod::Unnamed,
         reason: (kind == ActKind::Decide).then(|| Brief::new("so").unwrap()),
         confidence: None,
@@ -119,7 +118,7 @@ impl ActScene {
     }
 
     fn marked(lines: &str) -> Self {
-        Self::in_format(ClaimMarks::SINCE, Cardinality::One, lines)
+        Self::in_format(lens::ENDS_SINCE, Cardinality::One, lines)
     }
 
     /// Acts that are joined by `|` are concurrent: none sees the records of the others.
@@ -154,7 +153,9 @@ impl ActScene {
     /// Carries out an act in as many rounds as it takes, and returns the last effect.
     fn run(&mut self, mut act: Act) -> Result<ActEffect, ActRefusal> {
         self.acts += 1;
-        if act.kind == ActKind::Add {
+        // An end also matters to other agents' claims, by the order of their timestamps.
+        let has_ends = || self.claims().0.iter().any(StoredClaim::is_end);
+        if matches!(act.kind, ActKind::Add | ActKind::End) || has_ends() {
             act.now = Timestamp::from_ms(NOW_MS + self.acts).unwrap();
         }
         loop {
@@ -218,7 +219,9 @@ impl ActScene {
             let received_at = Stamp::from_bits(Stamp::end_of_ms(NOW_MS - 1).to_bits() + number);
             (StoredClaim::of(*id, received_at, archive), archive)
         });
-        claims.unzip()
+        let (mut claims, archives): (Vec<_>, _) = claims.unzip();
+        lens::apply_ends(&mut claims, &self.context, Stamp::end_of_ms(NOW_MS));
+        (claims, archives)
     }
 
     fn resolved(&self, rule: Rule, year: i64) -> lens::Resolution {

@@ -120,6 +120,7 @@ fn claims(crowd: &[([ArchivedAgentId; 1], String)]) -> Vec<StoredClaim<'_>> {
     let id = |authors: &[ArchivedAgentId; 1]| RecordId(authors[0].0);
     let first = crowd.first().map(|(authors, _)| id(authors));
     let claims = crowd.iter().map(|(authors, value)| StoredClaim {
+        end: None,
         id: id(authors),
         received_at: Stamp::ZERO,
         authors,

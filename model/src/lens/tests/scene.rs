@@ -125,6 +125,7 @@ impl OwnedClaim {
 
     pub(super) fn claim(&self) -> StoredClaim<'_> {
         StoredClaim {
+            end: None,
             id: id(self.name),
             received_at: Stamp::new(self.received_at, 0).unwrap(),
             subject: &self.subject,

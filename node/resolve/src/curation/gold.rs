@@ -60,6 +60,7 @@ pub fn as_claim(gold: &KnownGold) -> Option<ClaimView> {
     Some(ClaimView {
         confirmed: None,
         signed_by: Vec::new(),
+        ends_at: None,
         id: gold.id,
         received_at: gold.received_at,
         likeness: None,

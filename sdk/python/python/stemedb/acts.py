@@ -27,7 +27,7 @@ _TIMES = ("timestamp", "valid_from", "valid_to")
 _TERMS = ("period", "reason", "confidence", "source_class", "lifecycle", "aliases", "adopt")
 _TURNS = 64
 _MODEL_MARK, _NO_MODEL = "stemedb.model", "none"
-_DRAFTS = "/v1/acts?marks=true&ends=true"
+_DRAFTS = "/v1/acts?marks=true"
 
 
 class Act:

@@ -21,6 +21,10 @@ if TYPE_CHECKING:
     from stemedb.keys import LocalNames
 
 _TRIES_MAX = 8
+_INACTIVE = {
+    stage: {"reason": "inactive", "explanation": "It says that the value does not hold."}
+    for stage in ("deprecated", "rejected")
+}
 _TOLD_MAX = 50_000
 """A feed remembers so many claims: after a fail-over the next node tells the last ones again."""
 
@@ -55,7 +59,8 @@ async def follow_claims(
                     verify_record(record)
                     about = {"id": item["id"], "received_at": item["received_at"]}
                     about["valid_from"], about["valid_to"] = _model.validity(json.dumps(record))
-                    yield Reader(names).claim(record, record | about)
+                    excluded = _INACTIVE.get(record["lifecycle"])
+                    yield Reader(names).claim(record, record | about, excluded)
             if terms["follow"] == "false":
                 return
         except httpx.TransportError as error:

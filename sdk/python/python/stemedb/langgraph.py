@@ -227,6 +227,9 @@ def _fits(value: Any, wanted: Any) -> bool:
     """Whether a value is the one wanted, has its members, or compares like `{"$gt": 3}`."""
     if not isinstance(wanted, dict):
         return bool(value == (list(wanted) if isinstance(wanted, tuple) else wanted))
+    for key in wanted.keys() - _COMPARISONS.keys():
+        if str(key).startswith("$"):
+            raise ValueError(f"a filter has no operator {key}")
     if not wanted.keys() <= _COMPARISONS.keys():
         return isinstance(value, dict) and all(
             _fits(_at(value, key), one) for key, one in wanted.items()

@@ -156,7 +156,7 @@ class AsyncMemory:
         They still hold for earlier times. Return how many claims were ended.
         """
         terms |= {} if value is None else {"value": value}
-        if on is not None:
+        if on not in (None, "now"):
             terms |= {"valid_from": on} if ":" in str(on) else {"period": str(on)}
         async with self._actor().turn(subject, predicate):
             return (

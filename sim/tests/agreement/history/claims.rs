@@ -2,11 +2,12 @@
 //! used, so that most records meet.
 
 use super::script::{AGENTS, CURATOR, StepWriter, WAIT, authors};
+use model::editions::EditionMark;
 use model::lens::DECISION_META_KEY;
 use model::record::{
-    Brief, Confidence, Content, Embedding, FiniteNumber, Lifecycle, Meta, ModelName, Object,
-    OpaqueKind as _, Retraction, RetractionScope, Source, SourceClass, Subject, Text, Validity,
-    Vector, Weight,
+    Brief, ClaimMarks, Confidence, Content, Embedding, FiniteNumber, Lifecycle, Meta, ModelName,
+    Object, OpaqueKind as _, Retraction, RetractionScope, Source, SourceClass, SparedPeriods,
+    Subject, Text, Validity, Vector, Weight,
 };
 use model::{Assertion, Record, RecordId, RecordKind, Vote};
 use sim::client::SigningAuthor;
@@ -78,12 +79,22 @@ impl StepWriter<'_> {
 
     /// Ends the value of an earlier claim, as the act `end` does.
     fn end_of_a_value(&mut self) {
-        let earlier = self.earlier_claim();
+        // An imported value may be a secret, which no other claim must have.
+        let is_loose = |it: &Record| {
+            let claim = it.body().assertion();
+            claim.is_some_and(|it| EditionMark::of_claim(it).is_none())
+        };
+        let earlier = self.earlier(is_loose).unwrap();
         let by = self.signer_of(&earlier);
         let mut end = self.claim_beside(&by, &earlier);
         end.object = earlier.body().assertion().unwrap().object.clone();
         end.lifecycle = Lifecycle::Deprecated;
         end.validity = Validity::new(Some(end.timestamp.into()), None).unwrap();
+        let marks = ClaimMarks {
+            role: None,
+            spares: Some(SparedPeriods::Past),
+        };
+        end.meta.set_marks(marks);
         self.store(&by, end);
     }
 

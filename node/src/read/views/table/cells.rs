@@ -239,12 +239,13 @@ impl<'a> CellResolver<'a, '_> {
                 (gold.id, (&gold.standard.object).into())
             }
         };
+        let has_end = claim.is_some_and(|it| it.end.is_some());
         let summary = resolution.summary.as_ref().filter(|_| value.is_number());
         let defined = summary.map_or("", |it| it.implied_units.get(&id).unwrap_or(&it.unit));
         Some(HeldClaimValue {
             id,
-            validity: claim.map(|it| it.validity).unwrap_or_default(),
-            label: question.meta(at, PERIOD_META_KEY),
+            validity: claim.map(StoredClaim::period).unwrap_or_default(),
+            label: (question.meta(at, PERIOD_META_KEY)).filter(|_| !has_end),
             value,
             unit: unit_in_force(
                 question.meta(at, UNIT_META_KEY).unwrap_or_default(),

@@ -1,0 +1,107 @@
+//! Ends: an author's word that a value stops holding at some moment, and has held until then.
+//!
+//! An **end** is a `deprecated` claim of the value that is valid from that moment, and is marked to
+//! spare the past. Like any deprecation, it replaces the value from then on. It also closes the
+//! value's period: undated claims that are made later give way there, and earlier ones do not. So
+//! an end changes no answer about the time before it.
+
+use super::order::OrderedClaim;
+use super::{Cardinality, LensContext, LensTerms, Rule, StoredClaim};
+use crate::record::{SourceClass, Validity};
+use crate::time::{Stamp, Timestamp, ValidTime};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The format version from which all nodes know that an end closes a period.
+pub const ENDS_SINCE: u16 = 5;
+
+/// The end of a claim's value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ValueEnd {
+    /// The first moment at which the value does not hold.
+    pub at: ValidTime,
+    /// When the author said so.
+    pub stated: Timestamp,
+}
+
+impl StoredClaim<'_> {
+    /// Whether this claim is the end of a value.
+    pub fn is_end(&self) -> bool {
+        !self.is_active() && self.marks.spares.is_some() && self.validity.from().is_some()
+    }
+
+    /// The claim's validity up to the end of its value.
+    pub fn period(&self) -> Validity {
+        self.validity.until(self.end.map(|it| it.at))
+    }
+}
+
+/// Gives each claim the earliest end in force that its authors have stated for its value.
+pub fn apply_ends(claims: &mut [StoredClaim<'_>], context: &LensContext, as_of: Stamp) {
+    if !claims.iter().any(StoredClaim::is_end) {
+        return;
+    }
+    let sifted = super::resolve(Rule::None.into(), claims, &LensTerms::at(as_of), context);
+    let void = sifted.excluded.iter();
+    let void = void.filter(|it| !it.reason.depends_on_period());
+    let void = BTreeSet::from_iter(void.map(|it| it.claim));
+    let mut ends = BTreeMap::<_, BTreeSet<_>>::new();
+    for (at, claim) in claims.iter().enumerate() {
+        if let Some(from) = claim.validity.from().filter(|_| claim.is_end())
+            && !void.contains(&at)
+        {
+            let of_value = ends.entry((claim.authors, claim.value, claim.unit));
+            of_value.or_default().insert(ValueEnd {
+                at: from,
+                stated: claim.clamped_timestamp(),
+            });
+        }
+    }
+    for claim in claims.iter_mut().filter(|it| it.is_active()) {
+        let of_value = ends.get(&(claim.authors, claim.value, claim.unit));
+        claim.end = of_value.into_iter().flatten().copied().find(|end| {
+            end.stated > claim.clamped_timestamp()
+                && Some(end.at) > claim.validity.from()
+                && claim.validity.contains(end.at)
+        });
+    }
+}
+
+/// Removes the undated claims that give way to a value which had ended when they were made, and
+/// returns them. All `claims` must be valid at `moment`, and sorted newest first.
+pub(super) fn take_yielding_to_ended<'c, 'a>(
+    claims: &mut Vec<OrderedClaim<'c, 'a>>,
+    moment: ValidTime,
+    cardinality: Cardinality,
+) -> Vec<OrderedClaim<'c, 'a>> {
+    if claims.iter().all(|it| it.claim.end.is_none()) {
+        return Vec::new();
+    }
+    let may_give_way = |it: &StoredClaim<'_>| {
+        it.is_active() && it.marks.spares.is_some() && !it.validity.is_bounded()
+    };
+    // The time from which the claims of these authors, and of each tier, find a period closed.
+    let mut by_authors = BTreeMap::new();
+    let mut by_tier = BTreeMap::<SourceClass, ValidTime>::new();
+    let mut replacing = BTreeMap::new();
+    for one in claims.iter().filter(|it| it.claim.is_active()) {
+        let claim = one.claim;
+        let is_replaced = replacing.get(claim.authors) > Some(&claim.timestamp);
+        if claim.replaces_other_values(cardinality) && !may_give_way(claim) {
+            replacing.entry(claim.authors).or_insert(claim.timestamp);
+        }
+        let Some(end) = claim.end.filter(|it| moment < it.at && !is_replaced) else {
+            continue;
+        };
+        let closed = end.at.max(end.stated.into());
+        let note = |first: &mut ValidTime| *first = closed.min(*first);
+        note(by_authors.entry(claim.authors).or_insert(closed));
+        if !one.is_addition() {
+            note(by_tier.entry(one.tier()).or_insert(closed));
+        }
+    }
+    Vec::from_iter(claims.extract_if(.., |it| {
+        let others = by_tier.range(..=it.tier()).map(|(_, closed)| closed);
+        let mut closed = others.chain(by_authors.get(it.claim.authors));
+        may_give_way(it.claim) && closed.any(|closed| *closed <= it.clamped.into())
+    }))
+}
