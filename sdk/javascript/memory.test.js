@@ -544,12 +544,13 @@ test("a zone without a name keeps its summer time", (context) => {
 });
 
 test("today begins when a rule's clocks say so", async (context) => {
-  const { bob } = await startNode(context);
-  const { TZ } = process.env;
+  const { url } = await startNode(context);
+  const [{ TZ }, key] = [process.env, await AgentKey.create()];
   context.after(() => TZ === undefined ? delete process.env.TZ : process.env.TZ = TZ);
   // One of the two has summer time.
   for (const rule of ["AAA-1BBB,M3.5.0,M10.5.0/3", "AAA-10BBB,M10.1.0,M4.1.0/3"]) {
     process.env.TZ = rule;
+    const bob = new Memory(url, key);
     await bob.say("a://bound", "in", rule, { valid_from: "today" });
     await bob.say("a://named", "in", rule, { period: "since today" });
     const [bound, named] = [await bob.ask("a://bound", "in"), await bob.ask("a://named", "in")];
