@@ -485,8 +485,10 @@ impl StoreReader {
         for _ in 0..ATTEMPTS {
             claims = PostedRecords::default();
             let mut changed = false;
-            for (key, posting) in find()? {
-                match self.filed(&key, &posting, &fits)? {
+            let found = find()?;
+            for ((key, posting), record) in found.iter().zip(self.read_neighbours(&found)) {
+                let read = record.map_or_else(|| read_posting(&self.shared.log, posting), Ok);
+                match self.checked(read, key, posting, &fits)? {
                     FiledPosting::Record(record) => claims.records.push(record),
                     FiledPosting::Damaged(position) => claims.damaged.push(position),
                     FiledPosting::Nothing => {}
@@ -500,6 +502,22 @@ impl StoreReader {
         Ok(claims)
     }
 
+    /// Reads the records of several postings, and those that lie close in the log together. Any
+    /// that are `None` must be read singly, which tells why.
+    fn read_neighbours(&self, postings: &[KeyedPosting]) -> Vec<Option<StoredRecord>> {
+        let mut records = vec![None; postings.len()];
+        let frames = Vec::from_iter(postings.iter().map(|(_, it)| (it.position, it.length)));
+        if frames.len() > 1 && frames.is_sorted() {
+            self.shared.log.read_each(&frames, &mut |number, frame| {
+                let place = postings.get(number).zip(records.get_mut(number));
+                if let (Some(((_, posting), record)), log::Frame::Record(frame)) = (place, frame) {
+                    *record = StoredRecord::new(&frame, posting.stamp);
+                }
+            });
+        }
+        records
+    }
+
     /// Reads the record that a posting points to. `fits` checks that the record matches the
     /// posting.
     pub(super) fn filed(
@@ -508,7 +526,18 @@ impl StoreReader {
         posting: &Posting,
         fits: &impl Fn(&StoredRecord) -> bool,
     ) -> Result<FiledPosting, ReadError> {
-        match read_posting(&self.shared.log, posting) {
+        self.checked(read_posting(&self.shared.log, posting), key, posting, fits)
+    }
+
+    /// Decides what it means that reading a posting's record had this outcome.
+    fn checked(
+        &self,
+        read: Result<StoredRecord, ReadError>,
+        key: &[u8],
+        posting: &Posting,
+        fits: &impl Fn(&StoredRecord) -> bool,
+    ) -> Result<FiledPosting, ReadError> {
+        match read {
             // The content does not match its id. If the record has since been rewritten, it is
             // indexed by its correct content, and this posting is stale.
             Ok(record) if !self.shared.is_named_right(posting.position, &record) => {
