@@ -2,7 +2,7 @@
 //!
 //! Claims are resolved in place, in their archives. Only those that an answer shows are decoded.
 
-use crate::curation::editions::by_source;
+use crate::curation::editions::{by_source, of_one_source};
 use crate::curation::gold;
 use crate::error::ContextError;
 use crate::lens_context::{ClaimContext, archived};
@@ -212,9 +212,10 @@ impl<'a> LoadedQuestion<'a> {
         let archives = archives.filter_map(|record| Some(&record.assertion()?.body));
         let exclusions = ClaimExclusions::of(&self.claims, &self.context, self.terms.as_of);
         let mut described = Vec::new();
-        for (source, mut own) in by_source(&self.context.standing, &self.claims, archives) {
+        let mut claims = of_one_source(&self.context.standing, &self.claims, archives);
+        for (source, own) in by_source(&mut claims) {
             if is_wanted(source) {
-                let (head, cells) = context.table_cells(source, table, &mut own, &exclusions)?;
+                let (head, cells) = context.table_cells(source, table, own, &exclusions)?;
                 described.extend(cells.into_iter().map(|cell| (head, cell)));
             }
         }

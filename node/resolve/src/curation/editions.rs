@@ -47,17 +47,17 @@ impl EditionLookup {
         let has_tables = version.has(LensFeature::TableEditions)
             && (self.has_tables(view)? || archives().any(|it| EditionMark::of(it).is_some()));
         if has_tables || view.reader.erasure_notes(ErasureNotes::has_sources) {
-            let claims = question.claims.to_vec();
-            for (author, mut own) in by_source(view.standing, &claims, archives()) {
+            let mut claims = of_one_source(view.standing, question.claims, archives());
+            for (author, own) in by_source(&mut claims) {
                 let known = self.of(view, author)?;
                 let lineage = &known.lineage;
                 if has_tables
                     && (!lineage.has_no_editions() || own.iter().any(SourceClaim::is_marked))
                 {
-                    self.find_relied_on(view, author, &mut own)?;
+                    self.find_relied_on(view, author, own)?;
                     self.with(view, author, |editions| {
                         editions.barred_cells = barred_cells(lineage, archives());
-                        editions.apply(&mut own, question);
+                        editions.apply(own, question);
                     })?;
                 }
                 for ended in own.iter().filter(|it| it.is_ended_by(&lineage.notes)) {
@@ -338,25 +338,30 @@ pub(crate) fn note_exclusions_at_decisions<'r>(
     Ok(())
 }
 
-/// Groups the claims that have one author by that author, and leaves out those that are barred.
-/// `archives` must parallel `claims`.
-pub(crate) fn by_source<'a>(
+/// Selects the claims that have one author, and are not barred. `archives` must parallel `claims`.
+pub(crate) fn of_one_source<'a>(
     standing: &AuthorStanding,
     claims: &[StoredClaim<'a>],
     archives: impl Iterator<Item = &'a ArchivedAssertion>,
-) -> BTreeMap<AgentId, Vec<SourceClaim<'a>>> {
-    let mut by_source = BTreeMap::<AgentId, Vec<_>>::new();
+) -> Vec<SourceClaim<'a>> {
+    let mut selected = Vec::with_capacity(claims.len());
     for (at, (claim, archive)) in claims.iter().zip(archives).enumerate() {
-        if let [author] = claim.authors
-            && (standing.admission)
-                .bar(claim.signers(), claim.received_at)
-                .is_none()
-        {
-            let own = by_source.entry(author.into()).or_default();
-            own.push(SourceClaim::new(at, *claim, archive));
+        let bar = standing.admission.bar(claim.signers(), claim.received_at);
+        if claim.authors.len() == 1 && bar.is_none() {
+            selected.push(SourceClaim::new(at, *claim, archive));
         }
     }
-    by_source
+    selected
+}
+
+/// Groups the claims [`of_one_source`] by that source.
+pub(crate) fn by_source<'c, 'a>(
+    claims: &'c mut [SourceClaim<'a>],
+) -> impl Iterator<Item = (AgentId, &'c mut [SourceClaim<'a>])> {
+    let source = |it: &SourceClaim<'a>| it.parts().0.authors.first();
+    claims.sort_by_key(source);
+    let groups = claims.chunk_by_mut(move |one, next| source(one) == source(next));
+    groups.filter_map(move |own| Some((source(own.first()?)?.into(), own)))
 }
 
 /// The cells in which the barred editions of a lineage have replaced claims, among those on a
