@@ -1135,7 +1135,8 @@ async function checkDrafts(sent, drafts) {
   for (const { record, target } of retractions) {
     const retracted = { target: recordId(target), subject: target.subject };
     const asked = { v: 1, kind: "retraction", authors: [agent], timestamp, reason, ...retracted };
-    check(!["say", "add", "end"].includes(act) && isOwn(target), "retractions");
+    check(act !== "say" && act !== "add" && isOwn(target), "retractions");
+    check(act !== "end" || ["deprecated", "rejected"].includes(target.lifecycle), "retractions");
     check(canonical(record) === canonical(asked), "retractions");
   }
   if (act === "end") {

@@ -7,7 +7,9 @@ use model::lens::{
     ClaimValue, HalfLife, KnownRule, Lens, LensSettings, LensTerms, Millionths,
     RequestedComparison, Resolution, Rule,
 };
-use model::record::{Assertion, Lifecycle, PredicateDefinition, SourceClass, Subject, Validity};
+use model::record::{
+    Assertion, ClaimMarks, Lifecycle, PredicateDefinition, SourceClass, Subject, Validity,
+};
 use model::{AgentId, Envelope, Question, RecordId, Stamp, ValidTime};
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
@@ -476,6 +478,12 @@ pub struct ClaimView {
 }
 
 impl ClaimView {
+    /// Whether this claim is the end of a value.
+    pub fn is_end(&self) -> bool {
+        let claim = &self.assertion;
+        ClaimMarks::of(claim.meta.pairs()).mark_an_end(claim.lifecycle, claim.validity)
+    }
+
     /// The claim's validity up to the end of its value.
     pub fn period(&self) -> Validity {
         self.assertion.validity.until(self.ends_at)

@@ -377,6 +377,15 @@ impl<'a> NumberedClaims<'a> {
             superseded_by,
             outdated_by,
         } = explain::exclusion(excluded.reason, self.retraction_reasons);
+        let is_end = self
+            .get(excluded.claim)
+            .is_some_and(|(view, _)| view.is_end());
+        let explanation = match is_end
+            && matches!(excluded.reason, lens::ExclusionReason::Inactive(_))
+        {
+            true => "It is the end of this value: from then on, the value does not hold.".into(),
+            false => explanation,
+        };
         let retraction_reason = retracted_by.and_then(|by| self.retraction_reasons.get(&by));
         let [retracted_by, superseded_by, outdated_by] =
             [retracted_by, superseded_by, outdated_by].map(|id| id.map(|id| id.to_string()));
@@ -411,6 +420,9 @@ impl<'a> NumberedClaims<'a> {
             meta.remove(EDITION_META_KEY);
         }
         meta.remove(MODEL_META_KEY);
+        if view.ends_at.is_some() {
+            meta.remove(PERIOD_META_KEY);
+        }
         let marks = ClaimMarks::of(assertion.meta.pairs());
         for (key, _) in marks.entries() {
             meta.remove(key);

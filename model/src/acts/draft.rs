@@ -104,7 +104,7 @@ pub struct OwnClaim {
     pub id: RecordId,
     /// When a node accepted the claim.
     pub received_at: Stamp,
-    /// The body of the claim.
+    /// The body of the claim. If its value has an end, its validity ends there too.
     pub claim: Assertion,
 }
 

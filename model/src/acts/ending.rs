@@ -1,7 +1,7 @@
 //! The act `end`: values stop holding at some moment, and hold as before until then.
 //!
-//! The act retracts nothing. For each value it signs an [end](crate::lens::apply_ends). The original
-//! keeps its votes, its vectors and its edition, and goes on replacing the agent's older claims.
+//! For each value the act signs an [end](crate::lens::apply_ends). The original claim keeps its
+//! votes, its vectors and its edition, and goes on replacing the agent's older claims.
 
 use super::matching::ValueIndex;
 use super::period::covers;
@@ -32,6 +32,9 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
     let has_begun = |it: &StoredClaim<'_>| it.validity.from() <= Some(end);
     let begun = view.those(&view.before(later), has_begun);
     let mut ending = meant(act, view, &begun);
+    if ending.is_empty() {
+        return postpone(act, view, later);
+    }
     let staying = match view.is_curator(act.agent) {
         true => ClaimSet::new(),
         false => view.decisions(&ending),
@@ -52,6 +55,42 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
         }
         ending.extend(restored);
     }
+}
+
+/// Moves the latest end of each named value to the later time that the act names.
+fn postpone(act: &Act, view: &AgentView<'_>, later: Validity) -> Result<ActDraft, ActRefusal> {
+    let end = act.end()?;
+    // Without a time, the act may only repeat an earlier one.
+    let is_asked = !act.values.is_empty() && act.period != ActPeriod::Unnamed;
+    let valid = view.those(&view.upheld_own(), |it| {
+        is_asked && it.validity.contains(end)
+    });
+    let of_values = by_value(view, &meant(act, view, &valid));
+    let latest = of_values.values().filter_map(|it| view.in_order(it).pop());
+    let postponed = view.those(&latest.collect(), |it| {
+        it.end.is_some_and(|old| old.at < end)
+    });
+    let mut draft = ends_of(act, view, &postponed, later)?;
+    let ends = view.those(&(&view.signed & &view.upheld), StoredClaim::is_end);
+    let ends = by_value(view, &ends);
+    // `ends_of` takes the values in this order too.
+    for (value, claims) in by_value(view, &postponed)
+        .iter()
+        .take(draft.originals.len())
+    {
+        let earliest = view
+            .each(claims)
+            .filter_map(|(_, it)| Some(it.end?.at))
+            .min();
+        for (at, earlier) in ends.get(value).into_iter().flat_map(|it| view.each(it)) {
+            let is_moved = (earliest..Some(end)).contains(&earlier.validity.from());
+            if let Some(target) = view.decoded(at).filter(|_| is_moved) {
+                draft.retract(act.retraction(target.body)?);
+            }
+        }
+    }
+    draft.effect.ended = view.listed(&postponed);
+    Ok(draft)
 }
 
 /// Drafts as many ends of these claims' values as fit in one round.

@@ -259,10 +259,15 @@ impl<'a> AgentView<'a> {
         let first = self.in_order(set).into_iter().take(OwnClaims::LISTED_MAX);
         let listed = first.filter_map(|at| {
             let stored = self.question.claims.get(at)?;
+            let mut claim = self.decoded(at)?.body;
+            if stored.end.is_some() {
+                claim.validity = stored.period();
+                claim.meta.remove(PERIOD_META_KEY);
+            }
             Some(OwnClaim {
                 id: stored.id,
                 received_at: stored.received_at,
-                claim: self.decoded(at)?.body,
+                claim,
             })
         });
         OwnClaims {

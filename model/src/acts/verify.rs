@@ -73,8 +73,12 @@ impl Act {
             accept(original.clone())?;
         }
         for drafted in &draft.retractions {
-            let is_asked = !matches!(self.kind, ActKind::Say | ActKind::Add | ActKind::End)
-                && covers(self.period.reach(), drafted.target.validity)
+            let may_retract = match self.kind == ActKind::End {
+                true => !drafted.target.lifecycle.is_active(),
+                false => covers(self.period.reach(), drafted.target.validity),
+            };
+            let is_asked = !matches!(self.kind, ActKind::Say | ActKind::Add)
+                && may_retract
                 && *drafted == self.retraction(drafted.target.clone())?;
             ensure(
                 is_asked,

@@ -7,7 +7,7 @@ use super::{DecisionBasis, LISTED_SOURCES_MAX, ShortDigest, SourceKey};
 use crate::lens::{ClaimValue, LensContext, LensTerms, Rule, StoredClaim};
 use crate::record::{ArchivedAssertion, Validity};
 use crate::timeline::{QuestionTimeline, TimelineTerms};
-use crate::{AgentId, RecordId, Stamp, Timestamp};
+use crate::{AgentId, RecordId, Stamp, Timestamp, ValidTime};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A claim, with the archive that holds its subject, predicate and `meta`.
@@ -134,6 +134,10 @@ impl<'a> QuestionSources<'a> {
                 for (author, own) in by_author(counting) {
                     let stated = statements.entry(key(author)).or_default();
                     stated.claims.extend(own.iter().map(|claim| claim.id));
+                    let ends = own.iter().filter_map(|claim| Some(claim.end?.at));
+                    let ends = ends.filter(|at| period.contains(*at));
+                    let digest_of = |at: ValidTime| ShortDigest::of([&at.ms().to_be_bytes()[..]]);
+                    stated.digests.extend(ends.map(digest_of));
                     let digest = statement_digest(own);
                     stated.digests.insert(digest);
                     under_any_name.entry(author).or_default().insert(digest);

@@ -20,7 +20,7 @@ const COUNTS: [&str; 7] = [
 /// neither names one.
 pub fn unit_in_force<'a>(stated: &'a str, defined: &'a str) -> &'a str {
     match stated.trim() {
-        "" => defined.trim(),
+        "" if !defined.is_empty() => defined.trim(),
         stated => stated,
     }
 }

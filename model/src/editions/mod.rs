@@ -142,7 +142,7 @@ pub fn cell_of(claim: &ArchivedAssertion) -> ClaimCell<'_> {
     ClaimCell {
         subject: claim.subject.as_str(),
         predicate: claim.predicate.as_str(),
-        period: name.unwrap_or_default(),
+        period: name.unwrap_or(crate::lens::NO_TEXT),
     }
 }
 

@@ -25,7 +25,7 @@ use super::statements::replacements;
 use super::tie_rule::TiePlace;
 use super::{
     Cardinality, ClaimAppraisal, ClaimRetraction, LensContext, LensFeature, LensTerms, LensVersion,
-    StoredClaim, lists,
+    NO_TEXT, StoredClaim, lists,
 };
 use crate::comparison::{unit_in_force, unit_key};
 use crate::id::{ArchivedAgentId, RecordId};
@@ -82,7 +82,7 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
             match self.exclusion(claim.claim, &overruled) {
                 // An inactive claim cannot win, but it still ends its author's earlier claim of the
                 // value.
-                Some(reason @ ExclusionReason::Inactive(_)) if self.is_valid(claim.claim) => {
+                Some(reason @ ExclusionReason::Inactive(_)) if self.takes_effect(claim.claim) => {
                     exclude(&claim, reason);
                     remaining.push(claim);
                 }
@@ -204,12 +204,12 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
                 clamped: claim.clamped_timestamp(),
                 unit: match has_units && claim.value.is_number() {
                     true => unit_key(unit_in_force(claim.unit, defined)),
-                    false => "",
+                    false => NO_TEXT,
                 },
                 group: 0,
                 variant: 0,
                 voices: 0,
-                row: if has_rows { claim.subject } else { "" },
+                row: if has_rows { claim.subject } else { NO_TEXT },
                 tie_place: TiePlace::default(),
                 ties_by_value: false,
                 holds_by_addition: false,
@@ -248,6 +248,11 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
             .is_none_or(|moment| claim.validity.contains(moment))
     }
 
+    /// Whether an inactive claim replaces its value. An end does so only at a given moment.
+    fn takes_effect(&self, claim: &StoredClaim<'_>) -> bool {
+        self.is_valid(claim) && (self.terms.valid_at.is_some() || !claim.is_end())
+    }
+
     fn has_ended(&self, claim: &StoredClaim<'_>) -> bool {
         claim
             .end
@@ -281,7 +286,7 @@ fn unite_extended_lists(candidates: &mut [OrderedClaim<'_, '_>]) {
     let authors = BTreeSet::from_iter(added.map(|it| it.claim.authors));
     for candidate in candidates {
         if authors.contains(candidate.claim.authors) {
-            candidate.row = "";
+            candidate.row = NO_TEXT;
         }
     }
 }

@@ -15,18 +15,18 @@ use std::collections::{BTreeMap, BTreeSet};
 pub const ENDS_SINCE: u16 = 5;
 
 /// The end of a claim's value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ValueEnd {
     /// The first moment at which the value does not hold.
     pub at: ValidTime,
-    /// When the author said so.
-    pub stated: Timestamp,
+    /// Undated claims that are made from this time on give way to the value's past.
+    pub closed_at: ValidTime,
 }
 
 impl StoredClaim<'_> {
     /// Whether this claim is the end of a value.
     pub fn is_end(&self) -> bool {
-        !self.is_active() && self.marks.spares.is_some() && self.validity.from().is_some()
+        self.marks.mark_an_end(self.lifecycle, self.validity)
     }
 
     /// The claim's validity up to the end of its value.
@@ -44,26 +44,42 @@ pub fn apply_ends(claims: &mut [StoredClaim<'_>], context: &LensContext, as_of: 
     let void = sifted.excluded.iter();
     let void = void.filter(|it| !it.reason.depends_on_period());
     let void = BTreeSet::from_iter(void.map(|it| it.claim));
-    let mut ends = BTreeMap::<_, BTreeSet<_>>::new();
-    for (at, claim) in claims.iter().enumerate() {
-        if let Some(from) = claim.validity.from().filter(|_| claim.is_end())
-            && !void.contains(&at)
-        {
-            let of_value = ends.entry((claim.authors, claim.value, claim.unit));
-            of_value.or_default().insert(ValueEnd {
-                at: from,
+    let mut ends = BTreeMap::<_, Vec<_>>::new();
+    for (at, claim) in claims.iter().enumerate().filter(|(_, it)| it.is_end()) {
+        let of_value = ends.entry((claim.authors, claim.value, claim.unit));
+        of_value
+            .or_default()
+            .extend(claim.validity.from().map(|from| StatedEnd {
+                from,
                 stated: claim.clamped_timestamp(),
-            });
-        }
+                is_in_force: !void.contains(&at),
+            }));
     }
     for claim in claims.iter_mut().filter(|it| it.is_active()) {
         let of_value = ends.get(&(claim.authors, claim.value, claim.unit));
-        claim.end = of_value.into_iter().flatten().copied().find(|end| {
-            end.stated > claim.clamped_timestamp()
-                && Some(end.at) > claim.validity.from()
-                && claim.validity.contains(end.at)
-        });
+        claim.end = of_value.and_then(|ends| end_of(claim, ends));
     }
+}
+
+/// One end of a value, which may have been retracted.
+struct StatedEnd {
+    from: ValidTime,
+    stated: Timestamp,
+    is_in_force: bool,
+}
+
+fn end_of(claim: &StoredClaim<'_>, ends: &[StatedEnd]) -> Option<ValueEnd> {
+    let own = ends.iter().filter(|end| {
+        end.stated > claim.clamped_timestamp()
+            && Some(end.from) > claim.validity.from()
+            && claim.validity.contains(end.from)
+    });
+    let in_force = own.clone().filter(|it| it.is_in_force);
+    Some(ValueEnd {
+        at: in_force.map(|it| it.from).min()?,
+        // Moving an end must not reopen the period for the claims that have given way to it.
+        closed_at: own.map(|it| it.from.max(it.stated.into())).min()?,
+    })
 }
 
 /// Removes the undated claims that give way to a value which had ended when they were made, and
@@ -92,7 +108,7 @@ pub(super) fn take_yielding_to_ended<'c, 'a>(
         let Some(end) = claim.end.filter(|it| moment < it.at && !is_replaced) else {
             continue;
         };
-        let closed = end.at.max(end.stated.into());
+        let closed = end.closed_at;
         let note = |first: &mut ValidTime| *first = closed.min(*first);
         note(by_authors.entry(claim.authors).or_insert(closed));
         if !one.is_addition() {

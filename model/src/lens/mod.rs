@@ -65,6 +65,7 @@ mod voices;
 pub use admission::AgentAdmission;
 pub use appraisal::ClaimAppraisal;
 pub use ballots::{StoredBallot, VoteCount};
+pub(crate) use claim::NO_TEXT;
 pub use claim::{ClaimValue, StoredClaim, TIMESTAMP_LEAD_MS_MAX, clamped};
 pub use context::{
     AuthorStanding, Cardinality, ClaimRetraction, KnownSource, LensContext, SourceIdentity,

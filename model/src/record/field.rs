@@ -436,9 +436,14 @@ impl Meta {
         .contains(&key)
     }
 
+    /// Removes the entry with this key, if there is one.
+    pub fn remove(&mut self, key: &str) {
+        self.0.retain(|(other, _)| other != key);
+    }
+
     /// Sets the mark of the edition to which a claim belongs, or removes it.
     pub fn set_mark(&mut self, mark: Option<EditionMark>) {
-        self.0.retain(|(key, _)| key != EDITION_META_KEY);
+        self.remove(EDITION_META_KEY);
         if let Some(mark) = mark {
             let place = self
                 .0
@@ -459,7 +464,7 @@ impl Meta {
 
     /// Names the model of the claim's vector.
     pub fn set_model(&mut self, model: &ModelName) {
-        self.0.retain(|(key, _)| key != MODEL_META_KEY);
+        self.remove(MODEL_META_KEY);
         self.0.push((MODEL_META_KEY.to_owned(), model.to_string()));
         self.0.sort();
     }

@@ -3,7 +3,7 @@
 //! They are entries of `meta`, because released verifiers refuse a claim with an unknown field. A
 //! claim without marks has the meaning that it had before format version 4.
 
-use super::Validity;
+use super::{Lifecycle, Validity};
 use crate::ValidTime;
 
 /// The meta key of a claim's [`StatementRole`].
@@ -74,6 +74,11 @@ impl ClaimMarks {
     /// Whether the claim adds an item to a list.
     pub fn is_addition(self) -> bool {
         matches!(self.role, Some(StatementRole::Addition(_)))
+    }
+
+    /// Whether a claim with these marks is the end of its value.
+    pub fn mark_an_end(self, lifecycle: Lifecycle, validity: Validity) -> bool {
+        !lifecycle.is_active() && self.spares.is_some() && validity.from().is_some()
     }
 
     /// The number of the whole statement to which the claim belongs, if it says so.

@@ -1,8 +1,8 @@
 //! The file in which a merge keeps its history until format version 4 is active.
 //!
 //! Earlier releases read and write the same file. Once the database can hold the history, the next
-//! run moves it there and deletes the file. Writing the file may go once no release that the upgrade
-//! guide names can run below format version 4, and reading it one release later.
+//! run moves it there and deletes the file. Writing the file may go once no release that the
+//! upgrade guide names can run below format version 4, and reading it one release later.
 
 use crate::aliases::NamePair;
 use crate::plan::file::{PlanFile, replace_file};

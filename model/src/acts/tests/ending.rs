@@ -43,6 +43,14 @@ fn an_ended_value_holds_until_its_end_and_nothing_takes_its_place() {
         ("say a; end @40; say b by2; say b by3", "a,a,a,a,b,b,b"),
         ("say a; end @40; say b released", "b,b,b,b,b,b,b"),
         ("say a; end @40; end @20", "a,a,,,,,"),
+        ("say a; end @40; say b; end a @20", "a,a,b,b,b,b,b"),
+        ("say a; end @20; say b; end a @40", "a,a,a,a,b,b,b"),
+        ("say a; end @20; end a @40", "a,a,a,a,,,"),
+        (
+            "say a; end @20; say a @30-99; end a @40; end a @40",
+            "a,a,,a,,,",
+        ),
+        ("say a; end @20; end a; end @40", "a,a,,,,,"),
         ("say a @10-40; say a @45-99; end @20", ",a,,,a,a,a"),
         ("say a; say a @45-46; end @30", "a,a,a,,a,,"),
         // The agent's other value for a closed period does not shield the one that ends.
@@ -99,6 +107,17 @@ fn the_timeline_shows_an_undated_value_only_until_its_end() {
     let until = Validity::new(None, years(0, 40).to()).unwrap();
     let periods = timeline.periods().map(|it| (it.validity, it.claims));
     assert_eq!(Vec::from_iter(periods), [(until, vec![0])]);
+    assert_eq!(timeline.present(), [0], "without a time, it counts");
+}
+
+#[test]
+fn an_end_changes_the_basis_of_a_decision_on_its_time() {
+    let basis = |lines, period| {
+        let deciding = act(&format!("decide a {period}"));
+        ActScene::marked(lines).draft(&deciding).unwrap().basis
+    };
+    let differs = |period| basis("say a by2", period) != basis("say a by2; end @40 by2", period);
+    assert_eq!(["@all", "@20"].map(differs), [true, false]);
 }
 
 #[test]
@@ -139,7 +158,7 @@ proptest! {
         is_cut: bool,
     ) {
         let mut scene = ActScene::marked(&lines.join(";"));
-        let counting = |scene: &ActScene| YEARS.map(|year| [1, 2, 3].map(|by| scene.said(by, year)));
+        let counting = |it: &ActScene| YEARS.map(|year| [1, 2, 3].map(|by| it.said(by, year)));
         let mut expected = counting(&scene);
         let past = timeline(&scene);
         scene.room_bytes = if is_cut { 0 } else { usize::MAX };

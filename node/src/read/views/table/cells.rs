@@ -320,7 +320,7 @@ impl PeriodAnswer<'_> {
             held.sort_by(|one, other| order_in_a_set(one.quantity(), other.quantity()));
         }
         let first = held.first()?;
-        let has_one_unit = held.iter().all(|it| it.unit == first.unit);
+        let has_one_unit = held.iter().skip(1).all(|it| it.unit == first.unit);
         Some(ResolvedCell {
             value: match held.len() {
                 1 => first.value.into(),
