@@ -102,6 +102,7 @@ fn ends_of(
 ) -> Result<ActDraft, InputRefusal> {
     let mut draft = ActDraft::default();
     draft.period.validity = later;
+    draft.is_marked = act.accepts_marks;
     let next = || view.next_timestamp(act.now, &view.signed);
     let timestamp = act.timestamp.unwrap_or_else(next);
     let stated = view.those(&view.upheld_own(), StoredClaim::is_active);
