@@ -67,8 +67,15 @@ fn postpone(act: &Act, view: &AgentView<'_>, later: Validity) -> Result<ActDraft
     });
     let of_values = by_value(view, &meant(act, view, &valid));
     let latest = of_values.values().filter_map(|it| view.in_order(it).pop());
+    // A claim that was made before the new end would no longer give way, and take over the past.
+    let sparing = view.those(&view.upheld, |it| {
+        it.is_active() && it.marks.spares.is_some()
+    });
+    let made = view.each(&sparing).map(|(_, it)| it.clamped_timestamp());
+    let last_made = made.map(ValidTime::from).filter(|it| *it < end).max();
     let postponed = view.those(&latest.collect(), |it| {
-        it.end.is_some_and(|old| old.at < end)
+        it.end
+            .is_some_and(|old| old.at < end && last_made < Some(old.closed_at))
     });
     let mut draft = ends_of(act, view, &postponed, later)?;
     let ends = view.those(&(&view.signed & &view.upheld), StoredClaim::is_end);

@@ -197,6 +197,8 @@ impl Act {
     /// Whether drafting this act needs the claims of other agents.
     pub fn reads_others(&self) -> bool {
         let is_exact = matches!(self.period, ActPeriod::Exact(_));
-        self.kind == ActKind::Decide || self.adopts || (self.kind.states() && !is_exact)
+        matches!(self.kind, ActKind::Decide | ActKind::End)
+            || self.adopts
+            || (self.kind.states() && !is_exact)
     }
 }

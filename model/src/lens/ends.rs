@@ -19,7 +19,8 @@ pub const ENDS_SINCE: u16 = 5;
 pub struct ValueEnd {
     /// The first moment at which the value does not hold.
     pub at: ValidTime,
-    /// Undated claims that are made from this time on give way to the value's past.
+    /// Undated claims that are made from this time on give way to the value's past. It is never
+    /// before `at`, since reads rely on such claims holding from their own time on.
     pub closed_at: ValidTime,
 }
 
@@ -75,11 +76,11 @@ fn end_of(claim: &StoredClaim<'_>, ends: &[StatedEnd]) -> Option<ValueEnd> {
             && claim.validity.contains(end.from)
     });
     let in_force = own.clone().filter(|it| it.is_in_force);
-    Some(ValueEnd {
-        at: in_force.map(|it| it.from).min()?,
-        // Moving an end must not reopen the period for the claims that have given way to it.
-        closed_at: own.map(|it| it.from.max(it.stated.into())).min()?,
-    })
+    let at = in_force.map(|it| it.from).min()?;
+    // Moving an end must not reopen the period for the claims that have given way to it.
+    let first_closed = own.map(|it| it.from.max(it.stated.into())).min()?;
+    let closed_at = first_closed.max(at);
+    Some(ValueEnd { at, closed_at })
 }
 
 /// Removes the undated claims that give way to a value which had ended when they were made, and

@@ -46,6 +46,8 @@ fn an_ended_value_holds_until_its_end_and_nothing_takes_its_place() {
         ("say a; end @40; say b; end a @20", "a,a,b,b,b,b,b"),
         ("say a; end @20; say b; end a @40", "a,a,a,a,b,b,b"),
         ("say a; end @20; end a @40", "a,a,a,a,,,"),
+        ("say a; end @20; end a @60", "a,a,a,a,a,a,"),
+        ("say a; end @20; say b; end a @60", "a,a,b,b,b,b,b"),
         (
             "say a; end @20; say a @30-99; end a @40; end a @40",
             "a,a,,a,,,",
