@@ -9,14 +9,13 @@
 
 use crate::hex;
 use rkyv::{Archive, Deserialize, Serialize};
+use std::cmp::Ordering;
 use std::fmt;
 
 macro_rules! fixed_bytes {
     ($(#[$doc:meta])* $name:ident, $archived:ident, $length:literal) => {
         $(#[$doc])*
-        #[derive(
-            Archive, Serialize, Deserialize, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash,
-        )]
+        #[derive(Archive, Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Hash)]
         #[rkyv(derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord))]
         pub struct $name(pub [u8; $length]);
 
@@ -27,6 +26,22 @@ macro_rules! fixed_bytes {
             /// Parses lower-case hex of exactly the right length.
             pub fn from_hex(text: &str) -> Option<Self> {
                 hex::parse(text).map(Self)
+            }
+        }
+
+        /// The order of the bytes. Comparing them as words spares every step in a map a call of
+        /// `memcmp`.
+        impl Ord for $name {
+            #[inline]
+            fn cmp(&self, other: &Self) -> Ordering {
+                words(&self.0).cmp(words(&other.0))
+            }
+        }
+
+        impl PartialOrd for $name {
+            #[inline]
+            fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+                Some(self.cmp(other))
             }
         }
 
@@ -92,6 +107,12 @@ fixed_bytes! {
     VisualHash, ArchivedVisualHash, 8
 }
 
+/// Reads bytes, whose number is a multiple of eight, as words that have the same order.
+#[inline]
+fn words(bytes: &[u8]) -> impl Iterator<Item = u64> {
+    bytes.as_chunks().0.iter().map(|it| u64::from_be_bytes(*it))
+}
+
 impl RecordId {
     /// The id of the tombstone that notes the erasure of a subject. No record has this id, since
     /// the hash has a domain of its own.
@@ -100,5 +121,14 @@ impl RecordId {
             "stemedb erased subject",
             subject.as_bytes(),
         ))
+    }
+}
+
+#[test]
+fn ids_have_the_order_of_their_bytes() {
+    let with_one_at = |at: usize| RecordId(std::array::from_fn(|it| u8::from(it == at)));
+    let ids = Vec::from_iter((0..=RecordId::LENGTH).map(with_one_at));
+    for one in &ids {
+        assert!(ids.iter().all(|it| one.cmp(it) == one.0.cmp(&it.0)));
     }
 }

@@ -6,7 +6,8 @@
 //! retraction.
 
 use super::holders::{CellClaims, CellHolder, CellState};
-use super::{ClaimRole, Confirmation, EditionId, SourceClaim, SourceEditions};
+use super::{ClaimRole, Confirmation, EditionId, EditionMark, SourceClaim, SourceEditions};
+use crate::erasure::SourceNotes;
 use crate::lens::{Cardinality, ExclusionReason, StoredClaim, clamped};
 use crate::record::{EditionDating, TableEdition};
 use crate::{RecordId, Stamp, Timestamp, ValidTime};
@@ -77,6 +78,24 @@ impl<'s> SourceEditions<'s> {
             let since = &mut question.effects.since;
             *since = completed.chain(stated).fold(*since, Stamp::max);
         }
+    }
+
+    /// Whether [`Self::apply`] leaves a claim with this mark as it was signed, in whichever cell,
+    /// if it is the source's only claim on its question. If so, returns [`EditionEffects::since`].
+    ///
+    /// That holds for the claims of the source's latest edition: only a later one can keep, prune
+    /// or replace a cell.
+    pub fn leaves_alone(&mut self, mark: EditionMark) -> Option<Stamp> {
+        let lineage = self.lineage;
+        let is_latest = (lineage.complete().last()).is_none_or(|it| it.id <= mark.edition);
+        let stands = is_latest
+            && mark.role == ClaimRole::Replaces
+            && lineage.notes == SourceNotes::default()
+            && self.undo_of(mark.edition).is_none();
+        let mut state = CellState::default();
+        state.rest_on(lineage.find(mark.edition));
+        let completed = state.rests_on.first().map(|it| it.completed_at);
+        stands.then(|| completed.unwrap_or_default())
     }
 
     /// Sorts the source's claims on a question by cell, and finds the state of each cell.

@@ -61,8 +61,13 @@ impl EditionId {
 impl EditionMark {
     /// Reads a claim's mark; `None` if it has none, or a malformed one.
     pub fn of(claim: &ArchivedAssertion) -> Option<Self> {
+        Self::parse(Self::text_of(claim)?)
+    }
+
+    /// A claim's mark as it was signed, if it has one.
+    pub fn text_of(claim: &ArchivedAssertion) -> Option<&str> {
         let mut pairs = claim.meta.pairs();
-        Self::parse(pairs.find(|(key, _)| *key == EDITION_META_KEY)?.1)
+        pairs.find_map(|(key, text)| (key == EDITION_META_KEY).then_some(text))
     }
 
     /// Like [`Self::of`], for a decoded claim.

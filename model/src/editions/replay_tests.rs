@@ -155,6 +155,17 @@ impl Database {
             confirmations: BTreeMap::new(),
         };
         self.with(|editions| editions.apply(&mut own, &mut question));
+        if let [alone] = own.as_slice()
+            && let Some(since) = self.with(|editions| editions.leaves_alone(alone.mark?))
+        {
+            let none = EditionEffects {
+                since,
+                ..EditionEffects::default()
+            };
+            assert_eq!(question.effects, none);
+            assert_eq!(question.confirmations, BTreeMap::new());
+            assert_eq!(question.claims[0].timestamp, alone.signed);
+        }
         let context = LensContext {
             cardinality: self.cardinality,
             editions: question.effects,

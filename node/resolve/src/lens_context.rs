@@ -59,6 +59,8 @@ pub struct ClaimContext<'a> {
     has_namesakes: RefCell<BTreeMap<RecordId, bool>>,
     /// The memoised definition of each predicate.
     definitions: BTreeMap<Predicate, DefinedTerms>,
+    /// True once it is known that no predicate has a definition.
+    lacks_definitions: bool,
     rules: RuleLookup,
     /// Unsigned rules to treat as in force, for a dry run.
     trial: &'a [PredicateRule],
@@ -93,6 +95,7 @@ impl<'a> ClaimContext<'a> {
             titles: BTreeMap::new(),
             has_namesakes: RefCell::default(),
             definitions: BTreeMap::new(),
+            lacks_definitions: false,
             rules: RuleLookup::default(),
             trial: &[],
             trust: BTreeMap::new(),
@@ -158,8 +161,12 @@ impl<'a> ClaimContext<'a> {
             effects: EditionEffects::default(),
             confirmations: BTreeMap::new(),
         };
-        let standing = Arc::clone(&self.standing);
-        let view = self.edition_view(&standing);
+        let view = GlobalView {
+            reader: self.reader,
+            caches: self.caches,
+            standing: &self.standing,
+            as_of,
+        };
         self.editions.apply(view, &mut edited, records.clone())?;
         note_exclusions_at_decisions(view, &mut edited, records.clone())?;
         let EditedQuestion {
@@ -419,7 +426,9 @@ impl<'a> ClaimContext<'a> {
         if let Some(known) = self.definitions.get(predicate) {
             return Ok(known.clone());
         }
-        if !self.caches.global.may_have(self.reader, ALL_DEFINITIONS)? {
+        self.lacks_definitions =
+            self.lacks_definitions || !self.caches.global.may_have(self.reader, ALL_DEFINITIONS)?;
+        if self.lacks_definitions {
             return Ok(undefined(predicate));
         }
         let aliases = self

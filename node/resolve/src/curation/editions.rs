@@ -21,6 +21,9 @@ use std::sync::Arc;
 use storage::reference::ReferenceAnchor;
 use storage::stored::StoredRecord;
 
+/// Maximum number of claims on a question that are tried for [`EditionLookup::leave_alone`].
+const LONE_CLAIMS_MAX: usize = 32;
+
 /// Memoises edition look-ups for one page of answers, all as of the same time.
 #[derive(Debug, Default)]
 pub struct EditionLookup {
@@ -29,8 +32,17 @@ pub struct EditionLookup {
     authors: BTreeMap<AgentId, Arc<AuthorEditions>>,
     /// The retraction in force of each import, edition and source, by that record and its author.
     withdrawn: BTreeMap<(RecordId, AgentId), Option<RecordId>>,
+    /// The mark that each author's claims had last.
+    last_marks: BTreeMap<AgentId, SeenMark>,
     /// The latest `since` of the effects of editions so far.
     since: Stamp,
+}
+
+/// The mark of a claim as it was signed, and the result of [`SourceEditions::leaves_alone`] for it.
+#[derive(Debug)]
+struct SeenMark {
+    text: String,
+    left_alone_since: Option<Stamp>,
 }
 
 impl EditionLookup {
@@ -46,7 +58,9 @@ impl EditionLookup {
         let archives = || records.clone().filter_map(|it| Some(&it.assertion()?.body));
         let has_tables = version.has(LensFeature::TableEditions)
             && (self.has_tables(view)? || archives().any(|it| EditionMark::of(it).is_some()));
-        if has_tables || view.reader.erasure_notes(ErasureNotes::has_sources) {
+        if has_tables && let Some(since) = self.leave_alone(view, question.claims, archives())? {
+            question.effects.since = since;
+        } else if has_tables || view.reader.erasure_notes(ErasureNotes::has_sources) {
             let mut claims = of_one_source(view.standing, question.claims, archives());
             for (author, own) in by_source(&mut claims) {
                 let known = self.of(view, author)?;
@@ -54,7 +68,7 @@ impl EditionLookup {
                 if has_tables
                     && (!lineage.has_no_editions() || own.iter().any(SourceClaim::is_marked))
                 {
-                    self.find_relied_on(view, author, own)?;
+                    self.find_relied_on(view, author, &known, own)?;
                     self.with(view, author, |editions| {
                         editions.barred_cells = barred_cells(lineage, archives());
                         editions.apply(own, question);
@@ -65,12 +79,59 @@ impl EditionLookup {
                     exclusion.or_insert(ExclusionReason::Dropped);
                 }
             }
-            self.since = self.since.max(question.effects.since);
         }
+        self.since = self.since.max(question.effects.since);
         if version.has(LensFeature::Confirmations) && self.may_have(view, ALL_EDITIONS)? {
             self.confirm(view, question, records)?;
         }
         Ok(())
+    }
+
+    /// The usual case of a table: each source has one claim, which its editions leave as it was
+    /// signed. Returns since when that is so. This is decided once for the claims of an edition.
+    fn leave_alone<'r>(
+        &mut self,
+        view: GlobalView<'_>,
+        claims: &[StoredClaim<'_>],
+        archives: impl Iterator<Item = &'r ArchivedAssertion>,
+    ) -> Result<Option<Stamp>, ContextError> {
+        if claims.len() > LONE_CLAIMS_MAX || !view.standing.admission.is_open() {
+            return Ok(None);
+        }
+        let mut latest = Stamp::ZERO;
+        for (at, (claim, archive)) in claims.iter().zip(archives).enumerate() {
+            let is_first = claims.iter().take(at).all(|it| it.authors != claim.authors);
+            let ([author], Some(text), true) =
+                (claim.authors, EditionMark::text_of(archive), is_first)
+            else {
+                return Ok(None);
+            };
+            match self.left_alone_since(view, author.into(), text)? {
+                Some(since) => latest = latest.max(since),
+                None => return Ok(None),
+            }
+        }
+        Ok(Some(latest))
+    }
+
+    fn left_alone_since(
+        &mut self,
+        view: GlobalView<'_>,
+        author: AgentId,
+        mark: &str,
+    ) -> Result<Option<Stamp>, ContextError> {
+        if let Some(seen) = self.last_marks.get(&author).filter(|it| it.text == mark) {
+            return Ok(seen.left_alone_since);
+        }
+        let left_alone_since = self.with(view, author, |it| {
+            it.leaves_alone(EditionMark::parse(mark)?)
+        })?;
+        let seen = SeenMark {
+            text: mark.to_owned(),
+            left_alone_since,
+        };
+        self.last_marks.insert(author, seen);
+        Ok(left_alone_since)
     }
 
     /// Calls `read` with the editions of `author`, and returns its result.
@@ -211,9 +272,9 @@ impl EditionLookup {
         &mut self,
         view: GlobalView<'_>,
         author: AgentId,
+        editions: &AuthorEditions,
         own: &mut [SourceClaim<'_>],
     ) -> Result<(), ContextError> {
-        let editions = self.of(view, author)?;
         if editions.confirming.is_empty() {
             return Ok(());
         }
