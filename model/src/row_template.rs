@@ -10,20 +10,35 @@
 //! when one of them is erased.
 
 use crate::varint::{push_length, take_length};
+use std::cell::OnceCell;
 
 /// The shortest stretch of bytes that is worth a run of its own.
 const RUN_BYTES_MIN: usize = 3;
 /// The number of bits in a run's header that hold its kind. The others hold its length.
 const KIND_BITS: u32 = 2;
+/// The number of holes for which room is reserved.
+const PLACES_USUAL: usize = 16;
 
 /// An encoded list of runs, which is known to be well-formed.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct RowTemplate<'a> {
     runs: &'a [u8],
+    /// Made for the first archive that is restored.
+    blank: OnceCell<BlankArchive>,
     /// The total length of the holes. A cell has at least this many bytes.
     pub hole_bytes: usize,
     /// The length of the shortest archive that fits the template.
     pub archive_bytes_min: usize,
+}
+
+/// The shortest archive of a template, with zeros in its holes.
+#[derive(Clone, Debug)]
+struct BlankArchive {
+    bytes: Vec<u8>,
+    /// The offset and the length of each place that a cell fills; `None` for its surplus.
+    places: Vec<(usize, Option<usize>)>,
+    /// The offset of the surplus, if the template has one.
+    surplus_at: Option<usize>,
 }
 
 /// A stretch of an archive.
@@ -129,6 +144,7 @@ impl<'a> RowTemplate<'a> {
         }
         (surpluses <= 1).then_some(Self {
             runs,
+            blank: OnceCell::new(),
             hole_bytes,
             archive_bytes_min: hole_bytes.checked_add(other_bytes)?,
         })
@@ -155,18 +171,52 @@ impl<'a> RowTemplate<'a> {
 
     /// Restores the archive of `cell` into `archive`: the inverse of [`RowTemplate::strip`].
     pub fn fill(&self, mut cell: &[u8], archive: &mut Vec<u8>) {
-        let surplus = cell.len().saturating_sub(self.hole_bytes);
-        let mut next = |length: usize| cell.split_off(..length).unwrap_or_default();
+        let blank = self.blank.get_or_init(|| self.blank());
+        let surplus = (blank.surplus_at).map_or(0, |_| cell.len().saturating_sub(self.hole_bytes));
+        let (head, tail) = blank.bytes.split_at(blank.surplus_at.unwrap_or(0));
         archive.clear();
         archive.reserve(self.archive_bytes_min + surplus);
-        for run in self.runs() {
-            match run {
-                TemplateRun::Zeros(length) => archive.resize(archive.len() + length, 0),
-                TemplateRun::Shared(bytes) => archive.extend_from_slice(bytes),
-                TemplateRun::Hole(length) => archive.extend_from_slice(next(length)),
-                TemplateRun::Surplus => archive.extend_from_slice(next(surplus)),
+        archive.extend_from_slice(head);
+        archive.resize(head.len() + surplus, 0);
+        archive.extend_from_slice(tail);
+        let mut shift = 0;
+        for &(offset, hole) in &blank.places {
+            let place = offset + shift..offset + shift + hole.unwrap_or(surplus);
+            if let Some((own, place)) = cell.split_off(..place.len()).zip(archive.get_mut(place)) {
+                place.copy_from_slice(own);
             }
+            shift += hole.map_or(surplus, |_| 0);
         }
+    }
+
+    fn blank(&self) -> BlankArchive {
+        let mut blank = BlankArchive {
+            bytes: vec![0; self.archive_bytes_min],
+            places: Vec::with_capacity(PLACES_USUAL),
+            surplus_at: None,
+        };
+        let mut offset = 0;
+        for run in self.runs() {
+            offset += match run {
+                TemplateRun::Zeros(length) => length,
+                TemplateRun::Shared(bytes) => {
+                    if let Some(place) = blank.bytes.get_mut(offset..offset + bytes.len()) {
+                        place.copy_from_slice(bytes);
+                    }
+                    bytes.len()
+                }
+                TemplateRun::Hole(length) => {
+                    blank.places.push((offset, Some(length)));
+                    length
+                }
+                TemplateRun::Surplus => {
+                    blank.places.push((offset, None));
+                    blank.surplus_at = Some(offset);
+                    0
+                }
+            };
+        }
+        blank
     }
 
     fn runs(&self) -> impl Iterator<Item = TemplateRun<'a>> {

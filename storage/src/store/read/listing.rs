@@ -223,10 +223,11 @@ impl StoreReader {
         }
         postings.sort_unstable_by_key(|(posting, _)| posting.position.to_bits());
         let frames = Vec::from_iter(postings.iter().map(|(it, _)| (it.position, it.length)));
+        let are_named = (self.shared).were_named_right(frames.iter().map(|(at, _)| *at));
         self.shared.log.read_each(&frames, &mut |number, frame| {
             if let (Some((posting, place)), Frame::Record(frame)) = (postings.get(number), frame)
                 && let Some(record) = StoredRecord::new(&frame, posting.stamp)
-                && self.shared.is_named_right(posting.position, &record)
+                && (are_named || self.shared.is_named_right(posting.position, &record))
                 && let Some(claims) = claims.get_mut(*place)
             {
                 claims.push(record);

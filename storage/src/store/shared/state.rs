@@ -632,6 +632,11 @@ impl SharedStore {
         is_right
     }
 
+    /// Whether the records at all these positions are already known to hash to their ids.
+    pub(crate) fn were_named_right(&self, positions: impl Iterator<Item = LogPosition>) -> bool {
+        self.named.contains_all(positions)
+    }
+
     /// Runs an index write, and counts it in `restamps` if it may give a record another stamp.
     pub(crate) fn counting_restamps<T>(&self, may_restamp: bool, write: impl FnOnce() -> T) -> T {
         self.restamps

@@ -40,13 +40,22 @@ fn place(position: LogPosition) -> ((u32, u32), usize, u64) {
 
 impl NamedRecords {
     pub(super) fn contains(&self, position: LogPosition) -> bool {
-        let (stretch, word, bit) = place(position);
+        self.contains_all([position])
+    }
+
+    /// Takes the lock once, since cores that scan together would contend for it.
+    pub(super) fn contains_all(&self, positions: impl IntoIterator<Item = LogPosition>) -> bool {
         let stretches = self
             .stretches
             .read()
             .unwrap_or_else(PoisonError::into_inner);
-        let word = stretches.get(&stretch).and_then(|words| words.get(word));
-        word.is_some_and(|word| word.load(Ordering::Relaxed) & bit != 0)
+        positions
+            .into_iter()
+            .map(place)
+            .all(|(stretch, word, bit)| {
+                let word = stretches.get(&stretch).and_then(|words| words.get(word));
+                word.is_some_and(|word| word.load(Ordering::Relaxed) & bit != 0)
+            })
     }
 
     pub(super) fn insert(&self, position: LogPosition) {
