@@ -1,6 +1,7 @@
-//! Resolves a range of table rows from this node's store, splitting the partitions among the cores.
+//! Resolves a range of table rows from this node's store.
 //!
-//! Columns used in conditions are read first; the rest are read only for subjects that may match.
+//! One core lists the range from the index, and the subjects are then dealt out to all cores. These
+//! first read the columns that conditions use, and the rest only for subjects that may match.
 
 use super::budget::{SUBJECT_BYTES_MAX, memory_per_core, too_large};
 use super::rare_values::narrowed_stretch;
@@ -20,21 +21,24 @@ use proto::{
     HomeSet, NamedQuestions, RowsReply, RowsRequest, ScanRequest, ScanSelector, ValidMoments,
 };
 use resolve::curation::aliases::FollowedAliases;
-use resolve::plan::joinable_votes;
-use resolve::plan::{behind, request};
+use resolve::error::to_client_error;
+use resolve::plan::{behind, joinable_votes, request};
 use resolve::scan::companions::CompanionFinder;
 use resolve::scan::recent::RecentCheck;
 use resolve::scan::sweep::ClaimSweep;
-use resolve::scan::{ReadCaches, SCAN_BYTES_MAX, ScannedQuestion};
+use resolve::scan::{SCAN_BYTES_MAX, ScannedQuestion};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use storage::store::{ListedQuestion, ListingTerms, StoreReader};
+use storage::store::{ListedQuestion, ListingTerms};
 
 /// A batch of rows ends with the subject that takes it over this size, so that it fits in a
 /// message.
 const STRETCH_BYTES_FULL: usize = ANSWER_BYTES_MAX * 3 / 4;
 /// Maximum number of questions in one batch of rows.
 const QUESTIONS_MAX: usize = 500_000;
+/// Each core gets about this many runs of consecutive subjects. The claims of a run mostly lie
+/// together in the log. If one core's rows fill up early, the others have not gone much further.
+const RUNS_PER_CORE: usize = 8;
 
 /// Serves another node's request for a range of table rows.
 pub(crate) async fn rows_for_another(
@@ -89,61 +93,88 @@ pub(super) async fn stretch_of(
     request: &RowsRequest,
     subjects: Option<&BTreeSet<Subject>>,
 ) -> Result<TableStretch, ReadError> {
-    let cores = view.gatherer.scan_cores();
-    let shares = cores.shares(request.homes);
-    let share = |homes: &HomeSet| {
-        let share = StretchShare {
-            prefix: request.prefix.clone(),
-            after: request.after.clone(),
-            subjects: subjects.cloned(),
-            homes: *homes,
-            claims: request.claims as usize,
-            bytes_full: STRETCH_BYTES_FULL / shares.len(),
-            memory_full: memory_per_core(shares.len()),
-        };
-        let task = Arc::clone(task);
-        async move {
-            let turn = cores.turn().await;
-            let resolved = view.read_store(move |reader, caches| {
-                let _turn = turn; // held until the work is done, even if the caller cancels
-                let mut task = task;
-                loop {
-                    match share.resolve(&task, reader, caches) {
-                        Ok(stretch) => return Ok(stretch),
-                        Err(StretchError::Lacks(part)) => task = Arc::new(task.reading(part)),
-                        Err(StretchError::Read(error)) => return Err(error),
-                    }
-                }
-            });
-            resolved.await
+    let range = Arc::new(SubjectRange {
+        prefix: request.prefix.clone(),
+        after: request.after.clone(),
+        subjects: subjects.cloned(),
+        homes: request.homes,
+        claims: request.claims as usize,
+    });
+    let mut task = Arc::clone(task);
+    loop {
+        match resolve_range(view, &task, &range).await {
+            Ok(stretch) => return Ok(stretch),
+            Err(StretchError::Lacks(part)) => task = Arc::new(task.reading(part)),
+            Err(StretchError::Read(error)) => return Err(error),
         }
-    };
-    Ok(TableStretch::merged(
-        try_join_all(Vec::from_iter(shares.iter().map(share))).await?,
-    ))
+    }
 }
 
-/// The subject range and partitions whose rows one core resolves.
-struct StretchShare {
+async fn resolve_range(
+    view: &ReadView,
+    task: &Arc<TableTask>,
+    range: &Arc<SubjectRange>,
+) -> Result<TableStretch, StretchError> {
+    let claims = range.claims;
+    let listing = on_a_core(view, task, range, move |task, sweep| {
+        SubjectListing::of(task, sweep, claims)
+    });
+    let shares = (listing.await?).deal(view.gatherer.scan_cores().for_one_scan());
+    let count = shares.len();
+    let resolve = |share: SubjectListing| {
+        on_a_core(view, task, range, move |task, sweep| {
+            share.resolve(task, sweep, count)
+        })
+    };
+    let parts = try_join_all(Vec::from_iter(shares.into_iter().map(resolve)));
+    Ok(TableStretch::merged(parts.await?))
+}
+
+/// Waits for a free core, and runs `work` there with a sweep over the range.
+async fn on_a_core<T: Send + 'static>(
+    view: &ReadView,
+    task: &Arc<TableTask>,
+    range: &Arc<SubjectRange>,
+    work: impl FnOnce(&TableTask, ClaimSweep<'_>) -> Result<T, StretchError> + Send + 'static,
+) -> Result<T, StretchError> {
+    let turn = view.gatherer.scan_cores().turn().await;
+    let task = Arc::clone(task);
+    let range = Arc::clone(range);
+    let done = view.read_store(move |reader, caches| {
+        let _turn = turn; // held until the work is done, even if the caller cancels
+        let standing = (caches.identities).standing(reader, &task.standing, task.as_of);
+        let sweep = ClaimSweep {
+            reader,
+            caches,
+            request: &range.scan_request(&task),
+            standing: &*standing.map_err(|error| to_client_error(&error))?,
+        };
+        Ok(work(&task, sweep))
+    });
+    done.await?
+}
+
+/// The subjects and partitions whose rows are resolved, up to about `claims` claims.
+struct SubjectRange {
     prefix: Option<Subject>,
     after: Option<Subject>,
     subjects: Option<BTreeSet<Subject>>,
     homes: HomeSet,
     claims: usize,
-    bytes_full: usize,
-    memory_full: usize,
 }
 
 /// Questions listed from the index, grouped by subject.
 type ListedSubjects = Vec<(Subject, Vec<ListedQuestion>)>;
 
-impl StretchShare {
-    fn resolve(
-        &self,
-        task: &TableTask,
-        reader: &StoreReader,
-        caches: &ReadCaches,
-    ) -> Result<TableStretch, StretchError> {
+/// The listed subjects of a range, or those that one core resolves.
+struct SubjectListing {
+    subjects: ListedSubjects,
+    /// The last subject of the range, or `None` if no more follow.
+    end: Option<String>,
+}
+
+impl SubjectRange {
+    fn scan_request(&self, task: &TableTask) -> ScanRequest {
         let mut terms = task.scanned_terms();
         terms.selection.prefix.clone_from(&self.prefix);
         let mut request = ScanRequest {
@@ -162,18 +193,21 @@ impl StretchShare {
                 predicates: BTreeSet::new(),
             });
         }
-        let aliases = &task.aliases;
         // A tally holds for one name, and for one time.
-        if aliases.aliased_predicates().next().is_some() || task.earlier.is_some() {
+        if task.aliases.aliased_predicates().next().is_some() || task.earlier.is_some() {
             request.votes = joinable_votes(request.votes);
         }
-        let standing = &*(caches.identities).standing(reader, &task.standing, task.as_of)?;
-        let sweep = ClaimSweep {
-            reader,
-            caches,
-            request: &request,
-            standing,
-        };
+        request
+    }
+}
+
+impl SubjectListing {
+    /// Lists the questions that the task reads, until about `claims` index entries are scanned.
+    fn of(task: &TableTask, sweep: ClaimSweep<'_>, claims: usize) -> Result<Self, StretchError> {
+        let ClaimSweep {
+            reader, standing, ..
+        } = sweep;
+        let aliases = &task.aliases;
         let (authors, since) = match &task.plan.product {
             TableProduct::Rows => (None, None),
             TableProduct::Statements { authors, .. } => (authors.as_ref(), Some(Stamp::ZERO)),
@@ -188,7 +222,7 @@ impl StretchShare {
         let terms = ListingTerms {
             authors: authors.as_deref(),
             depth: sweep.depth(task.listed_statements()),
-            ..sweep.terms(self.claims, QUESTIONS_MAX)
+            ..sweep.terms(claims, QUESTIONS_MAX)
         };
         let listing = sweep
             .list(terms, &|subject| !aliases.is_aliased(subject))?
@@ -196,8 +230,6 @@ impl StretchShare {
         if let Some(last) = listing.questions.get(QUESTIONS_MAX - 1) {
             return Err(too_large(&last.question.subject, "too many claims").into());
         }
-        let mut maker = RowMaker::new(task, reader, caches, self.memory_full);
-        maker.stretch.end = listing.looked_to.map(|last| last.subject.to_string());
         let mut companions = TableCompanions::new(task, sweep);
         let mut subjects = ListedSubjects::new();
         for mut listed in listing.questions {
@@ -220,6 +252,38 @@ impl StretchShare {
                 Some(_) | None => subjects.push((listed.question.subject.clone(), vec![listed])),
             }
         }
+        let end = listing.looked_to.map(|last| last.subject.to_string());
+        Ok(Self { subjects, end })
+    }
+
+    /// Splits the subjects among at most this many cores.
+    fn deal(self, cores: usize) -> Vec<Self> {
+        let count = cores.min(self.subjects.len()).max(1);
+        let run = self.subjects.len().div_ceil(count * RUNS_PER_CORE);
+        let mut shares = Vec::from_iter((0..count).map(|_| Self {
+            subjects: Vec::new(),
+            end: self.end.clone(),
+        }));
+        for (number, listed) in self.subjects.into_iter().enumerate() {
+            if let Some(share) = shares.get_mut(number / run % count) {
+                share.subjects.push(listed);
+            }
+        }
+        shares
+    }
+
+    /// Reads the claims and makes the rows, within the limits for one of this many `shares`.
+    fn resolve(
+        self,
+        task: &TableTask,
+        sweep: ClaimSweep<'_>,
+        shares: usize,
+    ) -> Result<TableStretch, StretchError> {
+        let ClaimSweep { reader, caches, .. } = sweep;
+        let Self { mut subjects, end } = self;
+        let mut maker = RowMaker::new(task, reader, caches, memory_per_core(shares));
+        maker.stretch.end = end;
+        let mut companions = TableCompanions::new(task, sweep);
         let earlier = match &task.earlier {
             Some((from, ruled)) => Some((*from, caches.identities.standing(reader, ruled, *from)?)),
             None => None,
@@ -231,11 +295,11 @@ impl StretchShare {
         if !task.plan.conditions.is_empty() {
             subjects = candidates(subjects, task, &mut companions, &mut checks, &mut maker)?;
         }
-        for read in read_subjects(subjects, sweep, &mut checks, aliases)? {
+        for read in read_subjects(subjects, sweep, &mut checks, &task.aliases)? {
             let (subject, mut found) = read?;
             companions.add_to(&mut found)?;
             maker.add(&subject, &found)?;
-            if maker.is_full() || maker.bytes > self.bytes_full {
+            if maker.is_full() || maker.bytes > STRETCH_BYTES_FULL / shares {
                 maker.stretch.end = Some(subject.to_string());
                 break;
             }
@@ -367,3 +431,19 @@ fn read_subjects(
 }
 
 type ReadSubject = Result<(Subject, Vec<ScannedQuestion>), StretchError>;
+
+#[test]
+fn each_core_gets_runs_of_subjects_in_their_order() {
+    let dealt = |subjects: u8, cores| {
+        let subject = |it| Subject::new(char::from(b'a' + it).to_string()).unwrap();
+        let listing = SubjectListing {
+            subjects: Vec::from_iter((0..subjects).map(|it| (subject(it), Vec::new()))),
+            end: None,
+        };
+        let shares = listing.deal(cores).into_iter().map(|it| it.subjects);
+        Vec::from_iter(shares.map(|all| String::from_iter(all.iter().map(|it| it.0.as_str()))))
+    };
+    assert_eq!(dealt(0, 2), [""]);
+    assert_eq!(dealt(2, 4), ["a", "b"]);
+    assert_eq!(dealt(19, 2), ["abefijmnqr", "cdghklops"]);
+}
