@@ -14,7 +14,8 @@ const PLACES_MAX: i32 = 12;
 pub struct ColumnDifference {
     /// The other source.
     pub source: String,
-    /// The number of pairs of values, of which there is one for each joined row and period.
+    /// The number of pairs of values, of which there is one for each joined row and period. Pairs
+    /// of zeros are left out, since any two sparse counts have them.
     pub compared: u64,
     /// The number of pairs whose values differ by more than their spelling or their rounding.
     pub differing: u64,
@@ -37,7 +38,9 @@ pub(crate) fn differences<'a>(
         let start = row.cells.partition_point(|it| it.column < own);
         let cells = row.cells[start..].iter();
         let cells = cells.take_while(move |it| it.column == own);
-        cells.filter_map(move |it| Some(!are_equal(comparer, [it, twin.cell((other, it.period))?])))
+        let pairs = cells.filter_map(move |it| Some([it, twin.cell((other, it.period))?]));
+        let telling = pairs.filter(|pair| pair.iter().any(|it| it.number != Some(0.0)));
+        telling.map(|pair| !are_equal(comparer, pair))
     })
 }
 

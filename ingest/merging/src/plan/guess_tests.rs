@@ -147,3 +147,14 @@ fn phone_numbers_dates_and_booleans_get_one_column_and_one_format() {
         );
     }
 }
+
+#[test]
+fn two_counts_that_share_only_their_zeros_stay_apart() {
+    let count =
+        |row: usize, step: usize| usize::from(row.is_multiple_of(4)) * (1 + row * step % 97);
+    let rows = (1..=200).map(|it| format!("p{it},{}\n", count(it, 7)));
+    let csv = format!("id,deaths\n{}", String::from_iter(rows));
+    let record = |it| json!({"id": format!("p{it}"), "recovered": count(it, 31)});
+    let recovered = claimed(&csv, &(1..=200).map(record).collect(), "recovered");
+    assert_eq!(recovered[1].as_array().unwrap().len(), 200);
+}

@@ -161,6 +161,7 @@ impl MatchedRows {
         candidates: &mut CandidateCache,
     ) -> Self {
         let (unpaired_keys, spellings) = name_rows(&mut files, settings, known);
+        let parted_by_case = shared_key::parted_by_case(&files, &known.earlier);
         // Only the subjects are needed from here on, and matching needs the memory.
         known.earlier.0.values_mut().for_each(|it| *it = Vec::new());
         let terms = known.terms(settings);
@@ -258,7 +259,7 @@ impl MatchedRows {
         };
         this.outcome.joined = this.joined_counts();
         this.widened = mixed.widened(&this.groups);
-        this.parted = this.parted_pairs(known);
+        this.parted = [this.parted_pairs(known), parted_by_case].concat();
         this.name_doubtful_pairs();
         this
     }

@@ -2,10 +2,13 @@
 //! the rows that repeat its key in another file.
 
 use super::KnownRows;
-use super::identity::SubjectChooser;
+use super::identity::{EarlierRows, SubjectChooser};
 use super::source::{KeyNumbers, SourceRows, SourceThing, without_number};
 use crate::plan::MergeSettings;
+use crate::profile::cells::HeldValue;
+use dates::ReadDay;
 use intake::{parsed_text, standard_time};
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Keys that repeat in more than one of this many rows identify no rows, but refer to something.
@@ -29,7 +32,8 @@ pub(crate) fn are_many_repeats<Key: Ord>(keys: impl IntoIterator<Item = Key>) ->
 }
 
 /// Gives the keys that have one value one spelling: that of the earlier edition, or else of the
-/// first file. Spellings that one file uses side by side are different keys.
+/// first file. Spellings that one file uses side by side are different keys, unless its keys only
+/// refer to rows.
 ///
 /// Returns the earlier spellings that differ from those of the files, by the latter.
 pub(super) fn unify_spellings(
@@ -41,6 +45,10 @@ pub(super) fn unify_spellings(
     let is_composite = files
         .iter()
         .any(|it| it.shares_subjects && it.key_predicates.len() > 1);
+    let is_current = |it: &&mut SourceRows| it.shares_subjects && settings.keys_by_time_and_case;
+    for file in files.iter_mut().filter(is_current) {
+        spell_out_days(file, prefix);
+    }
     let keyed = files.iter().filter(|it| it.shares_subjects);
     let cases =
         keyed.map(|file| KeyCase::of(file.things.iter().map(|it| it.key.as_str()), settings));
@@ -67,10 +75,12 @@ pub(super) fn unify_spellings(
     let mut spellings = BTreeMap::<String, String>::new();
     let mut ambiguous = BTreeSet::new();
     for file in files.iter().filter(|it| it.shares_subjects) {
+        let keys = file.things.iter().map(|it| &it.key);
+        let only_refers = settings.keys_by_time_and_case && are_many_repeats(keys.clone());
         let mut own = BTreeMap::new();
-        for key in file.things.iter().map(|it| &it.key) {
+        for key in keys {
             let value = value_of(key);
-            if *own.entry(value.clone()).or_insert(key) != key {
+            if *own.entry(value.clone()).or_insert(key) != key && !only_refers {
                 ambiguous.insert(value.clone());
             }
             spellings.entry(value).or_insert_with(|| key.clone());
@@ -81,6 +91,7 @@ pub(super) fn unify_spellings(
     for (value, spelling) in &mut spellings {
         if let Some(before) = earlier.remove(value)
             && before != spelling.as_str()
+            && !known.earlier.0.contains_key(spelling.as_str())
         {
             let written = std::mem::replace(spelling, before.to_owned());
             kept.insert(written, before.to_owned());
@@ -89,12 +100,64 @@ pub(super) fn unify_spellings(
     let keyed = files.iter_mut().filter(|it| it.shares_subjects);
     for thing in keyed.flat_map(|it| &mut it.things) {
         if let Some(key) = spellings.get(&value_of(&thing.key)) {
-            for text in [&mut thing.key, &mut thing.first_subject, &mut thing.subject] {
-                text.clone_from(key);
-            }
+            thing.respell(key);
         }
     }
     kept
+}
+
+/// Replaces each day in a key that has two readings, like `01/02/2026`, by the day in the row's
+/// cell. The cell was read in the order that its file uses, which the key alone does not show.
+fn spell_out_days(file: &mut SourceRows, prefix: &str) {
+    for thing in &mut file.things {
+        let Some(key) = thing.key.strip_prefix(prefix) else {
+            continue;
+        };
+        let is_in_a_cell = |day: &String| {
+            let cells = thing.cells.iter();
+            let mut cells = cells.filter(|it| file.key_predicates.contains(&*it.predicate));
+            cells.any(|it| matches!(&it.value, HeldValue::Text(text) if **text == **day))
+        };
+        let spelled = |part: &str| {
+            let ReadDay::Either(one, other) = dates::day(&part.replace("%2F", "/"), None)? else {
+                return None;
+            };
+            let mut days = Vec::from([one, other].map(|it| it.to_string()));
+            days.retain(is_in_a_cell);
+            days.pop().filter(|_| days.is_empty())
+        };
+        let parts = match file.key_predicates.len() {
+            1 => vec![key],
+            _ => key.split('/').collect(),
+        };
+        if parts.iter().any(|it| spelled(it).is_some()) {
+            let parts = (parts.iter()).map(|it| spelled(it).unwrap_or_else(|| (*it).to_owned()));
+            thing.respell(&format!("{prefix}{}", Vec::from_iter(parts).join("/")));
+        }
+    }
+}
+
+/// Finds the rows that the last run joined by a key in another case, and that now have a subject
+/// of their own since a file shows that case matters. Each pair has the earlier subject first.
+pub(super) fn parted_by_case(files: &[SourceRows], earlier: &EarlierRows) -> Vec<[String; 2]> {
+    let by_lower_case = LazyCell::new(|| {
+        let rows = earlier.0.iter();
+        BTreeMap::from_iter(rows.map(|row| (row.0.to_lowercase(), row)))
+    });
+    let mut pairs = BTreeSet::new();
+    for file in files.iter().filter(|it| it.shares_subjects) {
+        let things = file.things.iter();
+        for thing in things.filter(|it| !earlier.0.contains_key(&it.subject)) {
+            let cells = thing.cells.iter();
+            let mut key = cells.filter(|it| file.key_predicates.contains(&*it.predicate));
+            if let Some((subject, stored)) = by_lower_case.get(&thing.subject.to_lowercase())
+                && key.all(|it| stored.contains(it))
+            {
+                pairs.insert([(*subject).clone(), thing.subject.clone()]);
+            }
+        }
+    }
+    Vec::from_iter(pairs)
 }
 
 /// Gives each row that repeats a key a subject of its own, and stores the other files' rows of that

@@ -141,6 +141,13 @@ impl SourceThing {
         }
     }
 
+    /// Gives the thing another spelling of its key, before it has a subject of its own.
+    pub(super) fn respell(&mut self, key: &str) {
+        for text in [&mut self.key, &mut self.first_subject, &mut self.subject] {
+            key.clone_into(text);
+        }
+    }
+
     /// The periods of the thing's dated cells.
     pub(super) fn periods(&self) -> BTreeSet<[Option<i64>; 2]> {
         let periods = self.cells.iter().map(|cell| cell.period);

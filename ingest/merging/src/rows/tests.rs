@@ -126,6 +126,50 @@ fn spellings_that_one_file_tells_apart_are_different_keys() {
 }
 
 #[test]
+fn spellings_in_a_file_that_refers_to_rows_are_one_key() {
+    let orders = ("orders.csv", "order_id,code\n1,no\n2,NO\n3,pe\n4,pe\n");
+    let countries = ("countries.csv", "code,name\nNO,Norway\nPE,Peru\n");
+    expect![[r#"
+        orders | 1 | orders/1
+        orders | 2 | orders/2
+        orders | 3 | orders/3
+        orders | 4 | orders/4
+        countries | 1 | orders/1
+        countries | 1 | orders/2
+        countries | 2 | orders/3
+        countries | 2 | orders/4
+    "#]]
+    .assert_eq(&places("code", &[orders, countries]));
+}
+
+#[test]
+fn a_join_that_ends_since_case_matters_is_reported_and_comes_back_under_its_subject() {
+    let folder = PlanFolder::on("id");
+    let known = &mut KnownRows::default();
+    let first = [("a.csv", "id,x\nann,1\ndi,2\n"), ("b.csv", "id,y\nAnn,3\n")];
+    folder.merge(&first, known);
+    let matched = folder.merge(&[("a.csv", "id,x\nann,1\ndi,2\nDi,4\n"), first[1]], known);
+    assert_eq!(matched.parted, [["merged://ann", "merged://Ann"]]);
+    assert_eq!(id(&folder.merge(&first, known), "b", 1), "ann");
+}
+
+#[test]
+fn a_day_in_a_key_is_read_in_the_order_of_its_file() {
+    let day_first = "day,shop,x\n01/02/2026,s,1\n02/01/2026,s,2\n13/01/2026,s,3\n";
+    let month_first = "day,shop,y\n01/02/2026,s,10\n02/01/2026,s,20\n01/13/2026,s,30\n";
+    for on in ["day", "shop,day"] {
+        let files = [("a.csv", day_first), ("b.csv", month_first)];
+        let matched = PlanFolder::on(on).merge(&files, &mut KnownRows::default());
+        let [one, other] = ["a", "b"].map(|file| [1, 2, 3].map(|row| id(&matched, file, row)));
+        assert_eq!(
+            [&one[0], &one[1], &one[2]],
+            [&other[1], &other[0], &other[2]]
+        );
+        assert!(one[0].ends_with("2026-02-01"), "{one:?}");
+    }
+}
+
+#[test]
 fn each_order_keeps_its_row_and_looks_its_customer_up_with_or_without_on() {
     let orders = "order_id,customer_id,amount\n101,1,50\n102,1,20\n103,1,20\n104,2,7\n";
     let customers = "customer_id,name\n1,Alder Tools\n2,Birch Foods\n3,Cedar Press\n";
