@@ -49,6 +49,11 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
         // An undated claim may have given way to one that ends, and must not take its place.
         let restored = &view.those(&(&after & &view.own), has_begun) - &(&begun | &ending);
         if restored.is_empty() {
+            let first_moment = Validity::new(Some(end), ValidTime::from_ms(end.ms() + 1))?;
+            let holding = view.after(first_moment, &ends, &ClaimSet::new());
+            if !ends.is_empty() && ending.is_subset(&holding) {
+                return Err(ActRefusal::WithoutEffect);
+            }
             draft.effect = view.effect(&begun, &(&after & &begun));
             draft.effect.staying_decisions = staying.len();
             return Ok(draft);

@@ -123,10 +123,10 @@ pub enum ActRefusal {
     /// The agent may not decide, because it is not a curator of the subject.
     #[error("nothing is decided: agent {0} is not a curator of that subject")]
     NotCurator(AgentId),
-    /// The decision would not count.
+    /// The decision or the end would not count.
     #[error(
-        "nothing is decided: the agent is blocked or not admitted, has retracted this same \
-         decision, or has replaced it with a newer claim"
+        "nothing is changed: the agent is blocked or not admitted, has retracted this same \
+         decision, or has a newer claim; check the clock of its machine"
     )]
     WithoutEffect,
     /// The act or one of its records is invalid.

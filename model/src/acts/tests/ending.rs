@@ -90,6 +90,16 @@ fn what_could_lose_the_past_is_refused() {
 }
 
 #[test]
+fn an_end_that_would_not_count_is_refused() {
+    let early = Act {
+        timestamp: Some(Timestamp::EPOCH),
+        ..act("end @40")
+    };
+    let refusal = ActScene::marked("say a").draft(&early);
+    assert_eq!(refusal, Err(ActRefusal::WithoutEffect));
+}
+
+#[test]
 fn a_correction_of_many_values_leaves_the_past_of_an_ended_one() {
     let lines = "say a b; end a @30; correct c";
     let scene = ActScene::in_format(lens::ENDS_SINCE, Cardinality::Many, lines);
