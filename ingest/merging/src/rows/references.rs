@@ -4,7 +4,7 @@
 //! things, and any other likeness is chance.
 
 use super::KnownRows;
-use super::shared_key::{KeyCase, are_many_repeats};
+use super::shared_key::KeyCase;
 use super::source::{SourceRows, SourceThing};
 use crate::aliases::{AliasKind, names};
 use crate::plan::MergeSettings;
@@ -78,14 +78,12 @@ impl PlannedLookUps {
     /// Pairs the rows of one file, given by their `ids`, with the rows that they refer to.
     fn look_up(&mut self, ids: &[(Vec<String>, &str)], rows: &RowsById<'_>, predicates: &[String]) {
         let mut spellings = BTreeMap::<_, BTreeSet<_>>::new();
-        let are_keys = rows.is_keyed && !are_many_repeats(ids.iter().map(|(id, _)| id));
-        for (id, _) in ids.iter().filter(|_| are_keys) {
+        for (id, _) in ids.iter().filter(|_| rows.is_keyed) {
             spellings.entry(rows.value_of(id)).or_default().insert(id);
         }
         for (id, to) in ids {
             let value = rows.value_of(id);
-            // Spellings of a shared key that one file uses side by side are different keys, unless
-            // many rows repeat them.
+            // Spellings of a shared key that one file uses side by side are different keys.
             let is_one_key = spellings.get(&value).is_none_or(|it| it.len() == 1);
             let by_value = || rows.by_value.get(&value).filter(|_| is_one_key);
             match rows.as_written.get(id).or_else(by_value) {

@@ -32,8 +32,7 @@ pub(crate) fn are_many_repeats<Key: Ord>(keys: impl IntoIterator<Item = Key>) ->
 }
 
 /// Gives the keys that have one value one spelling: that of the earlier edition, or else of the
-/// first file. Spellings that one file uses side by side are different keys, unless its keys only
-/// refer to rows.
+/// first file. Spellings that one file uses side by side are different keys.
 ///
 /// Returns the earlier spellings that differ from those of the files, by the latter.
 pub(super) fn unify_spellings(
@@ -75,12 +74,10 @@ pub(super) fn unify_spellings(
     let mut spellings = BTreeMap::<String, String>::new();
     let mut ambiguous = BTreeSet::new();
     for file in files.iter().filter(|it| it.shares_subjects) {
-        let keys = file.things.iter().map(|it| &it.key);
-        let only_refers = settings.keys_by_time_and_case && are_many_repeats(keys.clone());
         let mut own = BTreeMap::new();
-        for key in keys {
+        for key in file.things.iter().map(|it| &it.key) {
             let value = value_of(key);
-            if *own.entry(value.clone()).or_insert(key) != key && !only_refers {
+            if *own.entry(value.clone()).or_insert(key) != key {
                 ambiguous.insert(value.clone());
             }
             spellings.entry(value).or_insert_with(|| key.clone());

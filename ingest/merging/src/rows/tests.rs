@@ -126,23 +126,6 @@ fn spellings_that_one_file_tells_apart_are_different_keys() {
 }
 
 #[test]
-fn spellings_in_a_file_that_refers_to_rows_are_one_key() {
-    let orders = ("orders.csv", "order_id,code\n1,no\n2,NO\n3,pe\n4,pe\n");
-    let countries = ("countries.csv", "code,name\nNO,Norway\nPE,Peru\n");
-    expect![[r#"
-        orders | 1 | orders/1
-        orders | 2 | orders/2
-        orders | 3 | orders/3
-        orders | 4 | orders/4
-        countries | 1 | orders/1
-        countries | 1 | orders/2
-        countries | 2 | orders/3
-        countries | 2 | orders/4
-    "#]]
-    .assert_eq(&places("code", &[orders, countries]));
-}
-
-#[test]
 fn a_join_that_ends_since_case_matters_is_reported_and_comes_back_under_its_subject() {
     let folder = PlanFolder::on("id");
     let known = &mut KnownRows::default();
