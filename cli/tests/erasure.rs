@@ -88,6 +88,12 @@ fn a_record_is_erased_on_every_node_also_on_one_that_was_down() {
     let others: Vec<_> = (0..3).filter(|node| *node != away).collect();
     assert!(others.iter().all(|node| gone(*node) == 410));
     cluster.run(away);
+    until("the node that was down answers", || {
+        let reply = cluster.clients[away].get(&format!("/v1/records/{id}"), &[]);
+        let status = reply.map_err(|error| error.to_string())?.status;
+        assert_ne!(status, 200, "its first answer has the erased record");
+        (status == 410).then_some(()).ok_or(status.to_string())
+    });
     until("the node that was down has erased it, too", || {
         let said = erase(&cluster.admins[asked], &id);
         match said["status"].as_str() {

@@ -130,10 +130,15 @@ impl ExportNotice {
             #[serde(flatten)]
             notice: &'a ExportNotice,
             kind: &'a str,
+            // Released importers take a file for a table unless its first line has these two.
+            subject: (),
+            predicate: (),
         }
         let line = NoticeLine {
             notice: self,
             kind: "notice",
+            subject: (),
+            predicate: (),
         };
         serde_json::to_writer(&mut *out, &line)
             .unwrap_or_else(|error| unreachable!("a notice always serialises: {error}"));

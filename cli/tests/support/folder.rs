@@ -12,8 +12,13 @@ pub struct NodeFolder {
 
 impl NodeFolder {
     pub fn start() -> Self {
+        Self::start_with(&[])
+    }
+
+    /// Starts a node with these flags.
+    pub fn start_with(flags: &[&str]) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let node = NodeServer::start(&folder.path().join("data"), &[]);
+        let node = NodeServer::start(&folder.path().join("data"), flags);
         Self { node, folder }
     }
 

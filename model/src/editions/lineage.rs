@@ -114,7 +114,8 @@ impl EditionLineage {
     ) -> Self {
         parts.sort_by_cached_key(|it| (it.part.id(), it.part.part, !it.counts, it.id));
         let editions = parts.chunk_by(|one, next| one.part.id() == next.part.id());
-        let editions = counting_or_followed(editions.filter_map(CompleteEdition::of));
+        let mut editions = counting_or_followed(editions.filter_map(CompleteEdition::of));
+        name_stand_ins(&mut editions);
         let finished = editions
             .iter()
             .map(|it| (it.edition.import, it.id.sequence));
@@ -359,6 +360,23 @@ impl EditionLineage {
                 .entry(prefix.to_owned())
                 .or_default()
                 .push(group);
+        }
+    }
+}
+
+/// Gives each stand-in the name of its table, if another edition still has that name.
+fn name_stand_ins(editions: &mut [CompleteEdition]) {
+    let (stand_ins, named): (Vec<_>, Vec<_>) = (editions.iter_mut())
+        .partition(|it| TableEdition::is_stand_in_table(it.edition.table.as_str()));
+    if stand_ins.is_empty() {
+        return;
+    }
+    let names = named.iter().map(|it| &it.edition.table);
+    let names = names.map(|it| (TableEdition::stand_in_table(it.as_str()), it));
+    let names = BTreeMap::from_iter(names);
+    for stand_in in stand_ins {
+        if let Some(&name) = names.get(stand_in.edition.table.as_str()) {
+            Arc::make_mut(&mut stand_in.edition).table = name.clone();
         }
     }
 }

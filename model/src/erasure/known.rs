@@ -6,7 +6,7 @@ use crate::record::{CellKey, TableEdition};
 use crate::{AgentId, ErasedRecord, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The notes that a store has. Each takes about 150 bytes of memory.
+/// The notes that a store has. Each takes 150 to 250 bytes of memory.
 #[derive(Clone, Debug, Default)]
 pub struct ErasureNotes {
     all: BTreeSet<ErasureNote>,
@@ -23,6 +23,8 @@ pub struct ErasureNotes {
 /// The notes that concern the editions and claims of one source.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SourceNotes {
+    /// The notes from which the other fields follow, each with [its time](ErasureNote::since).
+    dated: BTreeSet<(Stamp, ErasureNote)>,
     /// The cells in which an edition had signed a claim that is erased.
     pub replaced: BTreeSet<(CellKey, EditionId)>,
     /// The editions whose claims are all erased.
@@ -47,33 +49,12 @@ impl ErasureNotes {
     /// Adds the note that a tombstone stores. Returns it if there is one, and it is new.
     pub fn add(&mut self, tombstone: &ErasedRecord) -> Option<ErasureNote> {
         let note = ErasureNote::of(tombstone).filter(|note| self.all.insert(*note))?;
-        match note {
-            ErasureNote::Hash(_) => {}
-            ErasureNote::Rule(rule) => self.add_rule(rule, *tombstone),
-            ErasureNote::ReplacedCell {
-                signer,
-                edition,
-                cell,
-            } => drop(self.source(signer).replaced.insert((cell, edition))),
-            ErasureNote::EndedClaims {
-                signer,
-                place,
-                until,
-            } => self.source(signer).end(place, until),
-            ErasureNote::Undone {
-                signer,
-                sequence,
-                import,
-            } => {
-                let [first, second, third, fourth, ..] = import;
-                let tag = [first, second, third, fourth];
-                let source = self.source(signer);
-                source.undone_imports.insert(import, tombstone.id);
-                (source.undone).insert(EditionId { sequence, tag }, tombstone.id);
-            }
-            ErasureNote::StandIn { signer, record } => {
-                self.source(signer).stand_ins.insert(record, signer);
-            }
+        if let ErasureNote::Rule(rule) = note {
+            self.add_rule(rule, *tombstone);
+        }
+        if let Some(signer) = note.signer() {
+            let source = self.sources.entry(signer).or_default();
+            source.add(note.since(tombstone), note);
         }
         Some(note)
     }
@@ -110,16 +91,8 @@ impl ErasureNotes {
 
     /// The notes on the source that has these keys.
     pub fn of_source(&self, keys: &[AgentId]) -> SourceNotes {
-        let mut joined = SourceNotes::default();
-        for own in (keys.iter()).filter_map(|key| self.sources.get(&KeyStart::of(*key))) {
-            joined.replaced.extend(&own.replaced);
-            joined.erased.extend(&own.erased);
-            joined.undone.extend(&own.undone);
-            joined.undone_imports.extend(&own.undone_imports);
-            joined.stand_ins.extend(&own.stand_ins);
-            (own.ended.iter()).for_each(|(place, until)| joined.end(*place, *until));
-        }
-        joined
+        let own = (keys.iter()).filter_map(|key| self.sources.get(&KeyStart::of(*key)));
+        SourceNotes::of(own.flat_map(|it| &it.dated))
     }
 
     /// Whether any note concerns the editions or the claims of a source.
@@ -132,10 +105,6 @@ impl ErasureNotes {
         (self.sources.values()).find_map(|source| source.stood_in_for(record))
     }
 
-    fn source(&mut self, signer: KeyStart) -> &mut SourceNotes {
-        self.sources.entry(signer).or_default()
-    }
-
     fn add_rule(&mut self, rule: ErasureRule, stored: ErasedRecord) {
         let until = rule.until().unwrap_or(Stamp::MAX);
         let new = KnownRule { until, stored };
@@ -146,7 +115,6 @@ impl ErasureNotes {
             }
             ErasureRule::Import { signer, edition } => {
                 self.imports.insert((signer, edition), new);
-                self.source(signer).erased.insert(edition);
                 return;
             }
         };
@@ -172,6 +140,18 @@ impl ErasureNotes {
 }
 
 impl SourceNotes {
+    /// The notes that count as of a time.
+    #[must_use]
+    pub fn as_of(&self, time: Stamp) -> Self {
+        Self::of(self.dated.iter().take_while(|(since, _)| *since <= time))
+    }
+
+    /// The latest time up to `until` at which one of the notes began to count.
+    pub fn changed_at(&self, until: Stamp) -> Stamp {
+        let mut times = self.dated.iter().map(|(since, _)| *since);
+        times.rfind(|it| *it <= until).unwrap_or(Stamp::ZERO)
+    }
+
     /// The id of the note that keeps the import with this record undone, if there is one.
     pub fn undo_of(&self, import: RecordId) -> Option<RecordId> {
         self.undone_imports.get(&start_of(&import.0)).copied()
@@ -197,9 +177,38 @@ impl SourceNotes {
         self.stand_ins.get(&start_of(&record.0)).copied()
     }
 
-    fn end(&mut self, place: ClaimPlace, until: u64) {
-        let known = self.ended.entry(place).or_default();
-        *known = until.max(*known);
+    fn of<'n>(dated: impl Iterator<Item = &'n (Stamp, ErasureNote)>) -> Self {
+        let mut notes = Self::default();
+        dated.for_each(|(since, note)| notes.add(*since, *note));
+        notes
+    }
+
+    fn add(&mut self, since: Stamp, note: ErasureNote) {
+        self.dated.insert((since, note));
+        match note {
+            ErasureNote::Rule(ErasureRule::Import { edition, .. }) => {
+                self.erased.insert(edition);
+            }
+            ErasureNote::Hash(_) | ErasureNote::Rule(_) => {}
+            ErasureNote::ReplacedCell { edition, cell, .. } => {
+                self.replaced.insert((cell, edition));
+            }
+            ErasureNote::EndedClaims { place, until, .. } => {
+                let known = self.ended.entry(place).or_default();
+                *known = until.max(*known);
+            }
+            ErasureNote::Undone {
+                sequence, import, ..
+            } => {
+                let [first, second, third, fourth, ..] = import;
+                let tag = [first, second, third, fourth];
+                self.undone_imports.insert(import, note.id());
+                self.undone.insert(EditionId { sequence, tag }, note.id());
+            }
+            ErasureNote::StandIn { signer, record } => {
+                self.stand_ins.insert(record, signer);
+            }
+        }
     }
 }
 

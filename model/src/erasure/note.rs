@@ -134,6 +134,36 @@ impl ErasureNote {
         Self::StandIn { signer, record }
     }
 
+    /// The time from which the note counts, given its tombstone. A note that keeps the effect of a
+    /// record has that record's stamp, so that it changes no earlier answer. What is erased is
+    /// erased at all times.
+    pub fn since(self, tombstone: &ErasedRecord) -> Stamp {
+        match self {
+            Self::Hash(_) | Self::Rule(_) => Stamp::ZERO,
+            Self::ReplacedCell { .. }
+            | Self::EndedClaims { .. }
+            | Self::Undone { .. }
+            | Self::StandIn { .. } => tombstone.stamp,
+        }
+    }
+
+    /// Whether a tombstone counts at a time, as all do but the notes for later records.
+    pub fn counts_at(tombstone: &ErasedRecord, time: Stamp) -> bool {
+        Self::of(tombstone).is_none_or(|note| note.since(tombstone) <= time)
+    }
+
+    /// The key whose editions or claims the note concerns, if it concerns one source.
+    pub(super) fn signer(self) -> Option<KeyStart> {
+        match self {
+            Self::Rule(ErasureRule::Import { signer, .. })
+            | Self::ReplacedCell { signer, .. }
+            | Self::EndedClaims { signer, .. }
+            | Self::Undone { signer, .. }
+            | Self::StandIn { signer, .. } => Some(signer),
+            Self::Hash(_) | Self::Rule(_) => None,
+        }
+    }
+
     /// The id of the note's tombstone.
     pub fn id(self) -> RecordId {
         if let Self::Hash(id) = self {

@@ -116,8 +116,25 @@ impl TableEdition {
     pub const PARTS_MAX: u64 = 100_000;
     /// Maximum number of prefixes of one edition.
     pub const PREFIXES_MAX: usize = 32;
-    /// The table of each copy that a node signs in place of an erased part.
-    pub const STAND_IN_TABLE: &str = "erased";
+    /// How the table of a copy begins that a node signs in place of an erased part.
+    const STAND_IN_START: &str = "erased-";
+
+    /// The table of the copy that stands in for an erased part of `table`. It hides the name, and
+    /// still tells a source's tables apart.
+    pub fn stand_in_table(table: &str) -> String {
+        if Self::is_stand_in_table(table) {
+            return table.to_owned();
+        }
+        let [first, second, third, fourth, ..] = *blake3::hash(table.as_bytes()).as_bytes();
+        let hash = u32::from_be_bytes([first, second, third, fourth]);
+        format!("{}{hash:08x}", Self::STAND_IN_START)
+    }
+
+    /// Whether a table's name has the form of [`Self::stand_in_table`].
+    pub fn is_stand_in_table(table: &str) -> bool {
+        let hash = table.strip_prefix(Self::STAND_IN_START);
+        hash.is_some_and(|it| it.len() == 8 && it.bytes().all(|it| it.is_ascii_hexdigit()))
+    }
 
     /// The id by which claims and later editions name this edition.
     pub fn id(&self) -> EditionId {

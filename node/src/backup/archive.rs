@@ -377,7 +377,7 @@ impl NodeBackups {
             clock: Arc::clone(&self.world.clock),
             holder: Arc::new(self.local.reader().clone()),
         };
-        if !self.terms.address.contains("://") {
+        if super::repository::is_folder(&self.terms.address) {
             let folder = PathBuf::from(&self.terms.address);
             let restricted = setup
                 .pool

@@ -159,6 +159,11 @@ impl RepositoryError {
     }
 }
 
+/// Whether an address of backups names a folder. A mistyped bucket, like `s3:/name`, does not.
+pub(super) fn is_folder(address: &str) -> bool {
+    !address.contains("://") && !address.starts_with("s3:")
+}
+
 impl BackupRepository {
     /// Opens a repository for a command. Unlike in [`BackupRepository::open`], a folder must
     /// already exist, and is not made.
@@ -167,7 +172,7 @@ impl BackupRepository {
         address: &str,
         encryption: BackupKeys,
     ) -> Result<Self, RepositoryError> {
-        if !address.contains("://") {
+        if is_folder(address) {
             std::fs::read_dir(address)
                 .map_err(|error| RepositoryError::Folder(address.to_owned(), error))?;
         }
@@ -207,7 +212,7 @@ impl BackupRepository {
         if let Some(bucket) = &world.bucket {
             return Ok(in_store(Arc::clone(bucket)));
         }
-        if !address.contains("://") {
+        if is_folder(address) {
             let unusable = |error| RepositoryError::Folder(address.to_owned(), error);
             std::fs::create_dir_all(address).map_err(unusable)?;
             let folder =

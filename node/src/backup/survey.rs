@@ -4,9 +4,11 @@
 //! over, since their owners may have no backups. Memory: 16 bytes for each copy of a record. This
 //! module does no I/O.
 
-use model::{ErasedRecord, Home, RecordId, Stamp};
+use model::record::TableEdition;
+use model::{Envelope, ErasedRecord, Home, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
-use storage::log::{CopyError, Frame, frames_in_copy};
+use storage::log::{CopyError, Frame, RecordFrame, frames_in_copy};
+use storage::stored::StoredRecord;
 
 /// The frames that a restore takes from a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,7 +17,7 @@ pub(crate) enum SegmentUse {
     Log,
     /// The records and tombstones of an older or later copy of that log.
     Records,
-    /// Only the tombstones, which count whatever the point in time.
+    /// Only the tombstones and stand-ins, which count whatever the point in time.
     Erasures,
 }
 
@@ -25,6 +27,8 @@ pub(crate) struct BackupSurvey {
     /// The records and tombstones in the backups of each node.
     nodes: BTreeMap<String, RecordCensus>,
     pub(crate) tombstones: BTreeMap<RecordId, ErasedRecord>,
+    /// The records that may stand in for erased parts of editions, with their stamps.
+    pub(crate) stand_ins: BTreeMap<RecordId, (Stamp, Envelope)>,
     /// The lowest stamp that a record was given after it was stored.
     lowered: BTreeMap<RecordId, Stamp>,
     /// The number of damaged ranges and lost frames in the restored logs.
@@ -48,6 +52,11 @@ impl BackupSurvey {
         let damaged = frames_in_copy(bytes, &mut |frame| {
             if let Some(erased) = frame.erasure() {
                 self.tombstones.entry(erased.id).or_insert(erased);
+            }
+            if let Frame::Record(record) = &frame
+                && let Some(envelope) = stand_in(record)
+            {
+                self.stand_ins.insert(record.id, (record.stamp, envelope));
             }
             match (frame, usage) {
                 (_, SegmentUse::Erasures) => {}
@@ -79,6 +88,12 @@ impl BackupSurvey {
     /// The stamp that a record has, if one of its frames has `stamp`.
     pub(crate) fn stamp_of(&self, id: &RecordId, stamp: Stamp) -> Stamp {
         self.lowered.get(id).map_or(stamp, |it| stamp.min(*it))
+    }
+
+    /// The latest stamp in the segments whose records are restored.
+    pub(crate) fn last_stamp(&self) -> Stamp {
+        let all = self.nodes.values().flat_map(|it| it.0.values().flatten());
+        all.map(|(_, stamp)| *stamp).max().unwrap_or(Stamp::ZERO)
     }
 
     /// Counts the different records and tombstones of a partition, up to a stamp.
@@ -119,6 +134,14 @@ impl RecordCensus {
     fn of(&self, home: Home) -> impl Iterator<Item = &(u64, Stamp)> {
         self.0.get(&home).into_iter().flatten()
     }
+}
+
+/// The record of a frame, if it has the form of a stand-in.
+fn stand_in(frame: &RecordFrame<'_>) -> Option<Envelope> {
+    let global = Some(frame).filter(|it| it.home == Home::GLOBAL)?;
+    let record = StoredRecord::new(global, frame.stamp)?;
+    let table = record.view::<TableEdition>()?.table;
+    TableEdition::is_stand_in_table(table.as_str()).then(|| record.to_envelope())?
 }
 
 fn distinct<'r>(records: impl Iterator<Item = &'r (u64, Stamp)>) -> u64 {

@@ -17,13 +17,17 @@ use model::editions::{
 use model::erasure::{ClaimPlace, ErasureNote, KeyStart, value_note};
 use model::lens::{ExclusionReason, Rule};
 use model::record::{CellKey, Import, TableEdition, Validity};
-use model::{AgentId, Assertion, Question, RecordBody, RecordId, Timestamp};
+use model::{AgentId, Assertion, Question, RecordBody, RecordId, Stamp, Timestamp};
 use resolve::error::ContextError;
-use std::collections::{BTreeMap, BTreeSet};
+use std::cmp::max_by_key;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Maximum number of other claims with the same value that a reply names.
 const NAMED_MAX: usize = 100;
+
+/// Notes, each with the stamp of the record whose effect it keeps.
+type DatedNotes = BTreeMap<ErasureNote, Stamp>;
 
 impl Erasures {
     /// Notes what must outlast the record `id`, and erases the copies that imports have made of it.
@@ -56,7 +60,7 @@ impl Erasures {
         id: RecordId,
         claim: &Assertion,
     ) -> Result<RelatedClaims, EraseError> {
-        let answer = match self.claims_beside(claim).await {
+        let answer = match self.claims_beside(claim, None).await {
             // An erasure must not wait for another record, which may be lost for good.
             Err(error @ ReadError::Damaged { .. }) => {
                 tracing::warn!(%id, %error, "the claims beside an erased one cannot be read");
@@ -71,13 +75,20 @@ impl Erasures {
             return Ok(RelatedClaims::default());
         };
         let mut notes = erasure.notes();
-        if claim.source_hash.is_some() || EditionMark::of_claim(claim).is_some() {
-            notes.insert(ErasureNote::Hash(value_note(signer(erasure.erased), claim)));
+        if erasure.is_replaced_by_hand() {
+            // The lens names only the latest claim as the one that replaces the others.
+            let then = self.claims_beside(claim, Some(erasure.erased.received_at));
+            let then = then.await.map_err(not_read)?;
+            notes.extend(then.iter().flat_map(|it| erasure.ended_claims(it)));
         }
+        for (note, since) in notes {
+            self.note_since(note, since).await?;
+        }
+        let is_imported = claim.source_hash.is_some() || EditionMark::of_claim(claim).is_some();
+        let of_value = is_imported.then(|| value_note(signer(erasure.erased), claim));
         let for_older_nodes = erased_claim_note(claim).filter(|_| !self.has_rules());
-        notes.extend(for_older_nodes.map(ErasureNote::Hash));
-        for note in notes {
-            self.note(note).await?;
+        for hash in of_value.into_iter().chain(for_older_nodes) {
+            self.note(ErasureNote::Hash(hash)).await?;
         }
         for copy in erasure.copies() {
             Box::pin(self.erase_embeddings(copy.id)).await?;
@@ -95,6 +106,7 @@ impl Erasures {
     async fn claims_beside(
         &self,
         claim: &Assertion,
+        as_of: Option<Stamp>,
     ) -> Result<Option<Arc<ResolvedQuestion>>, ReadError> {
         let question = Question {
             subject: claim.subject.clone(),
@@ -103,6 +115,7 @@ impl Erasures {
         let mut plan = QueryPlan {
             valid_at: ValidAt::Any,
             reads_past: true,
+            as_of,
             ..QueryPlan::about(question, Rule::None.into())
         };
         plan.selection.follow_aliases = true;
@@ -124,15 +137,20 @@ impl Erasures {
         let view = ReadView::as_is(&self.gatherer).map_err(not_read)?;
         let listed = list_imports(&view, plan).await.map_err(not_read)?;
         let mut shares = listed.imports.iter().flat_map(|it| &it.sources);
-        let undone = shares.find(|it| it.id == import.to_string() && it.undone_by.is_some());
-        let note = undone.and_then(|share| {
+        let share = shares.find(|it| it.id == import.to_string());
+        let undone = share.and_then(|share| {
             let edition = EditionId::parse(share.edition.as_deref()?)?;
             let signer = AgentId::from_hex(&share.agent)?;
-            Some(ErasureNote::undone(signer, import, edition.sequence))
+            let undo = RecordId::from_hex(share.undone_by.as_deref()?)?;
+            Some((ErasureNote::undone(signer, import, edition.sequence), undo))
         });
-        match note {
-            Some(note) => self.note(note).await,
-            None => Ok(()),
+        let Some((note, undo)) = undone else {
+            return Ok(());
+        };
+        match find_record(&self.gatherer, undo, None).await {
+            Ok(undo) => self.note_since(note, undo.received_at).await,
+            // The undo is erased already, or cannot be read.
+            Err(_) => self.note(note).await,
         }
     }
 }
@@ -176,8 +194,7 @@ impl<'a> ClaimErasure<'a> {
     fn is_spent_end(&self, claim: &ClaimView) -> bool {
         let is_active = |it: &ClaimView| it.assertion.lifecycle.is_active();
         let stays = |it| is_active(it) && self.is_of_source(it) && !self.is_imported_copy(it);
-        !is_active(claim)
-            && claim.assertion.validity.from().is_some()
+        claim.is_end()
             && is_active(self.erased)
             && self.is_of_source(claim)
             && !self.same_value().any(stays)
@@ -189,53 +206,61 @@ impl<'a> ClaimErasure<'a> {
             && cell_key(claim) == cell_key(self.erased)
     }
 
+    /// Whether the erased claim names no edition, and has itself been replaced.
+    fn is_replaced_by_hand(&self) -> bool {
+        let is_replaced =
+            |it| matches!(it, ExclusionReason::Outdated(_) | ExclusionReason::Dropped);
+        mark(self.erased).is_none()
+            && exclusions(self.answer).any(|(it, why)| it.id == self.erased.id && is_replaced(why))
+    }
+
     /// The notes that keep the claims ended which the erased claim or its copies have replaced.
-    fn notes(&self) -> BTreeSet<ErasureNote> {
+    fn notes(&self) -> DatedNotes {
         if mark(self.erased).is_none() {
-            return self.ended_claims();
+            return self.ended_claims(self.answer);
         }
         let mut staying = self.others().filter(|it| self.is_of_source(it));
         let is_erased = |it: &ClaimView| self.copies().any(|copy| copy.id == it.id);
         if staying.all(is_erased) {
-            return BTreeSet::new();
+            return DatedNotes::new();
         }
         let replacing = self.copies().chain([self.erased]).filter_map(|claim| {
             let mark = mark(claim).filter(|it| it.role == ClaimRole::Replaces)?;
-            Some(ErasureNote::ReplacedCell {
+            let note = ErasureNote::ReplacedCell {
                 signer: KeyStart::of(signer(claim)),
                 edition: mark.edition,
                 cell: cell_key(claim),
-            })
+            };
+            Some((note, claim.received_at))
         });
         replacing.collect()
     }
 
-    /// Notes the claims that the lens finds outdated by the erased one for all of their validity.
-    fn ended_claims(&self) -> BTreeSet<ErasureNote> {
-        let by_erased = ExclusionReason::Outdated(self.erased.id);
-        let excluded = self.answer.resolution.excluded.iter();
-        let outdated = excluded.filter(|it| it.reason == by_erased);
-        let outdated = outdated.filter_map(|it| self.answer.claims.get(it.claim));
-        let mut latest = BTreeMap::<ClaimPlace, u64>::new();
-        for claim in outdated.filter(|it| self.spans(it.assertion.validity)) {
-            let until = latest.entry(place(claim)).or_default();
-            *until = order(claim).max(*until);
+    /// Notes the claims that `answer` has as superseded by the erased one, or as outdated by it for
+    /// all of their validity, unless they count at present.
+    fn ended_claims(&self, answer: &ResolvedQuestion) -> DatedNotes {
+        let id = self.erased.id;
+        let ended = exclusions(answer).filter(|(it, why)| {
+            *why == ExclusionReason::Superseded(id)
+                || (*why == ExclusionReason::Outdated(id) && self.spans(it.assertion.validity))
+        });
+        let mut latest = BTreeMap::new();
+        for (claim, _) in ended {
+            let source = claim.assertion.authors.as_slice();
+            let known = latest.entry((source, place(claim))).or_insert(claim);
+            *known = max_by_key(*known, claim, |it| order(it));
         }
         // Among many values, a claim replaces only its own, and the earlier others must stay.
-        let counting = self
-            .answer
-            .candidates()
-            .filter(|it| it.id != self.erased.id);
-        for claim in counting.filter(|it| self.is_of_source(it)) {
-            latest.retain(|ended, until| *ended != place(claim) || *until < order(claim));
+        for claim in self.answer.candidates().filter(|it| it.id != id) {
+            let own = (claim.assertion.authors.as_slice(), place(claim));
+            latest.retain(|at, ended| *at != own || order(ended) < order(claim));
         }
-        let signer = KeyStart::of(signer(self.erased));
-        let note = |(place, until)| ErasureNote::EndedClaims {
-            signer,
-            place,
-            until,
-        };
-        latest.into_iter().map(note).collect()
+        let notes = latest.into_values().map(|ended| ErasureNote::EndedClaims {
+            signer: KeyStart::of(signer(ended)),
+            place: place(ended),
+            until: order(ended),
+        });
+        notes.map(|it| (it, self.erased.received_at)).collect()
     }
 
     /// Whether the erased claim is valid throughout `other`.
@@ -243,6 +268,12 @@ impl<'a> ClaimErasure<'a> {
         let shared = self.erased.assertion.validity.overlap(other);
         shared.is_some_and(|it| (it.from(), it.to()) == (other.from(), other.to()))
     }
+}
+
+/// Yields the claims that do not count, each with the reason.
+fn exclusions(answer: &ResolvedQuestion) -> impl Iterator<Item = (&ClaimView, ExclusionReason)> {
+    let excluded = answer.resolution.excluded.iter();
+    excluded.filter_map(|it| Some((answer.claims.get(it.claim)?, it.reason)))
 }
 
 fn mark(claim: &ClaimView) -> Option<EditionMark> {

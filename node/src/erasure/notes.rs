@@ -25,13 +25,22 @@ impl Erasures {
 
     /// Orders all nodes to store a note, unless it is known. Costs one control-plane entry.
     pub(super) async fn note(&self, note: ErasureNote) -> Result<(), EraseError> {
+        self.note_since(note, self.stamp().await?).await
+    }
+
+    /// Like [`Self::note`], for the effect of a record that was accepted at `since`.
+    pub(super) async fn note_since(
+        &self,
+        note: ErasureNote,
+        since: Stamp,
+    ) -> Result<(), EraseError> {
         // A second tombstone for the same id would differ from the first, and so would the nodes.
         let id = note.id();
         if self.is_being_erased(&id) || self.holders(id, false).await.remains.is_some() {
             return Ok(());
         }
         let (eraser, at) = self.eraser();
-        let tombstone = note.tombstone(self.stamp().await?, eraser, at);
+        let tombstone = note.tombstone(since, eraser, at);
         match self.node.is_alone() {
             true => Ok(self.node.store.take_erasures(vec![tombstone]).await?),
             false => self.order_tombstone(&tombstone).await,

@@ -12,7 +12,9 @@ use crate::erasure::Erasures;
 use ::cluster::control::ControlState;
 use ::cluster::{Millis, NodeId};
 use api::database::{ChangeError, EraseError, ErasureReceipt, ReadError, SubmitError};
+use futures_util::StreamExt as _;
 use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
 use model::erasure::ErasureNote;
 use model::{AgentId, ErasedRecord, Home, RecordId, Stamp, Timestamp};
 use node_transport::rpc::encoding;
@@ -32,6 +34,8 @@ const LAST_GONE: &str = "erased-everywhere";
 pub(super) const NOTED_EVERY_MS: u64 = 60_000;
 /// How many erasure orders a node executes before it lets writes through again.
 const ORDERS_AT_ONCE: usize = 16;
+/// How long a node that starts waits for the orders of other members.
+const MISSED_ORDERS_DEADLINE: Duration = Duration::from_millis(500);
 /// How often a node checks whether a body with an erasure order has arrived.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// An erasure order is deleted once no node has held the body for this long. It exceeds the time
@@ -170,6 +174,22 @@ impl Erasures {
             }
         }
         done
+    }
+
+    /// Executes the orders of the first other member that responds. An order lasts until all
+    /// members have executed it, so those are all that this node missed while it was down.
+    async fn carry_out_missed_orders(&self) {
+        self.node.first_table().await;
+        let others = self.node.member_ids().into_iter();
+        let ask = |other| {
+            let node = Arc::clone(&self.node);
+            tokio::spawn(async move { node.learn_from(other, MISSED_ORDERS_DEADLINE).await })
+        };
+        let mut asked =
+            FuturesUnordered::from_iter(others.filter(|it| *it != self.node.id).map(ask));
+        while let Some(Ok(false) | Err(_)) = asked.next().await {}
+        self.carry_out_orders(&self.node.control_state()).await;
+        self.node.note_erasures_known();
     }
 
     /// Whether this node stores the tombstones of a partition's records that it does not have. A
@@ -383,6 +403,7 @@ enum HeldBody {
 
 /// Executes erasure orders until the node stops.
 pub(crate) async fn carry_out(this: Arc<Erasures>) {
+    this.carry_out_missed_orders().await;
     let mut newest = this.node.control_states();
     let mut gone = BTreeMap::new();
     loop {
@@ -417,7 +438,7 @@ fn remains(record: &StoredRecord, (eraser, at): (AgentId, Timestamp)) -> ErasedR
     }
 }
 
-fn entry(id: &RecordId) -> String {
+pub(crate) fn entry(id: &RecordId) -> String {
     format!("{ENTRIES}{id}")
 }
 
@@ -437,7 +458,7 @@ pub(crate) fn order_in(name: &str, value: &[u8]) -> Option<ErasedRecord> {
 /// ```text
 /// version 1 | partition 2 | stamp 8 | signatures 32 | eraser 32 | at 8, little-endian
 /// ```
-pub(super) fn encode(order: &ErasedRecord) -> Vec<u8> {
+pub(crate) fn encode(order: &ErasedRecord) -> Vec<u8> {
     let mut bytes = vec![ORDER_VERSION];
     bytes.extend(order.home.number().to_le_bytes());
     bytes.extend(order.stamp.to_bits().to_le_bytes());

@@ -11,7 +11,7 @@ use model::editions::ContentDigest;
 use model::erasure::{ErasureNote, KeyStart};
 use model::lens::Rule;
 use model::record::{Authors, Brief, OpaqueKind as _, Subject, TableEdition};
-use model::{AgentId, InputRefusal, Record, RecordId, Timestamp, acceptance};
+use model::{AgentId, InputRefusal, Record, RecordId, Stamp, Timestamp, acceptance};
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 
@@ -39,6 +39,7 @@ impl Erasures {
             let is_used = self.has_claims_under(prefix).await.map_err(not_read)?;
             prefixes.extend(is_used.then(|| prefix.clone()));
         }
+        let since = Stamp::new(part.timestamp.ms(), 0).unwrap_or(Stamp::MAX);
         let record = (self.signed_copy(id, part, prefixes)).map_err(SubmitError::Refused)?;
         let note = ErasureNote::stand_in(signer, record.id());
         let written = self
@@ -48,7 +49,7 @@ impl Erasures {
             .await
             .pop()
             .unwrap_or(Err(SubmitError::Fault))?;
-        self.note(note).await
+        self.note_since(note, since).await
     }
 
     /// Signs a copy of `part` that has only those of its prefixes that are `used`.
@@ -63,7 +64,7 @@ impl Erasures {
         }
         let copy = TableEdition {
             authors: Authors::new(vec![AgentId(self.key.verifying_key().to_bytes())])?,
-            table: Brief::new(TableEdition::STAND_IN_TABLE)?,
+            table: Brief::new(TableEdition::stand_in_table(part.table.as_str()))?,
             prefixes: used,
             // The copy of a copy must have another id, and no file may match it.
             contents: ContentDigest(id.0.first_chunk().copied().unwrap_or_default()),

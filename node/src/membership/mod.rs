@@ -133,6 +133,8 @@ pub(crate) struct LocalNode {
     laggard: watch::Sender<Option<NodeId>>,
     /// Whether this node refuses clients because its disk is stalled.
     is_withdrawn: AtomicBool,
+    /// Set once the erasures that this node missed before its start are carried out.
+    knows_erasures: tokio::sync::SetOnce<()>,
     pub(crate) zone_state: zones::ZoneState,
     former_place: FormerAddress,
     founding: watch::Sender<FoundingState>,
@@ -190,6 +192,7 @@ impl LocalNode {
             straggler: Mutex::default(),
             laggard: watch::Sender::new(None),
             is_withdrawn: AtomicBool::new(false),
+            knows_erasures: tokio::sync::SetOnce::new(),
             zone_state: zones::ZoneState::default(),
             former_place: FormerAddress::default(),
             founding: watch::Sender::new(FoundingState::Fresh { expect: 1 }),

@@ -3,6 +3,10 @@
 use super::LocalNode;
 use api::database::ReadError;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+/// How long the first reads after a start wait for the erasures that the node has missed.
+const ERASURES_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// The error that clients get before the cluster is founded.
 const NO_CLUSTER: &str = "cluster: not founded yet";
@@ -35,6 +39,21 @@ impl LocalNode {
     /// The reason for clients, if this node has withdrawn because of its disk.
     pub(crate) fn withdrawal(&self) -> Option<String> {
         (self.is_withdrawn.load(Ordering::Relaxed)).then(|| DISK_STALLED.to_owned())
+    }
+
+    /// Records that this node has carried out the erasures that it missed, or cannot learn of them.
+    pub(crate) fn note_erasures_known(&self) {
+        self.knows_erasures.set(()).ok();
+    }
+
+    /// Waits after a start, so that no read shows a record that was erased while this node was
+    /// down.
+    pub(crate) async fn until_erasures_known(&self) {
+        if !self.knows_erasures.initialized() && self.store.reader().counts().records() > 0 {
+            let known = tokio::time::timeout(ERASURES_WAIT_MAX, self.knows_erasures.wait());
+            Box::pin(known).await.ok();
+            self.note_erasures_known();
+        }
     }
 
     pub(crate) fn must_be_in_a_cluster(&self) -> Result<(), ReadError> {

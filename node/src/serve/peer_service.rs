@@ -40,13 +40,15 @@ pub(crate) struct PeerService(pub(crate) NodeServices);
 impl PeerService {
     /// Refuses a read of this node's records if they may be those of an older copy of its disk. The
     /// caller would take a record that is missing here for one that does not exist.
-    fn must_be_in_service(&self) -> Result<(), CallRefusal> {
+    async fn must_be_in_service(&self) -> Result<(), CallRefusal> {
+        self.0.node.until_erasures_known().await;
         let trouble = self.0.node.out_of_service();
         trouble.map_or(Ok(()), |why| Err(CallRefusal::Refused(why)))
     }
 
     /// Opens a view in which this node answers for another.
-    fn view(&self) -> Result<ReadView, CallRefusal> {
+    async fn view(&self) -> Result<ReadView, CallRefusal> {
+        self.0.node.until_erasures_known().await;
         ReadView::as_is(&self.0.gatherer).map_err(|error| CallRefusal::Refused(error.to_string()))
     }
 }
@@ -206,7 +208,7 @@ impl RpcService for PeerService {
         _: CallingNode,
         request: FetchRequest,
     ) -> Result<FetchReply, CallRefusal> {
-        self.must_be_in_service()?;
+        self.must_be_in_service().await?;
         let store = &self.0.node.store;
         let is_swept = request.is_swept;
         let is_purged = match request.purge {
@@ -244,20 +246,20 @@ impl RpcService for PeerService {
         request: AnswerRequest,
     ) -> Result<AnswerReply, CallRefusal> {
         self.0.node.store.state.note_request();
-        let answered = self.view()?.answers_for_another(request).await;
+        let answered = self.view().await?.answers_for_another(request).await;
         answered.map_err(|error| CallRefusal::Refused(error.to_string()))
     }
 
     async fn find(&self, _: CallingNode, request: FindRequest) -> Result<FindReply, CallRefusal> {
         self.0.node.store.state.note_request();
-        self.must_be_in_service()?;
+        self.must_be_in_service().await?;
         let found = find_here(&self.0.gatherer, request).await;
         found.map_err(|error| CallRefusal::Refused(error.to_string()))
     }
 
     async fn rows(&self, _: CallingNode, request: RowsRequest) -> Result<RowsReply, CallRefusal> {
         self.0.node.store.state.note_request();
-        let rows = rows_for_another(&self.view()?, request).await;
+        let rows = rows_for_another(&self.view().await?, request).await;
         rows.map_err(|error| CallRefusal::Refused(error.to_string()))
     }
 
@@ -268,7 +270,7 @@ impl RpcService for PeerService {
         mut pages: PageSink<ScanPage>,
     ) -> Result<(), CallRefusal> {
         self.0.node.store.state.note_request();
-        self.must_be_in_service()?;
+        self.must_be_in_service().await?;
         let tenure = HomeTenure::begin(&self.0.node, request.homes);
         let cutoff_age_ms = self.0.replica.cutoff_age_ms(&request.homes);
         let stable_at = self.0.replica.stable_at(&request.homes);
@@ -337,7 +339,7 @@ impl RpcService for PeerService {
         request: FollowRequest,
         pages: PageSink<FollowPage>,
     ) -> Result<(), CallRefusal> {
-        self.must_be_in_service()?;
+        self.must_be_in_service().await?;
         feed::send_changes(&self.0, request, pages)
             .await
             .map_err(|over| CallRefusal::Refused(over.to_string()))

@@ -55,7 +55,9 @@ async fn has_news(relays: &FeedRelays, after: Stamp) -> bool {
             record.received_at > after && !is_derived(record.envelope.body())
         }
         FeedItem::Erased(_) | FeedItem::Missing(_) => true,
-        FeedItem::Cursor(_) | FeedItem::Notice(_) | FeedItem::Changes(_) => false,
+        FeedItem::Context(_) | FeedItem::Cursor(_) | FeedItem::Notice(_) | FeedItem::Changes(_) => {
+            false
+        }
     };
     while let Some(items) = feed.next().await {
         if items.iter().any(is_news) {

@@ -34,7 +34,7 @@ pub(super) struct CachedSource {
     records: EditionRecords,
     /// The editions of all `records`.
     pub all: Arc<AuthorEditions>,
-    /// When the last of the records was accepted.
+    /// When the last of the records was accepted, including those that a note stands for.
     pub last_stamp: Stamp,
     /// The latest result of [`Self::only`]. Many reads in a row are as of the same earlier time.
     last_subset: Mutex<Option<EditionSubset>>,
@@ -45,6 +45,8 @@ pub(super) struct CachedSource {
 struct EditionSubset {
     /// The standing of each record, in the order of ids.
     standings: Arc<[RecordStanding]>,
+    /// The time of the latest note that counts.
+    noted_at: Stamp,
     editions: Arc<AuthorEditions>,
 }
 
@@ -108,8 +110,8 @@ impl EditionCache {
             records.read_new(reader, keys)?;
             let stamps = records.by_id.values().map(|it| it.received_at);
             Ok(Arc::new(CachedSource {
-                all: Arc::new(records.editions(|_, _| RecordStanding::Counts)),
-                last_stamp: stamps.max().unwrap_or(Stamp::ZERO),
+                all: Arc::new(records.editions(Stamp::MAX, |_, _| RecordStanding::Counts)),
+                last_stamp: stamps.fold(records.notes.changed_at(Stamp::MAX), Stamp::max),
                 records,
                 last_subset: Mutex::default(),
             }))
@@ -125,23 +127,27 @@ impl DerivedValue for Arc<CachedSource> {
 }
 
 impl CachedSource {
-    /// The editions of the records as `judge` ranks them, given their signers and their stamp.
+    /// The editions of the records as `judge` ranks them, given their signers and their stamp,
+    /// with the notes that count `as_of` a time.
     pub(super) fn only(
         &self,
+        as_of: Stamp,
         judge: impl Fn(&[AgentId], Stamp) -> RecordStanding,
     ) -> Arc<AuthorEditions> {
         let records = self.records.by_id.values();
         let standings: Arc<[_]> = (records.map(|it| judge(&it.signers, it.received_at))).collect();
-        if standings.iter().all(|it| *it == RecordStanding::Counts) {
+        let noted_at = self.records.notes.changed_at(as_of);
+        if as_of >= self.last_stamp && standings.iter().all(|it| *it == RecordStanding::Counts) {
             return Arc::clone(&self.all);
         }
         let last = lock(&self.last_subset).clone();
-        if let Some(same) = last.filter(|it| it.standings == standings) {
+        if let Some(same) = last.filter(|it| it.standings == standings && it.noted_at == noted_at) {
             return same.editions;
         }
-        let editions = Arc::new(self.records.editions(judge));
+        let editions = Arc::new(self.records.editions(as_of, judge));
         *lock(&self.last_subset) = Some(EditionSubset {
             standings,
+            noted_at,
             editions: Arc::clone(&editions),
         });
         editions
@@ -227,7 +233,11 @@ impl EditionRecords {
         }
     }
 
-    fn editions(&self, judge: impl Fn(&[AgentId], Stamp) -> RecordStanding) -> AuthorEditions {
+    fn editions(
+        &self,
+        as_of: Stamp,
+        judge: impl Fn(&[AgentId], Stamp) -> RecordStanding,
+    ) -> AuthorEditions {
         let mut confirming = Vec::new();
         let mut imports = Vec::new();
         let mut parts = Vec::new();
@@ -251,7 +261,7 @@ impl EditionRecords {
         confirming.sort_by_key(|it| (it.received_at, it.id));
         AuthorEditions {
             confirming,
-            lineage: EditionLineage::new(imports.into_iter(), parts, self.notes.clone()),
+            lineage: EditionLineage::new(imports.into_iter(), parts, self.notes.as_of(as_of)),
         }
     }
 }

@@ -78,6 +78,8 @@ impl EditionLookup {
                     let exclusion = question.effects.excluded.entry(ended.parts().0.id);
                     exclusion.or_insert(ExclusionReason::Dropped);
                 }
+                let since = &mut question.effects.since;
+                *since = lineage.notes.changed_at(Stamp::MAX).max(*since);
             }
         }
         self.since = self.since.max(question.effects.since);
@@ -176,7 +178,9 @@ impl EditionLookup {
         let may_be_barred = keys.len() > 1 || admission.bar::<AgentId>(&keys, Stamp::MAX).is_some();
         let cached = view.caches.editions.get(view.reader, &keys)?;
         let editions = match may_be_barred || cached.last_stamp > view.as_of {
-            true => cached.only(|signers, at| standing_of(view, author, signers, at)),
+            true => cached.only(view.as_of, |signers, at| {
+                standing_of(view, author, signers, at)
+            }),
             false => Arc::clone(&cached.all),
         };
         self.authors.insert(author, Arc::clone(&editions));

@@ -319,7 +319,11 @@ impl<'a> NodeRestoration<'a> {
         progress: &mut dyn FnMut(&str),
     ) -> Result<RestoreReport, NodeFailure> {
         let mut store = self.open_store(&fetched.selection.chosen.control)?;
-        let until = fetched.selection.until.unwrap_or(Stamp::MAX);
+        let mut until = fetched.selection.until.unwrap_or(Stamp::MAX);
+        // The later snapshots also have notes for records that the named ones lack.
+        if fetched.selection.further.later_use == SegmentUse::Erasures {
+            until = until.min(fetched.reading.survey.last_stamp());
+        }
         let mut union = RestoredUnion::new(
             self.world,
             self.settings,

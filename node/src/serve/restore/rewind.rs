@@ -1,17 +1,22 @@
 //! Sets the control state of a backup back to the time that is restored.
 //!
-//! The rulings and the format version go back. The access keys do not, so that no revoked key works
-//! again. This module does no I/O.
+//! The rulings, the format version and the notes of erasures go back. The access keys do not, so
+//! that no revoked key works again. This module does no I/O.
 
 use crate::backup::{BackupPin, ControlCopy};
+use crate::erasure::records::order_in;
 use ::cluster::control::{
     AuthorityRuling, ENROLMENT_ENTRIES, FormatVersion, LIFELONG_SINCE, TimedRuling,
 };
+use model::erasure::ErasureNote;
 use model::{AgentId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Removes what was decided after `until`. `pins` are those of the backed-up cluster.
 pub(super) fn rewind(control: &mut ControlCopy, until: Stamp, pins: &[BackupPin]) {
+    control.entries.retain(|name, value| {
+        order_in(name, value).is_none_or(|order| ErasureNote::counts_at(&order, until))
+    });
     let earlier = earlier_version(&control.rulings, until, pins);
     let Some(version) = earlier.filter(|it| *it < LIFELONG_SINCE) else {
         // Enrolments belong with the access keys.
@@ -110,4 +115,26 @@ fn a_restore_to_before_an_activation_has_the_earlier_format_and_keeps_the_enrolm
     assert_eq!(rewound(30, &[]), after);
     assert_eq!(rewound(30, &pins), before, "the pin has the exact time");
     assert_eq!(rewound(31, &pins), after);
+}
+
+#[test]
+fn orders_for_the_notes_of_later_records_are_dropped() {
+    use crate::erasure::records::{encode, entry};
+    let at = |ms| Stamp::new(ms, 0).unwrap();
+    let order = |note: ErasureNote, ms| {
+        let erased_at = model::Timestamp::from_ms(30).unwrap();
+        let order = note.tombstone(at(ms), AgentId([1; 32]), erased_at);
+        (entry(&order.id), encode(&order))
+    };
+    let undone =
+        |sequence| ErasureNote::undone(AgentId([2; 32]), model::RecordId([3; 32]), sequence);
+    let kept = [
+        order(undone(1), 10),
+        order(ErasureNote::Hash(model::RecordId([4; 32])), 30),
+    ];
+    let mut control = ControlCopy::default();
+    control.entries.extend(kept.clone());
+    control.entries.extend([order(undone(2), 30)]);
+    rewind(&mut control, at(20), &[]);
+    assert_eq!(control.entries, kept.into());
 }

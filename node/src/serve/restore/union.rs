@@ -2,6 +2,9 @@
 //!
 //! Tombstones go first, so that no erased body is stored. Hints go last, and change the stamp of no
 //! record that an owner had.
+//!
+//! A restore to an earlier time has all erasures. But it keeps the effect of an erased record only
+//! if it would have had that record.
 
 use super::RestoreFault;
 use super::download::DownloadedSegment;
@@ -9,7 +12,7 @@ use crate::backup::reading::BackupReading;
 use crate::settings::Settings;
 use model::acceptance::{KeyCache, accept_batch_with};
 use model::canonical::signatures_digest;
-use model::erasure::named_subjects;
+use model::erasure::{ErasureNote, named_subjects};
 use model::{Envelope, ErasedRecord, Record, RecordId, Stamp, StoreRole};
 use node_world::World;
 use std::sync::Arc;
@@ -63,7 +66,11 @@ impl<'a> RestoredUnion<'a> {
         ordered: &[ErasedRecord],
         progress: &mut dyn FnMut(&str),
     ) -> Result<(), RestoreFault> {
-        let mut tombstones = Vec::from_iter(self.reading.survey.tombstones.values().copied());
+        let survey = &self.reading.survey;
+        let is_restored = |it: &&ErasedRecord| ErasureNote::counts_at(it, self.until);
+        let ordered = Vec::from_iter(ordered.iter().filter(is_restored).copied());
+        let mut tombstones =
+            Vec::from_iter(survey.tombstones.values().filter(is_restored).copied());
         // Short tombstones share a frame only within a partition.
         tombstones.sort_by_key(|it| (it.home, it.stamp));
         for some in ordered.chunks(PAGE).chain(tombstones.chunks(PAGE)) {
@@ -79,7 +86,15 @@ impl<'a> RestoredUnion<'a> {
         for segment in segments.iter().filter(|segment| segment.has_hints) {
             self.each_frame(segment, Self::take_hint)?;
         }
-        Ok(())
+        // A stand-in is accepted when its original is erased, which may be after the restored time.
+        for (id, stand_in) in &survey.stand_ins {
+            let reader = self.store.reader();
+            let is_needed = reader.erasure_notes(|notes| notes.stood_in_for(*id).is_some());
+            if is_needed && matches!(reader.get(id)?, IdLookup::Absent) {
+                self.page.push(stand_in.clone());
+            }
+        }
+        self.merge()
     }
 
     fn each_frame(

@@ -265,7 +265,7 @@ impl<'a> PartSelection<'a> {
                 let mut prefixes = record.prefixes.iter();
                 let is_met = record.prefixes.is_empty() || prefixes.any(|it| self.meets(it));
                 // The stand-in for an erased edition has a node's key.
-                let is_stand_in = record.table == TableEdition::STAND_IN_TABLE;
+                let is_stand_in = TableEdition::is_stand_in_table(&record.table);
                 is_named() || ((is_of_selected_source() || is_stand_in) && is_met)
             }
             // The claims of such an import are undone by retractions of their own.
