@@ -5,7 +5,7 @@ use crate::support::{copy_folder, key, sign};
 use api_types::json::{envelope_json, parse_envelope};
 use model::canonical::{canonical_bytes, id_of};
 use model::record::{Authors, Brief, Import, OpaqueKind as _};
-use model::{AgentId, Timestamp};
+use model::{AgentId, RecordId, Timestamp};
 use serde_json::Value;
 
 const IMPORT: &str = "import staff.csv --subject p://{id} --header 1 --source Shop";
@@ -19,9 +19,22 @@ fn import(node: &NodeFolder, rows: &str, flags: &str) -> String {
     node.run(&format!("{IMPORT} {flags}"))
 }
 
+/// Like [`import`], for a file with another name, and with `--prune`.
+fn prune(node: &NodeFolder, name: &str, rows: &str) -> String {
+    let rows = format!("id,phone\n{}\n", rows.replace(' ', "\n"));
+    node.write(&format!("{name}.csv"), &rows);
+    node.run(&format!("{} --prune", IMPORT.replace("staff", name)))
+}
+
 /// The table, in the form that `import` takes.
 fn table(node: &NodeFolder) -> String {
-    let table = node.prints("show table --prefix p:// --predicate phone");
+    table_with(node, "")
+}
+
+fn table_with(node: &NodeFolder, flags: &str) -> String {
+    let table = node.prints(&format!(
+        "show table --prefix p:// --predicate phone {flags}"
+    ));
     let rows = table.lines().filter_map(|row| row.strip_prefix("p://"));
     Vec::from_iter(rows).join(" ")
 }
@@ -30,6 +43,19 @@ fn erase_phone(node: &NodeFolder, id: &str) -> String {
     let answer = node.json(&format!("query p://{id} phone"));
     let claim = answer["result"]["answers"][0]["winner"]["id"].as_str();
     node.run(&format!("record erase {} --yes", claim.unwrap()))
+}
+
+/// The ids of all imports, editions and retractions.
+fn history_of_imports(node: &NodeFolder) -> Vec<RecordId> {
+    let lines = node.prints("record export");
+    let envelopes = lines
+        .lines()
+        .map(|it| parse_envelope(it.as_bytes(), None).unwrap());
+    let kinds = ["import", "table_edition", "retraction"].map(Some);
+    let history = envelopes.filter(|it| kinds.contains(&it.body().kind_word()));
+    history
+        .map(|it| id_of(&canonical_bytes(it.body())))
+        .collect()
 }
 
 /// Imports the export that `flags` select into a new database.
@@ -85,6 +111,55 @@ fn an_erased_claim_without_an_edition_still_ends_the_one_it_replaced() {
 }
 
 #[test]
+fn an_erased_claim_that_was_itself_replaced_still_ends_the_one_before() {
+    let node = NodeFolder::start();
+    node.run("identity add");
+    node.run("assert p://bob phone b");
+    let [_, secret, new] = ["old", "secret", "new"].map(|phone| {
+        let stored = node.json(&format!("assert p://ada phone {phone}"));
+        stored["id"].as_str().unwrap().to_owned()
+    });
+    node.run(&format!("record erase {secret} --yes"));
+    node.run(&format!("retract {new}"));
+    assert_eq!(table(&node), "bob,b");
+}
+
+#[test]
+fn an_erasure_changes_no_answer_from_before_the_erased_record() {
+    let backups = tempfile::tempdir().unwrap();
+    let backups = backups.path().to_str().unwrap();
+    let node = NodeFolder::start_with(&["--backup-address", backups]);
+    node.run("identity add --name ann");
+    import(&node, "ada,a bob,b cy,c di,d", "");
+    import(&node, "ada,a bob,b di,d", "--prune");
+    import(&node, "ada,a bob,b di,e", "");
+    let last = node.json("assert p://eve phone 10 --key ann");
+    let (then, until) = (table(&node), last["received_at"].as_str().unwrap());
+    let taken = node.json("backup")["taken_at_ms"].as_u64().unwrap();
+    let folder = std::fs::read_dir(backups).unwrap().next().unwrap().unwrap();
+    let snapshot = format!("{}/{taken:015}", folder.file_name().display());
+    node.run("import --undo staff-3");
+    import(&node, "ada,secret bob,b di,d", "");
+    node.run("assert p://eve phone 11 --key ann");
+    erase_phone(&node, "ada");
+    erase_phone(&node, "eve");
+    for id in history_of_imports(&node) {
+        node.run(&format!("record erase {id} --yes"));
+    }
+    assert_eq!(table(&node), "bob,b di,d");
+    assert_eq!(table_with(&node, &format!("--as-of {until}")), then);
+    node.run("backup");
+    node.run(&format!(
+        "restore --from {backups} --data-dir earlier --until {until}"
+    ));
+    assert_eq!(table_with(&node, "--url ./earlier"), then);
+    node.run(&format!(
+        "restore --from {backups} --data-dir named --nodes {snapshot}"
+    ));
+    assert_eq!(table_with(&node, "--url ./named"), then);
+}
+
+#[test]
 fn the_end_of_an_erased_value_goes_with_it() {
     let node = NodeFolder::start();
     node.run("identity add");
@@ -106,15 +181,9 @@ fn erasing_the_history_revives_no_undone_import_and_no_pruned_row() {
     import(&node, "ada,a bob,b", "--prune");
     import(&node, "ada,wrong bob,b", "");
     node.run("import --undo staff-3");
-    for line in node.prints("record export").lines() {
-        let record: Value = line.parse().unwrap();
-        let kind = record["kind"].as_str().unwrap();
-        if ["import", "table_edition", "retraction"].contains(&kind) {
-            let envelope = parse_envelope(line.as_bytes(), None).unwrap();
-            let id = id_of(&canonical_bytes(envelope.body()));
-            node.run(&format!("record erase {id} --yes"));
-            assert_eq!(table(&node), "ada,a bob,b", "{line}");
-        }
+    for id in history_of_imports(&node) {
+        node.run(&format!("record erase {id} --yes"));
+        assert_eq!(table(&node), "ada,a bob,b", "{id}");
     }
     assert_eq!(table(&copy_of(&node, "")), "ada,a bob,b");
 }
@@ -232,6 +301,88 @@ fn a_prune_leaves_the_cells_of_the_sources_other_table() {
     assert_eq!(table(&node), "ada,a bob,b cy,c");
     import(&node, "ada,e", "--edition-of staff --prune");
     assert_eq!(table(&node), "ada,e cy,c");
+}
+
+#[test]
+fn a_row_that_moved_to_the_sources_other_table_outlasts_the_prune_of_the_first() {
+    let node = NodeFolder::start();
+    import(&node, "ada,a bob,b", "--edition-of staff");
+    import(&node, "bob,b cy,c", "--edition-of guests --prune");
+    import(&node, "ada,a", "--edition-of staff --prune");
+    assert_eq!(table(&node), "ada,a bob,b cy,c");
+    import(&node, "cy,c", "--edition-of guests --prune");
+    assert_eq!(table(&node), "ada,a cy,c");
+    let said = import(&node, "ada,a", "--edition-of stafff --prune");
+    assert!(said.contains("tables include guests, staff"), "{said}");
+}
+
+#[test]
+fn a_file_with_other_rows_and_another_name_prunes_no_table() {
+    let node = NodeFolder::start();
+    prune(&node, "north", "ada,a bob,b cy,c");
+    let said = prune(&node, "south", "di,d eve,e");
+    assert!(said.contains("begins the new table south"), "{said}");
+    assert_eq!(table(&node), "ada,a bob,b cy,c di,d eve,e");
+    prune(&node, "north_v2", "ada,a bob,b");
+    assert_eq!(table(&node), "ada,a bob,b di,d eve,e");
+    // The guess is the table with the latest edition, and the rows are those of the other one.
+    prune(&node, "monday", "di,d");
+    assert_eq!(table(&node), "ada,a bob,b di,d eve,e");
+}
+
+#[test]
+fn erased_editions_stay_those_of_their_tables() {
+    let node = NodeFolder::start();
+    prune(&node, "north", "ada,a bob,b");
+    prune(&node, "south", "di,d eve,e");
+    let first = history_of_imports(&node);
+    prune(&node, "north", "ada,a bob,b cy,c");
+    let erase = |id: &RecordId| drop(node.run(&format!("record erase {id} --yes")));
+    let all = history_of_imports(&node);
+    all.iter().filter(|it| !first.contains(it)).for_each(erase);
+    prune(&node, "north", "ada,a bob,b");
+    assert_eq!(table(&node), "ada,a bob,b di,d eve,e");
+    history_of_imports(&node).iter().for_each(erase);
+    assert!(!node.prints("record export").contains("north"));
+    prune(&node, "south", "di,d");
+    prune(&node, "north", "bob,b");
+    assert_eq!(table(&node), "bob,b di,d");
+}
+
+#[test]
+fn an_erased_claim_still_supersedes_its_parent() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    node.run("identity add --name ann --out keys/ann.key");
+    node.run("assert p://bob phone b --key ann");
+    let old = node.json("assert p://ada phone old --key ann");
+    let old = old["id"].as_str().unwrap();
+    node.run(&format!(
+        "assert p://ada phone new --parent {old} --key cat"
+    ));
+    erase_phone(&node, "ada");
+    assert_eq!(table(&node), "bob,b");
+}
+
+#[test]
+fn a_copy_from_the_feed_of_one_question_lacks_its_pruned_and_undone_values() {
+    let node = NodeFolder::start();
+    import(&node, "ada,a bob,b", "");
+    import(&node, "ada,a", "--prune");
+    import(&node, "ada,wrong", "");
+    node.run("import --undo staff-3");
+    let copy = NodeFolder::start();
+    for id in ["ada", "bob"] {
+        let fed = node.prints(&format!("show feed p://{id} phone --json"));
+        for line in fed.lines().map(|it| it.parse::<Value>().unwrap()) {
+            assert!(
+                line.get("record")
+                    .is_none_or(|it| it["predicate"] == "phone")
+            );
+        }
+        copy.given("import -", &fed);
+    }
+    assert_eq!(table(&copy), "ada,a");
 }
 
 #[test]

@@ -9,7 +9,7 @@ use super::places::ImportFile;
 use api_types::answer::{ErasedFiles, LatestImport, NextImport, TableHead};
 use common::failure::CommandFailure;
 use model::editions::{ContentDigest, EditionId};
-use model::record::{Brief, Import, OpaqueKind as _};
+use model::record::{Brief, Import, OpaqueKind as _, TableEdition};
 use model::{AgentId, RecordId, Timestamp};
 use signing::key_folder::NamedKey;
 use signing::{refused, signed_line, sole_author};
@@ -201,6 +201,14 @@ impl ImportShares {
             "" => "table",
             name => name,
         }
+    }
+
+    /// The name under which the sources have the table `name`. It differs if all editions with that
+    /// name are erased.
+    pub(crate) fn stored_name<'s>(&'s self, name: &'s str, sources: &[AgentId]) -> &'s str {
+        let erased = TableEdition::stand_in_table(name);
+        let mut heads = sources.iter().filter_map(|it| self.get(*it)?.head(&erased));
+        heads.next().map_or(name, |it| &it.table)
     }
 
     /// Whether the imported file has the same name as that of `head`, in whichever folder.

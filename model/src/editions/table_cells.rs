@@ -19,7 +19,7 @@ pub struct TableCell<'a> {
     /// Whether an edition that has the cell in its scope would keep claims there without listing
     /// the cell. If its file lacks the cell, the edition must say so.
     pub is_in_table: bool,
-    /// Whether the table has never had the cell, and the source's claims there are another table's.
+    /// Whether another table of the source was the last to state the cell.
     pub is_of_other_table: bool,
     /// When the latest of the claims that name no edition was made.
     pub loose_until: Option<Timestamp>,
@@ -173,14 +173,6 @@ impl SourceEditions<'_> {
             .map(|it| &it.edition.table);
         let is_of_other_table = |it: &CompleteEdition| Some(&it.edition.table) != table;
         let is_in_table = inherited.has_cell() && inherited.lacking_since.is_none();
-        // Every table inherits the loose claims, but it has had them only if it has kept them.
-        let mut signed = inherited
-            .claims
-            .iter()
-            .filter_map(|at| cell.claims.get(*at));
-        let has_had_cell = inherited.is_missing
-            || signed.any(SourceClaim::is_marked)
-            || (is_in_table && head.is_some());
         let described = TableCell {
             statement: CellStatement {
                 author,
@@ -194,7 +186,7 @@ impl SourceEditions<'_> {
                 source: latest.claim.source,
             },
             is_in_table,
-            is_of_other_table: !has_had_cell && holder.is_some_and(is_of_other_table),
+            is_of_other_table: holder.is_some_and(is_of_other_table),
             loose_until,
             values: stated.map(|it| ValueKey::of(it.claim.value)).collect(),
             series,

@@ -92,7 +92,7 @@ pub struct ListedCell {
     /// that it lacks the cell.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub outside_table: bool,
-    /// With `table`: true if the table has never had the cell, and another table of the author has.
+    /// With `table`: true if another table of the author was the last to state the cell.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub other_table: bool,
     /// With `table`: the latest timestamp of the author's claims that name no edition.

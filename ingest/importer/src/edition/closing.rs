@@ -52,7 +52,6 @@ impl ComparedFile {
         terms: ClosingTerms,
         mut send: impl FnMut(Vec<u8>) -> Result<(), CommandFailure>,
     ) -> Result<(), CommandFailure> {
-        self.start_table_if_unrelated(shares);
         let mut sources = std::mem::take(&mut self.sources);
         sources.retain(|identity, source| self.changes_table(*identity, source, shares, terms));
         if sources.is_empty() {
@@ -142,18 +141,6 @@ impl ComparedFile {
     pub(crate) fn place(&self, shares: &mut ImportShares) -> Result<(), CommandFailure> {
         let mut followed = (self.sources.iter()).filter_map(|(id, it)| Some((*id, it.follows?)));
         followed.try_for_each(|(identity, edition)| shares.follow(identity, edition))
-    }
-
-    /// A file that answers none of the questions of the guessed table begins a table of its own.
-    fn start_table_if_unrelated(&mut self, shares: &ImportShares) {
-        let name = shares.new_table();
-        let mut sharing = self.sources.keys().filter_map(|it| shares.get(*it));
-        let is_taken = sharing.any(|it| it.head(name).is_some());
-        let is_guessed = self.options.table.is_none() && self.options.prune.is_none();
-        if is_guessed && !is_taken && self.repeated_cells == 0 && self.end != ListingEnd::Refused {
-            self.table = name.to_owned();
-            self.sources.values_mut().for_each(|it| it.follows = None);
-        }
     }
 
     /// Whether an edition would say more than the table's latest one. A file with other contents or

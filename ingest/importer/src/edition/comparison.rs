@@ -15,6 +15,7 @@ use api_types::answer::{ListedStatement, StatementList, TableMeta};
 use common::failure::CommandFailure;
 use common::failure::refuse_damaged;
 use common::sorter::SortedEntries;
+use common::text::harmless;
 use host::stop::StopRequest;
 use model::editions::EditionId;
 use model::record::{CellKey, ClaimCell, EditionDating};
@@ -51,8 +52,10 @@ pub(crate) struct ComparedFile {
     pub(super) is_current: bool,
     /// Number of the file's cells on questions that their source had answered before.
     pub(super) repeated_cells: u64,
-    dropped_cells: u64,
-    takes_editions: bool,
+    /// Number of those that another table stated last.
+    pub(super) foreign_cells: u64,
+    pub(super) dropped_cells: u64,
+    pub(super) takes_editions: bool,
 }
 
 /// Why the import stopped reading the node's list of stored statements.
@@ -173,10 +176,12 @@ impl FileEdition {
             sources,
             is_current: true,
             repeated_cells: 0,
+            foreign_cells: 0,
             dropped_cells: 0,
             takes_editions: shares.takes_editions,
         };
         if !is_needed {
+            compared.start_table_if_unrelated(shares);
             return Ok(compared);
         }
         let mut entries = self.entries.sorted().map_err(no_temporary_file)?;
@@ -197,6 +202,10 @@ impl FileEdition {
             }
             ListingEnd::Refused => compared.recognise(&mut entries, shares)?,
             ListingEnd::Left => {}
+        }
+        compared.start_table_if_unrelated(shares);
+        if let Some((progress, doubt)) = self.progress.zip(compared.doubt_about_name(shares)) {
+            progress.warn(&harmless(&doubt));
         }
         Ok(compared)
     }
@@ -443,7 +452,9 @@ impl ComparedFile {
         };
         let question = (first.agent, first.predicate);
         let first_known = known.range((first.agent, first.predicate, "")..).next();
-        let was_answered = first_known.is_some_and(|(key, _)| (key.0, key.1) == question);
+        let first_known = first_known.filter(|(key, _)| (key.0, key.1) == question);
+        let was_answered = first_known.is_some();
+        let is_foreign = first_known.is_some_and(|(_, it)| it.cell.other_table);
         let cells = claims.chunk_by(|one, next| one.period == next.period);
         let cells = Vec::from_iter(cells.filter_map(|cell| {
             let known = known.remove(&(first.agent, first.predicate, cell.first()?.period));
@@ -455,6 +466,7 @@ impl ComparedFile {
             ))
         }));
         self.repeated_cells += if was_answered { cells.len() as u64 } else { 0 };
+        self.foreign_cells += if is_foreign { cells.len() as u64 } else { 0 };
         let is_any_signed = cells.iter().any(|(.., verdict)| verdict.signs_any());
         let are_all_signed = !self.takes_editions && is_any_signed && are_tied(claims);
         for (cell, known, verdict) in cells {

@@ -12,6 +12,7 @@ mod dropped;
 mod early_pages;
 mod extent;
 mod held;
+mod naming;
 
 pub(super) use changed::ChangedCell;
 pub(super) use closing::ClosingTerms;
@@ -34,7 +35,6 @@ use model::lens::ClaimValue;
 use model::record::{ClaimCell, Edition, Subject};
 use model::{AgentId, RecordId, Timestamp, ValidTime};
 use serde::{Deserialize, Serialize};
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use stemedb_client::NodeClient;
 
@@ -240,11 +240,16 @@ impl FileEdition {
             let heads = shares.get(*identity).into_iter().flat_map(|it| &it.tables);
             heads.map(move |head| (extent.overlap(head, prefix), head.table.as_str()))
         });
-        let new = shares.new_table();
-        let alike = alike.filter(|(overlap, _)| *overlap > 0);
-        let best = alike.min_by_key(|(overlap, name)| (*name != new, Reverse(*overlap)));
-        let guessed = || best.map_or(new, |(_, name)| name).to_owned();
-        self.options.table.clone().unwrap_or_else(guessed)
+        let sources = Vec::from_iter(self.sources.keys().copied());
+        if let Some(named) = &self.options.table {
+            return shares.stored_name(named, &sources).to_owned();
+        }
+        let new = shares.stored_name(shares.new_table(), &sources);
+        // Of equals, the last one wins, and that must be the table with the latest edition.
+        let alike = alike.filter(|(overlap, _)| *overlap > 0).rev();
+        let best =
+            alike.max_by_key(|(overlap, name)| (*name == new, *overlap, new.starts_with(name)));
+        best.map_or(new, |(_, name)| name).to_owned()
     }
 
     /// Refuses a file that may have the values of an erased import.
