@@ -17,6 +17,17 @@ pub enum SubjectPart {
 }
 
 impl SubjectPart {
+    /// The subjects that begin with `prefix`, in ascending order. With `whole_segments`, `user://1`
+    /// selects that subject and those under `user://1/`, but not `user://12`.
+    pub fn under(prefix: &Subject, whole_segments: bool) -> Vec<Self> {
+        if !whole_segments || prefix.as_str().ends_with('/') {
+            return vec![Self::Beginning(prefix.clone())];
+        }
+        // If the slash makes the name too long, no subject can be below it.
+        let below = Subject::new(format!("{prefix}/")).map(Self::Beginning);
+        Vec::from_iter([Self::One(prefix.clone())].into_iter().chain(below))
+    }
+
     /// Whether any selected subject sorts at or after `after`. Always true for `None`.
     pub fn ends_behind(&self, after: Option<&Subject>) -> bool {
         after.is_none_or(|after| self.text() >= after.as_str() || self.contains(after))

@@ -16,6 +16,8 @@ pub struct QuestionSelection {
     pub subject: Option<Subject>,
     /// A byte prefix of the subject.
     pub prefix: Option<Subject>,
+    /// Whether `prefix` matches only whole path segments.
+    pub whole_segments: bool,
     /// The last path segments of the subject. Never set together with `near`.
     pub tail: Option<SubjectTail>,
     /// Selects only questions with this predicate.
@@ -39,6 +41,29 @@ impl QuestionSelection {
     /// Whether the selection names both a subject and a predicate.
     pub fn is_one_question(&self) -> bool {
         self.subject.is_some() && self.predicate.is_some()
+    }
+
+    /// The selected ranges of subjects in ascending order, whatever `within` is; empty for all.
+    pub fn listed(&self) -> Vec<SubjectPart> {
+        match (&self.subject, &self.prefix) {
+            (Some(subject), _) => vec![SubjectPart::One(subject.clone())],
+            (None, Some(prefix)) => SubjectPart::under(prefix, self.whole_segments),
+            (None, None) => Vec::new(),
+        }
+    }
+
+    /// Like [`Self::listed`], but only what lies `within` the scope; `None` if nothing does.
+    pub fn readable(&self) -> Option<Vec<SubjectPart>> {
+        self.within.narrowed(self.listed())
+    }
+
+    /// Whether `prefix` selects a subject, or is not set.
+    pub fn is_under_prefix(&self, subject: &Subject) -> bool {
+        self.prefix.as_ref().is_none_or(|prefix| {
+            let is_open = !self.whole_segments || prefix.as_str().ends_with('/');
+            let rest = subject.as_str().strip_prefix(prefix.as_str());
+            rest.is_some_and(|rest| is_open || rest.is_empty() || rest.starts_with('/'))
+        })
     }
 
     /// Whether questions are ordered by similarity rather than by name.
@@ -86,6 +111,7 @@ impl QuestionSelection {
             prefix,
             predicate,
             near,
+            whole_segments: _,
             follow_aliases: _,
             tail: _,
             part_of: _,
@@ -115,9 +141,7 @@ impl QuestionSelection {
             && subject
                 .as_ref()
                 .is_none_or(|wanted| any(&|subject| subject == wanted))
-            && prefix
-                .as_ref()
-                .is_none_or(|prefix| any(&|subject| subject.as_str().starts_with(prefix.as_str())))
+            && (prefix.is_none() || any(&|subject| self.is_under_prefix(subject)))
             && predicate
                 .as_ref()
                 .is_none_or(|wanted| property == Some(wanted))
@@ -125,8 +149,8 @@ impl QuestionSelection {
 
     /// Narrows the selection to one subject or prefix of the list.
     pub fn narrow(&mut self, part: SubjectPart) {
-        let prefix = self.prefix.take();
-        self.part_of = self.follow_aliases.then_some(WholeList { prefix });
+        self.part_of = self.follow_aliases.then(|| WholeList(self.listed()));
+        (self.prefix, self.whole_segments) = (None, false);
         match part {
             SubjectPart::One(subject) => self.subject = Some(subject),
             SubjectPart::Beginning(prefix) => self.prefix = Some(prefix),
@@ -134,9 +158,6 @@ impl QuestionSelection {
     }
 }
 
-/// The full range of a listing of questions that is split into several queries.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct WholeList {
-    /// The byte prefix shared by the list's subjects.
-    pub prefix: Option<Subject>,
-}
+/// The [ranges](QuestionSelection::listed) of a listing that is split into several queries.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct WholeList(pub Vec<SubjectPart>);

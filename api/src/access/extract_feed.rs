@@ -3,6 +3,9 @@
 //! A record may be accepted long before a selected claim makes it a part of the extract: a source
 //! before its first citation, or a key link before the source's first readable claim. So each
 //! record follows the earlier records that it needs, unless this stream has sent them already.
+//!
+//! Subscribers of one predicate expect only its claims, so they get all other records as
+//! [`FeedItem::Context`], which they can pass over.
 
 use super::extract::{Extract, if_stored, latest_imports, unless_unavailable};
 use super::extract_names::{ExtractNames, edition_of};
@@ -14,7 +17,7 @@ use crate::database::{
 };
 use model::canonical::{canonical_bytes, id_of};
 use model::editions::EditionId;
-use model::record::{Edition, ImportedRecords, TableEdition};
+use model::record::{Edition, Embedding, ImportedRecords, Predicate, TableEdition};
 use model::search::{ClaimSearch, SubjectPart};
 use model::{AgentId, Home, RecordBody, RecordId, RecordKind, Stamp};
 use std::collections::BTreeSet;
@@ -56,6 +59,8 @@ struct ExtractSubscriber {
     extract: Extract,
     /// False if the subscriber filters the records, and so makes no copy.
     adds_prerequisites: bool,
+    /// The predicate of the claims to send. The extract has all predicates.
+    predicate: Option<Predicate>,
     /// Whether an earlier stream may have sent claims.
     is_resumed: bool,
     /// The time of the latest record without a subject that the stream has passed.
@@ -68,18 +73,18 @@ struct ExtractSubscriber {
 impl ExtractFeed {
     pub(super) async fn open(
         database: Arc<dyn Database>,
-        plan: FeedPlan,
+        mut plan: FeedPlan,
     ) -> Result<Self, FeedError> {
-        let selection = plan.selection.clone();
-        let is_part = selection.subject.is_some()
-            || selection.prefix.is_some()
-            || selection.within.prefixes().is_some();
+        let names_subjects = plan.selection.subject.is_some() || plan.selection.prefix.is_some();
         let is_filtered = plan.kind.is_some()
             || plan.filter != ClaimFilter::default()
-            || selection.predicate.is_some()
-            || selection.near.is_some();
+            || plan.selection.near.is_some();
+        let predicate = (plan.selection.predicate).take_if(|_| names_subjects && !is_filtered);
+        let selection = plan.selection.clone();
+        let is_part = names_subjects || selection.within.prefixes().is_some();
         let subscriber = ExtractSubscriber {
-            adds_prerequisites: is_part && !is_filtered,
+            adds_prerequisites: is_part && !is_filtered && selection.predicate.is_none(),
+            predicate,
             is_resumed: ![FeedStart::Now, FeedStart::After(Stamp::ZERO)].contains(&plan.from),
             extract: Extract::new(Arc::clone(&database), selection),
             passed: Stamp::ZERO,
@@ -132,8 +137,11 @@ impl ExtractSubscriber {
         if !self.extract.has(body).await? && !self.is_late_source(record).await? {
             return Ok(());
         }
+        let Some(item) = self.item(Arc::clone(record)) else {
+            return Ok(());
+        };
         if !self.adds_prerequisites {
-            items.push(FeedItem::Record(Arc::clone(record)));
+            items.push(item);
             return Ok(());
         }
         if self.looked_up.len().max(self.sent.len()) >= REMEMBERED_MAX {
@@ -145,19 +153,34 @@ impl ExtractSubscriber {
                 // Later records come in their own place: a revocation must follow earlier claims.
                 let until = self.passed.max(record.received_at);
                 let found = Box::pin(self.look_up(needed, until)).await?;
-                let found = found.into_iter().map(feed_record);
-                items.extend(
-                    found
-                        .filter(|it| self.sent.insert(it.id))
-                        .map(FeedItem::Record),
-                );
+                for record in found.into_iter().map(feed_record) {
+                    if self.sent.insert(record.id) {
+                        items.extend(self.item(record));
+                    }
+                }
                 self.looked_up.insert(needed);
             }
         }
         if body.home() != Home::GLOBAL || self.sent.insert(record.id) {
-            items.push(FeedItem::Record(Arc::clone(record)));
+            items.push(item);
         }
         Ok(())
+    }
+
+    /// The form in which the subscriber gets a record of the extract; `None` if it is about another
+    /// predicate, or is a vector, which decides no answer.
+    fn item(&self, record: Arc<FeedRecord>) -> Option<FeedItem> {
+        let Some(wanted) = &self.predicate else {
+            return Some(FeedItem::Record(record));
+        };
+        let body = record.envelope.body();
+        if let Some(claim) = body.assertion() {
+            return (claim.predicate == *wanted).then_some(FeedItem::Record(record));
+        }
+        if let RecordBody::GoldStandard(gold) = body {
+            return (gold.predicate == *wanted).then_some(FeedItem::Record(record));
+        }
+        (body.view::<Embedding>().is_none()).then_some(FeedItem::Context(record))
     }
 
     /// The prerequisites of a record that the stream may have left out. A key that may read all

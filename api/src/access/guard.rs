@@ -20,7 +20,7 @@ use crate::problem::RequestFault;
 use api_types::access::{ClientKey, KeyScope, SubjectScope};
 use model::acceptance::accept;
 use model::record::Subject;
-use model::search::{ClaimSearch, SubjectPart};
+use model::search::ClaimSearch;
 use model::{AgentId, Envelope, Home, RecordBody, RecordId, StorageProof};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -252,10 +252,7 @@ impl<'a> GuardedDatabase<'a> {
         let selection = &mut plan.selection;
         let Some(subject) = &selection.subject else {
             selection.within = scope.clone();
-            if scope
-                .parts(selection.prefix.as_ref())
-                .is_some_and(|parts| parts.is_empty())
-            {
+            if selection.readable().is_none() {
                 return Box::pin(self.query_nobody(plan)).await;
             }
             return Ok(self.database.query(plan).await?);
@@ -298,16 +295,11 @@ impl<'a> GuardedDatabase<'a> {
     pub(super) fn narrows_to_nothing(self, search: &mut ClaimSearch) -> Result<bool, RequestFault> {
         let scope = self.reads()?;
         search.is_confined = *scope != SubjectScope::Every;
-        let asked = match search.subjects.as_slice() {
-            [SubjectPart::One(subject)] => return Ok(!scope.contains(subject)),
-            [SubjectPart::Beginning(prefix)] => Some(prefix),
-            _ => None,
+        let Some(readable) = scope.narrowed(search.subjects.clone()) else {
+            return Ok(true);
         };
-        let Some(parts) = scope.parts(asked) else {
-            return Ok(false);
-        };
-        search.subjects = parts;
-        Ok(search.subjects.is_empty())
+        search.subjects = readable;
+        Ok(false)
     }
 
     /// Answers a query as if its subject had no claims.

@@ -55,6 +55,8 @@ pub trait Feed: fmt::Debug + Send {
 pub enum FeedItem {
     /// A record that was accepted. It may come twice.
     Record(Arc<FeedRecord>),
+    /// A record that is not selected, but decides which of the selected claims count.
+    Context(Arc<FeedRecord>),
     /// A cursor to resume from: everything before it has been sent.
     Cursor(String),
     /// The body of a record was erased; subscribers that hold a copy need to know.

@@ -231,6 +231,9 @@ parameters! {
         "The predicate.";
     PREFIX = "prefix", Kept, Takes::Text { bytes_max: 1024 },
         "A prefix of the subject.";
+    SEGMENTS = "segments", Kept, Takes::Truth,
+        "Whether `prefix` matches only whole path segments: `user://1` then selects that subject \
+         and those under `user://1/`, but not `user://12`.";
     TAIL = "tail", Hidden, Takes::Text { bytes_max: 1024 },
         "The last whole path segments of the subject: `tls/verify` selects \
          `code://app/tls/verify` and `rfc://5246/tls/verify`. Not with `subject`, `vector` or \

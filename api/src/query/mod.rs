@@ -268,10 +268,12 @@ fn valid_at(text: &str) -> Option<ValidAt> {
 
 fn selection(parameters: &QueryParameters) -> Result<QuestionSelection, RequestFault> {
     let near = near(parameters, SIMILARITY_DEFAULT)?;
+    let prefix = parameters.field(declared::PREFIX, |text| Subject::new(text))?;
     let selection = QuestionSelection {
         near,
         subject: parameters.field(declared::SUBJECT, |text| Subject::new(text))?,
-        prefix: parameters.field(declared::PREFIX, |text| Subject::new(text))?,
+        whole_segments: parameters.is_wanted(declared::SEGMENTS)? && prefix.is_some(),
+        prefix,
         predicate: parameters.field(declared::PREDICATE, |text| Predicate::new(text))?,
         tail: parameters.field(declared::TAIL, SubjectTail::new)?,
         follow_aliases: follows_aliases(parameters)?,

@@ -194,10 +194,11 @@ pub(super) fn subjects(parameters: &QueryParameters) -> Result<Vec<SubjectPart>,
         let expected = "either `subject` or `prefix`";
         return Err(refuse(RefusalCode::UnknownField, "prefix", expected));
     }
-    let subject = subject.map(SubjectPart::One);
-    Ok(Vec::from_iter(
-        subject.or(prefix.map(SubjectPart::Beginning)),
-    ))
+    let whole_segments = parameters.is_wanted(declared::SEGMENTS)?;
+    Ok(match prefix {
+        Some(prefix) => SubjectPart::under(&prefix, whole_segments),
+        None => Vec::from_iter(subject.map(SubjectPart::One)),
+    })
 }
 
 /// Returns the smallest and largest id with the given hex prefix.

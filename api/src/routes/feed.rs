@@ -36,10 +36,12 @@ const RETRY: &[u8] = b"retry: 500\n\n";
 /// In NDJSON, each object is a record (`id`, `received_at`, `record`), or has one of these keys:
 /// `cursor`, `erased` (the id of a record whose body was erased; forget it), `missing` (the id of a
 /// record that no node can read), `notice` with `detail` (`restarted`, `behind`, `waiting`,
-/// `limited`, and `current` once a followed feed has caught up with the past). Server-sent events
-/// carry the same objects as their data; records are messages, and for the others the key is the
-/// name of the event. The stream ends when the node stops: resume on another node. While a node has
-/// lost records, the response has the header `stemedb-may-be-incomplete: true`.
+/// `limited`, and `current` once a followed feed has caught up with the past). With `predicate` and
+/// a subject or a prefix, the `detail` of each notice `context` is a record that decides which of
+/// the claims count. Server-sent events carry the same objects as their data; records are messages,
+/// and the other events are named after their key, or `context`. The stream ends when the node
+/// stops: resume on another node. While a node has lost records, the response has the header
+/// `stemedb-may-be-incomplete: true`.
 #[utoipa::path(
     get, path = "/v1/feed", tag = "read", params(FeedQuery),
     responses(
@@ -162,6 +164,11 @@ impl FeedForm {
     fn put(self, item: &FeedItem, out: &mut Vec<u8>) {
         let (event, id, data) = match item {
             FeedItem::Record(record) => return self.record(record.line(), out),
+            FeedItem::Context(record) => {
+                let line = String::from_utf8_lossy(record.line());
+                let data = format!("{{\"notice\":\"context\",\"detail\":{line}}}");
+                ("context", None, data)
+            }
             FeedItem::Cursor(cursor) => (
                 "cursor",
                 Some(cursor),
@@ -214,7 +221,8 @@ fn notice_text(notice: FeedNotice) -> (&'static str, String) {
         FeedNotice::Limited => (
             "limited",
             "the access key has prefixes, so this feed lacks records that all teams share, such as \
-             epochs and aliases of predicates: a copy may give other answers"
+             epochs, aliases of predicates and the effects of erased records: a copy may give \
+             other answers"
                 .to_owned(),
         ),
         FeedNotice::Erasures => (

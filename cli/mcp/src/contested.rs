@@ -22,8 +22,7 @@ pub(super) fn contested(
     call: &ToolCall<'_>,
     given: &ToolArguments,
 ) -> Result<String, CommandFailure> {
-    let mut found = findings(call, given)?;
-    found.answers.retain(|it| given.scope.has(&it.subject));
+    let found = findings(call, given)?;
     let lines = found.answers.iter().map(|answer| line(call, answer));
     let text = match found.answers.is_empty() {
         true if found.cursor.is_some() => "Nothing so far.".to_owned(),
@@ -31,9 +30,7 @@ pub(super) fn contested(
         false => page(lines.collect::<Result<_, _>>()?),
     };
     let notes = [
-        // The count includes every subject that begins with the prefix.
-        (found.cursor.is_some() && !given.scope.is_whole())
-            .then(|| format!("{} are contested in all.", grouped(found.count))),
+        (found.cursor.is_some()).then(|| format!("{} are contested in all.", grouped(found.count))),
         more(found.cursor.as_deref()),
         found.may_be_incomplete.then(|| INCOMPLETE.to_owned()),
     ];
@@ -52,6 +49,7 @@ fn findings(
         .find(|(name, _)| *name == "valid_at");
     let command = ContestedCommand {
         prefix: given.text("prefix"),
+        whole_segments: given.scope.is_whole,
         predicate: None,
         kind: None,
         comparison: ComparisonTerms::default(),

@@ -45,11 +45,7 @@ pub(super) fn subjects(
         for (place, answer) in page.result.answers.iter().enumerate() {
             let (subject, _) = answer.question();
             let is_hidden = !has_prefix && subject.starts_with(AGENT_SCHEME);
-            if is_hidden
-                || !given.scope.has(subject)
-                || !has_value(answer)
-                || subjects.last().is_some_and(|it| it == subject)
-            {
+            if is_hidden || !has_value(answer) || subjects.last().is_some_and(|it| it == subject) {
                 continue;
             }
             bytes += subject.len() + 1;
@@ -76,23 +72,21 @@ pub(super) fn subjects(
 
 /// Lists the predicates in use, those with the most claims first.
 pub(super) fn words(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String, CommandFailure> {
-    let terms = with(&given.parameters(), "limit", Some(PAGE.to_string()));
+    let mut terms = with(&given.parameters(), "limit", Some(PAGE.to_string()));
     let mut words = BTreeMap::<String, u64>::new();
     let mut is_behind = false;
     let mut may_be_incomplete = false;
-    for mut terms in given.scope.split(terms) {
-        for _ in 0..PAGES_MAX {
-            let page: Terms = understood(call.client.get_in_turn("/v1/terms", &terms)?.taken()?)?;
-            is_behind |= page.index_behind;
-            may_be_incomplete |= page.may_be_incomplete;
-            for word in page.terms {
-                *words.entry(word.name).or_default() += word.claims;
-            }
-            if page.cursor.is_none() {
-                break;
-            }
-            terms = with(&terms, "after", page.cursor);
+    for _ in 0..PAGES_MAX {
+        let page: Terms = understood(call.client.get_in_turn("/v1/terms", &terms)?.taken()?)?;
+        is_behind |= page.index_behind;
+        may_be_incomplete |= page.may_be_incomplete;
+        for word in page.terms {
+            *words.entry(word.name).or_default() += word.claims;
         }
+        if page.cursor.is_none() {
+            break;
+        }
+        terms = with(&terms, "after", page.cursor);
     }
     let standing = standing_properties(call, given);
     if let Some(standing) = &standing {

@@ -103,9 +103,8 @@ impl AgentEmbedder {
         &self,
         call: &ToolCall<'_>,
         meaning: &MeaningSearch,
-        prefix: Option<String>,
+        subjects: Vec<(&'static str, String)>,
     ) -> Option<String> {
-        let subjects = Vec::from_iter(prefix.map(|prefix| ("prefix", prefix)));
         let are_lacking = || call.client.lacks_vectors(meaning, &subjects);
         if matches!(are_lacking(), Ok(false)) {
             return None;

@@ -26,7 +26,7 @@ pub(super) fn search(call: &ToolCall<'_>, given: &ToolArguments) -> Result<Strin
     let by_meaning = embedder.meaning_of(&words).and_then(|meaning| {
         // New vectors would shift the ranks between two pages.
         let lacking = match given.text("cursor") {
-            None => embedder.fill_in(call, &meaning, given.text("prefix")),
+            None => embedder.fill_in(call, &meaning, given.scope.terms()),
             Some(_) => None,
         };
         Ok(with_notes(find(call, given, Some(&meaning))?, lacking))
@@ -59,13 +59,10 @@ fn find(
     for _ in 0..PAGES_MAX {
         let mut terms = with(&terms, "cursor", cursor);
         terms.push(("limit", (limit - found.lines.len()).to_string()));
-        let mut page: SearchAnswer = understood(match meaning {
+        let page: SearchAnswer = understood(match meaning {
             Some(meaning) => call.search_by_meaning(meaning, terms)?,
             None => call.get("/v1/search", terms)?,
         })?;
-        page.result
-            .hits
-            .retain(|hit| given.scope.has(hit.answer.question().0));
         found.add(call, &page);
         cursor = page.meta.cursor;
         if cursor.is_none() || found.lines.len() >= limit {

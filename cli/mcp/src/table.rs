@@ -8,7 +8,6 @@ use super::size::{MENTION_BYTES_MAX, cut, page};
 use super::values::{name, period};
 use api_types::answer::{CellValue, ResolvedCell, ResolvedRow, RowCountAnswer, TableMeta};
 use serde_json::json;
-use std::cmp::Reverse;
 use terminal::escaping::printable;
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, grouped};
@@ -26,7 +25,7 @@ pub(super) fn table(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String
     if given.is_set("count")? || group.is_some() {
         terms.extend(group.map(|column| ("group", column)));
         terms.push(("limit", limit.to_string()));
-        return count(call, &given.scope.split(terms));
+        return count(call, &terms);
     }
     terms.extend(named("order"));
     terms.push(("marks", "true".to_owned()));
@@ -35,12 +34,7 @@ pub(super) fn table(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String
     let mut meta = TableMeta::default();
     for answer in call.client.table(&terms, Some(limit)).take(PAGES_MAX) {
         let answer = answer?;
-        let rows = answer
-            .result
-            .rows
-            .iter()
-            .filter(|row| given.scope.has(&row.subject));
-        lines.extend(rows.map(|row| line(call, row)));
+        lines.extend(answer.result.rows.iter().map(|row| line(call, row)));
         meta.append(answer.meta);
     }
     // With a cursor, the absent predicates may have had values on earlier pages.
@@ -54,35 +48,16 @@ pub(super) fn table(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String
     Ok(noted(lines, &meta))
 }
 
-/// Adds up the counts of requests for disjoint subjects.
-fn count(call: &ToolCall<'_>, parts: &[RequestTerms]) -> Result<String, CommandFailure> {
-    let mut rows = 0;
-    let mut dated = 0;
-    let mut left_out = 0;
-    let mut groups = Vec::<(String, u64)>::new();
-    let mut all = TableMeta::default();
-    for terms in parts {
-        let RowCountAnswer { result, meta } = call.client.count_rows(terms)?;
-        rows += result.rows;
-        dated += result.dated.unwrap_or(0);
-        left_out += result.groups_left_out as u64;
-        all.append(meta);
-        for group in &result.groups {
-            let shown = group.value.as_ref().map(|it| value(it, &group.unit));
-            let shown = shown.unwrap_or_else(|| "no value".to_owned());
-            match groups.iter_mut().find(|(known, _)| *known == shown) {
-                Some((_, rows)) => *rows += group.rows,
-                None => groups.push((shown, group.rows)),
-            }
-        }
-    }
-    groups.sort_by_key(|(_, rows)| Reverse(*rows));
-    let mut lines = vec![counted(rows, "row")];
-    lines.extend(
-        groups
-            .iter()
-            .map(|(shown, rows)| format!("{shown}: {}", grouped(*rows))),
-    );
+fn count(call: &ToolCall<'_>, terms: &RequestTerms) -> Result<String, CommandFailure> {
+    let RowCountAnswer { result, meta } = call.client.count_rows(terms)?;
+    let mut lines = vec![counted(result.rows, "row")];
+    lines.extend(result.groups.iter().map(|group| {
+        let shown = group.value.as_ref().map(|it| value(it, &group.unit));
+        let shown = shown.as_deref().unwrap_or("no value");
+        format!("{shown}: {}", grouped(group.rows))
+    }));
+    let left_out = result.groups_left_out as u64;
+    let dated = result.dated.unwrap_or(0);
     lines.extend((left_out > 0).then(|| format!("and {}", counted(left_out, "other value"))));
     lines.extend((dated > 0).then(|| {
         format!(
@@ -91,7 +66,7 @@ fn count(call: &ToolCall<'_>, parts: &[RequestTerms]) -> Result<String, CommandF
             counted(dated, "row")
         )
     }));
-    Ok(noted(lines, &all))
+    Ok(noted(lines, &meta))
 }
 
 fn noted(lines: Vec<String>, meta: &TableMeta) -> String {

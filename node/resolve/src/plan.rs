@@ -2,7 +2,7 @@
 
 use model::lens::Rule;
 use model::record::{Lifecycle, Predicate, Subject};
-use model::search::{QuestionScope, SubjectPart};
+use model::search::QuestionScope;
 use model::{Question, QuestionSelector, Stamp};
 use plans::{ClaimFilter, Consistency, QueryPlan, QuestionSelection, ValidAt};
 use proto::{HomeSet, ScanRequest, ScanSelector, ValidMoments, VoteForm};
@@ -141,9 +141,7 @@ fn selector(selection: &QuestionSelection, filter: &ClaimFilter) -> ScanSelector
         ..
     } = selection.clone();
     if let Some(near) = near.filter(|_| subject.is_none()) {
-        let readable = selection.within.parts(prefix.as_ref());
-        let subjects =
-            readable.unwrap_or_else(|| Vec::from_iter(prefix.map(SubjectPart::Beginning)));
+        let subjects = selection.readable().unwrap_or_default();
         return ScanSelector::Near(
             near,
             QuestionScope {

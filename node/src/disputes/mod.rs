@@ -244,7 +244,7 @@ async fn listed(reads: SurveyReads<'_>, subject: &Subject) -> Result<AnswerPage,
         (plan.selection.subject, plan.selection.part_of) = (Some(name.clone()), part_of);
         reads.query(plan)
     };
-    let whole = Some(WholeList { prefix: None });
+    let whole = Some(WholeList::default());
     let mut page = under(subject, whole.clone()).await?;
     if page.answers.is_empty() {
         for name in under(subject, None).await?.names.iter().skip(1) {

@@ -105,7 +105,10 @@ impl SurveyNews {
             FeedItem::Record(record) => self.take_record(&record, scope, standing, ledger),
             FeedItem::Cursor(cursor) => self.from = FeedStart::Cursor(cursor),
             FeedItem::Erased(id) => self.needs_pass |= self.is_new((id, true)),
-            FeedItem::Missing(_) | FeedItem::Notice(_) | FeedItem::Changes(_) => {}
+            FeedItem::Context(_)
+            | FeedItem::Missing(_)
+            | FeedItem::Notice(_)
+            | FeedItem::Changes(_) => {}
         }
     }
 

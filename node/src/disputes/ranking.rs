@@ -15,7 +15,7 @@ use api::database::{
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use host::lock;
 use model::comparison::ConflictKind;
-use model::search::{QuestionScope, SubjectPart};
+use model::search::QuestionScope;
 use model::{AgentId, Stamp};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -113,7 +113,7 @@ impl DisputeSurveys {
         };
         let selection = &ranking.plan.terms.selection;
         let scope = QuestionScope {
-            subjects: Vec::from_iter(selection.prefix.clone().map(SubjectPart::Beginning)),
+            subjects: selection.listed(),
             predicate: selection.predicate.clone(),
         };
         // Scanning some questions is faster than waiting for a survey of all.
@@ -180,6 +180,7 @@ fn surveyed_conflicts(plan: &RankingPlan) -> Option<ConflictFilter> {
         .selection
         .predicate
         .clone_from(&terms.selection.predicate);
+    surveyed.selection.whole_segments = terms.selection.whole_segments;
     surveyed.selection.within = terms.selection.within.clone();
     let is_first = plan.from.iter().all(|it| it.after.is_none());
     (*terms == surveyed && is_first && plan.among.is_none()).then_some(wanted)

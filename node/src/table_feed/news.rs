@@ -110,6 +110,7 @@ impl TableNews {
             }
             FeedItem::Notice(FeedNotice::Waiting(partitions)) => self.is_waiting = *partitions > 0,
             FeedItem::Notice(_)
+            | FeedItem::Context(_)
             | FeedItem::Erased(_)
             | FeedItem::Missing(_)
             | FeedItem::Changes(_) => {}

@@ -50,7 +50,7 @@ pub(super) fn take_step(law: &mut dyn Law, script: &mut Script, step: Step) -> V
 /// Every read agrees with the lens over all records.
 pub(super) struct AllReadsAgree {
     database: TestDatabase,
-    copy: PrefixCopy,
+    copies: [PrefixCopy; 2],
     follower: TableFollower,
     earlier: Option<Reference>,
 }
@@ -61,7 +61,7 @@ impl AllReadsAgree {
         database.run.cluster.subscribe_with_copy(nodes - 1);
         Self {
             database,
-            copy: PrefixCopy::new(),
+            copies: PrefixCopy::whole_and_narrow(),
             follower: TableFollower::default(),
             earlier: None,
         }
@@ -82,14 +82,20 @@ impl Law for AllReadsAgree {
             self.database.carry_out(order, team);
         }
         self.database.rest_after(orders);
-        self.copy.follow(&mut self.database, orders);
+        for copy in &mut self.copies {
+            copy.follow(&mut self.database, orders);
+        }
     }
 
     fn check(&mut self, script: &Script) -> (Disagreements, u64) {
-        self.database.pass_until_ms(self.copy.now_ms());
+        for copy in &self.copies {
+            self.database.pass_until_ms(copy.now_ms());
+        }
         let mut comparison = Comparison::begin(&mut self.database, script, self.earlier.as_ref());
         comparison.reads();
-        comparison.prefix_copy(&mut self.copy);
+        for copy in &mut self.copies {
+            comparison.prefix_copy(copy);
+        }
         comparison.table_feeds(&mut self.follower);
         let Comparison {
             restarted,

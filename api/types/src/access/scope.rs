@@ -219,6 +219,25 @@ impl SubjectScope {
         self.lists(body) || (is_global && !self.is_empty())
     }
 
+    /// Narrows ascending ranges of subjects to this scope. No range stands for all subjects.
+    /// Returns `None` if the scope has none of them.
+    pub fn narrowed(&self, listed: Vec<SubjectPart>) -> Option<Vec<SubjectPart>> {
+        let Some(own) = self.parts(None) else {
+            return Some(listed);
+        };
+        let narrowed = |part: &SubjectPart| match part {
+            SubjectPart::One(subject) => {
+                Vec::from_iter(self.contains(subject).then(|| part.clone()))
+            }
+            SubjectPart::Beginning(prefix) => self.parts(Some(prefix)).unwrap_or_default(),
+        };
+        let parts = match listed.is_empty() {
+            true => own,
+            false => listed.iter().flat_map(narrowed).collect(),
+        };
+        Some(parts).filter(|it| !it.is_empty())
+    }
+
     /// Splits the scope's subjects that begin with `prefix` into sorted ranges, each of which one
     /// query can select. Returns `None` if the scope is unrestricted.
     pub fn parts(&self, prefix: Option<&Subject>) -> Option<Vec<SubjectPart>> {

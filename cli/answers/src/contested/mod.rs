@@ -47,6 +47,9 @@ pub struct ContestedCommand {
     /// Only subjects with this prefix
     #[arg(long)]
     pub prefix: Option<String>,
+    /// Whether the prefix matches only whole path segments.
+    #[arg(skip)]
+    pub whole_segments: bool,
     /// Only with this predicate
     #[arg(long)]
     pub predicate: Option<String>,
@@ -395,6 +398,7 @@ impl ContestedCommand {
         let filters = [
             ("kind", self.kind.map(|kind| kind.as_str().to_owned())),
             ("prefix", self.prefix.as_deref().map(composed)),
+            ("segments", self.whole_segments.then(|| "true".to_owned())),
             ("predicate", self.predicate.as_deref().map(composed)),
         ];
         terms.extend((filters.into_iter()).filter_map(|(name, value)| Some((name, value?))));

@@ -86,8 +86,8 @@ pub(super) fn parse(
 /// The `--prefix` that selects subjects, if it ends in a number: `user://1` selects `user://12`.
 fn open_prefix(matches: &ArgMatches) -> Option<String> {
     match matches.subcommand() {
-        // These put their prefix before the names of rows.
-        Some(("import" | "merge", _)) => None,
+        // The first two put their prefix before the names of rows, and an erasure takes whole ones.
+        Some(("import" | "merge" | "erase", _)) => None,
         Some((_, inner)) => open_prefix(inner),
         None => {
             let prefix = matches.try_get_one::<String>("prefix").ok()??;

@@ -136,6 +136,9 @@ pub fn parse(line: &[u8]) -> Result<ImportLine, InputRefusal> {
     if fields.take("signatures").is_some() {
         return Ok(ImportLine::Envelope);
     }
+    if fields.raw("kind") == Some("\"notice\"") {
+        return Ok(ImportLine::Nothing);
+    }
     match fed(&fields) {
         Some(fed) => Ok(fed),
         None => unsigned(fields).map(|claim| ImportLine::Unsigned(Box::new(claim))),
@@ -159,12 +162,13 @@ fn fed(fields: &JsonFields<'_>) -> Option<ImportLine> {
                 .ok()
                 .map(ImportLine::Limited)
         }
+        ["detail", "notice"] if word("notice") == Some("context") => {
+            fed(&serde_json::from_str(fields.raw("detail")?).ok()?)
+        }
         ["detail", "notice"] if word("notice") == Some("current") => Some(ImportLine::Current),
         ["erased"] => Some(ImportLine::Erased),
         ["missing"] => Some(ImportLine::Missing),
-        ["cursor"] | ["detail", "notice"] | ["detail", "kind", "notice"] => {
-            Some(ImportLine::Nothing)
-        }
+        ["cursor"] | ["detail", "notice"] => Some(ImportLine::Nothing),
         _ => None,
     }
 }

@@ -15,7 +15,6 @@ use storage::stored::StoredRecord;
 pub fn is_selected(selection: &QuestionSelection, question: &Question) -> bool {
     let QuestionSelection {
         subject,
-        prefix,
         predicate,
         near,
         within,
@@ -29,10 +28,7 @@ pub fn is_selected(selection: &QuestionSelection, question: &Question) -> bool {
         && predicate
             .as_ref()
             .is_none_or(|predicate| *predicate == question.predicate)
-        && (!is_listed
-            || prefix
-                .as_ref()
-                .is_none_or(|prefix| name.as_str().starts_with(prefix.as_str())))
+        && (!is_listed || selection.is_under_prefix(name))
         && (near.is_none() || subject.as_ref().is_none_or(|subject| subject == name))
 }
 

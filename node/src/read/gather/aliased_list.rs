@@ -65,15 +65,15 @@ impl AliasedList {
         let prefix = selection.prefix.clone().map(SubjectPart::Beginning);
         let (listed, part) = match (&selection.part_of, &selection.subject) {
             (None, Some(_)) => return None,
-            (None, None) => (prefix.clone(), prefix),
+            (None, None) => (selection.listed(), prefix),
             (Some(whole), subject) => (
-                whole.prefix.clone().map(SubjectPart::Beginning),
+                whole.0.clone(),
                 subject.clone().map(SubjectPart::One).or(prefix),
             ),
         };
         let is_concerned = aliases.concern(part.as_ref(), selection.predicate.as_ref());
         is_concerned.then(|| Self {
-            rows: aliases.rows(Vec::from_iter(listed)),
+            rows: aliases.rows(listed),
             part,
             stretch_questions: STRETCH_QUESTIONS_MIN,
             questions_scanned: 0,

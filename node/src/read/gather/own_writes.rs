@@ -56,6 +56,7 @@ impl ClaimGatherer {
         if let Some(what) = self.node.withdrawal() {
             return Err(ReadError::NotReady { what });
         }
+        self.node.until_erasures_known().await;
         if self.is_current() {
             self.replica.must_answer()?;
         } else if self.replica.is_resuming() {

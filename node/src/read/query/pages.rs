@@ -25,13 +25,11 @@ pub(crate) async fn answer_page(view: &ReadView, plan: QueryPlan) -> Result<Answ
     }
     // A similarity query has one ranking across all subjects, so it cannot be split.
     let is_list = selection.subject.is_none() && selection.near.is_none();
-    match is_list
-        .then(|| selection.within.parts(selection.prefix.as_ref()))
-        .flatten()
-    {
-        Some(parts) => Box::pin(over_parts(view, plan, parts)).await,
-        None => of_one_part(view, plan).await,
+    if is_list && (selection.whole_segments || selection.within.prefixes().is_some()) {
+        let parts = selection.readable().unwrap_or_default();
+        return Box::pin(over_parts(view, plan, parts)).await;
     }
+    of_one_part(view, plan).await
 }
 
 /// Reads a page of periods, and extends it to the end of its last question's timeline unless that

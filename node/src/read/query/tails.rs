@@ -8,7 +8,7 @@ use crate::read::gather::find::{find_everywhere, must_know};
 use crate::read::query::pages::of_one_part;
 use crate::read::view::ReadView;
 use api::database::{AnswerPage, Consistency, QueryPlan, ReadError};
-use model::search::{ClaimSearch, SubjectPart};
+use model::search::ClaimSearch;
 use model::{Stamp, SubjectTail};
 use proto::{FindReply, FindRequest, FindTask, HomeSet};
 use resolve::plan::behind;
@@ -76,11 +76,8 @@ async fn ask_owners(
     tail: &SubjectTail,
 ) -> Result<Vec<FindReply>, ReadError> {
     must_know(gatherer, "tail")?;
-    let prefix = plan.selection.prefix.as_ref();
-    let subjects = match plan.selection.within.parts(prefix) {
-        Some(parts) if parts.is_empty() => return Ok(Vec::new()),
-        Some(parts) => parts,
-        None => Vec::from_iter(prefix.cloned().map(SubjectPart::Beginning)),
+    let Some(subjects) = plan.selection.readable() else {
+        return Ok(Vec::new());
     };
     let first = plan.after.as_ref().map(|after| after.subject.clone());
     let request = FindRequest {

@@ -108,12 +108,8 @@ pub(crate) async fn search(view: &ReadView, plan: SearchPlan) -> Result<SearchPa
 /// Fails if vectors are stored in the query's scope, but none has the length of the query's vector.
 pub(crate) async fn must_have_length(view: &ReadView, query: &QueryPlan) -> Result<(), ReadError> {
     let selection = &query.selection;
-    let readable = selection.within.parts(selection.prefix.as_ref());
-    let subjects = match (selection.subject.clone(), readable) {
-        (Some(subject), _) => vec![SubjectPart::One(subject)],
-        (None, Some(parts)) if parts.is_empty() => return Ok(()),
-        (None, Some(parts)) => parts,
-        (None, None) => Vec::from_iter(selection.prefix.clone().map(SubjectPart::Beginning)),
+    let Some(subjects) = selection.readable() else {
+        return Ok(());
     };
     let plan = SearchPlan {
         amounts: None,

@@ -1,7 +1,7 @@
 //! Compares the reads that show present answers: queries, the table and disputes.
 
 use super::Comparison;
-use crate::agreement::history::PREDICATES;
+use crate::agreement::history::{PREDICATES, Team};
 use crate::agreement::json::{items, question, set, text};
 use crate::agreement::reference::{by_question, verdicts};
 use serde_json::{Value, json};
@@ -57,6 +57,18 @@ impl Comparison<'_> {
             let request = request.with_key(&self.running.keys.both);
             let parts = by_question(&self.running.get_at(node, request));
             self.found.expect("prefixes", &asked, &json!(parts), &right);
+        }
+        // The first prefix has subjects below it, and the second is one.
+        let ours = Team::Ours.prefix();
+        for prefix in [ours.to_owned(), format!("{ours}/1")] {
+            let path = format!("/v1/query?aliases=ignore&limit=1000&prefix={prefix}&segments=true");
+            let mut right = self.right.plain().answers.clone();
+            right.retain(|question, _| {
+                let rest = question.strip_prefix(&format!("subject={prefix}"));
+                rest.is_some_and(|it| it.starts_with(['/', '&']))
+            });
+            let seen = by_question(&self.running.get(&path));
+            (self.found).expect("segments", &path, &json!(seen), &json!(right));
         }
     }
 

@@ -33,12 +33,20 @@ impl TableFollower {
 #[derive(Debug)]
 pub(crate) struct PrefixCopy {
     database: TestDatabase,
+    /// The parameter that selects one predicate, or nothing.
+    filter: &'static str,
     cursor: String,
 }
 
 impl PrefixCopy {
-    pub(crate) fn new() -> Self {
+    /// A copy of all predicates, and one of a predicate that imports have and no alias joins.
+    pub(crate) fn whole_and_narrow() -> [Self; 2] {
+        ["", "&predicate=name"].map(Self::new)
+    }
+
+    fn new(filter: &'static str) -> Self {
         Self {
+            filter,
             database: TestDatabase::found(1, false),
             cursor: "start".to_owned(),
         }
@@ -62,10 +70,10 @@ impl PrefixCopy {
             }
         }
         let prefix = Team::Ours.prefix();
-        let from = &self.cursor;
-        let path = format!("/v1/feed?prefix={prefix}/&from={from}&follow=false&format=ndjson");
+        let terms = format!("prefix={prefix}/{}&from={}", self.filter, self.cursor);
+        let path = format!("/v1/feed?{terms}&follow=false&format=ndjson");
         for line in items(&original.get(&path)) {
-            if let Some(record) = line.get("record") {
+            if let Some(record) = line.get("record").or(line.pointer("/detail/record")) {
                 (self.database).store(record.to_string().into_bytes(), Team::Ours);
             } else if let Some(id) = line.get("erased") {
                 self.erase(text(id));
@@ -93,6 +101,7 @@ impl PrefixCopy {
 impl Comparison<'_> {
     /// The copy of our prefix has the same values, and the same verdicts on its claims.
     pub(crate) fn prefix_copy(&mut self, copy: &mut PrefixCopy) {
+        let filter = copy.filter;
         let copy = &mut copy.database;
         copy.pass_until_ms(self.right.as_of_ms);
         let as_of_ms = copy.now_ms();
@@ -100,13 +109,16 @@ impl Comparison<'_> {
         let [seen, right] = [&seen, &self.right.modes[1]].map(|answers| {
             let ours = format!("subject={}/", Team::Ours.prefix());
             let mut values = answers.holding();
-            values.retain(|question, _| question.starts_with(&ours));
+            let is_copied =
+                |question: &str| question.starts_with(&ours) && question.ends_with(filter);
+            values.retain(|question, _| is_copied(question));
             let verdicts = answers.verdicts.iter();
-            let verdicts = verdicts.filter(|(_, it)| it.question.starts_with(&ours));
+            let verdicts = verdicts.filter(|(_, it)| is_copied(&it.question));
             let verdicts = verdicts.map(|(id, it)| (id, format!("{it:?}")));
             json!({"values": values, "verdicts": Value::from_iter(verdicts)})
         });
-        (self.found).expect("copy of a prefix", "its answers", &seen, &right);
+        let asked = format!("its answers{filter}");
+        (self.found).expect("copy of a prefix", &asked, &seen, &right);
     }
 
     /// The table's changes lead to the table, both for a client that resumes the stream and for

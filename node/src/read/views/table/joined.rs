@@ -11,7 +11,6 @@ use api::database::{Consistency, ReadError};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use model::Question;
 use model::record::{Predicate, Subject};
-use model::search::SubjectPart;
 use proto::{ScanRequest, ValidMoments};
 use resolve::plan::joinable_votes;
 use resolve::plan::request;
@@ -123,10 +122,7 @@ impl ThingBatch {
         reader: &StoreReader,
         caches: &ReadCaches,
     ) -> Result<Self, ReadError> {
-        let selection = &task.plan.terms.selection;
-        let listed = (selection.subject.clone().map(SubjectPart::One))
-            .or_else(|| selection.prefix.clone().map(SubjectPart::Beginning));
-        let mut rows = task.aliases.rows(Vec::from_iter(listed));
+        let mut rows = task.aliases.rows(task.plan.terms.selection.listed());
         let things = Vec::from_iter(subjects.into_iter().filter_map(|shown| {
             let names = rows.of(&shown);
             (names.first() == Some(&shown)).then(|| NamedThing {

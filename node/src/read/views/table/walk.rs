@@ -86,17 +86,10 @@ impl TableWalk {
             let count = Box::pin(unfinished_merges(&view, &plan, as_of)).await?;
             gaps.extend((count > 0).then_some((TableGap::UnfinishedMerge, count)));
         }
-        let selection = &plan.terms.selection;
-        let parts = match (
-            &selection.subject,
-            selection.within.parts(selection.prefix.as_ref()),
-        ) {
-            (Some(subject), _) if selection.within.contains(subject) => {
-                [Some(SubjectPart::One(subject.clone()))].into()
-            }
-            (Some(_), _) => VecDeque::new(),
-            (None, Some(parts)) => parts.into_iter().map(Some).collect(),
-            (None, None) => [selection.prefix.clone().map(SubjectPart::Beginning)].into(),
+        let parts = match plan.terms.selection.readable() {
+            None => VecDeque::new(),
+            Some(parts) if parts.is_empty() => [None].into(),
+            Some(parts) => parts.into_iter().map(Some).collect(),
         };
         let task = Arc::new(TableTask::new(&view, plan, as_of).await?);
         let plan = &task.plan;
