@@ -234,6 +234,13 @@ fn an_encoding_is_guessed_and_named_unless_it_is_given() {
         "{told}"
     );
     assert_eq!(row(&node, "A"), "A,Лопата");
+    // An older plan keeps its reading.
+    edit(&node, "merged.toml", "keys_by_time_and_case = true", "");
+    assert!(
+        node.warns("merge")
+            .contains("windows-1252, but may be windows-1251")
+    );
+    assert_eq!(row(&node, "A"), "A,Ëîïàòà");
     edit(
         &node,
         "merged.toml",
@@ -359,7 +366,8 @@ fn a_missing_or_doubly_spelt_key_looks_up_nobody() {
         "orders.csv",
         "order_id,k\n1,ab\n2,ab\n3,ab\n4,AB\n5,NULL\n6,NULL\n",
     );
-    node.run("merge orders.csv customers.csv --on k");
+    let said = node.run("merge orders.csv customers.csv --on k");
+    assert!(said.contains("looked up for 1 key like \"AB\""), "{said}");
     let rows = ["orders/1", "orders/4", "orders/5"].map(|it| row(&node, it));
     assert_eq!(rows, ["1,ab,Alder", "4,AB,", "5,NULL,"]);
 }

@@ -109,6 +109,9 @@ pub struct TableOptions {
     /// subjects.
     #[arg(skip)]
     pub planned: Option<Mapping>,
+    /// Whether text of an unknown encoding is read as Windows-1252, as older merge plans expect.
+    #[arg(skip)]
+    pub is_western: bool,
     /// Saves the column mapping for the next import
     #[arg(long, value_name = "FILE")]
     pub save_mapping: Option<PathBuf>,
@@ -376,6 +379,7 @@ impl TableOptions {
             header: self.header.and_then(|HeaderLine(line)| line),
             separator: self.separator,
             encoding: self.encoding,
+            is_western: self.is_western,
             file: super::places::named(path).map(Path::to_owned),
             base: self.base.clone().or_else(|| super::places::url_of(path)),
             is_mapped: self.is_mapped(),

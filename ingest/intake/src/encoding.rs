@@ -8,6 +8,8 @@ use std::str::FromStr;
 
 /// A word in another script than Latin has at least this many bytes.
 const FOREIGN_WORD_BYTES_MIN: usize = 4;
+/// The no-break space, and the common signs of Windows-1252 like € and its dashes and quotes.
+const WESTERN_SIGNS: &[u8] = b"\x80\x85\x91\x92\x93\x94\x95\x96\x97\xa0\xa3\xa7\xab\xb0\xb7\xbb";
 /// A top-level domain for which the detector expects Windows-1252.
 const WESTERN_DOMAIN: &[u8] = b"fr";
 
@@ -28,12 +30,13 @@ impl EncodingGuess {
     /// Guesses the encoding of a text that has `sample` in it.
     ///
     /// Tables are no prose, and the detector takes names, codes and signs such as `µg` for words of
-    /// other languages. So it decides only for texts that are plainly not in Latin letters.
-    pub(crate) fn of(sample: &[u8]) -> Self {
+    /// other languages. So it decides only for texts that are plainly not in Latin letters, and
+    /// never if the text `is_western` by an older rule.
+    pub(crate) fn of(sample: &[u8], is_western: bool) -> Self {
         let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
         detector.feed(sample, false);
         let detected = |domain| LegacyEncoding(detector.guess(domain, Utf8Detection::Deny));
-        let taken = match is_in_another_script(sample) {
+        let taken = match !is_western && is_in_another_script(sample) {
             true => detected(Some(WESTERN_DOMAIN)),
             false => LegacyEncoding(WINDOWS_1252),
         };
@@ -62,6 +65,9 @@ fn is_in_another_script(sample: &[u8]) -> bool {
         word.len() >= FOREIGN_WORD_BYTES_MIN
             && 2 * beyond_ascii(word) >= word.len()
             && word.iter().any(|it| Some(it) != word.first())
+            && !word
+                .iter()
+                .all(|it| it.is_ascii() || WESTERN_SIGNS.contains(it))
     });
     2 * foreign.map(beyond_ascii).sum::<usize>() > beyond_ascii(sample)
 }
@@ -119,6 +125,7 @@ fn short_tables_are_guessed_right() {
         ),
         ("cp1252", "dose\n25 µg\n5µm\n"),
         ("cp1252", "price\n€€€\n££££\n§§\n"),
+        ("cp1252", "price\n12\u{a0}€\u{a0}–\u{a0}15\u{a0}€\n"),
         ("cp1252", "déjà\ncréé\nÞórð\n"),
         ("gbk", "编号,城市\n1,北京市\n2,上海市\n3,广州市\n"),
         ("cp1252", "item,price\ntea,£3\n"),
@@ -129,6 +136,6 @@ fn short_tables_are_guessed_right() {
     ] {
         let encoding: LegacyEncoding = label.parse().unwrap();
         let (bytes, ..) = encoding.0.encode(text);
-        assert_eq!(EncodingGuess::of(&bytes).taken, encoding, "{text}");
+        assert_eq!(EncodingGuess::of(&bytes, false).taken, encoding, "{text}");
     }
 }

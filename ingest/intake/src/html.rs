@@ -7,6 +7,9 @@ use std::io::{Cursor, Read};
 
 /// Maximum columns or rows that a cell spans, as in browsers.
 const SPAN_MAX: usize = 1000;
+/// Stands on both sides of text that is struck out, as in Markdown. An old and a new price would
+/// otherwise be read as one number.
+const STRUCK_OUT: &str = "~~";
 
 /// Whether a text is an HTML page, or an HTML fragment with a table.
 pub(crate) fn is_html(head: &[u8], layout: &TableLayout) -> bool {
@@ -96,6 +99,7 @@ impl HtmlTable {
             b"span" | b"div" if self.hidden > 0 || is_hidden(tag) => self.hidden += 1,
             b"br" | b"p" | b"div" | b"li" => self.add_text(" "),
             b"sup" => self.add_text("^"), // 10³ is not 103
+            b"del" | b"s" | b"strike" => self.add_text(STRUCK_OUT),
             _ => {}
         }
         Ok(())
@@ -185,7 +189,9 @@ fn tables(page: &str) -> Result<Vec<HtmlTable>, TableError> {
                     closed.extend(open.pop());
                 }
                 b"td" | b"th" | b"tr" => table.close_cell(&mut budget)?,
-                b"span" | b"div" => table.hidden = table.hidden.saturating_sub(1),
+                b"span" | b"div" if table.hidden > 0 => table.hidden -= 1,
+                b"p" | b"div" | b"li" => table.add_text(" "),
+                b"del" | b"s" | b"strike" => table.add_text(STRUCK_OUT),
                 _ => {}
             },
             (Token::String(text), Some(table)) => table.add_text(&String::from_utf8_lossy(&text)),

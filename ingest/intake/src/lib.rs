@@ -109,6 +109,7 @@ pub fn read(mut file: impl Read + 'static, layout: &TableLayout) -> Result<Table
     }
     foreign::refuse_by_signature(&head)?;
     let mut text = TextReader::new(file, layout.encoding);
+    text.is_western = layout.is_western;
     let guessed = std::rc::Rc::clone(&text.guessed);
     let table = match self::head(&mut text) {
         Ok(head) => read_text(&head, Cursor::new(head.clone()).chain(text), layout),

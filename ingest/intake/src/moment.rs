@@ -10,6 +10,10 @@ pub(crate) const DAY_NS: i128 = 86_400 * SECOND_NS;
 /// The calendar repeats after 400 years, which have this many days.
 const CYCLE_DAYS: i128 = 146_097;
 const EPOCH: Date = date(1970, 1, 1);
+/// The zones that RFC 2822 defines. Its parsers take any other name, such as CET, for UTC.
+const MAIL_ZONES: [&str; 12] = [
+    "UT", "UTC", "GMT", "Z", "EST", "EDT", "CST", "CDT", "MST", "MDT", "PST", "PDT",
+];
 
 /// Formats nanoseconds since the Unix epoch, as in 2026-07-14T08:10:00Z. Midnight gives only the
 /// date.
@@ -58,7 +62,10 @@ pub fn standard_time(text: &str) -> Option<String> {
     let Some(colon) = text.find(':') else {
         return plain_day(text);
     };
-    if let Ok(time) = rfc2822::parse(text) {
+    let has_known_zone = |zone: &str| zone.starts_with(['+', '-']) || MAIL_ZONES.contains(&zone);
+    if let Ok(time) = rfc2822::parse(text)
+        && text.split_whitespace().any(has_known_zone)
+    {
         return Some(timestamp(time.timestamp().as_nanosecond()));
     }
     let (before, clock) = text.split_at_checked(text.get(..colon)?.rfind([' ', 'T', 't'])?)?;

@@ -100,6 +100,8 @@ pub struct TableLayout {
     pub separator: Option<u8>,
     /// The encoding of a text, unless that is Unicode.
     pub encoding: Option<LegacyEncoding>,
+    /// Whether text of an unknown encoding is read as Windows-1252, as earlier releases did.
+    pub is_western: bool,
     /// The name of the file. Its extension decides the format if the content is ambiguous.
     pub file: Option<PathBuf>,
     /// The IRI against which relative IRIs are resolved.

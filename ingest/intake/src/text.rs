@@ -14,14 +14,16 @@ const GUESSED_BYTES: usize = 256 * 1024;
 /// Reads text with or without a byte order mark, in Unicode or a legacy encoding, as UTF-8.
 ///
 /// Text without a byte order mark is assumed to be UTF-8 until an invalid byte appears. If
-/// everything before it was ASCII, the reader switches to the encoding that the user or the markup
-/// names, or else to a guessed one. Otherwise it fails rather than produce wrong characters.
+/// everything before its word was ASCII, the reader switches to the encoding that the user or the
+/// markup names, or else to a guessed one. Otherwise it fails rather than produce wrong characters.
 #[derive(Debug)]
 pub struct TextReader<R> {
     source: R,
     encoding: TextEncoding,
     /// The encoding of text that turns out not to be UTF-8, if it is known.
     legacy: Option<LegacyEncoding>,
+    /// Whether a guess always takes Windows-1252.
+    pub(crate) is_western: bool,
     /// Gets the encoding when it is guessed.
     pub(crate) guessed: Rc<Cell<Option<EncodingGuess>>>,
     /// Bytes read but not yet decoded, such as an incomplete character.
@@ -48,6 +50,7 @@ impl<R: Read> TextReader<R> {
             source,
             encoding: TextEncoding::Unknown,
             legacy,
+            is_western: false,
             guessed: Rc::default(),
             raw: Vec::new(),
             decoded: io::Cursor::default(),
@@ -116,7 +119,9 @@ impl<R: Read> TextReader<R> {
             return Ok(raw);
         }
         let before = raw.get(..valid).unwrap_or_default();
-        let may_be_legacy = before.is_ascii() || self.legacy.is_some();
+        // The first characters of a legacy encoding may be valid UTF-8 by chance.
+        let mut after_ascii = before.iter().skip_while(|byte| byte.is_ascii());
+        let may_be_legacy = after_ascii.all(|byte| !byte.is_ascii()) || self.legacy.is_some();
         if matches!(self.encoding, TextEncoding::Ascii) && may_be_legacy {
             let legacy = self
                 .legacy
@@ -126,16 +131,17 @@ impl<R: Read> TextReader<R> {
             self.encoding = TextEncoding::Other(Box::new(decoder));
             return Ok(text);
         }
-        let what = "it starts as UTF-8 but has invalid bytes later: save it as UTF-8, or name its \
-                    encoding with --encoding";
-        Err(io::Error::new(io::ErrorKind::InvalidData, what))
+        Err(damaged_utf_8())
     }
 
     /// Guesses the encoding of `raw`, which is ASCII up to `start`, and reads on for that.
     fn guess(&mut self, raw: &mut Vec<u8>, start: usize) -> io::Result<LegacyEncoding> {
         let lacking = (start + GUESSED_BYTES).saturating_sub(raw.len());
         self.source.by_ref().take(lacking as u64).read_to_end(raw)?;
-        let guess = EncodingGuess::of(raw);
+        if is_mostly_utf_8(raw) {
+            return Err(damaged_utf_8());
+        }
+        let guess = EncodingGuess::of(raw, self.is_western);
         self.guessed.set(Some(guess));
         Ok(guess.taken)
     }
@@ -145,6 +151,21 @@ impl<R: Read> TextReader<R> {
             self.encoding = TextEncoding::Utf8;
         }
     }
+}
+
+/// Whether a text has far more valid characters beyond ASCII than faults. In a legacy encoding, few
+/// are valid by chance.
+fn is_mostly_utf_8(raw: &[u8]) -> bool {
+    let chunks = raw.utf8_chunks();
+    let valid = chunks.clone().flat_map(|it| it.valid().chars());
+    let faults = chunks.filter(|it| !it.invalid().is_empty());
+    valid.filter(|it| !it.is_ascii()).count() > 2 * faults.count()
+}
+
+fn damaged_utf_8() -> io::Error {
+    let what = "it is UTF-8 in part, but has invalid bytes: correct them, or name its encoding \
+                with --encoding";
+    io::Error::new(io::ErrorKind::InvalidData, what)
 }
 
 /// Decodes a line of Windows-1252 bytes to a string.
@@ -190,4 +211,19 @@ impl<R: Read> Read for TextReader<R> {
             self.fill()?;
         }
     }
+}
+
+#[test]
+fn a_legacy_text_whose_first_characters_are_valid_utf_8_is_decoded() {
+    let text = "id,name\n1,鲁迅北京市\n2,上海市\n3,广州市\n";
+    let (bytes, ..) = encoding_rs::GBK.encode(text);
+    let read = io::read_to_string(TextReader::new(&*bytes, None));
+    assert_eq!(read.unwrap(), text);
+}
+
+#[test]
+fn one_damaged_character_does_not_make_a_text_legacy() {
+    let text = [b"Gen\xc3?ve\n", "Köln\nZürich\nMálaga\n".as_bytes()].concat();
+    let error = io::read_to_string(TextReader::new(&*text, None)).unwrap_err();
+    assert_eq!(error.kind(), io::ErrorKind::InvalidData);
 }

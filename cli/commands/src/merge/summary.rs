@@ -69,6 +69,7 @@ impl MergeSummary<'_> {
             [self.matches()]
                 .into_iter()
                 .chain(self.unpaired())
+                .chain(self.matched.key_notes.iter().map(|it| harmless(it)))
                 .chain(self.copied())
                 .chain(self.by_file(keyless)),
             console,
@@ -195,6 +196,7 @@ impl MergeSummary<'_> {
             "doubtful_pairs": outcome.doubtful,
             "found_keys": self.matched.keys,
             "unpaired_keys": self.matched.unpaired_keys,
+            "key_notes": self.matched.key_notes,
             "signed_corrections": self.applied,
             "crosswalk": self.plan.crosswalk().display().to_string(),
             "table": self.table,

@@ -11,6 +11,7 @@ use crate::row_key::is_id;
 use crate::table::is_empty;
 use crate::template::plain;
 use crate::value::{CellStyle, any_number, holds_names, is_digits, lenient_number, sole_number};
+use dates::DateOrder;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -139,6 +140,12 @@ pub(super) struct TypeEvidence {
     /// Texts like 1.2.3, beside which 1.10 is no number.
     versions: SeenCells,
     zeros: TrailingZeros,
+    /// Whether a text is like 1.10, and so differs from the number that it may be.
+    has_padded_fraction: bool,
+    /// Whether points group the digits, as in 1.500 beside decimal commas.
+    has_points_in_wholes: bool,
+    /// The order of day and month in the column's table.
+    order: Option<DateOrder>,
     /// Number of texts that are plain whole numbers, as in JSON's `"12"`.
     numerals: u64,
     /// Number of texts that are other numbers, like `"1.10"` and `"1,200"`.
@@ -179,6 +186,7 @@ impl TypeEvidence {
                 || column.rule.unit.is_some(),
             is_measured: context.is_measured,
         });
+        self.order = context.style.order;
         match cell {
             Value::String(text) => self.note_text(text.trim(), is_number, context),
             Value::Number(_) => self.note_number(plain(cell).trim_end_matches(".0")),
@@ -188,6 +196,7 @@ impl TypeEvidence {
     }
 
     fn note_text(&mut self, text: &str, is_number: bool, context: CellContext<'_>) {
+        self.note_point(text, context.style);
         // In a column of versions, 1.10 is not a number.
         let is_spelled_so = || !matches!(sole_number(text, context.style), Ok(None));
         if is_number && (!context.style.is_name || is_spelled_so()) {
@@ -226,6 +235,15 @@ impl TypeEvidence {
                 self.odd_numbers.note(text);
             }
         }
+    }
+
+    fn note_point(&mut self, text: &str, style: CellStyle) {
+        let parts = text.split_once('.');
+        let Some((_, digits)) = parts.filter(|it| is_digits(it.0) && is_digits(it.1)) else {
+            return;
+        };
+        self.has_points_in_wholes |= style.decimal_comma == Some(true) && digits.len() == 3;
+        self.has_padded_fraction |= digits.ends_with('0') && digits.contains(|it| it != '0');
     }
 
     fn note_number(&mut self, text: &str) {
@@ -269,6 +287,17 @@ impl ColumnProfile {
         let has_fractions = all().any(|it| it.evidence.has_fractions);
         all().any(|it| it.evidence.has_versions())
             || (all().any(shows_text) && (is_named || !has_fractions))
+    }
+
+    /// Whether a key with these profiles may hold versions, so that `1.10` is not `1.1`.
+    pub fn may_be_versions(profiles: &[&Self]) -> bool {
+        let all = || profiles.iter().map(|it| &it.0.evidence);
+        all().any(|it| it.has_padded_fraction) && !all().any(|it| it.has_points_in_wholes)
+    }
+
+    /// The order of day and month, if the table's mapping names it or its dates show it.
+    pub fn date_order(&self) -> Option<DateOrder> {
+        self.0.evidence.order
     }
 }
 

@@ -188,14 +188,14 @@ impl PredicateFiles<'_> {
         if let Some(planned) = self.planned_type() {
             return planned == ColumnType::Text;
         }
-        if self.any(|it| it.file.has_versions_in_key(it.column)) {
-            return true;
-        }
         let profiles = self
             .files
             .iter()
             .flat_map(|it| it.file.profiles.get(self.predicate));
-        ColumnProfile::is_text(self.predicate, &Vec::from_iter(profiles.flatten()))
+        let profiles = Vec::from_iter(profiles.flatten());
+        let is_key = self.any(|it| it.file.has_in_key(it.column));
+        (is_key && ColumnProfile::may_be_versions(&profiles))
+            || ColumnProfile::is_text(self.predicate, &profiles)
     }
 
     /// The type that gives the predicate one format in all files, if it needs one.

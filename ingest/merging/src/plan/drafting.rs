@@ -122,10 +122,15 @@ impl DraftedFile {
     /// Takes the file's rows.
     pub(super) fn take_rows(&mut self, settings: &MergeSettings) -> SourceRows {
         let mut rows = SourceRows::of(&self.file, settings, std::mem::take(&mut self.rows));
-        let key = Vec::from_iter(self.file.mapping.subject.columns());
-        let is_of_key = |it: &&ClaimedColumn| it.names.iter().any(|name| key.contains(&&**name));
-        let predicates = self.columns.iter().filter(is_of_key);
-        rows.key_predicates = predicates.map(|it| it.predicate.clone()).collect();
+        let predicate = |name: &str| {
+            let mut columns = self.columns.iter();
+            let column = columns.find(|it| it.names.iter().any(|it| it == name))?;
+            Some(column.predicate.clone())
+        };
+        rows.key_parts = self.file.mapping.subject.columns().map(predicate).collect();
+        let mut profiles = self.profiles.values().flatten();
+        rows.date_order = profiles.find_map(ColumnProfile::date_order);
+        rows.key_predicates = rows.key_parts.iter().flatten().cloned().collect();
         rows
     }
 
@@ -138,22 +143,12 @@ impl DraftedFile {
         distinct.into_iter().map(|(key, _)| key).collect()
     }
 
-    /// Whether `column` is part of a strict key and has a cell like `1.10`, which is another key
-    /// than `1.1`.
-    pub(super) fn has_versions_in_key(&self, column: &ClaimedColumn) -> bool {
-        let mapping = &self.file.mapping;
+    /// Whether `column` is part of a strict key, or of that by which the file is looked up.
+    pub(super) fn has_in_key(&self, column: &ClaimedColumn) -> bool {
+        let PlannedFile { place, mapping } = &self.file;
         let mut key = mapping.subject.columns().filter(|_| mapping.strict_key);
-        let Some(place) = key.position(|it| column.names.iter().any(|name| name == it)) else {
-            return false;
-        };
-        let mut cells = self.rows.iter().filter_map(|row| {
-            let subject = &row.content.as_ref().ok()?.key;
-            subject
-                .strip_prefix(mapping.subject.prefix())?
-                .split('/')
-                .nth(place)
-        });
-        cells.any(|it| it.ends_with('0') && it.parse::<f64>().is_ok_and(|it| it.fract() > 0.0))
+        key.any(|it| column.names.iter().any(|name| name == it))
+            || place.link_predicates().any(|it| it == column.predicate)
     }
 
     pub(super) fn entry(&self, keys: &[&str], value: impl Into<toml_edit::Value>) -> PlanEntry {
@@ -249,6 +244,7 @@ impl PlanDraft {
                 names.note_referring();
             }
         }
+        look_ups::note_planned(&files, &look_ups, &mut names);
         if !shared_key.is_empty() && !look_ups.is_empty() {
             files.clear();
             files = survey_files(plan, new, &names)?;
@@ -407,7 +403,9 @@ fn must_share_a_key(
     let keyed = files
         .iter()
         .filter(|it| it.file.mapping.subject.prefix() == prefix);
-    if !named_key.is_empty() && keyed.clone().count() < files.len().min(2) {
+    // The plan's own files may share the key through a look-up.
+    let has_new_file = files.iter().any(|it| it.is_new);
+    if has_new_file && !named_key.is_empty() && keyed.clone().count() < files.len().min(2) {
         return mistake(format!(
             "no two files have a column {}: give --on each of its names, comma-separated",
             named_key.join(" or ")

@@ -347,7 +347,7 @@ impl PlanFile {
             };
             sources.push(SourceTables::read(
                 &path,
-                &place.options(mapping.cloned()),
+                &place.options(mapping.cloned(), &self.plan.settings),
                 progress,
                 may_read,
             )?);

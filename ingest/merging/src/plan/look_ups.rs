@@ -70,6 +70,31 @@ pub(super) fn find(
     found
 }
 
+/// Notes the roles that the plan's earlier look-ups give to its files, so that their new columns
+/// stay apart as their first ones did. `found` are the look-ups of the new files.
+pub(super) fn note_planned(files: &[DraftedFile], found: &[FileLookUp], names: &mut [KeyNames]) {
+    let looked_up = files
+        .iter()
+        .filter(|it| it.file.place.looked_up_by.is_some());
+    for target in looked_up {
+        let predicates = Vec::from_iter(target.file.place.link_predicates());
+        let own = letters(&predicates.concat());
+        let is_alike = |it: &&FileLookUp| it.to == target.number || it.referring_letters() == own;
+        let label = found
+            .iter()
+            .find(is_alike)
+            .map_or(own.clone(), FileLookUp::label);
+        for (file, names) in files.iter().zip(&mut *names).filter(|(it, _)| !it.is_new) {
+            let has_ids = predicates.iter().all(|it| file.values.contains_key(*it));
+            if file.number == target.number {
+                names.note_looked_up(label.clone());
+            } else if has_ids && file.file.place.looked_up_by.is_none() {
+                names.note_referring();
+            }
+        }
+    }
+}
+
 /// Takes the columns that link two files out of `groups`, and returns groups of just those.
 pub(super) fn take_links(
     look_ups: &[FileLookUp],
@@ -109,6 +134,11 @@ impl FileLookUp {
             rules.get(name)?.predicate.as_deref()
         });
         Some(predicates.collect::<Option<Vec<_>>>()?.join(","))
+    }
+
+    /// The letters in the names of the referring columns.
+    fn referring_letters(&self) -> String {
+        self.links.iter().map(|it| letters(&it.names[0])).collect()
     }
 
     /// A name for the kind of rows that are looked up.

@@ -323,7 +323,11 @@ impl TablePlace {
             .map(str::trim)
     }
 
-    pub(crate) fn options(&self, planned: Option<Mapping>) -> TableOptions {
+    pub(crate) fn options(
+        &self,
+        planned: Option<Mapping>,
+        settings: &MergeSettings,
+    ) -> TableOptions {
         TableOptions {
             sheet: self.sheet.clone(),
             header: self
@@ -331,6 +335,8 @@ impl TablePlace {
                 .map(|line| HeaderLine((line > 0).then_some(line))),
             separator: self.separator.and_then(|it| it.try_into().ok()),
             encoding: self.encoding,
+            // Encodings are detected since the release that has this setting.
+            is_western: !settings.keys_by_time_and_case,
             planned,
             ..TableOptions::default()
         }

@@ -197,7 +197,9 @@ impl MergeHistory<'_> {
                     subjects: other_subjects(rows),
                     as_written: plan.predicates_in_one_unit(),
                 }),
-                table: planned.place.options(Some(planned.mapping.clone())),
+                table: planned
+                    .place
+                    .options(Some(planned.mapping.clone()), &plan.plan.settings),
                 ..ImportCommand::default()
             };
             let import = tables.import(&command, target.context(), output)?;

@@ -7,6 +7,8 @@ mod copies;
 mod crosswalk;
 pub(crate) mod identity;
 mod joins;
+mod key_notes;
+mod key_reading;
 mod rare_cells;
 mod references;
 pub(crate) mod shared_key;
@@ -86,6 +88,8 @@ pub struct MatchedRows {
     pub keys: Vec<String>,
     /// The number of shared keys that repeat in several files, so that their rows stay apart.
     pub unpaired_keys: u64,
+    /// Why keys that look alike have joined no rows.
+    pub key_notes: Vec<String>,
     /// The subjects under which the files seem to describe different things.
     pub suspects: Vec<SuspectSubject>,
     /// The subjects and ids that differ from those that a first run would choose.
@@ -167,6 +171,9 @@ impl MatchedRows {
         let terms = known.terms(settings);
         let mut table = RowTable::default();
         let planned = PlannedLookUps::of(&files, settings, known);
+        let mut key_notes = key_notes::on_shared_keys(&files, settings);
+        key_notes.extend(planned.notes.iter().cloned());
+        key_notes.extend(key_notes::on_spellings(&planned.doubly_spelt));
         let mixed = MixedCells::of(&files);
         let sizes = files
             .iter()
@@ -240,6 +247,7 @@ impl MatchedRows {
             },
             keys: matches.keys,
             unpaired_keys: unpaired_keys + planned.ambiguous.len() as u64,
+            key_notes,
             widened: BTreeMap::new(),
             parted: Vec::new(),
             references,

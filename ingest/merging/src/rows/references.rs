@@ -3,9 +3,10 @@
 //! Those columns alone decide between the two files, since their rows describe different kinds of
 //! things, and any other likeness is chance.
 
-use super::KnownRows;
+use super::key_reading::{date_order, with_plain_day};
 use super::shared_key::KeyCase;
 use super::source::{SourceRows, SourceThing};
+use super::{KnownRows, key_notes};
 use crate::aliases::{AliasKind, names};
 use crate::plan::MergeSettings;
 use matching::{ProposedAlias, StatedValue};
@@ -17,6 +18,10 @@ pub(super) struct PlannedLookUps {
     pub(super) pairs: Vec<ProposedAlias>,
     /// The ids that name several rows of a file, and so none of them.
     pub(super) ambiguous: BTreeSet<String>,
+    /// The ids that name a row only by their value, beside another spelling of that value.
+    pub(super) doubly_spelt: BTreeSet<String>,
+    /// Why further ids name no row.
+    pub(super) notes: Vec<String>,
     /// The part that each row has in the look-ups, by its subject, if it has any.
     roles: BTreeMap<String, FileRole>,
     /// Whether the user has named the key, so that rows are joined by nothing else.
@@ -40,6 +45,12 @@ struct RowsById<'f> {
     by_value: BTreeMap<String, Option<&'f str>>,
 }
 
+/// The ids that one file has in the columns of a look-up, each with the subject of its row.
+struct FileIds<'f> {
+    file: &'f SourceRows,
+    ids: Vec<(Vec<String>, &'f str)>,
+}
+
 impl PlannedLookUps {
     pub(super) fn of(files: &[SourceRows], settings: &MergeSettings, known: &KnownRows) -> Self {
         let refused = BTreeSet::from_iter(names(&known.refused, AliasKind::Subject));
@@ -47,7 +58,7 @@ impl PlannedLookUps {
         let mut roles = vec![FileRole::default(); files.len()];
         for target in files.iter().filter(|it| !it.looked_up_by.is_empty()) {
             let predicates = &target.looked_up_by;
-            let rows = RowsById::of(target, settings);
+            let mut sides = vec![FileIds::of_looked_up(target)];
             let kind = files.iter().position(|it| it.looked_up_by == *predicates);
             this.is_by_key |= target.is_keyed;
             for (file, role) in files.iter().zip(&mut roles) {
@@ -55,9 +66,17 @@ impl PlannedLookUps {
                     role.kind = kind;
                 } else if refers(file, predicates) {
                     role.refers = true;
-                    let ids = Vec::from_iter(ids(file.things.iter(), predicates, known));
-                    this.look_up(&ids, &rows, predicates);
+                    let ids = ids(file.things.iter(), predicates, known).collect();
+                    sides.push(FileIds { file, ids });
                 }
+            }
+            spell_out_days(&mut sides);
+            this.notes.extend(key_notes::on_days(
+                sides.iter().map(|it| (it.file, it.parts())),
+            ));
+            let rows = RowsById::of(sides.remove(0), settings);
+            for side in sides {
+                this.look_up(&side.ids, &rows, predicates);
             }
         }
         this.pairs.retain(|ProposedAlias { from, to, .. }| {
@@ -94,6 +113,9 @@ impl PlannedLookUps {
                     reason: format!("same: {}", predicates.join(", ")),
                 }),
                 Some(None) => self.ambiguous.extend([id.join("/")]),
+                None if rows.by_value.contains_key(&value) => {
+                    self.doubly_spelt.insert(id.join("/"));
+                }
                 None => {}
             }
         }
@@ -107,16 +129,23 @@ impl PlannedLookUps {
     }
 }
 
-impl<'f> RowsById<'f> {
-    fn of(file: &'f SourceRows, settings: &MergeSettings) -> Self {
+impl<'f> FileIds<'f> {
+    fn of_looked_up(file: &'f SourceRows) -> Self {
         let copies = BTreeSet::from_iter(file.copies.values().flatten());
         let things = file.things.iter().enumerate();
         let things = things.filter(|(at, it)| !copies.contains(at) && !file.lacks_key(it));
-        let ids = Vec::from_iter(ids(
-            things.map(|(_, it)| it),
-            &file.looked_up_by,
-            &KnownRows::default(),
-        ));
+        let things = things.map(|(_, it)| it);
+        let ids = ids(things, &file.looked_up_by, &KnownRows::default()).collect();
+        Self { file, ids }
+    }
+
+    fn parts(&self) -> impl Iterator<Item = &str> {
+        self.ids.iter().flat_map(|(id, _)| id).map(String::as_str)
+    }
+}
+
+impl<'f> RowsById<'f> {
+    fn of(FileIds { file, ids }: FileIds<'f>, settings: &MergeSettings) -> Self {
         let written = Vec::from_iter(ids.iter().map(|(id, _)| id.join("/")));
         let mut this = Self {
             is_keyed: file.is_keyed,
@@ -139,6 +168,18 @@ impl<'f> RowsById<'f> {
 
     fn value_of(&self, id: &[String]) -> String {
         Vec::from_iter(id.iter().map(|it| self.case.value_of(it))).join("\0")
+    }
+}
+
+/// Writes the days in the ids with their years first, where their files decide what they mean.
+fn spell_out_days(sides: &mut [FileIds<'_>]) {
+    for side in sides {
+        let order = date_order(side.file, side.parts());
+        for part in side.ids.iter_mut().flat_map(|(id, _)| id) {
+            if let Some(plain) = with_plain_day(part, order) {
+                *part = plain;
+            }
+        }
     }
 }
 

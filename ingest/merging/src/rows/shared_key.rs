@@ -1,12 +1,10 @@
 //! Joins the rows of files that share a key: compares keys by value, and looks up a row for each of
 //! the rows that repeat its key in another file.
 
-use super::KnownRows;
 use super::identity::{EarlierRows, SubjectChooser};
 use super::source::{KeyNumbers, SourceRows, SourceThing, without_number};
+use super::{KnownRows, key_reading};
 use crate::plan::MergeSettings;
-use crate::profile::cells::HeldValue;
-use dates::ReadDay;
 use intake::{parsed_text, standard_time};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,9 +42,8 @@ pub(super) fn unify_spellings(
     let is_composite = files
         .iter()
         .any(|it| it.shares_subjects && it.key_predicates.len() > 1);
-    let is_current = |it: &&mut SourceRows| it.shares_subjects && settings.keys_by_time_and_case;
-    for file in files.iter_mut().filter(is_current) {
-        spell_out_days(file, prefix);
+    if settings.keys_by_time_and_case {
+        key_reading::spell_out(files);
     }
     let keyed = files.iter().filter(|it| it.shares_subjects);
     let cases =
@@ -101,37 +98,6 @@ pub(super) fn unify_spellings(
         }
     }
     kept
-}
-
-/// Replaces each day in a key that has two readings, like `01/02/2026`, by the day in the row's
-/// cell. The cell was read in the order that its file uses, which the key alone does not show.
-fn spell_out_days(file: &mut SourceRows, prefix: &str) {
-    for thing in &mut file.things {
-        let Some(key) = thing.key.strip_prefix(prefix) else {
-            continue;
-        };
-        let is_in_a_cell = |day: &String| {
-            let cells = thing.cells.iter();
-            let mut cells = cells.filter(|it| file.key_predicates.contains(&*it.predicate));
-            cells.any(|it| matches!(&it.value, HeldValue::Text(text) if **text == **day))
-        };
-        let spelled = |part: &str| {
-            let ReadDay::Either(one, other) = dates::day(&part.replace("%2F", "/"), None)? else {
-                return None;
-            };
-            let mut days = Vec::from([one, other].map(|it| it.to_string()));
-            days.retain(is_in_a_cell);
-            days.pop().filter(|_| days.is_empty())
-        };
-        let parts = match file.key_predicates.len() {
-            1 => vec![key],
-            _ => key.split('/').collect(),
-        };
-        if parts.iter().any(|it| spelled(it).is_some()) {
-            let parts = (parts.iter()).map(|it| spelled(it).unwrap_or_else(|| (*it).to_owned()));
-            thing.respell(&format!("{prefix}{}", Vec::from_iter(parts).join("/")));
-        }
-    }
 }
 
 /// Finds the rows that the last run joined by a key in another case, and that now have a subject
@@ -285,7 +251,7 @@ impl KeyCase {
     }
 
     /// The value of a key: the same for `007`, `7` and `7.0`, for two spellings of a day or a time,
-    /// and for texts that differ in spaces.
+    /// and for texts that differ in spaces. `7.000` may be 7,000.
     pub(super) fn value_of(self, key: &str) -> String {
         let standard_time = |text: &str| match self {
             Self::OfOlderPlans => Some(parsed_text(text)?.as_str()?.to_owned()),
@@ -295,7 +261,8 @@ impl KeyCase {
             let (whole, fraction) = part.split_once('.').unwrap_or((part, ""));
             let is_whole_number = !whole.is_empty()
                 && whole.bytes().all(|it| it.is_ascii_digit())
-                && fraction.bytes().all(|it| it == b'0');
+                && fraction.bytes().all(|it| it == b'0')
+                && (fraction != "000" || self == Self::OfOlderPlans);
             let words = || Vec::from_iter(part.split_whitespace()).join(" ");
             match is_whole_number {
                 true => format!("0{}", whole.trim_start_matches('0')),
@@ -327,7 +294,10 @@ fn keys_are_equal_by_their_values() {
         ("22.12.2026 18:30", "12/22/2026 6:30 PM", true),
         ("2026-03-01T10:00:00Z", "2026-03-01T10:00:00+02:00", false),
         ("2026-03-01T10:00", "2026-03-01", false),
+        ("1 Mar 2026 10:00 CET", "2026-03-01T10:00:00Z", false),
+        ("1 Mar 2026 05:00 EST", "2026-03-01T10:00:00Z", true),
         ("1.10", "1.1", false),
+        ("7.000", "7", false),
         ("70", "7", false),
         ("0", "", false),
         ("a/b", "ab", false),

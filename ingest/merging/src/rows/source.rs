@@ -3,6 +3,7 @@
 use crate::plan::{MergeSettings, PlannedFile, RepeatedKeys};
 use crate::profile::cells::HeldCell;
 use crate::profile::{InputRow, RowContent, RowOmission};
+use dates::DateOrder;
 use intake::{Mapping, PeriodRule};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,6 +23,10 @@ pub(crate) struct SourceRows {
     pub(crate) shares_subjects: bool,
     /// The predicates of the columns from which the subjects are built.
     pub(crate) key_predicates: BTreeSet<String>,
+    /// The predicate of each of those columns that has one, in the order of the key.
+    pub(crate) key_parts: Vec<Option<String>>,
+    /// The order of day and month, if the plan has it or the file's dates show it.
+    pub(crate) date_order: Option<DateOrder>,
     /// The predicates by which the rows of other files refer to these.
     pub(crate) looked_up_by: Vec<String>,
     /// Whether the keys are the numbers of the rows, and so say nothing about a row.
@@ -104,6 +109,8 @@ impl SourceRows {
             is_keyed,
             shares_subjects: is_keyed,
             key_predicates: BTreeSet::new(),
+            key_parts: Vec::new(),
+            date_order: None,
             looked_up_by: file.place.link_predicates().map(str::to_owned).collect(),
             has_row_numbers: file.place.row_numbers,
             has_periods: (things.iter().flat_map(|it| &it.cells)).any(|it| it.period != [None; 2]),

@@ -153,6 +153,79 @@ fn a_day_in_a_key_is_read_in_the_order_of_its_file() {
 }
 
 #[test]
+fn times_and_numbers_in_keys_are_read_as_their_files_mean_them() {
+    // In each case, the first row of one file belongs to the second of the other.
+    for [one, other] in [
+        [
+            "k,x\n01/02/2026 10:00,1\n02/01/2026 10:00,2\n13/01/2026 10:00,3\n",
+            "k,y\n01/02/2026 10:00,7\n02/01/2026 10:00,8\n01/13/2026 10:00,9\n",
+        ],
+        // Another column shows the order.
+        [
+            "k,d\n01/02/2026 10:00,25/03/2026\n02/01/2026 10:00,26/03/2026\n",
+            "k,y\n01/02/2026 10:00,7\n02/01/2026 10:00,8\n01/13/2026 10:00,9\n",
+        ],
+        ["k;x\n2.500;1,5\n1.000;2,25\n", "k,y\n2.500,7.5\n2500,8.5\n"],
+        ["k;x\n1.000;1,5\n1;2,25\n", "k,y\n1,7\n1000,8\n"],
+        ["k;x\n1.500;1,5\n2.000;2,25\n", "k,y\n2,7\n1500,8\n"],
+        ["k,x\n\"1,000\",1.5\n2,2.25\n", "k,y\n1,7\n1000,8\n"],
+    ] {
+        let files = [("a.csv", one), ("b.csv", other)];
+        let matched = PlanFolder::on("k").merge(&files, &mut KnownRows::default());
+        assert_eq!(id(&matched, "a", 1), id(&matched, "b", 2), "{one}");
+        assert_ne!(id(&matched, "a", 1), id(&matched, "b", 1), "{one}");
+    }
+}
+
+#[test]
+fn keys_that_stay_apart_by_a_rule_are_named() {
+    for (one, other, note) in [
+        (
+            "k,x\n01/02/2026 10:00,1\n",
+            "k,y\n01/02/2026 10:00,7\n01/13/2026 10:00,8\n",
+            "a: keys like \"01/02/2026 10:00\" join no rows until",
+        ),
+        (
+            "k,x\nann,1\ndi,2\nDi,3\n",
+            "k,y\nAnn,7\n",
+            "case matters in all keys, since a has \"di\" and \"Di\"",
+        ),
+    ] {
+        let files = [("a.csv", one), ("b.csv", other)];
+        let matched = PlanFolder::on("k").merge(&files, &mut KnownRows::default());
+        assert_ne!(id(&matched, "a", 1), id(&matched, "b", 1), "{one}");
+        assert!(matched.key_notes.concat().starts_with(note), "{one}");
+    }
+}
+
+#[test]
+fn a_version_looks_up_no_other_version() {
+    let orders = "order_id,product_id\n1,3.1\n2,3.1\n3,3.9\n4,3.9\n5,3.2\n6,3.10\n";
+    let products = "product_id,name\n3.1,one\n3.2,two\n3.9,nine\n";
+    for on in ["product_id", ""] {
+        let places = places(on, &[("orders.csv", orders), ("products.csv", products)]);
+        assert!(places.contains("products | 1 | orders/2"), "{places}");
+        assert!(!places.contains("products | 1 | orders/6"), "{places}");
+    }
+}
+
+#[test]
+fn a_column_that_the_orders_gain_later_stays_apart_from_that_of_their_customers() {
+    let customers = (
+        "customers.csv",
+        "customer_id,name,city\n1,Alder,Oslo\n2,Birch,Lima\n",
+    );
+    let first = "order_id,customer_id\n101,1\n102,1\n103,2\n104,2\n";
+    let second = "order_id,customer_id,city\n101,1,Oslo\n102,1,Oslo\n103,2,Lima\n104,2,Lima\n";
+    for on in ["customer_id", ""] {
+        let folder = PlanFolder::on(on);
+        folder.plan(&[("orders.csv", first), customers]).unwrap();
+        let plan = folder.plan(&[("orders.csv", second), customers]).unwrap();
+        assert!(plan.predicates().any(|it| it == "orders_city"), "{on}");
+    }
+}
+
+#[test]
 fn each_order_keeps_its_row_and_looks_its_customer_up_with_or_without_on() {
     let orders = "order_id,customer_id,amount\n101,1,50\n102,1,20\n103,1,20\n104,2,7\n";
     let customers = "customer_id,name\n1,Alder Tools\n2,Birch Foods\n3,Cedar Press\n";

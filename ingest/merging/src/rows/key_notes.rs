@@ -1,0 +1,64 @@
+//! Tells why keys that look alike have joined no rows. No I/O.
+
+use super::key_reading::{key_parts, with_plain_day};
+use super::shared_key::KeyCase;
+use super::source::SourceRows;
+use crate::plan::MergeSettings;
+use common::text::counted;
+use dates::DateOrder;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The notes on the keys that files share, once these are spelled out.
+pub(super) fn on_shared_keys(files: &[SourceRows], settings: &MergeSettings) -> Vec<String> {
+    let keyed = || files.iter().filter(|it| it.shares_subjects);
+    if !settings.keys_by_time_and_case || keyed().count() < 2 {
+        return Vec::new();
+    }
+    let mut notes = on_days(keyed().map(|it| (it, key_parts(it))));
+    notes.extend(keyed().find_map(|it| on_case(it, settings)));
+    notes
+}
+
+/// Names the files whose keys, given by their parts, may have the day or the month first. Such keys
+/// still match by their text, unless another file's have been read as days.
+pub(super) fn on_days<'f, Parts: Iterator<Item = &'f str>>(
+    files: impl Iterator<Item = (&'f SourceRows, Parts)>,
+) -> Vec<String> {
+    let is_open = |part: &&str| with_plain_day(part, Some(DateOrder::Dmy)).is_some();
+    let open = Vec::from_iter(files.map(|(file, mut parts)| (file, parts.find(is_open))));
+    if open.iter().all(|(_, part)| part.is_some()) {
+        return Vec::new();
+    }
+    let note = |(file, part): (&SourceRows, Option<&str>)| {
+        Some(format!(
+            "{}: keys like {:?} join no rows until the plan's `date_order` is \"dmy\" or \"mdy\"",
+            file.source,
+            part?.replace("%2F", "/")
+        ))
+    };
+    open.into_iter().filter_map(note).collect()
+}
+
+/// The note on the ids that look up no row, since their file also spells them in another way.
+pub(super) fn on_spellings(ids: &BTreeSet<String>) -> Option<String> {
+    Some(format!(
+        "no row is looked up for {} like {:?}, since the same file has another spelling of it",
+        counted(ids.len() as u64, "key"),
+        ids.first()?
+    ))
+}
+
+fn on_case(file: &SourceRows, settings: &MergeSettings) -> Option<String> {
+    let keys = file.things.iter().map(|it| it.key.as_str());
+    if KeyCase::of(keys.clone(), settings) != KeyCase::Matters {
+        return None;
+    }
+    let mut first = BTreeMap::new();
+    let mut keys = keys.map(|key| key.strip_prefix(file.prefix.as_str()).unwrap_or(key));
+    keys.find_map(|key| {
+        let other = *first.entry(key.to_lowercase()).or_insert(key);
+        let source = &file.source;
+        (other != key)
+            .then(|| format!("case matters in all keys, since {source} has {other:?} and {key:?}"))
+    })
+}
