@@ -3,6 +3,7 @@
 //! The bytes depend only on the rows, not on their division into pages, so that all nodes serve
 //! the same file.
 
+use crate::escaping::csv_line;
 use crate::{LayoutError, ParquetRows, RowColumn, TableLayout};
 use api_types::answer::ResolvedRow;
 use std::io;
@@ -109,18 +110,18 @@ impl FileChunks {
                 is_raw,
                 lacks_header,
             } => {
-                let mut out = csv::Writer::from_writer(Vec::new());
+                let mut out = String::new();
                 if std::mem::take(lacks_header) {
-                    out.write_record(columns.iter().map(|column| column.csv(*is_raw)))?;
+                    out += &csv_line(columns.iter().map(|column| column.csv(*is_raw)));
                 }
                 for batch in batches {
                     for row in batch {
                         let cells = layout.cells(row).map_err(io::Error::other)?;
-                        out.write_record(cells.iter().map(|cell| cell.csv(*is_raw)))?;
+                        out += &csv_line(cells.iter().map(|cell| cell.csv(*is_raw)));
                     }
                     pause().await;
                 }
-                out.into_inner().map_err(|error| error.into_error())
+                Ok(out.into_bytes())
             }
             ChunkEncoder::Parquet(file) => {
                 for batch in batches {
