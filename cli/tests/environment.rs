@@ -34,6 +34,20 @@ fn a_bucket_is_reached_with_its_own_authority_and_line_ends_in_its_secrets() {
 }
 
 #[test]
+fn a_mistyped_bucket_is_not_taken_for_a_folder() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::create_dir_all(folder.path().join("s3:/copies")).unwrap();
+    let told = errors(&mut command(
+        folder.path(),
+        "record verify --backup s3:/copies",
+    ));
+    assert!(
+        told.contains("is neither a folder nor an address"),
+        "{told}"
+    );
+}
+
+#[test]
 fn a_login_reaches_the_node_directly_and_the_issuer_through_the_proxy() {
     let folder = tempfile::tempdir().unwrap();
     let (server, address) = listen();

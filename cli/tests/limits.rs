@@ -6,7 +6,7 @@ use api_types::json::envelope_json;
 use host::clock::{NodeClock as _, SystemClock};
 use host::stop::StopRequest;
 use model::Record;
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::process::Command;
 use std::time::Duration;
@@ -125,6 +125,23 @@ fn a_key_stores_no_more_than_it_may_through_all_nodes_and_restarts() {
     on_keys(&cluster, 1, &["rotate", "team"]);
     stored_everywhere(&cluster, Some(stored));
     is_over();
+    cluster.stop();
+}
+
+#[test]
+fn a_list_beyond_its_agents_rate_is_stored_whole() {
+    let cluster = ProcessCluster::start(NODES);
+    let client = &limited(&cluster, ["--agent-rate", "10"])[0];
+    let object = |it: u8| json!({"object": {"type": "Number", "value": it}});
+    let request = json!({
+        "act": "say", "subject": "test://list", "predicate": "has", "list": true,
+        "values": Vec::from_iter((0..35).map(object)),
+        "agent": model::AgentId(key(1).verifying_key().to_bytes()).to_string(),
+        "now": SystemClock::start().wall_ms(),
+    });
+    (client.act(&serde_json::from_value(request).unwrap(), &key(1))).unwrap();
+    let answers = client.periods("test://list", "has").unwrap();
+    assert_eq!(json!(answers)[0]["beside"].as_array().unwrap().len(), 34);
     cluster.stop();
 }
 

@@ -29,6 +29,24 @@ describe("failover", { concurrency: true }, () => {
     assert.deepEqual(warnings, ["the answer may be stale: a node lags or is cut off"]);
   });
 
+  test("a write waits out a rate limit while others pass", PROMPTLY, async (context) => {
+    let refusals = 8;
+    const limited = await serve(context, async (request, response) => {
+      const body = (await request.toArray()).join("");
+      const isRefused = body.includes("test://slow") && refusals-- > 0;
+      response.statusCode = isRefused ? 429 : 200;
+      const stored = { write_token: "a.0000000000000001", effect: { counts: true } };
+      response.end(JSON.stringify(isRefused ? {} : stored));
+    });
+    const memory = new Memory(limited, key);
+    const retract = (subject) => memory.withdraw("0".repeat(64), subject);
+    let isOver = false;
+    const slow = retract("test://slow").finally(() => isOver = true);
+    slow.catch(() => {});
+    while (!isOver) await retract("test://quick");
+    assert.equal((await slow).counts, true);
+  });
+
   test("a feed that falls silent resumes at a ready node", PROMPTLY, async (context) => {
     const pausing = await serve(context, ({ url }, response) => {
       if (url.startsWith("/v1/feed")) response.write('{"cursor":"7"}\n');

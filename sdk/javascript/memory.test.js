@@ -499,8 +499,21 @@ test("a prefix covers whole segments in every call", async (context) => {
   assert.deepEqual(warnings, []);
   await alias("a://1", "a://12");
   assert.equal((await subjects(bob.table("a://1"))).length, 2);
+  await alias("a://1/cat", "a://1-b");
+  assert.equal((await subjects(bob.table("a://1"))).length, 2);
   assert.equal((await bob.count("a://ada")).rows, 1);
   assert.match(warnings.join(), /any name that begins with a:..ada/);
+  for (const call of ["known", "table", "count", "contested", "feed"]) {
+    await assert.rejects(subjects(bob[call](undefined)), /prefix/);
+  }
+  await assert.rejects(bob.history("a://1", undefined), /predicate/);
+  await assert.rejects(bob.forget("a://1", undefined), /predicate/);
+  await assert.rejects(bob.forget("a://1", "drinks", undefined, { period: new Date() }), /period/);
+  await assert.rejects(subjects(bob.known("a://1/", { prefix: "a://" })), /prefix/);
+  await assert.rejects(bob.forget("a://1", "drinks", undefined), /value/);
+  await assert.rejects(bob.end("a://1", "drinks", undefined), /value/);
+  assert.equal((await bob.count()).rows, (await bob.count(undefined, {})).rows);
+  assert.match(warnings.join(), /the prefix is `undefined`/);
 });
 
 test("an ended value keeps its past, and a forgotten one is no answer", async (context) => {

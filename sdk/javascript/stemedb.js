@@ -437,11 +437,12 @@ export class Memory {
   /** Makes this agent's values, or some of them, stop holding. They still hold for earlier times.
    * @type {Declared["end"]} */
   async end(subject, predicate, value, options = {}) {
+    refuseUndefined(arguments, ["subject", "predicate", "value"]);
     must(options?.constructor === Object, "wrong_type", "options", "an object like { on }");
     const { on, ...terms } = options;
     must(on !== null && on !== "", "empty", "on", "a day or a time");
-    // A number of up to four digits is a year.
-    const isTime = on instanceof Date || /:|^\d{5,}$/.test(String(on));
+    // A short number is a year or a day, and a long one has milliseconds.
+    const isTime = on instanceof Date || /:|^\d{11,}$/.test(String(on));
     const isNow = on === undefined || on === "now";
     const when = isNow ? {} : isTime ? { valid_from: on } : { period: String(on) };
     return (await this.#act("end", { subject, predicate, value }, { ...terms, ...when })).ended;
@@ -450,6 +451,7 @@ export class Memory {
   /** Retracts what this agent said of a subject, or of a predicate or value of it.
    * @type {Declared["forget"]} */
   async forget(subject, predicate, value, terms = {}) {
+    refuseUndefined(arguments, ["subject", "predicate", "value"]);
     const done = await this.#act("forget", { subject, predicate, value }, { ...terms });
     return Math.max(done.retracted, done.ended);
   }
@@ -537,9 +539,9 @@ export class Memory {
    * @param {Terms} [terms] of `GET /v1/query`
    * @returns {AsyncGenerator<Answer, void>}
    */
-  async *known(prefix = "", terms = {}) {
-    const scope = await this.#scope(prefix, terms);
-    for await (const page of this.#nodes.pages("/v1/query", scope.terms, scope.has)) {
+  async *known(prefix, terms = {}) {
+    const scoped = await this.#scope(prefix, terms, arguments);
+    for await (const page of this.#nodes.pages("/v1/query", scoped)) {
       yield* answersOf(page).filter(hasClaims);
     }
   }
@@ -558,9 +560,8 @@ export class Memory {
    * @param {Terms} [terms] of `GET /v1/table`
    * @returns {AsyncGenerator<import("./stemedb.d.ts").Row, void>}
    */
-  async *table(prefix = "", terms = {}) {
-    const scope = await this.#scope(prefix, terms);
-    yield* this.#nodes.rows(scope.terms, scope.has);
+  async *table(prefix, terms = {}) {
+    yield* this.#nodes.rows(await this.#scope(prefix, terms, arguments));
   }
 
   /**
@@ -570,12 +571,9 @@ export class Memory {
    * @param {Terms} [terms] of `GET /v1/table/count`
    * @returns {Promise<import("./stemedb.d.ts").RowCounts>}
    */
-  async count(prefix = "", terms = {}) {
-    const { parts } = await this.#scope(prefix, terms);
-    const pages = await Promise.all(
-      parts.map((it) => this.#nodes.tablePage("/v1/table/count", it)),
-    );
-    return pages.map(({ result }) => result).reduce(addedCounts);
+  async count(prefix, terms = {}) {
+    const scoped = await this.#scope(prefix, terms, arguments);
+    return (await this.#nodes.tablePage("/v1/table/count", scoped)).result;
   }
 
   /**
@@ -587,6 +585,7 @@ export class Memory {
    * @returns {Promise<HistoryClaim[]>}
    */
   async history(subject, predicate, terms = {}) {
+    refuseUndefined(arguments, ["subject", "predicate"]);
     required({ subject, predicate: predicate ?? "any" });
     const asked = {
       lens: "none",
@@ -617,16 +616,13 @@ export class Memory {
    * @param {Terms} [terms] of `GET /v1/skeptic`, such as `kind`; `limit` is 20 unless given
    * @returns {Promise<Conflict[]>}
    */
-  async contested(prefix = "", { limit = 20, ...terms } = {}) {
-    const scope = await this.#scope(prefix, { open: "questions", valid_at: "each", ...terms });
+  async contested(prefix, { limit = 20, ...terms } = {}) {
+    const asked = { open: "questions", valid_at: "each", ...terms };
+    const scoped = await this.#scope(prefix, asked, arguments);
     /** @type {Conflict[]} */
     const hottest = [];
     if (Number(limit) === 0) return hottest;
-    const pages = this.#nodes.pages(
-      "/v1/skeptic",
-      { ...scope.terms, ranked: true, limit },
-      scope.has,
-    );
+    const pages = this.#nodes.pages("/v1/skeptic", { ...scoped, ranked: true, limit });
     for await (const { result } of pages) hottest.push(...result.answers.map(conflictOf));
     return hottest;
   }
@@ -640,7 +636,7 @@ export class Memory {
    */
   async search(words, terms = {}) {
     must(["string", "number"].includes(typeof words), "wrong_type", "words", "a text");
-    const { terms: scoped, has } = await this.#scope("", terms);
+    const scoped = await this.#scope("", terms);
     // Only the first words count, and nodes refuse a long text.
     const text = String(words).normalize();
     const q = text.slice(
@@ -653,17 +649,16 @@ export class Memory {
     if (!vector?.some(Boolean)) {
       return await this.#hits(
         { q, ...scoped, ...(!terms.vector && { similarity: undefined }) },
-        has,
       );
     }
     const similarity = terms.similarity ?? this.#similarity;
     const asked = { q, vector, model: this.#model, ...scoped, similarity };
-    return await this.#hits(asked, has).catch((error) => {
+    return await this.#hits(asked).catch((error) => {
       // A named model may have changed its length since the stored vectors were made.
       const isOfModel = asked.model && ["model", "vector"].includes(error.problem?.field);
       if (!(error.problem?.status >= 500 || isOfModel)) throw error;
       this.#warn(`the search goes by words alone: ${error.message}`);
-      return this.#hits({ q, ...scoped, similarity: undefined }, has);
+      return this.#hits({ q, ...scoped, similarity: undefined });
     });
   }
 
@@ -676,25 +671,25 @@ export class Memory {
    */
   async similar(text, terms = {}) {
     const vector = typeof text === "string" ? await this.#vector(text) : vectorOf(text);
-    const { terms: scoped, has } = await this.#scope("", terms);
+    const scoped = await this.#scope("", terms);
     const asked = {
       model: this.#model,
       ...scoped,
       similarity: terms.similarity ?? this.#similarity,
       vector,
     };
-    const hits = await this.#hits(asked, has).catch((error) => {
+    const hits = await this.#hits(asked).catch((error) => {
       if (!error.problem || error.problem.field === "vector") throw error;
     });
     // A query takes a request for each hit, but sees what the index lacks, and has more filters.
     return hits && !hits.index_behind
       ? hits
-      : await this.#nearest({ valid_at: "latest", ...asked }, has);
+      : await this.#nearest({ valid_at: "latest", ...asked });
   }
 
   /** Adds a vector to each claim that has none of `model`, and returns their number.
    * @type {Declared["embedMissing"]} */
-  async embedMissing(prefix = "", { partial = false } = {}) {
+  async embedMissing(prefix, { partial = false } = {}) {
     const model = this.#model;
     if (!model) throw new TypeError("this memory has no `model`, which names its vectors");
     const address = `/v1/records?${queryOf({ ack: this.#ack })}`;
@@ -705,17 +700,13 @@ export class Memory {
       must(vector.length === dimensions, "out_of_range", "vector", `${dimensions} elements`);
       return inWholeNumbers(vector);
     };
-    const { terms, has } = await this.#scope(prefix, {
-      model,
-      dimensions,
-      writable: true,
-      partial,
-    });
+    const asked = { model, dimensions, writable: true, partial };
+    const terms = await this.#scope(prefix, asked, arguments);
     let added = 0;
     do {
       const page = await this.#nodes.request(`/v1/unembedded?${queryOf(terms)}`);
       if (page.index_behind) this.#warn("the latest claims may get no vector: an index is behind");
-      for (const { id: target, subject, text } of page.claims.filter(has)) {
+      for (const { id: target, subject, text } of page.claims) {
         const vector = await embed(text).then(usable).catch(async (error) => {
           // A model that fails on a plain word too is itself at fault, so that error is thrown.
           await embed("hello");
@@ -743,15 +734,14 @@ export class Memory {
    * @param {FeedOptions} [options] and other terms of `GET /v1/feed`
    * @returns {AsyncGenerator<FeedClaim, void>}
    */
-  async *feed(prefix = "", { start = "now", follow = true, signal, ...terms } = {}) {
+  async *feed(prefix, { start = "now", follow = true, signal, ...terms } = {}) {
     const begin = typeof start === "number" ? new Date(start) : start;
     const from = begin === "now" ? await this.now() : begin;
-    // Subjects below the prefix may come later, so the request is not narrowed.
-    const { wide, covers } = await this.#scope(prefix, /** @type {Terms} */ (terms));
-    const asked = { kind: "assertion", ...wide, from, follow };
+    const scoped = await this.#scope(prefix, /** @type {Terms} */ (terms), arguments);
+    const asked = { kind: "assertion", ...scoped, from, follow };
     const told = new Set();
     for await (const { record, id, received_at } of this.#nodes.follow(asked, signal)) {
-      if (!record || told.has(id) || !covers(record)) continue;
+      if (!record || told.has(id)) continue;
       told.add(id);
       if (told.size > TOLD_MAX) told.delete(told.values().next().value);
       yield { ...record, id: await verify(record), received_at, value: valueOf(record) };
@@ -766,45 +756,40 @@ export class Memory {
   }
 
   /**
-   * The subjects of a prefix. A node's `prefix` matches any beginning, so a request is narrowed to
-   * `terms`, and its result is filtered with `has`. The `parts` together cover just these subjects.
+   * Adds the terms that select the subjects of a prefix.
    *
-   * @param {string} first the prefix, unless `given` has one @param {Terms} given
+   * @param {string | undefined} first the prefix, unless `given` has one
+   * @param {Terms} given
+   * @param {ArrayLike<unknown>} [passed] the arguments of the call
+   * @returns {Promise<RequestTerms>}
    */
-  async #scope(first, { partial, ...given }) {
-    const text = given.prefix || (first ?? (given.subject || given.tail ? "" : null));
+  async #scope(first, { partial, ...given }, passed = []) {
+    refuseUndefined(passed, ["prefix"]);
+    const isNarrow = given.prefix || given.subject || given.tail;
+    const text = given.prefix || (first ?? (isNarrow || first === undefined ? "" : null));
     must(typeof text === "string", "wrong_type", "prefix", "a text");
+    must(!first || text.startsWith(first), "unknown_value", "prefix", "one prefix, and not two");
+    if (first === undefined && passed.length && !isNarrow) {
+      this.#warn('the prefix is `undefined`, so all subjects match: pass "" if you mean that');
+    }
     for (const name of NARROWING_TERMS.filter((name) => name in given && !given[name])) {
       this.#warn(`\`${name}\` has no value, so it narrows nothing`);
     }
     const prefix = text.normalize();
-    const endsInName = !partial && /[^/:]$/u.test(prefix);
-    const names = endsInName ? await this.#namesAt({ subject: prefix }) : undefined;
-    const hasChildren = endsInName && await this.#namesAt({ prefix: `${prefix}/` });
-    const isSubject = names || endsInName && !hasChildren && await this.#isUnusedId(prefix);
-    const isWhole = isSubject || hasChildren;
-    /** @type {RequestTerms} */
-    const wide = { ...given, prefix: prefix || undefined };
-    /** @type {RequestTerms[]} */
-    const parts = isWhole ? [] : [wide];
-    if (isSubject) parts.push({ ...given, prefix: undefined, subject: prefix });
-    if (hasChildren) parts.push({ ...given, prefix: `${prefix}/` });
-    /** False for a name that only begins like the prefix. @type {SubjectFilter} */
-    const covers = ({ subject }) =>
-      !isWhole || !subject?.startsWith(prefix) || (subject[prefix.length] ?? "/") === "/";
-    /** A node may list a subject under an alias. @type {SubjectFilter} */
-    const has = (listed) =>
-      parts.length === 1 || names?.includes(String(listed.subject)) || covers(listed);
-    return { terms: parts.length === 1 ? parts[0] : wide, parts, wide, has, covers };
+    const isWhole = !partial && /[^/:]$/u.test(prefix) && await this.#isWhole(prefix);
+    return { ...given, prefix: prefix || undefined, ...isWhole && { segments: true } };
   }
 
-  /** A number is a whole id even if nothing is stored on it, unless it begins a date. Warns if
-   * the guess matters. @param {string} prefix is no subject, and has none below it */
-  async #isUnusedId(prefix) {
-    const beginsDate = /\/\d{4}$/.test(prefix) &&
-      await this.#namesAt({ prefix: `${prefix}-` });
+  /** Whether a prefix ends with a whole segment, as `user://1` does, and `user://ad` may not. Warns
+   * if that is a guess that matters. @param {string} prefix */
+  async #isWhole(prefix) {
+    if (await this.#exists({ subject: prefix }) || await this.#exists({ prefix: `${prefix}/` })) {
+      return true;
+    }
+    // A number is a whole id even if nothing is stored on it, unless it begins a date.
+    const beginsDate = /\/\d{4}$/.test(prefix) && await this.#exists({ prefix: `${prefix}-` });
     const isId = /\/\d+$/.test(prefix) && !beginsDate;
-    if (isId && await this.#namesAt({ prefix })) {
+    if (isId && await this.#exists({ prefix })) {
       this.#warn(`there is no subject ${prefix}: longer numbers match only with \`partial: true\``);
     } else if (!isId && !/[-_.]$/.test(prefix)) {
       const advice = "end the prefix with a slash, or pass `partial: true`";
@@ -813,14 +798,14 @@ export class Memory {
     return isId;
   }
 
-  /** The names of a subject; nothing if `terms` select no claim.
-   * @param {Terms} terms @returns {Promise<string[] | undefined>} */
-  #namesAt(terms) {
+  /** Whether `terms` select any claim. @param {Terms} terms @returns {Promise<boolean>} */
+  #exists(terms) {
     const asked = { ...terms, lens: "none", valid_at: "any", limit: 1, claims: 1 };
     return this.#nodes.page("/v1/query", asked)
-      .then(({ result, meta }) => result.answers.length ? meta.names ?? [] : undefined, (error) => {
+      .then(({ result }) => result.answers.length > 0, (error) => {
         // The call's own request reports a malformed or forbidden prefix.
         if (!(error.problem?.status < 500)) throw error;
+        return false;
       });
   }
 
@@ -947,16 +932,14 @@ export class Memory {
   }
 
   /** Goes over the pages of a search, which may be short or empty although more follows.
-   * @param {RequestTerms} terms @param {SubjectFilter} has @returns {Promise<Hits>} */
-  async #hits({ limit = 10, ...terms }, has) {
+   * @param {RequestTerms} terms @returns {Promise<Hits>} */
+  async #hits({ limit = 10, ...terms }) {
     const hits = [];
     let isBehind = false;
     do {
       terms.limit = Math.min(Number(limit) - hits.length, HITS_MAX);
       const { result, meta } = await this.#nodes.page("/v1/search", { valid_at: "each", ...terms });
-      for (const hit of result.hits) {
-        if (has(hit.answer)) hits.push({ ...hit, answer: withValues(hit.answer) });
-      }
+      for (const hit of result.hits) hits.push({ ...hit, answer: withValues(hit.answer) });
       isBehind ||= Boolean(meta.index_behind);
       terms.cursor = meta.cursor;
     } while (terms.cursor && hits.length < Number(limit));
@@ -969,9 +952,9 @@ export class Memory {
 
   /** Warns if a claim on a search's subjects has no vector of its model and length.
    * @param {RequestTerms} terms */
-  async #warnOfMissingVectors({ model, vector, subject, prefix, wait }) {
+  async #warnOfMissingVectors({ model, vector, subject, prefix, segments, wait }) {
     const dimensions = String(vector).split(",").length;
-    const query = queryOf({ model, dimensions, subject, prefix, wait, limit: 1 });
+    const query = queryOf({ model, dimensions, subject, prefix, segments, wait, limit: 1 });
     const page = await this.#nodes.request(`/v1/unembedded?${query}`).catch((error) => {
       this.#warn(`some claims may have no vector: ${error.message}`);
     });
@@ -981,14 +964,14 @@ export class Memory {
   }
 
   /** Queries by a vector. That resolves only the near claims, so each question is asked again.
-   * @param {RequestTerms} terms @param {SubjectFilter} has @returns {Promise<Hits>} */
-  async #nearest({ limit = 10, ...terms }, has) {
+   * @param {RequestTerms} terms @returns {Promise<Hits>} */
+  async #nearest({ limit = 10, ...terms }) {
     const resolving = Object.entries(terms).filter(([name]) => ANSWER_TERMS.includes(name));
     const [hits, seen] = [/** @type {Hit[]} */ ([]), new Set()];
     for (let most = Number(limit);; most *= 4) {
       terms.limit = Math.min(most, PAGE_MAX);
       const answers = answersOf(await this.#nodes.page("/v1/query", terms));
-      for (const near of answers.filter(({ winner }) => winner).filter(has)) {
+      for (const near of answers.filter(({ winner }) => winner)) {
         const question = { subject: near.subject, predicate: near.predicate };
         if (hits.length >= Number(limit) || seen.has(canonical(question))) continue;
         seen.add(canonical(question));
@@ -1047,22 +1030,13 @@ function required(names) {
   }
 }
 
-/** The counts of two tables together.
- * @param {import("./stemedb.d.ts").RowCounts} one
- * @param {import("./stemedb.d.ts").RowCounts} other */
-function addedCounts(one, other) {
-  const groups = new Map();
-  for (const group of [...one.groups, ...other.groups]) {
-    const key = canonical({ ...group, rows: 0 });
-    groups.set(key, { ...group, rows: group.rows + (groups.get(key)?.rows ?? 0) });
-  }
-  const dated = (one.dated ?? 0) + (other.dated ?? 0);
-  return {
-    rows: one.rows + other.rows,
-    ...dated && { dated },
-    groups: [...groups.values()].sort((first, second) => second.rows - first.rows),
-    groups_left_out: one.groups_left_out + other.groups_left_out,
-  };
+/** Throws if the arguments end in an `undefined` that would widen the call. Before another
+ * argument, it stands for one that is left out.
+ * @param {ArrayLike<unknown>} passed @param {string[]} names of the first parameters */
+function refuseUndefined(passed, names) {
+  const given = Array.from(passed, (one) => one !== undefined).lastIndexOf(true) + 1;
+  const isLeftOut = given === passed.length || given >= names.length;
+  must(isLeftOut, "wrong_type", names[given], "a value, or no argument at all");
 }
 
 // Acts.
@@ -1097,6 +1071,7 @@ function requestOf(act, { subject, predicate, value }, { unit, ...fields }) {
   }
   if (fields.period instanceof Object) {
     const { label, valid_from, valid_to } = fields.period;
+    must((label ?? valid_from ?? valid_to) != null, "wrong_type", "period", "a text like 2020-03");
     Object.assign(fields, { period: label, valid_from, valid_to });
   }
   const extras = withTimes(fields);
@@ -1251,7 +1226,6 @@ function endsOf({ v, valid_from, valid_to }) {
 
 /**
  * @typedef {Record<string, unknown>} RequestTerms Terms, and perhaps a vector.
- * @typedef {(listed: { subject?: string }) => boolean} SubjectFilter
  * @typedef {Pick<Receipt, "id" | "received_at" | "ack"> & { effect?: Omit<Retraction, "id"> }}
  *   Stored
  */
@@ -1261,6 +1235,8 @@ class Nodes {
   #urls;
   /** @type {Record<string, string>} */
   #headers;
+  /** How many writes the nodes have taken. */
+  #writes = 0;
   #warn;
 
   /** @param {string[]} urls @param {string | undefined} accessKey
@@ -1293,6 +1269,7 @@ class Nodes {
    * @returns {Promise<any>} */
   async request(path, body, headers) {
     let refusal;
+    let writes = this.#writes;
     for (let attempt = 0;; attempt += 1) {
       const [node, connection] = [this.#urls[0], new AbortController()];
       const endWatch = this.#watch(node, connection, DEADLINE_MS);
@@ -1312,11 +1289,15 @@ class Nodes {
         answer = await response.json();
       } catch (error) {
         endWatch();
+        // Under a rate limit, a request waits its turn for as long as others get theirs.
+        if (response?.status === 429 && writes < this.#writes) attempt = 0;
+        writes = this.#writes;
         await this.#leave(node, attempt, { error, response, refusal });
         continue;
       }
       endWatch();
       this.addToken(answer.write_token);
+      if (answer.write_token) this.#writes += 1;
       if (!answer.write_token) this.#warnOfMarks(response, answer.meta);
       return answer;
     }
@@ -1336,14 +1317,12 @@ class Nodes {
   }
 
   /** All pages, or those with the first `limit` answers. Fails at the end if some are missing.
-   * @param {string} path @param {RequestTerms} terms @param {SubjectFilter} [has]
-   * @returns {AsyncGenerator<any, void>} */
-  async *pages(path, { limit = Infinity, ...terms }, has = () => true) {
+   * @param {string} path @param {RequestTerms} terms @returns {AsyncGenerator<any, void>} */
+  async *pages(path, { limit = Infinity, ...terms }) {
     let [left, damaged] = [Number(limit), /** @type {any} */ (undefined)];
     do {
       terms.limit = Math.min(left, PAGE_MAX);
       const page = await this.page(path, terms);
-      page.result.answers = page.result.answers.filter(has);
       yield page;
       left -= page.result.answers.length;
       damaged ??= page.meta.damaged?.[0];
@@ -1356,14 +1335,13 @@ class Nodes {
   }
 
   /** All rows of a table, or the first `limit`.
-   * @param {RequestTerms} terms @param {SubjectFilter} has @returns {AsyncGenerator<any, void>} */
-  async *rows({ limit = Number.MAX_SAFE_INTEGER, ...terms }, has) {
+   * @param {RequestTerms} terms @returns {AsyncGenerator<any, void>} */
+  async *rows({ limit = Number.MAX_SAFE_INTEGER, ...terms }) {
     let [left, absent] = [Number(limit), /** @type {string[] | undefined} */ (undefined)];
     do {
       const { result, meta } = await this.tablePage("/v1/table", { ...terms, limit: left }, absent);
-      const rows = result.rows.filter(has);
-      yield* rows;
-      left -= rows.length;
+      yield* result.rows;
+      left -= result.rows.length;
       [terms.cursor, absent] = [meta.cursor, meta.absent];
     } while (terms.cursor && left > 0);
   }
@@ -1477,7 +1455,7 @@ class Nodes {
 async function refusalOf(node, response) {
   const problem = await response.json();
   const lacksActs = response.url.endsWith(DRAFTS_PATH) && [404, 405].includes(response.status);
-  if (lacksActs || problem.field === "statements") {
+  if (lacksActs || ["statements", "segments"].includes(problem.field)) {
     return new StemeError(`this client needs a newer node: upgrade ${node}`, problem);
   }
   const why = problem.detail ?? problem.title ?? `${node} answered ${response.status}`;

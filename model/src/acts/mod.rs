@@ -118,7 +118,7 @@ pub enum ActRefusal {
     #[error("the claims on this question are about certain periods")]
     AmbiguousPeriod(PeriodChoices),
     /// The act would retract a claim that also holds outside the act's period.
-    #[error("your claim also holds outside the given period, and can only be retracted as a whole")]
+    #[error("your claim was made for more than this period, and can only be retracted as a whole")]
     WiderClaim(PeriodChoices),
     /// The agent may not decide, because it is not a curator of the subject.
     #[error("nothing is decided: agent {0} is not a curator of that subject")]

@@ -2,6 +2,7 @@
 
 use super::ActRefusal;
 use super::question::{AgentView, ClaimSet};
+use crate::lens::StoredClaim;
 use crate::record::Validity;
 use crate::timeline::PERIOD_META_KEY;
 use crate::{Assertion, InputRefusal, RefusalCode};
@@ -55,7 +56,7 @@ impl ActPeriod {
         };
         let upheld = view.upheld.iter().copied();
         let namesakes = upheld.filter(|at| view.period_name(*at) == Some(name));
-        let mut choices = PeriodChoices::of(view, &namesakes.collect());
+        let mut choices = PeriodChoices::as_signed(view, &namesakes.collect());
         let is_calendar = |it: &NamedPeriod| Some(it.validity) == calendar;
         let validity = match choices.listed.as_slice() {
             [only] if covers(calendar.unwrap_or_default(), only.validity) => Some(only.validity),
@@ -105,12 +106,28 @@ impl PeriodChoices {
 
     /// The distinct periods of these claims.
     pub(super) fn of(view: &AgentView<'_>, claims: &ClaimSet) -> Self {
+        Self::by(view, claims, |claim| claim.period())
+    }
+
+    /// The distinct periods that these claims state themselves, whatever has ended them since.
+    pub(super) fn as_signed(view: &AgentView<'_>, claims: &ClaimSet) -> Self {
+        Self::by(view, claims, |claim| claim.validity)
+    }
+
+    fn by(
+        view: &AgentView<'_>,
+        claims: &ClaimSet,
+        period_of: fn(&StoredClaim<'_>) -> Validity,
+    ) -> Self {
         let mut periods = BTreeMap::new();
-        for (at, claim) in view.each(claims).filter(|(_, it)| it.period().is_bounded()) {
-            let period = claim.period();
+        for (at, claim) in view
+            .each(claims)
+            .filter(|(_, it)| period_of(it).is_bounded())
+        {
+            let period = period_of(claim);
             let bounds = (period.from(), period.to());
             let (_, name) = periods.entry(bounds).or_insert((period, None));
-            let own_name = view.period_name(at).filter(|_| claim.end.is_none());
+            let own_name = view.period_name(at).filter(|_| period == claim.validity);
             *name = own_name.max(*name);
         }
         let left_out = periods.len().saturating_sub(Self::LISTED_MAX);

@@ -71,7 +71,9 @@ pub(super) fn must_lie_in(
     let wider = view.those(claims, |claim| !covers(period, claim.validity));
     match wider.is_empty() {
         true => Ok(()),
-        false => Err(ActRefusal::WiderClaim(PeriodChoices::of(view, &wider))),
+        false => Err(ActRefusal::WiderClaim(PeriodChoices::as_signed(
+            view, &wider,
+        ))),
     }
 }
 

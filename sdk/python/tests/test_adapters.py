@@ -57,6 +57,29 @@ def test_a_search_by_meaning_finds_what_there_is_now(bob: Memory) -> None:
     assert [(item.key, (item.score or 0) > 0.9) for item in found] == [("kept", True)]
 
 
+def test_an_item_that_another_agent_edits_is_found_by_its_new_value() -> None:
+    def letters(text: str) -> list[float]:
+        return [text.count(letter) + 0.1 for letter in "az"]
+
+    with Memory("first", embed=letters) as first, Memory("second", embed=letters) as second:
+        store, notes = StemeStore(first), ("edited",)
+        store.put(notes, "edited", {"text": "zzzz"}, index=["text"])
+        store.put(notes, "kept", {"text": "zzza"}, index=["text"])
+        StemeStore(second).put(notes, "edited", {"text": "zzaa"}, index=["text"])
+        assert [item.key for item in store.search(notes, query="zz")] == ["kept", "edited"]
+        assert [item.key for item in store.search(notes, query="zz", limit=1)] == ["kept"]
+
+
+def test_a_delete_follows_another_agents_burst_of_puts() -> None:
+    async def edit(one: StemeStore, other: StemeStore) -> None:
+        await asyncio.gather(*(one.aput(("burst",), "k", {"n": n}) for n in range(200)))
+        await other.adelete(("burst",), "k")
+
+    with Memory("first") as first, Memory("second") as second:
+        asyncio.run(edit(StemeStore(first), StemeStore(second)))
+        assert StemeStore(first).get(("burst",), "k") is None
+
+
 def test_a_graph_remembers(ann: Memory) -> None:
     def answer(state: MessagesState) -> dict[str, list[AIMessage]]:
         store = get_runtime().store

@@ -36,6 +36,19 @@ def test_every_read_follows_aliases(start_node: Start) -> None:
         assert stated == [("geo://ROK", "seat"), ("", "")]
 
 
+def test_a_whole_prefix_has_each_aliased_row_once(start_node: Start) -> None:
+    node = start_node()
+    node.alias("v://1/cat", "v://10")
+    node.alias("v://1", "v://1/self")
+    with Memory("ann", url=node.url) as ann:
+        for subject in ("v://1", "v://1/self", "v://1/cat", "v://10", "v://11"):
+            ann.say(subject, "drinks", "tea")
+        wait_for_index(node.url)
+        for found in (ann.known("v://1"), ann.table("v://1"), ann.search("tea", prefix="v://1")):
+            assert sorted(it.subject for it in found) == ["v://1/cat", "v://1/self"]
+        assert ann.count("v://1") == 2
+
+
 def test_lists_and_forgetting_reach_the_other_names(start_node: Start) -> None:
     node = start_node()
     node.alias("person://ada", "person://lovelace")

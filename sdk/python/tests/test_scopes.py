@@ -53,6 +53,14 @@ def test_a_zone_without_a_name_keeps_its_summer_time(
     assert local_zone().startswith("CET-1CEST;M3.5.0;M10.5.0/3,")
 
 
+def test_a_feed_starts_at_the_clusters_time_and_has_only_claims(ann: Memory) -> None:
+    start = ann.now()
+    ann.say("fed://1", "job", "Acme")
+    assert [it.value for it in ann.feed("fed://", start=start, follow=False)] == ["Acme"]
+    with pytest.raises(ValueError, match="claims"):
+        list(ann.feed("fed://", kind="retraction"))
+
+
 def test_an_unknown_argument_forgets_nothing(ann: Memory) -> None:
     ann.say("unknown://1", "job", "Acme")
     with pytest.raises(TypeError, match="property"):

@@ -1,6 +1,8 @@
 //! The common case: state a claim, and ask a question.
 
+use crate::patience::TURNS;
 use crate::reply::problem_error;
+use crate::retry::{self, Attempt};
 use crate::typed::understood;
 use crate::whole_answer::whole_query;
 use crate::{ClientError, NodeClient};
@@ -14,11 +16,20 @@ use model::record::{
 use model::{AgentId, InputRefusal, Record, RecordBody, Timestamp, acceptance};
 use serde::Deserialize as _;
 use serde_json::Value;
+use std::time::Duration;
 
 /// The route that takes records of any kind, one in each line.
 const RECORDS: &str = "/v1/records";
 /// Maximum number of records per request.
 const BATCH_RECORDS_MAX: usize = 512;
+/// The time in which an agent's allowance of records is renewed.
+const RATE_PERIOD: Duration = Duration::from_secs(1);
+
+/// The records of a request that exceeded their agent's rate, with the first refusal.
+struct LimitedRecords<'r> {
+    records: Vec<&'r Record>,
+    refusal: ClientError,
+}
 
 /// An unsigned claim by the holder of `key`, with the defaults of `stemedb assert`: the tier
 /// `community` and a confidence of 0.5. Change its fields as needed.
@@ -98,31 +109,57 @@ impl NodeClient {
         line_receipt(reply.taken()?)
     }
 
-    /// Stores records in order, in batches. Fails if the node does not accept one of them, unless
-    /// the code of the refusal is among `ignored`.
+    /// Stores records in order, in batches, and waits out a limit on their rate. Fails if the node
+    /// does not accept one of them, unless the code of the refusal is among `ignored`.
     pub(crate) fn submit_all(
         &self,
         records: &[Record],
         ignored: &[&str],
     ) -> Result<(), ClientError> {
         for batch in records.chunks(BATCH_RECORDS_MAX) {
-            let lines: Vec<_> = batch
-                .iter()
-                .map(|it| envelope_json(it.envelope()))
-                .collect();
-            let lines = lines.join(&b'\n');
-            let reply = self.in_turn(|| self.post(RECORDS, &[], "application/x-ndjson", &lines))?;
-            let mut results = serde_json::Deserializer::from_slice(reply.accepted()?);
-            for _ in batch {
-                let result =
-                    Value::deserialize(&mut results).map_err(ClientError::NotUnderstood)?;
-                let code = result.get("code").and_then(Value::as_str);
-                if code.is_none_or(|code| !ignored.contains(&code)) {
-                    line_receipt(result)?;
-                }
-            }
+            let mut left = Vec::from_iter(batch);
+            let attempt = || match self.submit_some(&left, ignored) {
+                Ok(Some(LimitedRecords { records, refusal })) => Attempt::Retry {
+                    outcome: Err(refusal),
+                    made_progress: std::mem::replace(&mut left, records).len() > left.len(),
+                    retry_after: Some(RATE_PERIOD),
+                },
+                done => Attempt::Final(done.map(drop)),
+            };
+            let reason = |it: &Result<(), ClientError>| it.as_ref().err().map(ToString::to_string);
+            self.retrying(TURNS, retry::sleep, attempt, |it| {
+                reason(it).unwrap_or_default()
+            })?;
         }
         Ok(())
+    }
+
+    /// Sends records in one request, and returns those that exceeded their agent's rate.
+    fn submit_some<'r>(
+        &self,
+        records: &[&'r Record],
+        ignored: &[&str],
+    ) -> Result<Option<LimitedRecords<'r>>, ClientError> {
+        let lines = Vec::from_iter(records.iter().map(|it| envelope_json(it.envelope())));
+        let lines = lines.join(&b'\n');
+        let reply = self.in_turn(|| self.post(RECORDS, &[], "application/x-ndjson", &lines))?;
+        let mut results = serde_json::Deserializer::from_slice(reply.accepted()?);
+        let mut limited = None;
+        for record in records {
+            let result = Value::deserialize(&mut results).map_err(ClientError::NotUnderstood)?;
+            match result.get("code").and_then(Value::as_str) {
+                Some("quota_exceeded") => {
+                    let first = || LimitedRecords {
+                        records: Vec::new(),
+                        refusal: problem_error(429, &result),
+                    };
+                    limited.get_or_insert_with(first).records.push(*record);
+                }
+                Some(code) if ignored.contains(&code) => {}
+                Some(_) | None => drop(line_receipt(result)?),
+            }
+        }
+        Ok(limited)
     }
 
     /// Returns a question's answer for each period, in time order, following aliases.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The retry policy for rate-limited requests.
-const TURNS: RetryPolicy = RetryPolicy {
+pub(crate) const TURNS: RetryPolicy = RetryPolicy {
     attempts_max: 11,
     wait_min: Duration::ZERO,
     wait_max: Duration::from_secs(30),

@@ -25,7 +25,7 @@ async function take({ act, read, subject, predicate, value, terms, period, words
     case "search":
       return (await memory.search(words, { prefix: subject })).flatMap((hit) => heldIn(hit.answer));
     default:
-      return await memory[act](subject, predicate, value ?? undefined, terms).then(
+      return await memory[act](subject, predicate, value ?? undefined, terms ?? {}).then(
         () => [],
         (error) => error.problem?.periods?.map(({ label }) => label) ?? Promise.reject(error),
       );

@@ -90,6 +90,18 @@ fn what_could_lose_the_past_is_refused() {
 }
 
 #[test]
+fn a_refusal_to_forget_an_ended_value_names_a_period_that_works() {
+    let scene = ActScene::marked("say a @10-90; end @40");
+    let Err(ActRefusal::WiderClaim(choices)) = scene.draft(&act("forget a @10-40")) else {
+        panic!("a claim is retracted only as a whole");
+    };
+    let named = Vec::from_iter(choices.listed.iter().map(|it| it.validity));
+    assert_eq!(named, [act("forget a @10-90").period.reach()]);
+    let forgotten = ActScene::marked("say a @10-90; end @40; forget a @10-90");
+    assert_eq!(timeline(&forgotten).concat(), "");
+}
+
+#[test]
 fn an_end_that_would_not_count_is_refused() {
     let early = Act {
         timestamp: Some(Timestamp::EPOCH),

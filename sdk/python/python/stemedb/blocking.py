@@ -240,6 +240,10 @@ class Memory:
         start = finish(self.behind.now()) if start == "now" else start
         return _each(self.behind.feed(prefix, start=start, follow=follow, **terms))
 
+    def now(self) -> str:
+        """Return the time of the cluster, as `as_of` and `feed` take it."""
+        return finish(self.behind.now())
+
     def close(self) -> None:
         """Send what waits, and close all connections."""
         finish(self.behind.close())

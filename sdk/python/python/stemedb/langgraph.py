@@ -30,7 +30,8 @@ from langgraph.store.base import (
 
 from stemedb.background import begin, finish
 from stemedb.blocking import Memory
-from stemedb.values import to_json
+from stemedb.errors import StemeError
+from stemedb.values import to_json, to_vector
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -95,7 +96,7 @@ class StemeStore(BaseStore):
     async def _put(self, op: PutOp) -> None:
         subject = _subject(op.namespace)
         if op.value is None:
-            await self._memory.say(subject, op.key, _DELETED, index=False, check=False)
+            await self._delete(subject, op.key)
             return
         text = to_json(op.value)
         paths = self._fields if op.index is None else op.index or ()
@@ -110,6 +111,21 @@ class StemeStore(BaseStore):
             return
         values = [text] * len(meanings)
         await self._memory.say(subject, op.key, values, meaning=meanings, check=False)
+
+    async def _delete(self, subject: str, key: str) -> None:
+        try:
+            await self._memory.say(subject, key, _DELETED, index=False, check=False)
+        except StemeError as error:
+            if error.problem.get("code") != "storage_exceeded":
+                raise
+            # A key at its storage limit may still retract. That ends only this agent's values.
+            answer = await self._memory.ask(subject, key, **_TERMS)
+            if not _item(answer):
+                return
+            claims = (answer.winner, *answer.supporting, *answer.overruled)
+            if any(it and self._memory.key.id not in it.agents for it in claims):
+                raise
+            await self._memory.forget(subject, key, aliases="ignore")
 
     async def _search(self, op: SearchOp) -> list[SearchItem]:
         """Return the best items first. Words alone miss too much, so then the others follow."""
@@ -128,33 +144,55 @@ class StemeStore(BaseStore):
     async def _ranked(self, op: SearchOp, terms: dict[str, Any]) -> list[SearchItem]:
         """Find items by their present values, and widen the search until enough pass the filter."""
         wanted = limit = op.offset + op.limit
+        query: str | list[float] = str(op.query)
+        if self._memory.embed:
+            query = to_vector(await asyncio.to_thread(self._memory.embed, str(op.query)))
         while True:
-            if self._memory.embed:
-                hits = await self._memory.similar(str(op.query), limit=limit, similarity=0, **terms)
-            else:
-                hits = await self._memory.search(str(op.query), limit=limit, **terms)
-            current = (hit for hit in hits if hit.match not in hit.overruled)
+            hits = await self._hits(query, limit, terms)
+            current = await self._by_present_values(query, hits)
             items = [item for hit in current for item in _found(hit, op.filter)]
-            if len(items) >= wanted or len(hits) < limit or limit >= _HITS_MAX:
+            if len(hits) < limit or limit >= _HITS_MAX:
+                break
+            # An edited item may have sunk below some that are not read yet.
+            unread = _similarity(hits[-1]) if hits and not isinstance(query, str) else 0
+            if sum((item.score or 0) >= unread for item in items) >= wanted:
                 break
             limit = min(limit * 4, _HITS_MAX)
-        if self._memory.embed and len(items) < wanted:
-            items += await self._opposite(op, terms, hits)
+        if not isinstance(query, str) and len(items) < wanted:
+            items += await self._opposite(op, query, terms, current)
         return items
 
+    async def _hits(
+        self, query: str | list[float], limit: int, terms: dict[str, Any]
+    ) -> list[Answer]:
+        if isinstance(query, str):
+            return await self._memory.search(query, limit=limit, **terms)
+        return await self._memory.similar(query, limit=limit, similarity=0, **terms)
+
+    async def _by_present_values(
+        self, query: str | list[float], hits: list[Answer]
+    ) -> list[Answer]:
+        """Search again for each item whose best match is a value that another agent replaced."""
+        current = []
+        for hit in hits:
+            if hit.match not in hit.overruled:
+                current.append(hit)
+            elif hit.winner:
+                item = {"subject": hit.subject, "predicate": hit.predicate}
+                again = await self._hits(query, 1, _TERMS | item | {"agent": hit.winner.agents[0]})
+                current += [it for it in again if it.match not in it.overruled]
+        if isinstance(query, str):
+            return current
+        return sorted(current, key=_similarity, reverse=True)
+
     async def _opposite(
-        self, op: SearchOp, terms: dict[str, Any], near: list[Answer]
+        self, op: SearchOp, query: list[float], terms: dict[str, Any], near: list[Answer]
     ) -> list[SearchItem]:
         """Find the items with a negative cosine, which nodes return only for the negated vector."""
-        assert self._memory.embed
-        vector = [-number for number in await asyncio.to_thread(self._memory.embed, str(op.query))]
-        hits = await self._memory.similar(vector, limit=_HITS_MAX, similarity=0, **terms)
+        vector = [-number for number in query]
+        hits = await self._by_present_values(vector, await self._hits(vector, _HITS_MAX, terms))
         seen = {(hit.subject, hit.predicate) for hit in near}
-        far = (
-            hit
-            for hit in hits[::-1]
-            if (hit.subject, hit.predicate) not in seen and hit.match not in hit.overruled
-        )
+        far = (hit for hit in hits[::-1] if (hit.subject, hit.predicate) not in seen)
         items = [item for hit in far for item in _found(hit, op.filter)]
         for item in items:
             item.score = -(item.score or 0)
@@ -202,6 +240,10 @@ def _item(answer: Answer) -> Item | None:
         created_at=answer.winner.said_at,
         updated_at=answer.winner.said_at,
     )
+
+
+def _similarity(hit: Answer) -> float:
+    return (hit.match and hit.match.similarity) or 0
 
 
 def _found(answer: Answer, wanted: Mapping[str, Any] | None) -> list[SearchItem]:

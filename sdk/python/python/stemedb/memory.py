@@ -19,9 +19,9 @@ from stemedb.keys import AgentKey, LocalNames, find_key
 from stemedb.local import LocalNode, is_path
 from stemedb.nodes import Nodes, default_access_key, find_nodes, forget_closed
 from stemedb.reads import Reads
-from stemedb.scopes import Scope, require
+from stemedb.scopes import find_scope, require
 from stemedb.searches import find_by_meaning, find_by_words
-from stemedb.signing import ClaimClock, verify_receipt, verify_record
+from stemedb.signing import ClaimClock, until_past, verify_receipt, verify_record
 from stemedb.tables import Table, count_groups, count_rows
 from stemedb.values import Value, nfc, to_text, to_time, to_values, to_vector
 from stemedb.vectors import VectorJob
@@ -199,8 +199,8 @@ class AsyncMemory:
 
         `user://1` never matches `user://12`, unless `partial` is true.
         """
-        scope = await Scope.find(self._reads, prefix, terms)
-        async for reader, answer in self._reads.pages("/v1/query", scope, **terms):
+        terms |= await find_scope(self._reads, prefix, terms)
+        async for reader, answer in self._reads.pages("/v1/query", **terms):
             yield reader.answer(answer)
 
     def ending_in(self, tail: str, **terms: Any) -> AsyncIterator[Answer]:
@@ -214,19 +214,19 @@ class AsyncMemory:
         `terms` are others of `GET /v1/table`, such as `where="elevation > 3000 m"`, `order`,
         `limit`, `valid_at`, `marks` and `sources`.
         """
-        scope = await Scope.find(self._reads, prefix, terms)
-        return await Table.read(self._reads, scope, columns, terms)
+        terms |= await find_scope(self._reads, prefix, terms)
+        return await Table.read(self._reads, columns, terms)
 
     async def count(self, prefix: str = "", **terms: Any) -> int:
         """Count the rows of `table`."""
-        scope = await Scope.find(self._reads, prefix, terms)
-        return sum(int(part["rows"]) for part in await count_rows(self._reads, scope, terms))
+        terms |= await find_scope(self._reads, prefix, terms)
+        return int((await count_rows(self._reads, terms))["rows"])
 
     async def count_by(self, column: str, prefix: str = "", **terms: Any) -> Counter[Any]:
         """Count the rows of `table` for each value of a column; `None` counts those without."""
         require(column=column)
-        scope = await Scope.find(self._reads, prefix, terms)
-        return await count_groups(self._reads, scope, column, terms)
+        terms |= await find_scope(self._reads, prefix, terms)
+        return await count_groups(self._reads, column, terms)
 
     async def search(self, words: str, *, limit: int = 10, **terms: Any) -> Answers[Answer]:
         """Find questions by the words of their claims, and with `embed` also by meaning."""
@@ -254,7 +254,7 @@ class AsyncMemory:
         """Add a vector to each claim that has none of this model. Return how many were added."""
         if not self._model or not isinstance(self.embed, Embedder):
             raise ValueError("the `embed` of this memory names no model: pass an `Embedder`")
-        scope = await Scope.find(self._reads, prefix, {"partial": partial})
+        scope = await find_scope(self._reads, prefix, {"partial": partial})
         return await VectorJob(self._nodes, self._actor(), self.key, self.embed).run(scope)
 
     async def history(
@@ -283,9 +283,9 @@ class AsyncMemory:
 
         `terms` are others of `GET /v1/skeptic`, such as `kind="spelling"` and `tolerance`.
         """
-        scope = await Scope.find(self._reads, prefix, terms)
+        terms |= await find_scope(self._reads, prefix, terms)
         terms = {"valid_at": "each", "open": "questions"} | terms
-        worst = self._reads.pages("/v1/skeptic", scope, **terms, ranked=True, limit=limit)
+        worst = self._reads.pages("/v1/skeptic", **terms, ranked=True, limit=limit)
         return Answers([reader.conflict(answer) async for reader, answer in worst])
 
     async def forget(
@@ -316,16 +316,15 @@ class AsyncMemory:
 
         `start` is a time, or `start` for everything. Without `follow` it ends when all is told.
         """
-        scope = await Scope.find(self._reads, prefix, terms)
+        terms |= await find_scope(self._reads, prefix, terms)
         terms = {"kind": "assertion", "follow": str(follow).lower()} | terms
-        # Subjects below the prefix may come later.
-        terms |= {"prefix": scope.prefix} if prefix else {}
+        if terms["kind"] != "assertion":
+            raise ValueError("a feed yields claims: other kinds of records need `GET /v1/feed`")
         async with aclosing(
             follow_claims(self._nodes, self._names, to_time(start), terms)
         ) as claims:
             async for claim in claims:
-                if scope.covers(claim.subject):
-                    yield claim
+                yield claim
 
     async def now(self) -> str:
         """Return the time of the cluster, as `as_of` and `feed` take it."""
@@ -383,6 +382,7 @@ class AsyncMemory:
             act.model = self._model
             act.vector = vector if self.embed and "vector" not in act.extras else None
             done = await (actor.say_unread if is_unread else actor.perform)(act, signed=signed)
+        await until_past(act.request["now"])
         if "outlasting" in done.drafts["effect"]:
             warnings.warn(done.drafts["effect"]["explanation"], stacklevel=3)
         valid_at = done.drafts.get("valid_at")

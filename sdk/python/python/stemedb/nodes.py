@@ -119,24 +119,26 @@ class Nodes:
         results: list[dict[str, Any]] = [{"status": "failed"} for _ in records]
         left = list(range(len(records)))
         headers = {"content-type": "application/x-ndjson"}
-        for attempt in range(_TRIES_MAX):
+        attempt = 0
+        while left and attempt < _TRIES_MAX:
             url, content = self._urls[0], "".join(f"{records[place]}\n" for place in left)
             try:
                 sent = await self._request(
                     "POST", "/v1/records", content=content, headers=headers, params=self.write_terms
                 )
             except UnavailableError:
-                if attempt == 0:
+                if len(left) == len(records) and attempt == 0:
                     raise
                 break  # some of them are stored
             for line in filter(None, sent.text.split("\n")):
                 result = json.loads(line)
                 self.tokens.add(result.get("write_token"))
                 results[left[result["line"] - 1]] = result
-            left = [place for place in left if results[place]["status"] == "failed"]
-            if not left:
-                break
-            await self.leave(url, attempt)
+            failed = [place for place in left if results[place]["status"] == "failed"]
+            if failed:
+                await self.leave(url, attempt)
+            # Under a rate limit, each round stores a few. Only rounds that store none count.
+            attempt, left = attempt + 1 if failed == left else 0, failed
         return results
 
     async def lines(self, path: str, terms: Mapping[str, Any]) -> AsyncGenerator[dict[str, Any]]:
@@ -277,7 +279,7 @@ def _refusal(response: httpx.Response) -> StemeError:
     except ValueError:
         problem = {"title": f"{response.url.host} answered with the status {response.status_code}"}
     lacks_acts = response.url.path.endswith("/v1/acts") and response.status_code in {404, 405}
-    if lacks_acts or problem.get("field") == "statements":
+    if lacks_acts or problem.get("field") in ("statements", "segments"):
         return RefusedError(f"this client needs a newer node: upgrade {response.url.host}", problem)
     passes = response.status_code >= _SERVER_ERROR or response.status_code == _TOO_MANY_REQUESTS
     return (UnavailableError if passes else RefusedError)(told(problem), problem)

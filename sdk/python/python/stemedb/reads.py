@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any
 
 from stemedb.answers import Reader
 from stemedb.errors import UnavailableError
-from stemedb.scopes import EVERYTHING, Scope
 from stemedb.values import nfc, to_time
 
 if TYPE_CHECKING:
@@ -42,7 +41,7 @@ class Reads:
 
     async def lacks_vectors(self, search: dict[str, Any]) -> bool:
         """Whether a claim on a search's subjects has no vector of its model and length."""
-        names = ("model", "subject", "prefix", "wait")
+        names = ("model", "subject", "prefix", "segments", "wait")
         asked = {name: _term(search[name]) for name in names if search.get(name) is not None}
         dimensions = len(str(_term(search["vector"])).split(","))
         page = await self._nodes.get(
@@ -51,15 +50,15 @@ class Reads:
         return bool(page["claims"] or page["cursor"])
 
     async def pages(
-        self, path: str, scope: Scope = EVERYTHING, /, **terms: Any
+        self, path: str, /, **terms: Any
     ) -> AsyncIterator[tuple[Reader, dict[str, Any]]]:
         """Yield all answers, each with what reads it. Fail at the end if some are missing."""
         damaged, left = list[dict[str, str]](), terms.pop("limit", None)
         while left is None or left > 0:
             terms["limit"] = PAGE_MAX if left is None else min(left, PAGE_MAX)
-            reply = await self.page(path, terms | scope.terms)
+            reply = await self.page(path, terms)
             reader = self.reader(reply)
-            answers = [it for it in reply["result"]["answers"] if scope.has(it["subject"])]
+            answers = reply["result"]["answers"]
             for answer in answers:
                 yield reader, answer
             warn_of_parts(reply)

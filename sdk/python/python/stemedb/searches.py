@@ -8,7 +8,7 @@ from typing import Any
 from stemedb.answers import Answer, Answers
 from stemedb.errors import StemeError, UnavailableError
 from stemedb.reads import PAGE_MAX, Reads, warn_of_parts
-from stemedb.scopes import Scope
+from stemedb.scopes import scope_within
 from stemedb.values import nfc
 
 _HITS_MAX = 100
@@ -23,12 +23,12 @@ async def find_by_words(
     reads: Reads, words: str, meaning: dict[str, Any], limit: int, terms: dict[str, Any]
 ) -> Answers[Answer]:
     """Search by words, and also by `vector`, `model` and `similarity` in `meaning`."""
-    scope = await Scope.within(reads, terms)
+    terms |= await scope_within(reads, terms)
     # Only the first words count, and nodes refuse a long text.
     terms = terms | {"q": nfc(words).encode()[:_WORDS_BYTES_MAX].decode(errors="ignore")}
     if any(meaning["vector"]):
         try:
-            return await _hits(reads, scope, limit, meaning | terms)
+            return await _hits(reads, limit, meaning | terms)
         except StemeError as error:
             if not error.problem:
                 raise  # no node answers
@@ -39,35 +39,34 @@ async def find_by_words(
             warnings.warn(f"the search goes by words alone: {error}", stacklevel=2)
     if "vector" not in terms:
         terms.pop("similarity", None)
-    return await _hits(reads, scope, limit, terms)
+    return await _hits(reads, limit, terms)
 
 
 async def find_by_meaning(
     reads: Reads, vector: list[float], limit: int, terms: dict[str, Any]
 ) -> Answers[Answer]:
     """Search by a vector alone, the nearest first."""
-    scope = await Scope.within(reads, terms)
+    terms |= await scope_within(reads, terms)
     try:
-        found = await _hits(reads, scope, limit, terms | {"vector": vector})
+        found = await _hits(reads, limit, terms | {"vector": vector})
         if not found.index_behind:
             return found
     except StemeError as error:
         if not error.problem or error.problem.get("field") == "vector":
             raise
     # A query takes a request for each hit, but sees what the index lacks, and has more filters.
-    return await _nearest(reads, scope, limit, {"valid_at": "latest"} | terms | {"vector": vector})
+    return await _nearest(reads, limit, {"valid_at": "latest"} | terms | {"vector": vector})
 
 
-async def _hits(reads: Reads, scope: Scope, limit: int, terms: dict[str, Any]) -> Answers[Answer]:
+async def _hits(reads: Reads, limit: int, terms: dict[str, Any]) -> Answers[Answer]:
     """Go over the pages of a search, which may be short or empty although more follows."""
-    found, terms = Answers[Answer](), terms | scope.terms
+    found, terms = Answers[Answer](), dict(terms)
     while len(found) < limit:
         terms["limit"] = min(limit - len(found), _HITS_MAX)
         reply = await reads.page("/v1/search", {"valid_at": "each"} | terms)
         warn_of_parts(reply)
         found.index_behind |= reply["meta"].get("index_behind", False)
-        hits = filter(None, map(reads.reader(reply).hit, reply["result"]["hits"]))
-        found.extend(hit for hit in hits if scope.has(hit.subject))
+        found.extend(filter(None, map(reads.reader(reply).hit, reply["result"]["hits"])))
         terms["cursor"] = reply["meta"]["cursor"]
         if not terms["cursor"]:
             break
@@ -86,19 +85,17 @@ async def _warn_of_missing_vectors(reads: Reads, terms: dict[str, Any]) -> None:
         warnings.warn(f"some claims may have no vector: {error}", stacklevel=2)
 
 
-async def _nearest(
-    reads: Reads, scope: Scope, limit: int, terms: dict[str, Any]
-) -> Answers[Answer]:
+async def _nearest(reads: Reads, limit: int, terms: dict[str, Any]) -> Answers[Answer]:
     """Query by a vector. That resolves only the near claims, so each question is asked again."""
     resolving = {name: terms[name] for name in _ANSWER_TERMS if name in terms}
     found, seen = Answers[Answer](), set[tuple[str, str]]()
-    terms = terms | scope.terms | {"limit": min(limit, PAGE_MAX)}
+    terms = terms | {"limit": min(limit, PAGE_MAX)}
     while True:
         reply = await reads.page("/v1/query", terms)
         warn_of_parts(reply)
         for near in filter(None, map(reads.reader(reply).answer, reply["result"]["answers"])):
             is_new = (near.subject, near.predicate) not in seen
-            if len(found) < limit and is_new and scope.has(near.subject):
+            if len(found) < limit and is_new:
                 seen.add((near.subject, near.predicate))
                 found.extend(await _whole(reads, near, resolving))
         is_last = len(reply["result"]["answers"]) < terms["limit"] or terms["limit"] == PAGE_MAX

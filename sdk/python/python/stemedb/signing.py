@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import time
 from contextlib import contextmanager
@@ -15,6 +16,10 @@ if TYPE_CHECKING:
 
     from stemedb.answers import Receipt
     from stemedb.keys import AgentKey
+
+
+_LEAD_MS_MAX = 1000
+"""A longer lead comes from a clock that was set back, and is not waited out."""
 
 
 class ClaimClock:
@@ -39,6 +44,12 @@ class ClaimClock:
 def now_ms() -> int:
     """Return the milliseconds since the Unix epoch."""
     return time.time_ns() // 1_000_000
+
+
+async def until_past(moment_ms: int) -> None:
+    """Wait out the lead of a burst of claims, so that another agent's next claim is later."""
+    if 0 <= (lead_ms := moment_ms - now_ms()) < _LEAD_MS_MAX:
+        await asyncio.sleep((lead_ms + 1) / 1000)
 
 
 def sign(body: Mapping[str, Any], key: AgentKey) -> str:

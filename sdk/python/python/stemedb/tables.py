@@ -16,7 +16,6 @@ if TYPE_CHECKING:
 
     from stemedb.answers import Period
     from stemedb.reads import Reads
-    from stemedb.scopes import Scope
 
 _ALL = 2**53
 _WITHOUT_CLAIMS = {"names": None, "statements": None}
@@ -61,19 +60,17 @@ class Table(list[Row]):
     _details: Sequence[str] = ()
 
     @classmethod
-    async def read(
-        cls, reads: Reads, scope: Scope, columns: Sequence[str], terms: dict[str, Any]
-    ) -> Table:
+    async def read(cls, reads: Reads, columns: Sequence[str], terms: dict[str, Any]) -> Table:
         """Fetch all pages, or those with the first `limit` rows."""
         table, pages = cls(), list[dict[str, Any]]()
         table._columns = [columns] if isinstance(columns, str) else columns
         marks = ("contested", "tie") if terms.get("marks") else ()
         table._details = (*marks, "sources") if terms.get("sources") else marks
-        terms = terms | scope.terms | _WITHOUT_CLAIMS | {"columns": _listed(table._columns)}
+        terms = terms | _WITHOUT_CLAIMS | {"columns": _listed(table._columns)}
         limit = _ALL if terms.get("limit") is None else terms["limit"]
         while len(table) < limit and (not pages or terms["cursor"]):
             reply = await reads.page("/v1/table", terms | {"limit": limit - len(table)})
-            table.extend(_row(it) for it in reply["result"]["rows"] if scope.has(it["subject"]))
+            table.extend(map(_row, reply["result"]["rows"]))
             warn_of_parts(reply)
             pages.append(reply["meta"])
             table.as_of, terms["cursor"] = reply["meta"]["as_of"], reply["meta"]["cursor"]
@@ -107,23 +104,22 @@ class Table(list[Row]):
         return pd.DataFrame(frame)
 
 
-async def count_rows(reads: Reads, scope: Scope, terms: dict[str, Any]) -> list[Any]:
-    """Return the `result` of `/v1/table/count` for each part of a scope."""
-    terms = {"limit": _ALL} | terms | _WITHOUT_CLAIMS
-    replies = [await reads.page("/v1/table/count", terms | part) for part in scope.parts]
-    for reply in replies:
-        warn_of_parts(reply)
-    _warn_of_gaps([reply["meta"] for reply in replies])
-    return [reply["result"] for reply in replies]
+async def count_rows(reads: Reads, terms: dict[str, Any]) -> Any:
+    """Return the `result` of `/v1/table/count`."""
+    reply = await reads.page("/v1/table/count", {"limit": _ALL} | terms | _WITHOUT_CLAIMS)
+    warn_of_parts(reply)
+    _warn_of_gaps([reply["meta"]])
+    if dated := reply["result"].get("dated"):
+        advice = 'valid_at="now" counts what holds today'
+        warnings.warn(f"rows with a period, which may be over: {dated}; {advice}", stacklevel=3)
+    return reply["result"]
 
 
-async def count_groups(
-    reads: Reads, scope: Scope, column: str, terms: dict[str, Any]
-) -> Counter[Any]:
+async def count_groups(reads: Reads, column: str, terms: dict[str, Any]) -> Counter[Any]:
     """Count the rows by their values in a column. A number with a unit is a text, like `5 kg`."""
     counts = Counter[Any]()
-    parts = await count_rows(reads, scope, terms | {"group": _listed([column])})
-    for group in (group for part in parts for group in part["groups"]):
+    counted = await count_rows(reads, terms | {"group": _listed([column])})
+    for group in counted["groups"]:
         value = f"{group['value']} {group['unit']}" if "unit" in group else group["value"]
         counts[value] += group["rows"]
     return counts

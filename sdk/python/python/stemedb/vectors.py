@@ -16,7 +16,6 @@ if TYPE_CHECKING:
     from stemedb.acts import Actor
     from stemedb.keys import AgentKey
     from stemedb.nodes import Nodes
-    from stemedb.scopes import Scope
 
 _BATCH_CLAIMS = 32
 
@@ -30,18 +29,13 @@ class VectorJob:
     key: AgentKey
     embedder: Embedder
 
-    async def run(self, scope: Scope) -> int:
-        """Return how many vectors were added."""
+    async def run(self, scope: dict[str, str]) -> int:
+        """Return how many vectors were added to the subjects that `scope` selects."""
         (plain,) = await asyncio.to_thread(lambda: list(self.embedder.embed_each([PLAIN_TEXT])))
         if isinstance(plain, EmbeddingError):
             raise plain
         terms = {"model": self.embedder.model, "dimensions": str(len(plain)), "writable": "true"}
-        added = 0
-        for part in scope.parts:
-            added += await self._fill(terms | part)
-        return added
-
-    async def _fill(self, terms: dict[str, str]) -> int:
+        terms |= scope
         added = 0
         while True:
             page = await self.nodes.get("/v1/unembedded", terms)
