@@ -50,7 +50,7 @@ static_resources:
                 request_headers_timeout: 10s
                 stream_idle_timeout: 40s # a client may pause for http.body_pause_ms_max (30s)
                 common_http_protocol_options: {idle_timeout: 300s}
-                max_request_headers_kb: 96 # a query string may contain a vector
+                max_request_headers_kb: 64 # as in the nodes; a query string may contain a vector
                 http2_protocol_options:
                   max_concurrent_streams: 128
                   initial_stream_window_size: 65536
@@ -260,15 +260,16 @@ static_resources:
                         # A source's text can be up to 1.2 MiB, and up to twice that as JSON.
                         # An act may have a long list.
                         - match: {safe_regex: {regex: "/v1/(sources|acts)"}}
-                          route: {cluster: stemedb, timeout: 12s}
+                          route: {cluster: stemedb, timeout: 120s}
                           request_body_buffer_limit: 2621440
                           typed_per_filter_config:
                             envoy.filters.http.buffer:
                               "@type": "type.googleapis.com/envoy.extensions.filters.http.buffer.\
                                 v3.BufferPerRoute"
                               buffer: {max_request_bytes: 2621440}
+                        # The time includes the client's reading of the response.
                         - match: {prefix: /}
-                          route: {cluster: stemedb, timeout: 12s}
+                          route: {cluster: stemedb, timeout: 120s}
 
   clusters:
     - name: stemedb
@@ -280,6 +281,9 @@ static_resources:
           "@type": type.googleapis.com/envoy.extensions.upstreams.http.v3.HttpProtocolOptions
           explicit_http_config:
             http2_protocol_options:
+              # With Envoy's default window, a few slow downloads fill the connection to a node, and
+              # stall the other requests on it.
+              initial_stream_window_size: 65536
               # Keep-alive probes detect a machine that has disappeared.
               connection_keepalive: {interval: 2s, timeout: 2s}
       # If the nodes serve HTTPS, uncomment this block. Every node's certificate must also include
@@ -294,9 +298,10 @@ static_resources:
       #       validation_context:
       #         trusted_ca: {filename: /etc/envoy/tls/nodes.crt}
       #         match_typed_subject_alt_names: [{san_type: DNS, matcher: {exact: stemedb}}]
-      # /v1/ready fails while a node is starting, stopping or otherwise unable to serve.
+      # /v1/ready fails while a node is starting, stopping or otherwise unable to serve. Nodes
+      # accept the name `localhost` whatever http.hosts lists.
       health_checks:
-        - http_health_check: {path: /v1/ready, codec_client_type: HTTP2}
+        - http_health_check: {host: localhost, path: /v1/ready, codec_client_type: HTTP2}
           interval: 1s
           no_traffic_interval: 1s
           timeout: 1s
