@@ -1,5 +1,6 @@
-//! Tells why keys that look alike have joined no rows. No I/O.
+//! Tells why keys that look alike have joined no rows, or join them only now. No I/O.
 
+use super::identity::EarlierRows;
 use super::key_reading::{key_parts, with_plain_day};
 use super::shared_key::KeyCase;
 use super::source::SourceRows;
@@ -45,6 +46,20 @@ pub(super) fn on_spellings(ids: &BTreeSet<String>) -> Option<String> {
         "no row is looked up for {} like {:?}, since the same file has another spelling of it",
         counted(ids.len() as u64, "key"),
         ids.first()?
+    ))
+}
+
+/// The note on the rows that had two spellings of a key as their subjects, and now have one.
+pub(super) fn on_new_joins(files: &[SourceRows], earlier: &EarlierRows) -> Option<String> {
+    let things = files.iter().flat_map(|it| &it.things);
+    let respelled = things.filter(|it| it.written_key != it.key);
+    let pairs = respelled.map(|it| [&it.written_key, &it.key]);
+    let pairs =
+        BTreeSet::from_iter(pairs.filter(|it| it.iter().all(|it| earlier.0.contains_key(*it))));
+    let [written, joined] = pairs.first()?;
+    Some(format!(
+        "the keys now join {} that the last run kept apart, like {written} to {joined}",
+        counted(pairs.len() as u64, "row")
     ))
 }
 

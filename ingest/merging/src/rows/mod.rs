@@ -88,7 +88,7 @@ pub struct MatchedRows {
     pub keys: Vec<String>,
     /// The number of shared keys that repeat in several files, so that their rows stay apart.
     pub unpaired_keys: u64,
-    /// Why keys that look alike have joined no rows.
+    /// Why keys that look alike have joined no rows, and which rows they join only now.
     pub key_notes: Vec<String>,
     /// The subjects under which the files seem to describe different things.
     pub suspects: Vec<SuspectSubject>,
@@ -174,6 +174,7 @@ impl MatchedRows {
         let mut key_notes = key_notes::on_shared_keys(&files, settings);
         key_notes.extend(planned.notes.iter().cloned());
         key_notes.extend(key_notes::on_spellings(&planned.doubly_spelt));
+        key_notes.extend(key_notes::on_new_joins(&files, &known.earlier));
         let mixed = MixedCells::of(&files);
         let sizes = files
             .iter()

@@ -133,7 +133,11 @@ fn a_join_that_ends_since_case_matters_is_reported_and_comes_back_under_its_subj
     folder.merge(&first, known);
     let matched = folder.merge(&[("a.csv", "id,x\nann,1\ndi,2\nDi,4\n"), first[1]], known);
     assert_eq!(matched.parted, [["merged://ann", "merged://Ann"]]);
-    assert_eq!(id(&folder.merge(&first, known), "b", 1), "ann");
+    let matched = folder.merge(&first, known);
+    assert_eq!(id(&matched, "b", 1), "ann");
+    let note = matched.key_notes.concat();
+    assert!(note.ends_with("merged://Ann to merged://ann"), "{note}");
+    assert_eq!(folder.merge(&first, known).key_notes, [""; 0]);
 }
 
 #[test]
