@@ -163,6 +163,10 @@ const UNWATCHED: [(&str, &str); 22] = [
         "src/store/local.rs",
         "one ceiling of the clock, which the next read asks for again",
     ),
+    (
+        "src/erasure/records.rs",
+        "one question to each peer at the start, with a deadline",
+    ),
     ("src/feed", "a subscription: its reader is told of its end"),
     ("transport/src/rpc/admission.rs", "a call"),
     (
