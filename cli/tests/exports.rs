@@ -99,8 +99,8 @@ fn a_table_keeps_types_and_lists_and_defuses_formulas() {
         claim("un", "b", "tags", "green"),
     ]);
     expect![[r#"
-        subject,"'=sum",count,day,is,mixed,subject_,tags
-        c://a,"'=1+1",-3,2026-07-14,true,1,x,blue; red
+        subject,'=sum,count,day,is,mixed,subject_,tags
+        c://a,'=1+1,-3,2026-07-14,true,1,x,blue; red
         c://b,,,,,one,,green
     "#]]
     .assert_eq(&node.prints("show table"));

@@ -483,7 +483,7 @@ fn files_have_typed_columns(client: &NodeClient) {
     let csv = String::from_utf8(client.get("/v1/table.csv", &terms).unwrap().body).unwrap();
     assert_eq!(
         csv,
-        "subject,name,is (cm),is (m)\nair://LIM,\"'=Lima\",3400,\nair://LPB,,,4061\n"
+        "subject,name,is (cm),is (m)\nair://LIM,'=Lima,3400,\nair://LPB,,,4061\n"
     );
     let unnamed = [("columns", "name, land"), ("where", "is > 4000 m")];
     let unnamed = unnamed.map(|(name, text)| (name, text.to_owned()));

@@ -3,7 +3,6 @@
 //! The bytes depend only on the rows, not on their division into pages, so that all nodes serve
 //! the same file.
 
-use crate::escaping::csv_line;
 use crate::{LayoutError, ParquetRows, RowColumn, TableLayout};
 use api_types::answer::ResolvedRow;
 use std::io;
@@ -110,18 +109,18 @@ impl FileChunks {
                 is_raw,
                 lacks_header,
             } => {
-                let mut out = String::new();
+                let mut out = csv::Writer::from_writer(Vec::new());
                 if std::mem::take(lacks_header) {
-                    out += &csv_line(columns.iter().map(|column| column.csv(*is_raw)));
+                    out.write_record(columns.iter().map(|column| column.csv(*is_raw)))?;
                 }
                 for batch in batches {
                     for row in batch {
                         let cells = layout.cells(row).map_err(io::Error::other)?;
-                        out += &csv_line(cells.iter().map(|cell| cell.csv(*is_raw)));
+                        out.write_record(cells.iter().map(|cell| cell.csv(*is_raw)))?;
                     }
                     pause().await;
                 }
-                Ok(out.into_bytes())
+                out.into_inner().map_err(|error| error.into_error())
             }
             ChunkEncoder::Parquet(file) => {
                 for batch in batches {

@@ -5,7 +5,6 @@
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
-const CSV_SYNTAX: [char; 4] = [',', '"', '\r', '\n'];
 /// The visible replacement for a control character.
 const REPLACEMENT: char = '␣';
 const ESCAPE: char = '\u{1b}';
@@ -53,20 +52,6 @@ pub fn csv_cell(text: &str) -> String {
         });
     }
     cell
-}
-
-/// Joins cells to a line of CSV. A cell that begins with an apostrophe is quoted too: programs that
-/// guess a file's dialect would take the apostrophe for its quote, and join lines.
-pub fn csv_line(cells: impl IntoIterator<Item = String>) -> String {
-    let quoted = |cell: String| match cell.starts_with('\'') || cell.contains(CSV_SYNTAX) {
-        true => format!("\"{}\"", cell.replace('"', "\"\"")),
-        false => cell,
-    };
-    let line = Vec::from_iter(cells.into_iter().map(quoted)).join(",");
-    match line.is_empty() {
-        true => "\"\"\n".to_owned(), // readers skip an empty line
-        false => line + "\n",
-    }
 }
 
 /// Escapes text for an HTML element or a quoted attribute.
@@ -182,16 +167,6 @@ mod tests {
         ] {
             assert_eq!(csv_cell(text), cell);
         }
-    }
-
-    #[test]
-    fn a_line_of_csv_has_one_reading() {
-        let line = |cells: &[&str]| csv_line(cells.iter().map(|&cell| cell.to_owned()));
-        assert_eq!(
-            line(&["'+44", "it's", "", "a,\"b\"\n"]),
-            "\"'+44\",it's,,\"a,\"\"b\"\"\n\"\n"
-        );
-        assert_eq!(line(&[""]), "\"\"\n");
     }
 
     #[test]

@@ -7,7 +7,6 @@ use serde_json::Value;
 use std::io::{self, Write};
 use std::path::Path;
 use tabular::ParquetRows;
-use tabular::escaping::csv_line;
 
 pub use tabular::{ColumnType, RowCell, RowColumn};
 
@@ -36,7 +35,7 @@ pub struct RowWriter<'a> {
 }
 
 enum RowEncoder<'a> {
-    Csv(io::BufWriter<RowTarget<'a>>, bool),
+    Csv(Box<csv::Writer<RowTarget<'a>>>, bool),
     Lines(io::BufWriter<RowTarget<'a>>),
     Parquet(Box<ParquetRows<OutputFile>>),
 }
@@ -86,10 +85,10 @@ impl<'a> RowWriter<'a> {
     fn new(target: RowTarget<'a>, format: RowFormat, columns: Vec<RowColumn>) -> io::Result<Self> {
         let encoder = match (format, target) {
             (RowFormat::Csv { is_raw }, target) => {
-                let mut out = io::BufWriter::new(target);
+                let mut out = csv::Writer::from_writer(target);
                 let names = columns.iter().map(|column| column.csv(is_raw));
-                out.write_all(csv_line(names).as_bytes())?;
-                RowEncoder::Csv(out, is_raw)
+                out.write_record(names).map_err(unwrapped)?;
+                RowEncoder::Csv(Box::new(out), is_raw)
             }
             (RowFormat::Parquet, RowTarget::File(file)) => {
                 let rows =
@@ -108,7 +107,7 @@ impl<'a> RowWriter<'a> {
         match &mut self.encoder {
             RowEncoder::Csv(out, is_raw) => {
                 let text = |cell: &RowCell| cell.csv(*is_raw);
-                out.write_all(csv_line(row.iter().map(text)).as_bytes())
+                out.write_record(row.iter().map(text)).map_err(unwrapped)
             }
             RowEncoder::Lines(out) => {
                 let field = |(column, cell): (&RowColumn, &RowCell)| {
@@ -128,9 +127,8 @@ impl<'a> RowWriter<'a> {
     /// Flushes the remaining rows and completes the output.
     pub fn finish(self) -> io::Result<()> {
         let target = match self.encoder {
-            RowEncoder::Csv(out, _) | RowEncoder::Lines(out) => {
-                out.into_inner().map_err(|error| error.into_error())?
-            }
+            RowEncoder::Csv(out, _) => out.into_inner().map_err(|error| error.into_error())?,
+            RowEncoder::Lines(out) => out.into_inner().map_err(|error| error.into_error())?,
             RowEncoder::Parquet(rows) => {
                 RowTarget::File(rows.finish(&self.columns).map_err(io::Error::other)?)
             }
@@ -140,6 +138,14 @@ impl<'a> RowWriter<'a> {
             RowTarget::File(file) => file.finish(),
         }
     }
+}
+
+/// Converts a CSV error, preserving its I/O error kind so that a broken pipe is recognised.
+fn unwrapped(error: csv::Error) -> io::Error {
+    if let csv::ErrorKind::Io(cause) = error.kind() {
+        return io::Error::new(cause.kind(), error);
+    }
+    error.into()
 }
 
 impl Write for RowTarget<'_> {

@@ -129,7 +129,7 @@ async fn a_task_that_panics_or_returns_has_ended_and_one_that_is_aborted_has_not
 /// Files that may spawn unmonitored tasks, each with its reason: the work ends by itself, or a
 /// caller waits for it.
 #[cfg(test)]
-const UNWATCHED: [(&str, &str); 22] = [
+const UNWATCHED: [(&str, &str); 23] = [
     ("transport/src/accept.rs", "a connection"),
     ("src/access/openness.rs", "a call"),
     (
