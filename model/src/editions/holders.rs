@@ -135,7 +135,12 @@ impl<'a> SourceClaim<'a> {
             subject, predicate, ..
         } = self.cell;
         let place = || ClaimPlace::of(subject, predicate, self.claim.validity);
-        notes.ends_claims() && notes.ends(place(), ClaimPlace::order_of(self.mark, self.signed))
+        notes.ends_claims()
+            && notes.ends(
+                self.claim.id,
+                place(),
+                ClaimPlace::order_of(self.mark, self.signed),
+            )
     }
 
     /// Whether the claim names an edition.

@@ -34,6 +34,8 @@ pub struct SourceNotes {
     /// The ids of those notes, by the beginning of the id of the import's record.
     undone_imports: BTreeMap<[u8; 12], RecordId>,
     ended: BTreeMap<ClaimPlace, u64>,
+    /// The beginnings of the ids of the claims that are ended one by one.
+    ended_ids: BTreeSet<[u8; 19]>,
     /// The key for which each stand-in speaks, by the beginning of the stand-in's id.
     stand_ins: BTreeMap<[u8; 19], KeyStart>,
 }
@@ -159,12 +161,14 @@ impl SourceNotes {
 
     /// Whether an erased claim may have ended any of the source's claims.
     pub fn ends_claims(&self) -> bool {
-        !self.ended.is_empty()
+        !self.ended.is_empty() || !self.ended_ids.is_empty()
     }
 
-    /// Whether an erased claim has ended the claim in `place` with this [`ClaimPlace::order_of`].
-    pub fn ends(&self, place: ClaimPlace, order: u64) -> bool {
-        self.ended.get(&place).is_some_and(|until| order <= *until)
+    /// Whether an erased claim has ended the claim `id`, which is in `place` and has this
+    /// [`ClaimPlace::order_of`].
+    pub fn ends(&self, id: RecordId, place: ClaimPlace, order: u64) -> bool {
+        self.ended_ids.contains(&start_of(&id.0))
+            || self.ended.get(&place).is_some_and(|until| order <= *until)
     }
 
     /// Whether any record stands in for an erased part of one of the source's editions.
@@ -196,6 +200,9 @@ impl SourceNotes {
             ErasureNote::EndedClaims { place, until, .. } => {
                 let known = self.ended.entry(place).or_default();
                 *known = until.max(*known);
+            }
+            ErasureNote::EndedClaim { record, .. } => {
+                self.ended_ids.insert(record);
             }
             ErasureNote::Undone {
                 sequence, import, ..

@@ -44,6 +44,13 @@ pub enum ErasureNote {
         /// The latest [`ClaimPlace::order_of`] a replaced claim.
         until: u64,
     },
+    /// An erased claim had superseded or replaced this claim, but not those before it.
+    EndedClaim {
+        /// The key that signed the ended claim.
+        signer: KeyStart,
+        /// The beginning of the id of the ended claim.
+        record: [u8; 19],
+    },
     /// An import was undone when its record, or the retraction of that record, was erased.
     Undone {
         /// The key that signed the import.
@@ -128,6 +135,14 @@ impl ErasureNote {
         }
     }
 
+    /// The note that the claim `record` by `signer` stays ended.
+    pub fn ended_claim(signer: AgentId, record: RecordId) -> Self {
+        Self::EndedClaim {
+            signer: KeyStart::of(signer),
+            record: start_of(&record.0),
+        }
+    }
+
     /// The note that `record` stands in for a part of an edition by `signer`.
     pub fn stand_in(signer: KeyStart, record: RecordId) -> Self {
         let record = start_of(&record.0);
@@ -142,6 +157,7 @@ impl ErasureNote {
             Self::Hash(_) | Self::Rule(_) => Stamp::ZERO,
             Self::ReplacedCell { .. }
             | Self::EndedClaims { .. }
+            | Self::EndedClaim { .. }
             | Self::Undone { .. }
             | Self::StandIn { .. } => tombstone.stamp,
         }
@@ -158,6 +174,7 @@ impl ErasureNote {
             Self::Rule(ErasureRule::Import { signer, .. })
             | Self::ReplacedCell { signer, .. }
             | Self::EndedClaims { signer, .. }
+            | Self::EndedClaim { signer, .. }
             | Self::Undone { signer, .. }
             | Self::StandIn { signer, .. } => Some(signer),
             Self::Hash(_) | Self::Rule(_) => None,
@@ -252,6 +269,7 @@ impl ErasureNote {
                 import,
             } => (6, [&signer.0[..], &short(sequence), &import].concat()),
             Self::StandIn { signer, record } => (7, [&signer.0[..], &record].concat()),
+            Self::EndedClaim { signer, record } => (8, [&signer.0[..], &record].concat()),
         };
         let mut encoded = std::iter::once(kind).chain(fields);
         [(); 32].map(|()| encoded.next().unwrap_or(0))
@@ -291,6 +309,10 @@ impl ErasureNote {
                 import: fields.take()?,
             },
             7 => Self::StandIn {
+                signer: KeyStart(fields.take()?),
+                record: fields.take()?,
+            },
+            8 => Self::EndedClaim {
                 signer: KeyStart(fields.take()?),
                 record: fields.take()?,
             },
@@ -355,6 +377,7 @@ fn every_note_reads_back_from_its_tombstone_and_from_its_text() {
             place: ClaimPlace::of("hr://ada", "phone", Validity::default()),
             until: until.ms(),
         },
+        ErasureNote::ended_claim(key, id),
         ErasureNote::undone(key, id, 17),
         ErasureNote::stand_in(signer, id),
     ] {

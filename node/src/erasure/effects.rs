@@ -19,12 +19,15 @@ use model::lens::{ExclusionReason, Rule};
 use model::record::{CellKey, Import, TableEdition, Validity};
 use model::{AgentId, Assertion, Question, RecordBody, RecordId, Stamp, Timestamp};
 use resolve::error::ContextError;
-use std::cmp::max_by_key;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Maximum number of other claims with the same value that a reply names.
 const NAMED_MAX: usize = 100;
+
+/// Up to this many replaced claims get a note each. One note for all would also end a claim that is
+/// made later with an early date.
+const SINGLE_NOTES_MAX: usize = 8;
 
 /// Notes, each with the stamp of the record whose effect it keeps.
 type DatedNotes = BTreeMap<ErasureNote, Stamp>;
@@ -75,8 +78,8 @@ impl Erasures {
             return Ok(RelatedClaims::default());
         };
         let mut notes = erasure.notes();
-        if erasure.is_replaced_by_hand() {
-            // The lens names only the latest claim as the one that replaces the others.
+        if erasure.is_upheld_by_hand() {
+            // The lens gives one reason for each claim, and later records may have changed that.
             let then = self.claims_beside(claim, Some(erasure.erased.received_at));
             let then = then.await.map_err(not_read)?;
             notes.extend(then.iter().flat_map(|it| erasure.ended_claims(it)));
@@ -206,12 +209,12 @@ impl<'a> ClaimErasure<'a> {
             && cell_key(claim) == cell_key(self.erased)
     }
 
-    /// Whether the erased claim names no edition, and has itself been replaced.
-    fn is_replaced_by_hand(&self) -> bool {
+    /// Whether the erased claim names no edition, and counts unless it has been replaced.
+    fn is_upheld_by_hand(&self) -> bool {
         let is_replaced =
             |it| matches!(it, ExclusionReason::Outdated(_) | ExclusionReason::Dropped);
         mark(self.erased).is_none()
-            && exclusions(self.answer).any(|(it, why)| it.id == self.erased.id && is_replaced(why))
+            && exclusions(self.answer).all(|(it, why)| it.id != self.erased.id || is_replaced(why))
     }
 
     /// The notes that keep the claims ended which the erased claim or its copies have replaced.
@@ -236,31 +239,58 @@ impl<'a> ClaimErasure<'a> {
         replacing.collect()
     }
 
-    /// Notes the claims that `answer` has as superseded by the erased one, or as outdated by it for
-    /// all of their validity, unless they count at present.
+    /// Notes the claims that `answer` has as superseded by the erased one, or as outdated by it in
+    /// every view, unless they count at present.
     fn ended_claims(&self, answer: &ResolvedQuestion) -> DatedNotes {
         let id = self.erased.id;
-        let ended = exclusions(answer).filter(|(it, why)| {
-            *why == ExclusionReason::Superseded(id)
-                || (*why == ExclusionReason::Outdated(id) && self.spans(it.assertion.validity))
-        });
-        let mut latest = BTreeMap::new();
-        for (claim, _) in ended {
-            let source = claim.assertion.authors.as_slice();
-            let known = latest.entry((source, place(claim))).or_insert(claim);
-            *known = max_by_key(*known, claim, |it| order(it));
+        let mut single = Vec::new();
+        let mut outdated = BTreeMap::<_, Vec<_>>::new();
+        for (claim, why) in exclusions(answer) {
+            if why == ExclusionReason::Superseded(id) {
+                single.push(claim);
+            } else if why == ExclusionReason::Outdated(id) && self.always_meets(claim) {
+                outdated.entry(place(claim)).or_default().push(claim);
+            }
         }
-        // Among many values, a claim replaces only its own, and the earlier others must stay.
-        for claim in self.answer.candidates().filter(|it| it.id != id) {
-            let own = (claim.assertion.authors.as_slice(), place(claim));
-            latest.retain(|at, ended| *at != own || order(ended) < order(claim));
+        let mut notes = Vec::new();
+        for (ended, claims) in outdated {
+            let until = claims.iter().map(|it| order(it)).max().unwrap_or(0);
+            let is_covered =
+                |it: &ClaimView| self.is_of_source(it) && place(it) == ended && order(it) <= until;
+            // Among many values, a claim replaces only its own, and the earlier others must stay.
+            let counting = self.answer.candidates().chain(answer.candidates());
+            let apart = self.others().filter(|it| !self.always_meets(it));
+            let is_too_wide = counting
+                .filter(|it| it.id != id)
+                .chain(apart)
+                .any(is_covered);
+            let are_all = self.others().filter(|it| is_covered(it)).count() == claims.len();
+            if is_too_wide || (are_all && claims.len() <= SINGLE_NOTES_MAX) {
+                single.extend(claims);
+            } else {
+                notes.push(ErasureNote::EndedClaims {
+                    signer: KeyStart::of(signer(self.erased)),
+                    place: ended,
+                    until,
+                });
+            }
         }
-        let notes = latest.into_values().map(|ended| ErasureNote::EndedClaims {
-            signer: KeyStart::of(signer(ended)),
-            place: place(ended),
-            until: order(ended),
-        });
-        notes.map(|it| (it, self.erased.received_at)).collect()
+        single.retain(|ended| self.answer.candidates().all(|it| it.id != ended.id));
+        notes.extend(
+            single
+                .iter()
+                .map(|it| ErasureNote::ended_claim(signer(it), it.id)),
+        );
+        (notes.into_iter().map(|it| (it, self.erased.received_at))).collect()
+    }
+
+    /// Whether every read of `other` takes the erased claim too. An alias can be ignored or
+    /// removed, and a lens can leave out an epoch.
+    fn always_meets(&self, other: &ClaimView) -> bool {
+        let (own, other) = (&self.erased.assertion, &other.assertion);
+        (&own.subject, &own.predicate) == (&other.subject, &other.predicate)
+            && (own.epoch.is_none() || own.epoch == other.epoch)
+            && self.spans(other.validity)
     }
 
     /// Whether the erased claim is valid throughout `other`.
