@@ -209,6 +209,17 @@ fn an_erased_import_is_refused_again_and_its_undo_brings_back_what_it_replaced()
 }
 
 #[test]
+fn a_file_with_a_new_name_may_be_the_edition_of_an_erased_import() {
+    let node = NodeFolder::start();
+    prune(&node, "north", "ada,secret");
+    prune(&node, "south", "di,d");
+    node.run("record erase --import north-1 --yes");
+    node.write("monday.csv", "id,phone\nada,secret\nbob,b\n");
+    let said = node.warns(&IMPORT.replace("staff", "monday"));
+    assert!(said.contains("an import of the table north"), "{said}");
+}
+
+#[test]
 fn an_erased_import_stays_refused_behind_later_editions() {
     let node = NodeFolder::start();
     import(&node, "ada,secret bob,b", "");
@@ -347,6 +358,45 @@ fn erased_editions_stay_those_of_their_tables() {
     prune(&node, "south", "di,d");
     prune(&node, "north", "bob,b");
     assert_eq!(table(&node), "bob,b di,d");
+}
+
+#[test]
+fn a_renamed_file_prunes_no_table_with_which_it_shares_fewer_rows() {
+    let node = NodeFolder::start();
+    prune(&node, "north", "ada,a bob,b eve,e");
+    prune(&node, "south", "cy,c di,d");
+    prune(&node, "2027-north", "ada,a bob,b cy,c");
+    assert_eq!(table(&node), "ada,a bob,b cy,c di,d");
+    prune(&node, "south", "di,d fay,f");
+    prune(&node, "monday", "ada,a bob,b di,d");
+    assert_eq!(table(&node), "ada,a bob,b cy,c di,d fay,f");
+}
+
+#[test]
+fn an_erased_claim_ends_only_what_it_had_ended_for_every_reader() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    let state = |words: &str| {
+        node.json(&format!("assert {words}"))["id"]
+            .as_str()
+            .unwrap()
+            .to_owned()
+    };
+    state("p://ada must_use kept");
+    let parent = state("p://ada must_use old");
+    let child = state(&format!("p://ada must_use new --parent {parent}"));
+    state("p://bob phone b");
+    node.run("alias add p://bob p://cy");
+    state("p://di phone old --timestamp 2025-01-01");
+    for id in [child, state("p://cy phone c"), state("p://di phone new")] {
+        node.run(&format!("record erase {id} --yes"));
+    }
+    state("p://di phone d --timestamp 2025-01-01");
+    let shown = node.prints("show table --prefix p:// --no-aliases");
+    assert_eq!(
+        shown,
+        "subject,must_use,phone\np://ada,kept,\np://bob,,b\np://di,,d\n"
+    );
 }
 
 #[test]

@@ -534,6 +534,31 @@ fn fed_records(node: &SharedNode, who: &str) -> Vec<Value> {
 }
 
 #[test]
+fn a_teams_copy_lacks_a_pruned_row_of_a_source_that_another_team_shares() {
+    let node = SharedNode::start();
+    let import = |team: &str, rows: &str| {
+        std::fs::write(
+            node.folder.path().join("staff.csv"),
+            format!("id,pay\n{rows}"),
+        )
+        .unwrap();
+        let flags = format!("--subject hr://{team}/{{id}} --key-dir shared --yes --prune");
+        node.done(team, &format!("import staff.csv {flags}"));
+    };
+    import("a", "ada,1\nal,2\n");
+    import("ab", "bob,3\n");
+    import("a", "ada,1\n");
+    let lines = node.done("root", "show feed --prefix hr://a/ --json");
+    let copy = SharedNode::start();
+    std::fs::write(copy.folder.path().join("fed.ndjson"), lines).unwrap();
+    copy.done("root", "import fed.ndjson");
+    for node in [&node, &copy] {
+        let table = node.done("a", "show table --prefix hr://a/");
+        assert_eq!(table, format!("subject,pay\n{ADA},1\n"));
+    }
+}
+
+#[test]
 fn a_teams_feed_has_a_revocation_after_the_claims_that_it_spares() {
     let node = SharedNode::start();
     node.done(

@@ -247,8 +247,9 @@ impl FileEdition {
         let new = shares.stored_name(shares.new_table(), &sources);
         // Of equals, the last one wins, and that must be the table with the latest edition.
         let alike = alike.filter(|(overlap, _)| *overlap > 0).rev();
-        let best =
-            alike.max_by_key(|(overlap, name)| (*name == new, *overlap, new.starts_with(name)));
+        let letters = |name: &str| String::from_iter(name.chars().filter(|it| it.is_alphabetic()));
+        let is_in_name = |name: &str| letters(new).contains(&letters(name));
+        let best = alike.max_by_key(|(overlap, name)| (*name == new, *overlap, is_in_name(name)));
         best.map_or(new, |(_, name)| name).to_owned()
     }
 
@@ -258,12 +259,15 @@ impl FileEdition {
         table: &str,
         shares: &ImportShares,
     ) -> Result<(), CommandFailure> {
+        // A file with a new name may be an edition of any table.
+        let is_guessed = self.options.table.is_none() && table != shares.new_table();
         let reason = self.sources.iter().find_map(|(identity, extent)| {
             let ErasedFiles { tables, contents } = &shares.get(*identity)?.erased;
             if contents.contains(&extent.contents().to_string()) {
                 return Some("an import with the same contents".to_owned());
             }
-            (tables.iter().any(|it| it == table)).then(|| format!("an import of the table {table}"))
+            let erased = tables.iter().find(|it| is_guessed || *it == table)?;
+            Some(format!("an import of the table {erased}"))
         });
         match reason.filter(|_| self.options.allow_erased.is_none()) {
             Some(what) => Err(CommandFailure::Refused(harmless(&format!(

@@ -12,20 +12,23 @@ const TABLES_SHOWN_MAX: usize = 5;
 
 impl ComparedFile {
     /// A file that answers none of the questions of the guessed table begins a table of its own.
+    /// One that answers more of other tables prunes nothing.
     pub(super) fn start_table_if_unrelated(&mut self, shares: &ImportShares) {
         let sources = Vec::from_iter(self.sources.keys().copied());
         let name = shares.stored_name(shares.new_table(), &sources);
         let is_unrelated = self.options.table.is_none()
-            && self.repeated_cells == self.foreign_cells
+            && self.repeated_cells <= 2 * self.foreign_cells
             && self.end != ListingEnd::Refused
             && self.heads(shares).all(|it| it.table != name)
             && !self.may_replace_all_rows(shares);
         if !is_unrelated {
             return;
         }
-        self.table = name.to_owned();
+        if self.repeated_cells == self.foreign_cells {
+            self.table = name.to_owned();
+            self.sources.values_mut().for_each(|it| it.follows = None);
+        }
         for source in self.sources.values_mut() {
-            source.follows = None;
             source.spares_other_tables |= !std::mem::take(&mut source.dropped).is_empty();
         }
         if self.options.prune.is_some() {
