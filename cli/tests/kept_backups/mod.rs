@@ -360,6 +360,7 @@ fn a_key_stays_revoked_in_the_backups_of_a_node_that_went_back_in_time() {
         &server,
         &["key", "add", "bob", "--read", "*", "--out", &bob],
     );
+    let first: Value = serde_json::from_str(&as_root(&server, &["backup", "--json"])).unwrap();
     server.terminate();
     let mut copy = Command::new("cp");
     copy.args(["-a", &site.path("node"), &site.path("older")]);
@@ -368,14 +369,44 @@ fn a_key_stays_revoked_in_the_backups_of_a_node_that_went_back_in_time() {
     as_root(&server, &["key", "remove", "bob"]);
     as_root(&server, &["backup"]);
     server.terminate();
+    let must_be_revoked = |folder: &str, options: &[&str]| {
+        assert_eq!(site.restore(folder, options).0, 0);
+        let restored = NodeServer::start(site.path(folder).as_ref(), &[]);
+        let listed = as_root(&restored, &["key", "list"]);
+        assert!(listed.contains("revoked"), "{listed}");
+    };
+    let node = fs::read_dir(site.path("backups")).unwrap().next().unwrap();
+    let taken = first["taken_at_ms"].as_u64().unwrap();
+    let snapshot = format!("{}/{taken:015}", node.unwrap().file_name().display());
+    must_be_revoked("named", &["--nodes", &snapshot]);
 
     fs::remove_dir_all(site.path("node")).unwrap();
     fs::rename(site.path("older"), site.path("node")).unwrap();
     as_root(&site.serve(&[]), &["backup"]);
-    assert_eq!(site.restore("restored", &[]).0, 0);
-    let restored = NodeServer::start(site.path("restored").as_ref(), &[]);
-    let listed = as_root(&restored, &["key", "list"]);
-    assert!(listed.contains("revoked"), "{listed}");
+    must_be_revoked("restored", &[]);
+}
+
+#[test]
+fn a_restore_of_one_node_has_the_erasures_that_it_missed() {
+    let site = BackupSite::new();
+    let mut cluster = site.cluster(&program(), &[("STEMEDB_REPLICATION_FACTOR", "3")]);
+    let ids = write(cluster.clients[0].url(), 0..2);
+    until("every owner has all", || cluster.rested());
+    cluster.done(2, &["backup"]);
+    let (_, health) = get(
+        &client(),
+        &format!("{}/v1/health", cluster.clients[2].url()),
+    );
+    let health: Value = serde_json::from_str(&health).unwrap();
+    cluster.kill(2);
+    until("the others erase", || {
+        let erased = cluster.command(0, &["record", "erase", &ids[0], "--yes", "--no-wait"]);
+        let said = String::from_utf8_lossy(&erased.stderr).into_owned();
+        erased.status.success().then_some(()).ok_or(said)
+    });
+    cluster.done(0, &["backup"]);
+    site.restore("one", &["--nodes", health["node_id"].as_str().unwrap()]);
+    assert_eq!(site.claims_in("one"), [1]);
 }
 
 #[test]

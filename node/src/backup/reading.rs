@@ -58,6 +58,12 @@ impl FurtherBackups {
         }
     }
 
+    /// Whether the operator has left this snapshot's node out, as is done with a damaged backup.
+    fn is_passed_over(&self, backup: &FoundBackup, chosen: &ChosenBackups) -> bool {
+        self.later_use == SegmentUse::Erasures
+            && chosen.backups.iter().all(|it| it.node != backup.node)
+    }
+
     /// Whether the records of a later snapshot of the same node are restored too.
     fn stands_in_for(&self, backup: &FoundBackup) -> bool {
         self.later_use == SegmentUse::Records && self.later.iter().any(|it| it.node == backup.node)
@@ -102,7 +108,7 @@ pub(crate) async fn read_backups(
         let faults = reader.read(&backup.node, &backup.name, usage);
         let faults = faults.await?;
         // The newest snapshot of a node has all of its tombstones.
-        if backup.is_newest {
+        if backup.is_newest && !further.is_passed_over(backup, chosen) {
             later_gaps.extend(faults.first().map(|it| BackupGap::LaterBackup(chain(it))));
         } else {
             reader.leave_out(&backup.node, &backup.name, &faults);

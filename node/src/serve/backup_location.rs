@@ -85,12 +85,14 @@ impl BackupLocation {
         at_ms: Option<u64>,
     ) -> Result<(BackupPin, RestorePoint), NodeFailure> {
         // After a restart, a node's stamps are ahead of the clock. So the present is pinned a
-        // little ahead, and the call returns once that time has passed.
+        // little ahead, and the call returns once that time has passed on slow clocks too.
+        const SLOW_CLOCK_MS_MAX: u64 = 1_000;
+        let slack_ms = at_ms.map_or(SLOW_CLOCK_MS_MAX, |_| 1);
         let lead_ms = at_ms.map_or(CEILING_RESERVE_MS_MAX, |_| 0);
         let now_ms = self.world.clock.wall_ms() + lead_ms;
         self.runtime.block_on(async {
             let pinned = points::pin(&self.repository, name, cluster, at_ms, now_ms).await?;
-            let left_ms = (now_ms + 1).saturating_sub(self.world.clock.wall_ms());
+            let left_ms = (now_ms + slack_ms).saturating_sub(self.world.clock.wall_ms());
             tokio::time::sleep(Duration::from_millis(left_ms)).await;
             Ok(pinned)
         })

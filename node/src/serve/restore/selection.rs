@@ -85,12 +85,7 @@ fn take_access_keys(chosen: &mut ChosenBackups, successors: &[FoundBackup]) -> O
     clusters.retain(|it| it.control.cluster.is_some());
     clusters.sort_by_key(|it| it.control_at_ms);
     let latest = clusters.pop()?;
-    let is_key = |name: &String| name.starts_with(client_keys::ENTRIES);
-    let keys = latest.control.entries.into_iter();
-    let entries = &mut chosen.control.entries;
-    entries.retain(|name, _| !is_key(name));
-    entries.extend(keys.filter(|(name, _)| is_key(name)));
-    chosen.control_at_ms = latest.control_at_ms;
+    copy_access_keys(&latest, chosen);
     let ancestors = &latest.control.ancestors;
     clusters.retain(|other| ancestors.iter().all(|it| it.cluster != other.cluster));
     let others = Vec::from_iter(clusters.into_iter().filter_map(|it| it.cluster));
@@ -100,6 +95,15 @@ fn take_access_keys(chosen: &mut ChosenBackups, successors: &[FoundBackup]) -> O
          {latest}: revoke again what only another of them has revoked",
         others.join(", ")
     ))
+}
+
+fn copy_access_keys(from: &ChosenBackups, to: &mut ChosenBackups) {
+    let is_key = |name: &String| name.starts_with(client_keys::ENTRIES);
+    let keys = from.control.entries.iter().filter(|(name, _)| is_key(name));
+    let entries = &mut to.control.entries;
+    entries.retain(|name, _| !is_key(name));
+    entries.extend(keys.map(|(name, key)| (name.clone(), key.clone())));
+    to.control_at_ms = from.control_at_ms;
 }
 
 /// Warns if another cluster has replaced `chosen`. Its erasures are not applied, since it may have
@@ -125,7 +129,8 @@ fn describe_predecessor(chosen: &ChosenBackups, found: &[FoundBackup]) -> Option
     ))
 }
 
-/// Selects the snapshots in `--nodes`. Of their nodes' newest ones, only the erasures count.
+/// Selects the snapshots in `--nodes`. Of their cluster's newest ones, only the erasures and the
+/// access keys count.
 async fn select_named(
     repository: &BackupRepository,
     found: &[FoundBackup],
@@ -138,19 +143,32 @@ async fn select_named(
         let backup = find(repository, node).await.map_err(unreadable)?;
         named.push(backup.ok_or_else(unknown)?);
     }
-    let is_later = |newest: &&FoundBackup| {
-        (named.iter()).any(|it| it.node == newest.node && it.name < newest.name)
-    };
-    let further = FurtherBackups {
-        later: found.iter().filter(is_later).cloned().collect(),
-        later_use: SegmentUse::Erasures,
-        successors: Vec::new(),
-        may_use_older: false,
-    };
+    let mut chosen = choice::accept(named, found).map_err(NodeFailure::Refused)?;
+    let mut clusters = choice::all_clusters(found).into_iter();
+    let own = clusters.find(|it| it.cluster.is_some() && it.cluster == chosen.cluster);
+    let mut later = Vec::new();
+    for newest in found {
+        match chosen.backups.iter().find(|it| it.node == newest.node) {
+            Some(named) if named.name < newest.name => later.push(newest.clone()),
+            None if (own.iter().flat_map(|it| &it.backups)).any(|it| it.node == newest.node) => {
+                later.push(newest.clone());
+            }
+            Some(_) | None => {}
+        }
+    }
+    let newest = choice::accept([chosen.backups.clone(), later.clone()].concat(), found);
+    if let Ok(newest) = newest {
+        copy_access_keys(&newest, &mut chosen);
+    }
     Ok(RestoreSelection {
-        chosen: choice::accept(named, found).map_err(NodeFailure::Refused)?,
-        further,
+        warning: describe_successor(&chosen, found),
+        chosen,
+        further: FurtherBackups {
+            later,
+            later_use: SegmentUse::Erasures,
+            successors: Vec::new(),
+            may_use_older: false,
+        },
         until: order.until,
-        warning: None,
     })
 }
