@@ -81,16 +81,10 @@ impl LocalNode {
         })
     }
 
-    /// How far this node's clock is ahead of the median peer clock, in milliseconds; `None` without
+    /// How far this node's clock is ahead of the median clock, in milliseconds; `None` without
     /// recent readings.
     pub(crate) fn clock_offset_ms(&self) -> Option<i64> {
-        let mut offsets: Vec<i64> = self
-            .recent_offsets_ms()
-            .into_iter()
-            .map(|ahead_ms| -ahead_ms)
-            .collect();
-        offsets.sort_unstable();
-        offsets.get(offsets.len() / 2).copied()
+        median_ms(self.recent_offsets_ms()).map(|ahead_ms| -ahead_ms)
     }
 
     /// How far the slowest recently sampled peer clock is behind this node's, in milliseconds; 0 if
@@ -116,4 +110,22 @@ impl LocalNode {
     pub(crate) fn stamp_now(&self) -> Stamp {
         Stamp::new(self.clock.wall_ms(), 0).unwrap_or(Stamp::MAX)
     }
+}
+
+/// The median of the peers' offsets. If two are in the middle, this node's own clock decides.
+fn median_ms(mut offsets: Vec<i64>) -> Option<i64> {
+    if !offsets.is_empty() && offsets.len().is_multiple_of(2) {
+        offsets.push(0);
+    }
+    offsets.sort_unstable();
+    offsets.get(offsets.len() / 2).copied()
+}
+
+#[test]
+fn only_the_wrong_clock_is_off_the_median() {
+    let seen = [vec![0, -3], vec![3, 0], vec![3, 3], vec![3], vec![]];
+    assert_eq!(
+        seen.map(median_ms),
+        [Some(0), Some(0), Some(3), Some(3), None]
+    );
 }
