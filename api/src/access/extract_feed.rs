@@ -283,6 +283,10 @@ impl Feed for ExtractFeed {
     fn next(&mut self) -> DatabaseFuture<'_, Option<Vec<FeedItem>>> {
         Box::pin(self.more())
     }
+
+    fn is_complete(&self) -> bool {
+        self.candidates.is_complete()
+    }
 }
 
 impl fmt::Debug for ExtractFeed {

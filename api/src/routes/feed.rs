@@ -5,16 +5,17 @@
 
 use super::App;
 use super::describe::{EventStream, ExportProblems};
+use super::revocation::WholeResponse;
 use crate::database::{Feed, FeedItem, FeedNotice};
 use crate::problem::RequestFault;
 use crate::query::{FeedQuery, FollowedTableQuery, StreamQuery, feed as request, table_feed};
 use api_types::answer::TableChanges;
+use axum::Extension;
 use axum::body::{Body, Bytes};
 use axum::extract::RawQuery;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream;
-use std::convert::Infallible;
 
 const SSE: &str = "text/event-stream";
 const NDJSON: &str = "application/x-ndjson";
@@ -60,8 +61,14 @@ pub(crate) async fn feed(
 ) -> Result<Response, RequestFault> {
     let (mut plan, in_lines) = request(query.as_deref(), text(&headers, &LAST_EVENT_ID))?;
     plan.client = Some(app.client());
+    let whole = (!plan.follow).then_some(WholeResponse);
     let feed = app.database()?.feed(plan).await?;
-    Ok(streamed(&app, feed, in_lines, &headers))
+    Ok(streamed(
+        &app,
+        feed,
+        FeedForm::of(in_lines, &headers),
+        whole,
+    ))
 }
 
 /// Follow the changes of the table, whatever causes them.
@@ -88,7 +95,8 @@ pub(crate) async fn table_changes(
     let (mut plan, in_lines) = table_feed(query.as_deref(), text(&headers, &LAST_EVENT_ID))?;
     plan.client = Some(app.client());
     let feed = app.database()?.follow_table(plan).await?;
-    Ok(streamed(&app, feed, in_lines, &headers))
+    // The last batch says that it is the last.
+    Ok(streamed(&app, feed, FeedForm::of(in_lines, &headers), None))
 }
 
 fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
@@ -98,29 +106,25 @@ fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
 fn streamed(
     app: &App,
     feed: Box<dyn Feed>,
-    in_lines: Option<bool>,
-    headers: &HeaderMap,
+    form: FeedForm,
+    whole: Option<WholeResponse>,
 ) -> Response {
-    let accepts_lines = text(headers, &header::ACCEPT)
-        .is_some_and(|accept| accept.contains(NDJSON) && !accept.contains(SSE));
-    let form = if in_lines.unwrap_or(accepts_lines) {
-        FeedForm::Lines
-    } else {
-        FeedForm::Events
-    };
     let beginning = match form {
         FeedForm::Lines => Bytes::new(),
         FeedForm::Events => Bytes::from_static(RETRY),
     };
-    let sent = stream::unfold(FeedStep::Begin(beginning, feed), move |next| async move {
+    let sent = stream::try_unfold(FeedStep::Begin(beginning, feed), move |next| async move {
         let mut feed = match next {
             FeedStep::Begin(beginning, feed) if !beginning.is_empty() => {
-                return Some((Ok::<_, Infallible>(beginning), FeedStep::GoOn(feed)));
+                return Ok(Some((beginning, FeedStep::GoOn(feed))));
             }
             FeedStep::Begin(_, feed) | FeedStep::GoOn(feed) => feed,
         };
-        let items = feed.next().await?;
-        Some((Ok(form.print(&items)), FeedStep::GoOn(feed)))
+        match feed.next().await {
+            Some(items) => Ok(Some((form.print(&items), FeedStep::GoOn(feed)))),
+            None if whole.is_some() && !feed.is_complete() => Err("the feed was interrupted"),
+            None => Ok(None),
+        }
     });
     let headers = [
         (
@@ -130,7 +134,8 @@ fn streamed(
         (header::CACHE_CONTROL, HeaderValue::from_static("no-store")),
         (NOT_BUFFERED.0, HeaderValue::from_static(NOT_BUFFERED.1)),
     ];
-    (headers, app.loss_header(), Body::from_stream(sent)).into_response()
+    let body = Body::from_stream(sent);
+    (headers, app.loss_header(), whole.map(Extension), body).into_response()
 }
 
 /// The state of a feed's response stream.
@@ -146,6 +151,16 @@ enum FeedForm {
 }
 
 impl FeedForm {
+    /// The form that the parameters ask for, or else the headers.
+    fn of(in_lines: Option<bool>, headers: &HeaderMap) -> Self {
+        let accepts_lines = text(headers, &header::ACCEPT)
+            .is_some_and(|accept| accept.contains(NDJSON) && !accept.contains(SSE));
+        match in_lines.unwrap_or(accepts_lines) {
+            true => Self::Lines,
+            false => Self::Events,
+        }
+    }
+
     /// Serialises items for the client. An empty list becomes a heartbeat.
     fn print(self, items: &[FeedItem]) -> Bytes {
         let mut out = Vec::new();

@@ -13,6 +13,11 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
 
+/// Marks a streamed response whose end tells the client that it has everything. If it is cut short,
+/// it must end with an error.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct WholeResponse;
+
 /// How often the key of a request under way is checked.
 const CHECK_EVERY: Duration = Duration::from_millis(500);
 /// The delay of [`RevocationEffect::AbortLater`].
@@ -34,21 +39,27 @@ pub(super) async fn while_admitted(
         response = response => response,
         denied = access_lost(app, access, effect) => RequestFault::from(denied).into_response(),
     };
-    match is_streamed(&response, policy.limits) {
-        true => response.map(|body| watched(body, Arc::clone(app), access.clone(), effect)),
-        false => response,
+    if !is_streamed(&response, policy.limits) {
+        return response;
     }
+    let is_whole = response.extensions().get::<WholeResponse>().is_some();
+    let may_close = effect == RevocationEffect::Close && !is_whole;
+    let (app, access) = (Arc::clone(app), access.clone());
+    let lost = async move { access_lost(&app, &access, effect).await };
+    response.map(|body| watched(body, lost, may_close))
 }
 
-fn watched(body: Body, app: SharedState, access: Access, effect: RevocationEffect) -> Body {
-    let lost = Box::pin(async move { access_lost(&app, &access, effect).await });
-    let chunks = body.into_data_stream().take_until(lost);
+/// Ends a body when access is `lost`: with an error, unless it `may_close`.
+fn watched(
+    body: Body,
+    lost: impl Future<Output = AccessDenied> + Send + 'static,
+    may_close: bool,
+) -> Body {
+    let chunks = body.into_data_stream().take_until(Box::pin(lost));
     Body::from_stream(stream::try_unfold(chunks, move |mut chunks| async move {
         match (chunks.next().await, chunks.take_result()) {
             (Some(chunk), _) => Ok(Some((chunk?, chunks))),
-            (None, Some(denied)) if effect != RevocationEffect::Close => {
-                Err(axum::Error::new(denied))
-            }
+            (None, Some(denied)) if !may_close => Err(axum::Error::new(denied)),
             (None, _) => Ok(None),
         }
     }))

@@ -181,13 +181,20 @@ impl FakeDatabase {
     }
 }
 
-/// A feed that yields the given batches, and then ends.
+/// A feed that yields the given batches, and then ends. One without any is interrupted.
 #[derive(Debug)]
-struct FakeFeed(VecDeque<Vec<FeedItem>>);
+struct FakeFeed {
+    is_complete: bool,
+    batches: VecDeque<Vec<FeedItem>>,
+}
 
 impl Feed for FakeFeed {
     fn next(&mut self) -> DatabaseFuture<'_, Option<Vec<FeedItem>>> {
-        Box::pin(async { self.0.pop_front() })
+        Box::pin(async { self.batches.pop_front() })
+    }
+
+    fn is_complete(&self) -> bool {
+        self.is_complete
     }
 }
 
@@ -536,7 +543,10 @@ impl DatabaseReads for FakeDatabase {
         let parts = self.feed.lock().unwrap().take();
         Box::pin(async move {
             parts.map_or(Err(FeedError::Cursor), |parts| {
-                Ok(Box::new(FakeFeed(parts)) as Box<dyn Feed>)
+                Ok(Box::new(FakeFeed {
+                    is_complete: !parts.is_empty(),
+                    batches: parts,
+                }) as Box<dyn Feed>)
             })
         })
     }

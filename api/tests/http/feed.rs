@@ -167,3 +167,16 @@ fn a_feed_skips_records_that_lack_the_filtered_field() {
         assert!(wanted(plan).is_empty());
     }
 }
+
+#[tokio::test]
+async fn an_interrupted_feed_fails_unless_it_is_followed() {
+    use tower::ServiceExt as _;
+    let http = TestHttp::new();
+    for follow in [true, false] {
+        *http.fake.feed.lock().unwrap() = Some([].into());
+        let request = Request::get(format!("/v1/feed?follow={follow}")).body(Body::empty());
+        let response = http.client.clone().oneshot(request.unwrap()).await.unwrap();
+        let body = axum::body::to_bytes(response.into_body(), usize::MAX).await;
+        assert_eq!(body.is_ok(), follow);
+    }
+}
