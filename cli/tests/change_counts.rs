@@ -87,6 +87,18 @@ fn an_alias_changes_answers_when_it_is_added_and_when_it_is_removed() {
 }
 
 #[test]
+fn an_alias_of_predicates_changes_answers() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    let [older, newer] = [(1, "colour"), (2, "color")]
+        .map(|(it, name)| claim(&key(it), "s://1", name, name, it.into()));
+    send(&node, &[older, newer]);
+    let from = now(&node);
+    node.run("alias add --predicate color colour");
+    assert_eq!(listed_count(&node, &from, "prefix=s://"), [0, 1, 0]);
+}
+
+#[test]
 fn votes_change_answers_under_a_lens_that_counts_them() {
     let node = NodeFolder::start();
     node.add_curator();

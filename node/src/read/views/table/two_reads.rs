@@ -2,8 +2,8 @@
 //!
 //! Owners read only as of the later time, and derive the earlier answers from those records. That
 //! is wrong if the aliases differ, or if retractions counted then that are no longer read: those of
-//! a curator who was dismissed in between, or of an agent who was barred. The two reads also stand
-//! in for an owner that fails to count its own changes.
+//! a curator who was dismissed in between, of an agent who was barred, or of an unlinked key. The
+//! two reads also stand in for an owner that fails to count its own changes.
 
 use super::stretch::{TableStretch, TableTask};
 use crate::read::gather::owners::GatheredAnswers;
@@ -25,11 +25,16 @@ pub(super) async fn needs_two_reads(view: &ReadView, task: &TableTask) -> Result
     let selection = &task.plan.terms.selection;
     if selection.follow_aliases {
         let aliases = view.aliases_within(&selection.within, *from).await?;
-        if aliases.set.digest != task.aliases.set.digest {
+        let (earlier, later) = (&aliases.set, &task.aliases.set);
+        if earlier.digest != later.digest || earlier.predicates != later.predicates {
             return Ok(true);
         }
     }
-    Ok(has_lost_rights(earlier, &task.standing))
+    let (linked, now) = (
+        view.standing(*from).await?,
+        view.standing(task.as_of).await?,
+    );
+    Ok(linked.identities != now.identities || has_lost_rights(earlier, &task.standing))
 }
 
 /// Returns the two times and the questions that the task compares; `None` if it counts no changes.
