@@ -148,7 +148,7 @@ fn replaced_by(
     };
     let mut emptied = statements(ending);
     if kind == ActKind::Forget {
-        let remaining = statements(&(counting - ending));
+        let remaining = statements(&view.those(&(counting - ending), |it| it.end.is_none()));
         emptied.retain(|period, _| !remaining.contains_key(period));
     }
     view.those(&view.upheld_own(), |claim| {

@@ -33,6 +33,8 @@ fn an_ended_value_holds_until_its_end_and_nothing_takes_its_place() {
         ("say a; end @30; say b @35-46; say c", "a,a,a,b,b,c,c"),
         ("say a; say b @60-99; end @40; say c", "a,a,a,a,c,c,b"),
         ("say a; end @40; say b; forget b", "a,a,a,a,,,"),
+        ("say a; end @40; say b; say c; forget c", "a,a,a,a,,,"),
+        ("say old; say a b; end b @40; forget a", "b,b,b,b,,,"),
         ("say a; end @40; say b; remove b", "a,a,a,a,,,"),
         ("say old; say a; end @40; forget a", ",,,,,,"),
         ("say a; end @40; add b", "a,a,a,a,b,b,b"),
