@@ -332,8 +332,12 @@ fn decide_evident_types(mapper: &mut RowMapper) {
     }
 }
 
+/// Hashes a file that has all its data in itself. An open SQLite database has a log beside it.
 fn file_hash(path: &Path) -> Option<blake3::Hash> {
-    let file = path.is_file().then(|| File::open(path))?.ok()?;
+    let mut log = path.canonicalize().ok()?.into_os_string();
+    log.push("-wal");
+    let is_whole = path.is_file() && !Path::new(&log).exists();
+    let file = is_whole.then(|| File::open(path))?.ok()?;
     Some(blake3::Hasher::new().update_reader(file).ok()?.finalize())
 }
 
@@ -355,4 +359,14 @@ fn read_table(file: &ImportFile, layout: &TableLayout) -> Result<Option<Table>, 
     let mut table = table.read_whole().map_err(refused)?;
     table.add_late_columns();
     Ok(Some(table).filter(|it| !it.has_claims()))
+}
+
+#[test]
+fn an_open_database_has_no_hash() {
+    let folder = tempfile::tempdir().unwrap();
+    let has_hash = ["a.db", "a.db-wal"].map(|name| {
+        std::fs::write(folder.path().join(name), "pages").unwrap();
+        file_hash(&folder.path().join("a.db")).is_some()
+    });
+    assert_eq!(has_hash, [true, false]);
 }

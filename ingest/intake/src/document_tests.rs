@@ -135,9 +135,9 @@ fn the_largest_table_of_a_page_is_read_with_its_spans() {
 #[test]
 fn numbers_that_a_page_shows_apart_are_not_joined() {
     let page = "<table><tr><th>name<th>price<tr><td>a<td><del>650</del><ins>700</ins>\
-        <tr><td>b<td><div>6</div>7<tr><td>c<td><b>6</b>7</table>";
+        <tr><td>b<td><div>6</div>7<tr><td>c<td><b>6</b>7<tr><td><s>d</s><td><s></s>7</table>";
     let expected = json!([{"name": "a", "price": "~~650~~700"}, {"name": "b", "price": "6 7"},
-        {"name": "c", "price": "67"}]);
+        {"name": "c", "price": "67"}, {"name": "d", "price": "7"}]);
     assert_eq!(rows(page), expected);
 }
 

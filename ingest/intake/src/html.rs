@@ -11,6 +11,16 @@ const SPAN_MAX: usize = 1000;
 /// otherwise be read as one number.
 const STRUCK_OUT: &str = "~~";
 
+/// Removes the marks of struck-out text, unless they separate it from other text.
+fn without_idle_marks(text: String) -> String {
+    let parts = || text.split(STRUCK_OUT);
+    let is_paired = parts().count() % 2 == 1;
+    match is_paired && parts().filter(|it| !it.trim().is_empty()).count() < 2 {
+        true => String::from_iter(parts()).trim().to_owned(),
+        false => text,
+    }
+}
+
 /// Whether a text is an HTML page, or an HTML fragment with a table.
 pub(crate) fn is_html(head: &[u8], layout: &TableLayout) -> bool {
     let head = String::from_utf8_lossy(head).to_ascii_lowercase();
@@ -117,6 +127,7 @@ impl HtmlTable {
             return Ok(());
         };
         let text = text.split_ascii_whitespace().collect::<Vec<_>>().join(" ");
+        let text = without_idle_marks(text);
         self.fill_spanned(false, budget)?;
         // The text is copied twice more on its way to the rows.
         budget.spend(columns * 3 * (ReadBudget::VALUE_BYTES + text.len()))?;

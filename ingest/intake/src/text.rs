@@ -131,7 +131,10 @@ impl<R: Read> TextReader<R> {
             self.encoding = TextEncoding::Other(Box::new(decoder));
             return Ok(text);
         }
-        Err(damaged_utf_8())
+        Err(damaged_utf_8(
+            &raw,
+            matches!(self.encoding, TextEncoding::Ascii),
+        ))
     }
 
     /// Guesses the encoding of `raw`, which is ASCII up to `start`, and reads on for that.
@@ -139,7 +142,7 @@ impl<R: Read> TextReader<R> {
         let lacking = (start + GUESSED_BYTES).saturating_sub(raw.len());
         self.source.by_ref().take(lacking as u64).read_to_end(raw)?;
         if is_mostly_utf_8(raw) {
-            return Err(damaged_utf_8());
+            return Err(damaged_utf_8(raw, true));
         }
         let guess = EncodingGuess::of(raw, self.is_western);
         self.guessed.set(Some(guess));
@@ -162,9 +165,19 @@ fn is_mostly_utf_8(raw: &[u8]) -> bool {
     valid.filter(|it| !it.is_ascii()).count() > 2 * faults.count()
 }
 
-fn damaged_utf_8() -> io::Error {
-    let what = "it is UTF-8 in part, but has invalid bytes: correct them, or name its encoding \
-                with --encoding";
+/// The error for the first invalid byte of `raw`, with the text before it in its line.
+fn damaged_utf_8(raw: &[u8], may_be_legacy: bool) -> io::Error {
+    const SHOWN_BYTES_MAX: usize = 60;
+    let valid = raw.utf8_chunks().next().map_or("", |it| it.valid());
+    let line = valid.rsplit('\n').next().unwrap_or_default();
+    let (_, shown) =
+        line.split_at(line.floor_char_boundary(line.len().saturating_sub(SHOWN_BYTES_MAX)));
+    let advice = match may_be_legacy && !is_mostly_utf_8(raw) {
+        true => ", or name its encoding with --encoding",
+        false => "",
+    };
+    let what =
+        format!("it is UTF-8 in part, but has an invalid byte after {shown:?}: correct it{advice}");
     io::Error::new(io::ErrorKind::InvalidData, what)
 }
 
@@ -225,5 +238,8 @@ fn a_legacy_text_whose_first_characters_are_valid_utf_8_is_decoded() {
 fn one_damaged_character_does_not_make_a_text_legacy() {
     let text = [b"Gen\xc3?ve\n", "Köln\nZürich\nMálaga\n".as_bytes()].concat();
     let error = io::read_to_string(TextReader::new(&*text, None)).unwrap_err();
-    assert_eq!(error.kind(), io::ErrorKind::InvalidData);
+    assert!(
+        error.to_string().ends_with("after \"Gen\": correct it"),
+        "{error}"
+    );
 }

@@ -111,7 +111,7 @@ impl SourceFit {
         let matches = Vec::from_iter(matches.map(|(rows, _)| *rows));
         let objections = match terms.prior_odds {
             Some(_) => ObjectionRules::default(),
-            None => ObjectionRules::of(comparer, layout, candidates, &matches),
+            None => ObjectionRules::of(comparer, layout, candidates, &matches, terms),
         };
         let pairs = pairs.zip(rivals).enumerate();
         let pairs = pairs.map(|(place, ((&rows, &chance), rival))| {

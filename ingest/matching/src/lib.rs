@@ -90,6 +90,8 @@ pub struct MatchTerms {
     /// follow from the estimated overlap of the sources. If they are given, the sources are taken
     /// for editions of one table, in which any column may have changed.
     pub prior_odds: Option<f32>,
+    /// Whether two rows may be joined although they differ where nearly all other matches agree.
+    pub excuses_differences: bool,
     /// Known aliases and rejections of subjects. Rejected pairs are never joined, even indirectly.
     pub rows: KnownNames,
     /// Known aliases and rejections of columns. Cells must be added under their column's `root`

@@ -3,6 +3,7 @@
 //! The weights are learned from the pairs that seem to match. If many of these are wrong in the
 //! same way, the weights excuse that. An objection does not depend on the weights.
 
+use crate::MatchTerms;
 use crate::comparison::{Feature, RowComparer, RunningSum};
 use crate::divisions::{self, DividingColumn};
 use crate::headers::HeaderMeaning;
@@ -81,6 +82,7 @@ impl ObjectionRules {
         layout: &ColumnLayout,
         candidates: &SourcePair,
         matches: &[[u32; 2]],
+        terms: &MatchTerms,
     ) -> Self {
         let roles = (0..comparer.table.columns.len() as u32).filter_map(|group| {
             let role = ColumnRole::of(comparer, layout, group, candidates.sources)?;
@@ -95,7 +97,10 @@ impl ObjectionRules {
                 candidates.sources,
             ),
             dividing: divisions::find(comparer, layout, candidates, matches),
-            usually_equal: usually_equal(comparer, layout, matches),
+            usually_equal: match terms.excuses_differences {
+                true => Vec::new(),
+                false => usually_equal(comparer, layout, matches),
+            },
             roles: roles.collect(),
         }
     }

@@ -238,11 +238,12 @@ impl TypeEvidence {
     }
 
     fn note_point(&mut self, text: &str, style: CellStyle) {
-        let parts = text.split_once('.');
+        let has_decimal_comma = style.decimal_comma == Some(true);
+        let parts = text.split_once(|it| it == '.' || (it == ',' && has_decimal_comma));
         let Some((_, digits)) = parts.filter(|it| is_digits(it.0) && is_digits(it.1)) else {
             return;
         };
-        self.has_points_in_wholes |= style.decimal_comma == Some(true) && digits.len() == 3;
+        self.has_points_in_wholes |= has_decimal_comma && text.contains('.') && digits.len() == 3;
         self.has_padded_fraction |= digits.ends_with('0') && digits.contains(|it| it != '0');
     }
 

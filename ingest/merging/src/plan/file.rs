@@ -372,7 +372,7 @@ impl PlanFile {
     }
 
     /// A digest of all that decides the claims: the plan's choices, the bytes of its files, and the
-    /// units that curators have defined. `None` if a file is a folder or a URL.
+    /// units that curators have defined. `None` for a folder, a URL or an open database.
     pub(crate) fn fingerprint(
         &self,
         client: &NodeClient,

@@ -314,6 +314,13 @@ impl PlannedFile {
     }
 }
 
+impl MergeSettings {
+    /// Whether an earlier release has written the plan. It keeps its encodings and its joins.
+    pub(crate) fn is_before_0_4(&self) -> bool {
+        !self.keys_by_time_and_case
+    }
+}
+
 impl TablePlace {
     /// The predicates by which the rows of other files refer to those of this one.
     pub fn link_predicates(&self) -> impl Iterator<Item = &str> {
@@ -335,8 +342,7 @@ impl TablePlace {
                 .map(|line| HeaderLine((line > 0).then_some(line))),
             separator: self.separator.and_then(|it| it.try_into().ok()),
             encoding: self.encoding,
-            // Encodings are detected since the release that has this setting.
-            is_western: !settings.keys_by_time_and_case,
+            is_western: settings.is_before_0_4(),
             planned,
             ..TableOptions::default()
         }

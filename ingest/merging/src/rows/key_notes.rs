@@ -12,16 +12,17 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The notes on the keys that files share, once these are spelled out.
 pub(super) fn on_shared_keys(files: &[SourceRows], settings: &MergeSettings) -> Vec<String> {
     let keyed = || files.iter().filter(|it| it.shares_subjects);
-    if !settings.keys_by_time_and_case || keyed().count() < 2 {
+    let is_joined = keyed().count() > 1 || keyed().any(|it| !it.looked_up_by.is_empty());
+    if !settings.keys_by_time_and_case || !is_joined {
         return Vec::new();
     }
     let mut notes = on_days(keyed().map(|it| (it, key_parts(it))));
-    notes.extend(keyed().find_map(|it| on_case(it, settings)));
+    notes.extend(keyed().find_map(|it| on_twins(it, settings)));
     notes
 }
 
 /// Names the files whose keys, given by their parts, may have the day or the month first. Such keys
-/// still match by their text, unless another file's have been read as days.
+/// match only the same text in files that show no order either.
 pub(super) fn on_days<'f, Parts: Iterator<Item = &'f str>>(
     files: impl Iterator<Item = (&'f SourceRows, Parts)>,
 ) -> Vec<String> {
@@ -32,7 +33,7 @@ pub(super) fn on_days<'f, Parts: Iterator<Item = &'f str>>(
     }
     let note = |(file, part): (&SourceRows, Option<&str>)| {
         Some(format!(
-            "{}: keys like {:?} join no rows until the plan's `date_order` is \"dmy\" or \"mdy\"",
+            "{}: keys like {:?} are mere text until the plan's `date_order` is \"dmy\" or \"mdy\"",
             file.source,
             part?.replace("%2F", "/")
         ))
@@ -63,17 +64,26 @@ pub(super) fn on_new_joins(files: &[SourceRows], earlier: &EarlierRows) -> Optio
     ))
 }
 
-fn on_case(file: &SourceRows, settings: &MergeSettings) -> Option<String> {
+/// The note on two keys of one file that have one value. Those that differ in case go first, since
+/// they affect all keys.
+fn on_twins(file: &SourceRows, settings: &MergeSettings) -> Option<String> {
     let keys = file.things.iter().map(|it| it.key.as_str());
-    if KeyCase::of(keys.clone(), settings) != KeyCase::Matters {
-        return None;
-    }
-    let mut first = BTreeMap::new();
-    let mut keys = keys.map(|key| key.strip_prefix(file.prefix.as_str()).unwrap_or(key));
-    keys.find_map(|key| {
-        let other = *first.entry(key.to_lowercase()).or_insert(key);
-        let source = &file.source;
-        (other != key)
-            .then(|| format!("case matters in all keys, since {source} has {other:?} and {key:?}"))
+    let twins = |value_of: &dyn Fn(&str) -> String| {
+        let mut first = BTreeMap::new();
+        keys.clone().find_map(|key| {
+            let key = key.strip_prefix(file.prefix.as_str()).unwrap_or(key);
+            let other = *first.entry(value_of(key)).or_insert(key);
+            (other != key).then(|| format!("{} has {other:?} and {key:?}", file.source))
+        })
+    };
+    Some(match KeyCase::of(keys.clone(), settings) {
+        KeyCase::Matters => format!(
+            "case matters in all keys, since {}",
+            twins(&str::to_lowercase)?
+        ),
+        case => format!(
+            "{}, so each joins only its own spelling",
+            twins(&|it| case.value_of(it))?
+        ),
     })
 }

@@ -32,12 +32,19 @@ pub(super) fn spell_out(files: &mut [SourceRows]) {
     }
 }
 
-/// The order of day and month that a file's `keys` show, or else its other dates or its plan.
+/// The order of day and month in a file's `keys`: that of its plan, or else the one that they show,
+/// or else that of its other dates. `None` if they show both.
 pub(super) fn date_order<'f>(
     file: &SourceRows,
-    mut keys: impl Iterator<Item = &'f str>,
+    keys: impl Iterator<Item = &'f str>,
 ) -> Option<DateOrder> {
-    keys.find_map(order_of).or(file.date_order)
+    file.planned_order.or_else(|| {
+        let mut shown = keys.filter_map(order_of);
+        match shown.next() {
+            Some(first) => shown.all(|it| it == first).then_some(first),
+            None => file.date_order,
+        }
+    })
 }
 
 /// The texts of the cells from which a file's keys are made.

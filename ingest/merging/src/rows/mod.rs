@@ -407,6 +407,7 @@ impl KnownRows {
             within_sources: settings.within_sources,
             looks_up: settings.look_ups,
             prior_odds: None,
+            excuses_differences: settings.is_before_0_4(),
             rows: known(AliasKind::Subject),
             columns: known(AliasKind::Predicate),
             former_rows: names(former, AliasKind::Subject).collect(),

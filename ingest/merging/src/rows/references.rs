@@ -76,7 +76,7 @@ impl PlannedLookUps {
             ));
             let rows = RowsById::of(sides.remove(0), settings);
             for side in sides {
-                this.look_up(&side.ids, &rows, predicates);
+                this.look_up(&side.ids, &rows, predicates, known);
             }
         }
         this.pairs.retain(|ProposedAlias { from, to, .. }| {
@@ -95,9 +95,22 @@ impl PlannedLookUps {
     }
 
     /// Pairs the rows of one file, given by their `ids`, with the rows that they refer to.
-    fn look_up(&mut self, ids: &[(Vec<String>, &str)], rows: &RowsById<'_>, predicates: &[String]) {
+    fn look_up(
+        &mut self,
+        ids: &[(Vec<String>, &str)],
+        rows: &RowsById<'_>,
+        predicates: &[String],
+        known: &KnownRows,
+    ) {
+        let is_decided = |subject: &str| {
+            let decided = known.decided.get(subject);
+            decided.is_some_and(|all| predicates.iter().any(|it| all.contains_key(it)))
+        };
         let mut spellings = BTreeMap::<_, BTreeSet<_>>::new();
-        for (id, _) in ids.iter().filter(|_| rows.is_keyed) {
+        for (id, _) in ids
+            .iter()
+            .filter(|(_, it)| rows.is_keyed && !is_decided(it))
+        {
             spellings.entry(rows.value_of(id)).or_default().insert(id);
         }
         for (id, to) in ids {

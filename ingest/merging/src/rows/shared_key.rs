@@ -64,9 +64,17 @@ pub(super) fn unify_spellings(
     };
     let from_corrections = known.kept.subjects.values().map(String::as_str);
     let subjects = known.earlier.subjects().chain(from_corrections);
+    let mut former = BTreeSet::from_iter(subjects.map(without_number).filter(|it| !is_own(it)));
     let mut earlier = BTreeMap::<String, &str>::new();
-    for key in subjects.map(without_number).filter(|it| !is_own(it)) {
+    for key in &former {
         earlier.entry(value_of(key)).or_insert(key);
+    }
+    // A key keeps its subject if its file shows only now what it means.
+    let things = files.iter().flat_map(|it| &it.things);
+    for thing in things.filter(|it| it.key != it.written_key) {
+        if let Some(before) = former.take(thing.written_key.as_str()) {
+            earlier.entry(value_of(&thing.key)).or_insert(before);
+        }
     }
     let mut spellings = BTreeMap::<String, String>::new();
     let mut ambiguous = BTreeSet::new();
@@ -251,11 +259,11 @@ impl KeyCase {
     }
 
     /// The value of a key: the same for `007`, `7` and `7.0`, for two spellings of a day or a time,
-    /// and for texts that differ in spaces. `7.000` may be 7,000.
+    /// or a phone number, and for texts that differ in spaces. `7.000` may be 7,000.
     pub(super) fn value_of(self, key: &str) -> String {
         let standard_time = |text: &str| match self {
             Self::OfOlderPlans => Some(parsed_text(text)?.as_str()?.to_owned()),
-            Self::Ignored | Self::Matters => standard_time(text),
+            Self::Ignored | Self::Matters => standard_form(text),
         };
         let part_value = |part: &str| {
             let (whole, fraction) = part.split_once('.').unwrap_or((part, ""));
@@ -277,6 +285,23 @@ impl KeyCase {
     }
 }
 
+/// One spelling of a time or an international phone number. A day has that of the number 20261222.
+fn standard_form(text: &str) -> Option<String> {
+    let digits = |text: &str| String::from_iter(text.chars().filter(char::is_ascii_digit));
+    let is_grouped = |it: &str| {
+        it.chars()
+            .all(|it| it.is_ascii_digit() || " -".contains(it))
+    };
+    if let Some(phone) = text.strip_prefix('+').filter(|it| is_grouped(it)) {
+        return Some(format!("+{}", digits(phone)));
+    }
+    let time = standard_time(text)?;
+    Some(match is_grouped(&time) && !time.starts_with('-') {
+        true => format!("0{}", digits(&time)),
+        false => time,
+    })
+}
+
 #[test]
 fn keys_are_equal_by_their_values() {
     for (one, other, are_equal) in [
@@ -296,6 +321,8 @@ fn keys_are_equal_by_their_values() {
         ("2026-03-01T10:00", "2026-03-01", false),
         ("1 Mar 2026 10:00 CET", "2026-03-01T10:00:00Z", false),
         ("1 Mar 2026 05:00 EST", "2026-03-01T10:00:00Z", true),
+        ("20261222", "2026-12-22", true),
+        ("+44 20 7946-0001", "+442079460001", true),
         ("1.10", "1.1", false),
         ("7.000", "7", false),
         ("70", "7", false),

@@ -25,7 +25,9 @@ pub(crate) struct SourceRows {
     pub(crate) key_predicates: BTreeSet<String>,
     /// The predicate of each of those columns that has one, in the order of the key.
     pub(crate) key_parts: Vec<Option<String>>,
-    /// The order of day and month, if the plan has it or the file's dates show it.
+    /// The order of day and month that the plan has.
+    pub(crate) planned_order: Option<DateOrder>,
+    /// That order, or the one that the file's dates show.
     pub(crate) date_order: Option<DateOrder>,
     /// The predicates by which the rows of other files refer to these.
     pub(crate) looked_up_by: Vec<String>,
@@ -110,6 +112,7 @@ impl SourceRows {
             shares_subjects: is_keyed,
             key_predicates: BTreeSet::new(),
             key_parts: Vec::new(),
+            planned_order: mapping.date_order,
             date_order: None,
             looked_up_by: file.place.link_predicates().map(str::to_owned).collect(),
             has_row_numbers: file.place.row_numbers,

@@ -170,6 +170,7 @@ fn times_and_numbers_in_keys_are_read_as_their_files_mean_them() {
             "k,y\n01/02/2026 10:00,7\n02/01/2026 10:00,8\n01/13/2026 10:00,9\n",
         ],
         ["k;x\n2.500;1,5\n1.000;2,25\n", "k,y\n2.500,7.5\n2500,8.5\n"],
+        ["k;x\n1,10;a\n1,2;b\n", "k;y\n1,1;c\n1,10;d\n"],
         ["k;x\n1.000;1,5\n1;2,25\n", "k,y\n1,7\n1000,8\n"],
         ["k;x\n1.500;1,5\n2.000;2,25\n", "k,y\n2,7\n1500,8\n"],
         ["k,x\n\"1,000\",1.5\n2,2.25\n", "k,y\n1,7\n1000,8\n"],
@@ -187,7 +188,17 @@ fn keys_that_stay_apart_by_a_rule_are_named() {
         (
             "k,x\n01/02/2026 10:00,1\n",
             "k,y\n01/02/2026 10:00,7\n01/13/2026 10:00,8\n",
-            "a: keys like \"01/02/2026 10:00\" join no rows until",
+            "a: keys like \"01/02/2026 10:00\" are mere text until",
+        ),
+        (
+            "k,x\n01/02/2026 10:00,1\n13/01/2026 10:00,2\n01/13/2026 10:00,3\n",
+            "k,y\n2026-02-01 10:00,7\n",
+            "a: keys like \"01/02/2026 10:00\" are mere text until",
+        ),
+        (
+            "k,x\n008,1\n08,2\n",
+            "k,y\n8,7\n",
+            "a has \"008\" and \"08\", so each joins only",
         ),
         (
             "k,x\nann,1\ndi,2\nDi,3\n",
@@ -199,6 +210,42 @@ fn keys_that_stay_apart_by_a_rule_are_named() {
         let matched = PlanFolder::on("k").merge(&files, &mut KnownRows::default());
         assert_ne!(id(&matched, "a", 1), id(&matched, "b", 1), "{one}");
         assert!(matched.key_notes.concat().starts_with(note), "{one}");
+    }
+}
+
+#[test]
+fn a_key_keeps_its_subject_when_its_file_shows_the_order_of_days() {
+    let folder = PlanFolder::on("k");
+    let known = &mut KnownRows::default();
+    for more in ["", "13/02/2026 10:00,4\n", "14/02/2026 10:00,4\n"] {
+        let [one, other] = ["x", "y"].map(|it| format!("k,{it}\n01/02/2026 10:00,1\n{more}"));
+        let matched = folder.merge(&[("a.csv", &one), ("b.csv", &other)], known);
+        assert_eq!(
+            ["a", "b"].map(|it| id(&matched, it, 1)),
+            ["01/02/2026 10:00"; 2]
+        );
+    }
+}
+
+#[test]
+fn a_decided_id_is_no_second_spelling_in_its_file() {
+    let orders = "order_id,customer_id\n1,007\n2,007\n3,008\n4,008\n5,009\n6,009\n";
+    let customers = "customer_id,name\n7,Ann\n8,Bob\n9,Cy\n";
+    let known = &mut KnownRows::default();
+    let decided = [("customer_id".to_owned(), "8".to_owned())];
+    known
+        .decided
+        .insert("merged://orders/1".to_owned(), decided.into());
+    let files = [("orders.csv", orders), ("customers.csv", customers)];
+    let places = crosswalk(
+        &PlanFolder::on("customer_id").merge(&files, known),
+        &[0, 1, 2],
+    );
+    for order in [1, 3, 4] {
+        assert!(
+            places.contains(&format!("customers | 2 | orders/{order}")),
+            "{places}"
+        );
     }
 }
 
