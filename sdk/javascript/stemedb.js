@@ -305,8 +305,8 @@ export function embeddingService(address, model, { apiKey, timeoutMs = 30_000, s
 function refusalCause(status, reply) {
   if (status === 429 && reply.includes("insufficient_quota")) return "other";
   if (status === 503 && /loading model/i.test(reply)) return "loading";
-  const isTooLong = [400, 422, 429, 500].includes(status) && TOO_LONG.test(reply);
-  if (status === 413 || isTooLong) return "too long";
+  const isTooLong = [400, 422, 500].includes(status) && TOO_LONG.test(reply);
+  if (status === 413 || isTooLong || status === 429 && /too large/i.test(reply)) return "too long";
   if (status === 429 || status === 503) return "busy";
   // A proxy may send its own error page with the status of a success.
   return status < 300 || status === 408 || status === 409 || status >= 500 ? "error" : "other";
@@ -588,9 +588,9 @@ export class Memory {
     refuseUndefined(arguments, ["subject", "predicate"]);
     required({ subject, predicate: predicate ?? "any" });
     const asked = {
-      lens: "none",
-      valid_at: "any",
       ...terms,
+      lens: terms.lens ?? "none",
+      valid_at: terms.valid_at ?? "any",
       subject,
       ...predicate && { predicate },
     };
@@ -617,7 +617,7 @@ export class Memory {
    * @returns {Promise<Conflict[]>}
    */
   async contested(prefix, { limit = 20, ...terms } = {}) {
-    const asked = { open: "questions", valid_at: "each", ...terms };
+    const asked = { open: "questions", ...terms, valid_at: terms.valid_at ?? "each" };
     const scoped = await this.#scope(prefix, asked, arguments);
     /** @type {Conflict[]} */
     const hottest = [];
@@ -684,7 +684,7 @@ export class Memory {
     // A query takes a request for each hit, but sees what the index lacks, and has more filters.
     return hits && !hits.index_behind
       ? hits
-      : await this.#nearest({ valid_at: "latest", ...asked });
+      : await this.#nearest({ ...asked, valid_at: terms.valid_at ?? "latest" });
   }
 
   /** Adds a vector to each claim that has none of `model`, and returns their number.
@@ -934,11 +934,12 @@ export class Memory {
   /** Goes over the pages of a search, which may be short or empty although more follows.
    * @param {RequestTerms} terms @returns {Promise<Hits>} */
   async #hits({ limit = 10, ...terms }) {
+    terms.valid_at ??= "each";
     const hits = [];
     let isBehind = false;
     do {
       terms.limit = Math.min(Number(limit) - hits.length, HITS_MAX);
-      const { result, meta } = await this.#nodes.page("/v1/search", { valid_at: "each", ...terms });
+      const { result, meta } = await this.#nodes.page("/v1/search", terms);
       for (const hit of result.hits) hits.push({ ...hit, answer: withValues(hit.answer) });
       isBehind ||= Boolean(meta.index_behind);
       terms.cursor = meta.cursor;

@@ -49,6 +49,8 @@ def test_a_zone_without_a_name_keeps_its_summer_time(
     (tmp_path / "copy").write_bytes(Path("/usr/share/zoneinfo/Europe/London").read_bytes())
     monkeypatch.setenv("TZ", f":{tmp_path}/copy")
     assert local_zone().startswith("Europe/")
+    monkeypatch.setenv("TZ", "CET-1CEST")
+    assert local_zone().startswith("CET-1CEST;")
     monkeypatch.setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3")
     assert local_zone().startswith("CET-1CEST;M3.5.0;M10.5.0/3,")
 
@@ -74,3 +76,10 @@ def test_a_number_is_a_whole_id_also_without_claims(ann: Memory) -> None:
     with pytest.warns(UserWarning, match="there is no subject ids://1"):
         assert ann.count("ids://1") == 0
     assert ann.count("ids://a_") == 1
+
+
+def test_an_option_that_is_none_has_its_default(ann: Memory) -> None:
+    ann.say("default://hal", "employer", "Initrode", period="2019")
+    wait_for_index()
+    assert len(ann.search("Initrode", prefix="default://", valid_at=None)) == 1
+    assert len(ann.history("default://hal", lens=None, valid_at=None)) == 1

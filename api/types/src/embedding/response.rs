@@ -85,7 +85,9 @@ impl ServiceResponse {
             429 if says("insufficient_quota") => RefusalCause::Service,
             503 if says("loading model") => RefusalCause::Loading,
             413 => RefusalCause::TooLong,
-            400 | 422 | 429 | 500 if TOO_LONG.into_iter().any(says) => RefusalCause::TooLong,
+            // A request may exceed the limit of a whole minute, but a queue can be too long too.
+            429 if says("too large") => RefusalCause::TooLong,
+            400 | 422 | 500 if TOO_LONG.into_iter().any(says) => RefusalCause::TooLong,
             429 | 503 => RefusalCause::Busy,
             408 | 409 | 500.. => RefusalCause::Error,
             ..400 | 401 | 404 | 405 => RefusalCause::Service,
@@ -130,4 +132,24 @@ impl ServiceResponse {
             .take(MESSAGE_CHARS_MAX)
             .collect()
     }
+}
+
+#[test]
+fn a_long_queue_is_no_long_text() {
+    let cause = |body: &str| {
+        let response = ServiceResponse {
+            status: 429,
+            body: body.into(),
+            ..ServiceResponse::default()
+        };
+        response.refusal_cause()
+    };
+    assert!(matches!(
+        cause("The queue is too long"),
+        Some(RefusalCause::Busy)
+    ));
+    assert!(matches!(
+        cause("Request too large"),
+        Some(RefusalCause::TooLong)
+    ));
 }

@@ -202,8 +202,10 @@ class StemeStore(BaseStore):
         found = set()
         async for answer in self._memory.known(_ROOT, **_TERMS):
             namespace = _namespace(answer.subject)
-            if answer.value != _DELETED and all(
-                _matches(condition, namespace) for condition in op.match_conditions or ()
+            if (
+                answer.winner
+                and answer.value != _DELETED
+                and all(_matches(condition, namespace) for condition in op.match_conditions or ())
             ):
                 found.add(namespace[: op.max_depth])
         return sorted(found)[op.offset : op.offset + op.limit]

@@ -18,7 +18,7 @@ from stemedb.feed import cluster_time, follow_claims
 from stemedb.keys import AgentKey, LocalNames, find_key
 from stemedb.local import LocalNode, is_path
 from stemedb.nodes import Nodes, default_access_key, find_nodes, forget_closed
-from stemedb.reads import Reads
+from stemedb.reads import Reads, with_defaults
 from stemedb.scopes import find_scope, require
 from stemedb.searches import find_by_meaning, find_by_words
 from stemedb.signing import ClaimClock, until_past, verify_receipt, verify_record
@@ -263,10 +263,12 @@ class AsyncMemory:
         """Return all that was ever said, the latest first, and why it counts no more."""
         question = {"subject": subject} | ({} if predicate is None else {"predicate": predicate})
         require(**question)
-        asked = {"lens": "none", "valid_at": "any", **terms, **question}
+        asked = with_defaults(terms, lens="none", valid_at="any") | question
         pages = self._reads.pages("/v1/query", **asked)
         claims = [claim async for reader, one in pages for claim in reader.history(one)]
-        is_narrow = any(it in terms for it in ("valid_at", "quarantined", "vector", "visual_hash"))
+        is_narrow = any(
+            terms.get(it) for it in ("valid_at", "quarantined", "vector", "visual_hash")
+        )
         if is_narrow or not any(it.valid_from or it.valid_to for it in claims):
             return Answers(claims)
         # A claim on one period does not replace those on the others.
@@ -284,7 +286,7 @@ class AsyncMemory:
         `terms` are others of `GET /v1/skeptic`, such as `kind="spelling"` and `tolerance`.
         """
         terms |= await find_scope(self._reads, prefix, terms)
-        terms = {"valid_at": "each", "open": "questions"} | terms
+        terms = {"open": "questions"} | with_defaults(terms, valid_at="each")
         worst = self._reads.pages("/v1/skeptic", **terms, ranked=True, limit=limit)
         return Answers([reader.conflict(answer) async for reader, answer in worst])
 

@@ -75,6 +75,7 @@ class Nodes:
         """`transport` takes the place of the network in tests. Writes ask for `ack`."""
         self.write_terms = {"ack": ack} if ack else {}
         self.tokens = JoinedTokens()
+        self._served = 0
         self.local: LocalNode | None = None
         if isinstance(urls, LocalNode):
             self.local, urls = urls, [urls.lease.url]
@@ -219,7 +220,8 @@ class Nodes:
         client, failure = self._client(), UnavailableError("no node was asked")
         turns = self._turns[asyncio.get_running_loop()]
         headers = given.pop("headers", {}) | self.tokens.header() | {ZONE_HEADER: local_zone()}
-        for attempt in range(_TRIES_MAX):
+        attempt, served = 0, self._served
+        while attempt < _TRIES_MAX:
             url, asked_to_wait = self._urls[0], None
             try:
                 async with turns:
@@ -233,12 +235,17 @@ class Nodes:
                 failure = failure if failure.problem else unreachable(url, error)
             else:
                 if response.is_success:
+                    self._served += 1
                     return response
+                # Under a rate limit, a request waits its turn for as long as others get theirs.
+                if response.status_code == _TOO_MANY_REQUESTS and served < self._served:
+                    attempt, served = 0, self._served
                 refusal = _refusal(response)
                 if not isinstance(refusal, UnavailableError):
                     raise refusal
                 failure, asked_to_wait = refusal, response.headers.get("retry-after")
             await self.leave(url, attempt, asked_to_wait)
+            attempt += 1
         raise failure
 
 

@@ -33,7 +33,7 @@ class Reads:
 
     async def page(self, path: str, terms: dict[str, Any]) -> Any:
         """Return one page. By default aliases are followed, and agents are named."""
-        wanted = {"aliases": "follow", "names": True, "statements": True} | terms
+        wanted = {"names": True, "statements": True} | with_defaults(terms, aliases="follow")
         current = bool(wanted.pop("current", False))
         asked = {name: _term(term) for name, term in wanted.items() if term is not None}
         # A vector is too long for an address.
@@ -93,3 +93,8 @@ def _term(term: Any) -> Any:
     if isinstance(term, date):
         return to_time(term)
     return nfc(term) if isinstance(term, str) else term
+
+
+def with_defaults(terms: dict[str, Any], **defaults: str) -> dict[str, Any]:
+    """Return the terms with a default for each one that is absent or `None`."""
+    return terms | {name: default for name, default in defaults.items() if terms.get(name) is None}

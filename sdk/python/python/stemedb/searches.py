@@ -7,7 +7,7 @@ from typing import Any
 
 from stemedb.answers import Answer, Answers
 from stemedb.errors import StemeError, UnavailableError
-from stemedb.reads import PAGE_MAX, Reads, warn_of_parts
+from stemedb.reads import PAGE_MAX, Reads, warn_of_parts, with_defaults
 from stemedb.scopes import scope_within
 from stemedb.values import nfc
 
@@ -55,7 +55,9 @@ async def find_by_meaning(
         if not error.problem or error.problem.get("field") == "vector":
             raise
     # A query takes a request for each hit, but sees what the index lacks, and has more filters.
-    return await _nearest(reads, limit, {"valid_at": "latest"} | terms | {"vector": vector})
+    return await _nearest(
+        reads, limit, with_defaults(terms | {"vector": vector}, valid_at="latest")
+    )
 
 
 async def _hits(reads: Reads, limit: int, terms: dict[str, Any]) -> Answers[Answer]:
@@ -63,7 +65,7 @@ async def _hits(reads: Reads, limit: int, terms: dict[str, Any]) -> Answers[Answ
     found, terms = Answers[Answer](), dict(terms)
     while len(found) < limit:
         terms["limit"] = min(limit - len(found), _HITS_MAX)
-        reply = await reads.page("/v1/search", {"valid_at": "each"} | terms)
+        reply = await reads.page("/v1/search", with_defaults(terms, valid_at="each"))
         warn_of_parts(reply)
         found.index_behind |= reply["meta"].get("index_behind", False)
         found.extend(filter(None, map(reads.reader(reply).hit, reply["result"]["hits"])))

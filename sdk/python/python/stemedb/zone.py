@@ -24,7 +24,9 @@ def _name(setting: str) -> str:
     name = setting.removeprefix(":")
     if name.startswith("/"):
         name = os.path.realpath(name).partition("zoneinfo/")[2] or _name_of_copy(Path(name))
-    return name if re.fullmatch(r"[A-Za-z0-9/_+-]+", name) else _model.zone_of_rule(name) or ""
+    name = name.removeprefix("posix/")
+    is_name = re.fullmatch(r"[A-Za-z_+-]+|[A-Za-z]+/[A-Za-z0-9/_+-]+", name)
+    return name if is_name else _model.zone_of_rule(name) or ""
 
 
 def _name_of_copy(file: Path) -> str:
