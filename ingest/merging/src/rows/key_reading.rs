@@ -114,12 +114,12 @@ fn spelled_out(thing: &SourceThing, file: &SourceRows, order: Option<DateOrder>)
 /// The number in the cell of a key's part, if countries differ in what its marks mean.
 fn plain_number(part: &str, thing: &SourceThing, predicate: &str) -> Option<String> {
     let has_group = part
-        .rsplit_once('.')
-        .is_some_and(|(_, digits)| digits.len() == 3);
+        .split_once([',', '.'])
+        .is_some_and(|(_, rest)| rest.len() == 3 || rest.contains([',', '.']));
     let is_bare = part
         .chars()
         .all(|it| it.is_ascii_digit() || ",.-".contains(it));
-    if !is_bare || !(has_group || part.contains(',')) {
+    if !is_bare || !has_group {
         return None;
     }
     match thing

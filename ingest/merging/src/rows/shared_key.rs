@@ -266,6 +266,8 @@ impl KeyCase {
             Self::Ignored | Self::Matters => standard_form(text),
         };
         let part_value = |part: &str| {
+            let with_point = with_decimal_point(part).filter(|_| self != Self::OfOlderPlans);
+            let part = with_point.as_deref().unwrap_or(part);
             let (whole, fraction) = part.split_once('.').unwrap_or((part, ""));
             let is_whole_number = !whole.is_empty()
                 && whole.bytes().all(|it| it.is_ascii_digit())
@@ -283,6 +285,13 @@ impl KeyCase {
         standard_time(key)
             .unwrap_or_else(|| Vec::from_iter(key.split('/').map(part_value)).join("/"))
     }
+}
+
+/// `1.5` for `1,5`. In `1,500`, the comma may group the digits.
+fn with_decimal_point(text: &str) -> Option<String> {
+    let (whole, fraction) = text.split_once(',')?;
+    let number = format!("{whole}.{fraction}");
+    (fraction.len() != 3 && number.parse::<f64>().is_ok()).then_some(number)
 }
 
 /// One spelling of a time or an international phone number. A day has that of the number 20261222.
@@ -323,6 +332,8 @@ fn keys_are_equal_by_their_values() {
         ("1 Mar 2026 05:00 EST", "2026-03-01T10:00:00Z", true),
         ("20261222", "2026-12-22", true),
         ("+44 20 7946-0001", "+442079460001", true),
+        ("1,5", "1.5", true),
+        ("1,10", "1.1", false),
         ("1.10", "1.1", false),
         ("7.000", "7", false),
         ("70", "7", false),

@@ -228,6 +228,17 @@ fn a_key_keeps_its_subject_when_its_file_shows_the_order_of_days() {
 }
 
 #[test]
+fn a_key_keeps_its_subject_and_its_join_when_its_column_turns_into_text() {
+    let folder = PlanFolder::on("k");
+    let known = &mut KnownRows::default();
+    for more in ["", "1,10;13\n"] {
+        let one = format!("k;x\n1,1;11\n1,2;12\n{more}");
+        let matched = folder.merge(&[("a.csv", &one), ("b.csv", "k,y\n1.1,7\n")], known);
+        assert_eq!(["a", "b"].map(|it| id(&matched, it, 1)), ["1,1"; 2]);
+    }
+}
+
+#[test]
 fn a_decided_id_is_no_second_spelling_in_its_file() {
     let orders = "order_id,customer_id\n1,007\n2,007\n3,008\n4,008\n5,009\n6,009\n";
     let customers = "customer_id,name\n7,Ann\n8,Bob\n9,Cy\n";
