@@ -400,6 +400,25 @@ fn an_erased_claim_ends_only_what_it_had_ended_for_every_reader() {
 }
 
 #[test]
+fn an_erased_claim_leaves_the_periods_that_it_had_spared() {
+    let node = NodeFolder::start();
+    node.run("identity add");
+    node.run("record value correct p://ada phone dated --period 2019");
+    node.run("record value correct p://bob phone ended");
+    node.run("record value end p://bob phone --period 2021");
+    for name in ["ada", "bob"] {
+        node.run(&format!("record value correct p://{name} phone new"));
+        let answer = node.json(&format!("query p://{name} phone --valid-at now"));
+        let id = answer["result"]["answers"][0]["winner"]["id"].as_str();
+        node.run(&format!("record erase {} --yes", id.unwrap()));
+    }
+    let then = node.prints("show table --prefix p:// --valid-at 2019-06-01");
+    assert!(then.contains("dated") && then.contains("ended"), "{then}");
+    let now = node.warns("show table --prefix p:// --valid-at now");
+    assert!(now.contains("no value is valid"), "{now}");
+}
+
+#[test]
 fn an_erased_claim_still_supersedes_its_parent() {
     let node = NodeFolder::start();
     node.add_curator();

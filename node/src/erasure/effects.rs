@@ -16,7 +16,7 @@ use model::editions::{
 };
 use model::erasure::{ClaimPlace, ErasureNote, KeyStart, value_note};
 use model::lens::{ExclusionReason, Rule};
-use model::record::{CellKey, Import, TableEdition, Validity};
+use model::record::{CellKey, ClaimMarks, Import, TableEdition};
 use model::{AgentId, Assertion, Question, RecordBody, RecordId, Stamp, Timestamp};
 use resolve::error::ContextError;
 use std::collections::BTreeMap;
@@ -248,7 +248,7 @@ impl<'a> ClaimErasure<'a> {
         for (claim, why) in exclusions(answer) {
             if why == ExclusionReason::Superseded(id) {
                 single.push(claim);
-            } else if why == ExclusionReason::Outdated(id) && self.always_meets(claim) {
+            } else if why == ExclusionReason::Outdated(id) && self.always_replaces(claim) {
                 outdated.entry(place(claim)).or_default().push(claim);
             }
         }
@@ -259,7 +259,7 @@ impl<'a> ClaimErasure<'a> {
                 |it: &ClaimView| self.is_of_source(it) && place(it) == ended && order(it) <= until;
             // Among many values, a claim replaces only its own, and the earlier others must stay.
             let counting = self.answer.candidates().chain(answer.candidates());
-            let apart = self.others().filter(|it| !self.always_meets(it));
+            let apart = self.others().filter(|it| !self.always_replaces(it));
             let is_too_wide = counting
                 .filter(|it| it.id != id)
                 .chain(apart)
@@ -284,20 +284,42 @@ impl<'a> ClaimErasure<'a> {
         (notes.into_iter().map(|it| (it, self.erased.received_at))).collect()
     }
 
-    /// Whether every read of `other` takes the erased claim too. An alias can be ignored or
-    /// removed, and a lens can leave out an epoch.
-    fn always_meets(&self, other: &ClaimView) -> bool {
-        let (own, other) = (&self.erased.assertion, &other.assertion);
-        (&own.subject, &own.predicate) == (&other.subject, &other.predicate)
-            && (own.epoch.is_none() || own.epoch == other.epoch)
-            && self.spans(other.validity)
+    /// Whether `other` is replaced in every read. An alias can be ignored or removed, a lens can
+    /// leave out an epoch, and an undated claim may spare other periods.
+    fn always_replaces(&self, other: &ClaimView) -> bool {
+        let (own, its) = (&self.erased.assertion, &other.assertion);
+        // The erased claim also ends the older ones that had replaced `other`.
+        let is_older =
+            |it: &&ClaimView| self.is_of_source(it) && is_between(it, [other, self.erased]);
+        let mut replacing = self.others().filter(is_older).chain([self.erased]);
+        (&own.subject, &own.predicate) == (&its.subject, &its.predicate)
+            && (own.epoch.is_none() || own.epoch == its.epoch)
+            && spans(self.erased, other)
+            && !other.is_end()
+            && replacing.any(|it| spans(it, other) && !spares(it, other))
     }
+}
 
-    /// Whether the erased claim is valid throughout `other`.
-    fn spans(&self, other: Validity) -> bool {
-        let shared = self.erased.assertion.validity.overlap(other);
-        shared.is_some_and(|it| (it.from(), it.to()) == (other.from(), other.to()))
-    }
+/// Whether `claim` is valid whenever `other` is.
+fn spans(claim: &ClaimView, other: &ClaimView) -> bool {
+    let other = other.assertion.validity;
+    let shared = claim.assertion.validity.overlap(other);
+    shared.is_some_and(|it| (it.from(), it.to()) == (other.from(), other.to()))
+}
+
+/// Whether `claim` gives way to `other` in that one's period.
+fn spares(ClaimView { assertion, .. }: &ClaimView, other: &ClaimView) -> bool {
+    let spared = ClaimMarks::of(assertion.meta.pairs()).spares;
+    let spared = spared.filter(|_| !assertion.validity.is_bounded());
+    spared.is_some_and(|it| it.include(other.period(), assertion.timestamp.into()))
+}
+
+/// Whether `claim` is active, and was made after the first of two claims and before the second.
+fn is_between(claim: &ClaimView, [first, second]: [&ClaimView; 2]) -> bool {
+    let made = claim.assertion.timestamp;
+    claim.assertion.lifecycle.is_active()
+        && first.assertion.timestamp < made
+        && made < second.assertion.timestamp
 }
 
 /// Yields the claims that do not count, each with the reason.
