@@ -54,7 +54,9 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
             if !ends.is_empty() && ending.is_subset(&holding) {
                 return Err(ActRefusal::WithoutEffect);
             }
-            draft.effect = view.effect(&begun, &(&after & &begun));
+            // A value has ended even if it holds again in a period that begins later.
+            let left = &(&after & &begun) - &(&ending - &holding);
+            draft.effect = view.effect(&begun, &left);
             draft.effect.staying_decisions = staying.len();
             return Ok(draft);
         }

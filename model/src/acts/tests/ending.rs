@@ -81,6 +81,12 @@ fn an_ended_value_holds_until_its_end_and_nothing_takes_its_place() {
 }
 
 #[test]
+fn a_value_counts_as_ended_although_a_later_period_has_it() {
+    let draft = ActScene::marked("say a @45-99; say a").draft(&act("end @30"));
+    assert_eq!(draft.unwrap().effect.ended.count, 1);
+}
+
+#[test]
 fn what_could_lose_the_past_is_refused() {
     for (scene, line) in [
         (ActScene::marked("say a"), "end @20-40"),
