@@ -185,10 +185,11 @@ impl<Link: ServiceLink> ServiceCaller<'_, Link> {
                         false => self.link.post(&body, timeout),
                     });
             let response = response.map_err(|fault| {
-                // Only a job has the time to find the one text on which a service hangs.
-                let cause = match self.link.is_final(&fault) && self.patience >= PATIENCE_OF_JOBS {
+                // Only a job has the time to find the one text on which a service hangs or crashes.
+                let cause = match self.link.is_final(&fault) {
+                    _ if self.patience < PATIENCE_OF_JOBS => RefusalCause::Service,
                     true => RefusalCause::Hang,
-                    false => RefusalCause::Service,
+                    false => RefusalCause::Error,
                 };
                 FailedRequest(ServiceFailure::Link(fault), cause)
             })?;

@@ -5,6 +5,8 @@ use std::cell::{Cell, RefCell};
 
 /// The status of a planned refusal at which the request times out.
 const HANG: u16 = 0;
+/// In place of a status: the service closes the connection.
+const CRASH: u16 = 1;
 
 #[derive(Deserialize)]
 struct ServiceCase {
@@ -37,9 +39,9 @@ struct PlayedService {
 }
 
 impl ServiceLink for PlayedService {
-    type Fault = ();
+    type Fault = u16;
 
-    fn post(&self, body: &str, _: Duration) -> Result<ServiceResponse, ()> {
+    fn post(&self, body: &str, _: Duration) -> Result<ServiceResponse, u16> {
         self.requests.set(self.requests.get() + 1);
         let asked: Value = body.parse().unwrap();
         let texts = asked["input"].as_array().unwrap().iter();
@@ -58,8 +60,8 @@ impl ServiceLink for PlayedService {
             });
         };
         refusal.times = refusal.times.map(|it| it - 1);
-        if refusal.status == HANG {
-            return Err(());
+        if [HANG, CRASH].contains(&refusal.status) {
+            return Err(refusal.status);
         }
         Ok(ServiceResponse {
             status: refusal.status,
@@ -69,8 +71,8 @@ impl ServiceLink for PlayedService {
         })
     }
 
-    fn is_final(&self, (): &()) -> bool {
-        true
+    fn is_final(&self, fault: &u16) -> bool {
+        *fault == HANG
     }
 
     fn pause(&self, time: Duration) {
@@ -134,7 +136,7 @@ fn a_job_skips_only_the_refused_text_and_keeps_its_vectors_at_a_failure() {
             done.failure.is_some(),
         )
     };
-    for status in [200, 400, 403, 500, HANG] {
+    for status in [200, 400, 403, 500, HANG, CRASH] {
         assert_eq!(
             embedded(status, 5),
             (vec![Some(1.0), Some(2.0), None, Some(3.0)], false)
