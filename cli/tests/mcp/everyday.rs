@@ -105,6 +105,10 @@ fn references_are_found_under_every_name_over_all_pages() {
         ann.learns(&format!("team://{number}"), "boss", json!(name));
     }
     let incoming = json!({"subject": "user://1", "incoming": true});
+    crate::support::cluster::until("the index has all claims", || {
+        let said = ann.call(&[], "ask", &incoming);
+        (!said.contains("is behind")).then_some(()).ok_or(said)
+    });
     let first = ann.says("ask", incoming, "There is more");
     let cursor = first.split_whitespace().next_back().unwrap();
     let next = json!({"subject": "user://1", "incoming": true, "cursor": cursor});
