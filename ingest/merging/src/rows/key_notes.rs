@@ -81,7 +81,7 @@ fn on_twins(file: &SourceRows, settings: &MergeSettings) -> Option<String> {
             "case matters in all keys, since {}",
             twins(&str::to_lowercase)?
         ),
-        case => format!(
+        case @ (KeyCase::Ignored | KeyCase::OfOlderPlans) => format!(
             "{}, so each joins only its own spelling",
             twins(&|it| case.value_of(it))?
         ),
