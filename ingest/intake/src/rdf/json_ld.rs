@@ -1,9 +1,10 @@
 //! JSON-LD, as RDF. A remote context is never fetched.
 
 use super::{RdfDataset, bad_base, no_base};
-use crate::table::{Table, TableError, TableLayout, some_of};
+use crate::contained::contained;
+use crate::table::{Row, Table, TableError, TableLayout, some_of};
 use oxjsonld::{JsonLdParser, JsonLdRemoteDocument};
-use oxrdf::Quad;
+use oxrdf::{BlankNode, GraphName, Literal, NamedNodeRef, NamedOrBlankNode, Quad, Term};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -52,13 +53,24 @@ pub(crate) fn table(
     if dataset.quads.is_empty() {
         return Ok(Err("it has no statements".to_owned()));
     }
+    // The strict parser skips invalid statements without a word, and the lenient one yields them.
+    let parser = parser.lenient();
+    contained(|| {
+        let all = quads(parser.clone(), &text).map_while(Result::ok);
+        let all = all.filter(|quad| undefined_term(quad).is_none());
+        let places = dataset.quads.len() as u64 + 1..;
+        for (place, found) in places.zip(all.filter_map(|quad| invalid_part(&quad))) {
+            let expected = "a statement with valid IRIs, blank node labels and language tags";
+            dataset.add_broken(Row::broken(place, expected, found))?;
+        }
+        Ok(())
+    })?;
     let mut table = dataset.table(layout)?;
     let context = json!({"@vocab": UNDEFINED});
     let text = format!(r#"{{"{CONTEXT}":{context},"@graph":{text}}}"#);
     let terms = quads(parser, &text).map_while(Result::ok);
-    let terms =
-        terms.filter_map(|quad| Some(quad.predicate.as_str().strip_prefix(UNDEFINED)?.to_owned()));
-    let terms: BTreeSet<_> = terms.collect();
+    let terms = terms.filter_map(|quad| undefined_term(&quad).map(str::to_owned));
+    let terms: BTreeSet<_> = contained(|| Ok(terms.collect()))?;
     let terms: Vec<_> = terms.iter().map(String::as_str).collect();
     table.left_out.extend((!terms.is_empty()).then(|| {
         format!(
@@ -67,6 +79,42 @@ pub(crate) fn table(
         )
     }));
     Ok(Ok(table))
+}
+
+/// The predicate of a statement, if that is a term which the context does not define.
+fn undefined_term(quad: &Quad) -> Option<&str> {
+    let name = quad.predicate.as_str();
+    name.strip_prefix(UNDEFINED)
+        .or((!name.contains(':')).then_some(name))
+}
+
+/// The first IRI, blank node label or language tag of a statement that RDF does not allow.
+fn invalid_part(quad: &Quad) -> Option<String> {
+    if let Some(iri) = super::iris(quad).find(|iri| NamedNodeRef::new(iri).is_err()) {
+        return Some(format!("<{}>", iri.strip_prefix(NO_BASE).unwrap_or(iri)));
+    }
+    let invalid = |node: &BlankNode| {
+        BlankNode::new(node.as_str())
+            .is_err()
+            .then(|| node.to_string())
+    };
+    let subject = match &quad.subject {
+        NamedOrBlankNode::BlankNode(node) => invalid(node),
+        NamedOrBlankNode::NamedNode(_) => None,
+    };
+    let object = match &quad.object {
+        Term::BlankNode(node) => invalid(node),
+        Term::Literal(literal) => literal
+            .language()
+            .filter(|tag| Literal::new_language_tagged_literal("", *tag).is_err())
+            .map(|tag| format!("@{tag}")),
+        Term::NamedNode(_) => None,
+    };
+    let graph = match &quad.graph_name {
+        GraphName::BlankNode(node) => invalid(node),
+        GraphName::NamedNode(_) | GraphName::DefaultGraph => None,
+    };
+    subject.or(object).or(graph)
 }
 
 fn quads(parser: JsonLdParser, text: &str) -> impl Iterator<Item = Result<Quad, String>> {

@@ -153,3 +153,30 @@ fn what_cannot_be_read_is_named() {
         ["left out, because @context does not define them: age"]
     );
 }
+
+#[test]
+fn json_ld_refuses_each_statement_with_an_invalid_name() {
+    let text = r#"{"@context": {"p": "a:p"}, "@graph": [
+        {"@id": "a:s", "p": [1, {"@id": "http://x.test/a b"},
+            {"@value": "x", "@language": "en_US"}],
+         "http://x.test/p q": 2, "first name": "Bo"},
+        {"@id": "my thing", "p": 3}, {"@id": "_:a b", "p": 4}]}"#;
+    let table = read(text, &TableLayout::default()).unwrap();
+    let faults = table
+        .first
+        .iter()
+        .filter_map(|row| row.fault.clone()?.found);
+    let expected = [
+        "<http://x.test/a b>",
+        "<http://x.test/p q>",
+        "<my thing>",
+        "@en_US",
+        "_:a b",
+    ];
+    assert_eq!(Vec::from_iter(BTreeSet::from_iter(faults)), expected);
+    assert_eq!(table.sample().count(), 1);
+    assert_eq!(
+        table.left_out,
+        ["left out, because @context does not define them: first name"]
+    );
+}
