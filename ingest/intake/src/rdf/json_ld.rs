@@ -1,11 +1,12 @@
 //! JSON-LD, as RDF. A remote context is never fetched.
 
 use super::{RdfDataset, bad_base, no_base};
+use crate::DEPTH_MAX;
 use crate::contained::contained;
 use crate::table::{Row, Table, TableError, TableLayout, some_of};
 use oxjsonld::{JsonLdParser, JsonLdRemoteDocument};
 use oxrdf::{BlankNode, GraphName, Literal, NamedNodeRef, NamedOrBlankNode, Quad, Term};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 
 pub(crate) const CONTEXT: &str = "@context";
@@ -37,6 +38,12 @@ pub(crate) fn table(
     document: &Value,
     layout: &TableLayout,
 ) -> Result<Result<Table, String>, TableError> {
+    if has_long_chain(document, false, DEPTH_MAX) {
+        return Ok(Err(format!(
+            "terms of its {CONTEXT} are defined by each other in a circle, or more than \
+             {DEPTH_MAX} levels deep"
+        )));
+    }
     let base = layout.base.as_deref().unwrap_or(NO_BASE);
     let parser = JsonLdParser::new().with_base_iri(base).map_err(bad_base)?;
     let text = document.to_string();
@@ -86,6 +93,56 @@ fn undefined_term(quad: &Quad) -> Option<&str> {
     let name = quad.predicate.as_str();
     name.strip_prefix(UNDEFINED)
         .or((!name.contains(':')).then_some(name))
+}
+
+/// Whether a context in `value` defines terms by other terms more than `levels` deep. The parser
+/// recurses for each level, and would overflow the stack.
+fn has_long_chain(value: &Value, is_context: bool, levels: usize) -> bool {
+    match value {
+        Value::Array(all) => all.iter().any(|it| has_long_chain(it, is_context, levels)),
+        Value::Object(fields) => {
+            let mut levels = levels;
+            let terms = fields.keys().filter(|_| is_context);
+            let mut terms: BTreeSet<_> = terms.map(String::as_str).collect();
+            while !terms.is_empty() {
+                if levels == 0 {
+                    return true;
+                }
+                levels -= 1;
+                terms = terms
+                    .into_iter()
+                    .flat_map(|it| defining_terms(fields, it))
+                    .collect();
+            }
+            fields
+                .iter()
+                .any(|(name, it)| has_long_chain(it, name == CONTEXT, levels))
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => false,
+    }
+}
+
+/// The other terms of `context` that the definition of `term` uses, whole or as a prefix.
+fn defining_terms<'c>(
+    context: &'c Map<String, Value>,
+    term: &'c str,
+) -> impl Iterator<Item = &'c str> {
+    let definition = context.get(term);
+    let parts = ["@id", "@type", "@reverse", "@index"].map(|key| definition?.get(key));
+    let names = parts
+        .into_iter()
+        .chain([definition])
+        .filter_map(|it| it?.as_str());
+    let prefix = move |name: &'c str| {
+        let (prefix, rest) = name.split_once(':')?;
+        (name == term || !rest.starts_with("//")).then_some(prefix)
+    };
+    let names = names
+        .chain([term])
+        .flat_map(move |name| [Some(name), prefix(name)]);
+    names
+        .flatten()
+        .filter(move |name| *name != term && !name.starts_with('@') && context.contains_key(*name))
 }
 
 /// The first IRI, blank node label or language tag of a statement that RDF does not allow.

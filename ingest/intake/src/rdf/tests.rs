@@ -180,3 +180,15 @@ fn json_ld_refuses_each_statement_with_an_invalid_name() {
         ["left out, because @context does not define them: first name"]
     );
 }
+
+#[test]
+fn json_ld_with_an_endless_chain_of_terms_is_read_as_json() {
+    let chain = |length: usize| {
+        let terms = (0..length).map(|at| format!(r#""t{at}": "t{}:a/","#, at + 1));
+        let terms = String::from_iter(terms);
+        let text = format!(r#"{{"@context": {{{terms} "t{length}": "a:p/"}}, "t0": 1}}"#);
+        read(&text, &TableLayout::default()).unwrap()
+    };
+    assert!(chain(20).has_claims());
+    assert!(chain(20_000).left_out[0].contains("defined by each other"));
+}
