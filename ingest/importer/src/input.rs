@@ -225,7 +225,8 @@ impl ImportInput {
             }
             None => intake::read(self.lines, layout),
         };
-        Ok((table?, (self.consumed, self.bytes_total)))
+        let table = table?.with_partition_note(layout);
+        Ok((table, (self.consumed, self.bytes_total)))
     }
 
     /// Wraps claims converted from a table as an input.

@@ -31,6 +31,7 @@ mod marks;
 mod members;
 mod merged_table;
 mod moment;
+mod partition;
 mod pattern;
 mod plan;
 mod quantity;
