@@ -33,6 +33,7 @@ mod merged_table;
 mod moment;
 mod partition;
 mod pattern;
+mod percent;
 mod plan;
 mod quantity;
 mod rdf;

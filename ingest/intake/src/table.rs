@@ -4,6 +4,7 @@ use crate::encoding::LegacyEncoding;
 use crate::held_rows::HeldRows;
 use crate::lines::LINE_BYTES_MAX;
 use crate::mapping::RowRefusal;
+use crate::percent::PercentCells;
 use crate::rdf::RenamedPredicate;
 use crate::row_numbers::{PassedOverLines, RowCounter};
 use serde_json::Value;
@@ -247,6 +248,7 @@ pub struct Table {
     /// Whether reading ahead reached the end of the table.
     pub(crate) is_whole: bool,
     pub(crate) passed_over: PassedOverLines,
+    pub(crate) percent_cells: PercentCells,
     /// The rows after `first` that were read ahead.
     held: Rc<HeldRows>,
     rest: Rows,
@@ -301,6 +303,7 @@ impl Table {
             has_header: true,
             is_whole: true,
             passed_over: PassedOverLines::default(),
+            percent_cells: PercentCells::default(),
             held: Rc::default(),
             rest: Box::new(std::iter::empty()),
         }
@@ -397,6 +400,7 @@ impl Table {
             left_out: self.left_out.clone(),
             renamed: self.renamed.clone(),
             passed_over: self.passed_over.clone(),
+            percent_cells: Arc::clone(&self.percent_cells),
             held: Rc::clone(&self.held),
             rest: Box::new(std::iter::empty()),
             ..*self

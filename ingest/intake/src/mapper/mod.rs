@@ -19,6 +19,7 @@ use crate::filter::RowFilter;
 use crate::guess::{VALUES, is_one_of};
 use crate::mapping::{ColumnType, MappedClaim, Mapping, MappingFault, RowRefusal};
 use crate::marks::{ValueKinds, holds_signs};
+use crate::percent::{PercentCells, is_percent_unit, shown_percent};
 use crate::plan::{ColumnRole, TablePlan, ValueColumn};
 use crate::quantity::UnitTest;
 use crate::row_time::{ClaimPeriod, PERIOD_META_KEY};
@@ -48,6 +49,7 @@ pub struct RowMapper {
     filter: RowFilter,
     periods: PeriodStyle,
     is_unit: UnitTest,
+    percent_cells: PercentCells,
     /// Value statistics for each predicate.
     kinds: BTreeMap<String, PropertyKinds>,
     /// Whether all rows were surveyed up front, so that every row is parsed with the same
@@ -101,6 +103,7 @@ impl RowMapper {
             filter: RowFilter::new(&mapping.conditions, &table.columns, style(&mapping))?,
             periods: mapping.period_style(table),
             is_unit,
+            percent_cells: PercentCells::clone(&table.percent_cells),
             plan: TablePlan::new(mapping, &table.columns)?,
             kinds: BTreeMap::new(),
             is_settled: is_surveyed && table.is_whole,
@@ -299,6 +302,13 @@ impl RowMapper {
                 Some(power) => Some(format!("10^{power} {}", unit.unwrap_or_default())),
                 None => unit,
             };
+            // A factor from the user applies to the stored number.
+            let percent_rows = self.percent_cells.get(&column.name);
+            let is_percent = percent_rows.is_some_and(|rows| rows.contains(&row.place))
+                && factor.is_none()
+                && unit.as_deref().is_some_and(is_percent_unit);
+            let shown = is_percent.then(|| shown_percent(&value)).flatten();
+            let value = shown.unwrap_or(value);
             let notes = [
                 ("unit", unit.map(|unit| unit.trim_end().to_owned())),
                 ("flag", flag),

@@ -5,6 +5,7 @@ use super::expansion::check_expansion;
 use super::grid::{CellPosition, SheetGrid, number};
 use super::{SheetEntry, has_password};
 use crate::moment::{at_time, clock, written_time};
+use crate::percent::is_percent_format;
 use crate::table::TableError;
 use bytes::Bytes;
 use calamine::{
@@ -93,6 +94,7 @@ impl ExcelBook {
         name: &str,
         mut grid: SheetGrid,
     ) -> Result<SheetGrid, TableError> {
+        grid.lacks_formats = !matches!(self.sheets, Sheets::Xlsx(_));
         let merged = match &mut self.sheets {
             Sheets::Xlsx(book) => read_xlsx(book, name, self.awaits_calculation, &mut grid)?,
             Sheets::Xlsb(book) => read_xlsb(book, name, &mut grid)?,
@@ -139,8 +141,31 @@ fn read_xlsx(
             false => grid.set(position, 0.into())?,
         }
     }
+    read_percent_formats(book, name, grid).map_err(TableError::damaged)?;
     let merged = book.merge_cells_by_sheet_name(name);
     merged.map_err(TableError::damaged)
+}
+
+/// Notes the cells that are shown as percentages. That takes a second pass, since `calamine` gives
+/// either the formula of a cell or its style.
+fn read_percent_formats(
+    book: &mut Xlsx<BookBytes>,
+    name: &str,
+    grid: &mut SheetGrid,
+) -> Result<(), XlsxError> {
+    let mut cells = book.worksheet_cells_reader(name)?;
+    let formats = cells.styles().iter().map(|it| it.number_format.as_ref());
+    let are_percent = formats.map(|it| it.is_some_and(|it| is_percent_format(&it.format_code)));
+    let are_percent: Vec<_> = are_percent.collect();
+    if !are_percent.contains(&true) {
+        return Ok(());
+    }
+    while let Some((row, column, style)) = cells.next_style_id()? {
+        if are_percent.get(style) == Some(&true) {
+            grid.show_as_percent((row, column));
+        }
+    }
+    Ok(())
 }
 
 fn read_xlsb(

@@ -2,9 +2,11 @@
 
 use crate::ReadBudget;
 use crate::header::{MergedArea, SheetFacts, headed_sheet};
+use crate::percent::note_on_fractions;
 use crate::table::{COLUMNS_MAX, Table, TableError, TableLayout, cell_bytes, is_empty};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// Maximum product of non-empty rows and non-empty columns.
 const AREA_CELLS_MAX: u64 = 200_000_000;
@@ -23,6 +25,10 @@ pub(super) struct SheetGrid {
     merged: Vec<(CellPosition, CellPosition)>,
     /// The first formula without a saved result, and how many there are.
     uncalculated: Option<(CellPosition, u64)>,
+    /// For each column, the rows in which a number is shown as a percentage.
+    percents: BTreeMap<u32, BTreeSet<u32>>,
+    /// Whether the reader cannot tell which numbers are shown as percentages.
+    pub(super) lacks_formats: bool,
     budget: ReadBudget,
 }
 
@@ -52,6 +58,14 @@ impl SheetGrid {
             cells.insert(place, (column, cell));
         }
         Ok(())
+    }
+
+    /// Notes that a cell is shown as a percentage, if it is filled.
+    pub(super) fn show_as_percent(&mut self, (row, column): CellPosition) {
+        let cells = self.rows.get(&row).map(Vec::as_slice).unwrap_or_default();
+        if cells.binary_search_by_key(&column, |(at, _)| *at).is_ok() {
+            self.percents.entry(column).or_default().insert(row);
+        }
     }
 
     /// Fails if `count` more copies of `cell` would exceed the budget.
@@ -100,6 +114,8 @@ impl SheetGrid {
             };
             which + "; recalculate and save the workbook in a spreadsheet program"
         });
+        let percents = columns.iter().map(|column| self.percents.remove(column));
+        let percents: Vec<_> = percents.collect();
         let lines = self.rows.into_iter().map(move |(row, cells)| {
             let mut cells = cells.into_iter().peekable();
             let mut cell = |column: &u32| cells.next_if(|(filled, _)| filled == column);
@@ -114,6 +130,18 @@ impl SheetGrid {
             }
             (table, formulas) => table.map(|mut table| {
                 table.left_out.extend(formulas);
+                if self.lacks_formats {
+                    table.left_out.extend(note_on_fractions(&table));
+                }
+                let named = table
+                    .columns
+                    .iter()
+                    .zip(percents)
+                    .filter_map(|(name, rows)| {
+                        let places = rows?.into_iter().map(|row| u64::from(row) + 1);
+                        Some((Arc::clone(name), places.collect()))
+                    });
+                table.percent_cells = Arc::new(named.collect());
                 table
             }),
         }
@@ -141,9 +169,13 @@ impl SheetGrid {
             let inside = columns.get(inside).unwrap_or_default();
             let rows: Vec<_> = self.rows.range(top..=bottom).map(|(row, _)| *row).collect();
             self.check_room(rows.len() as u64 * inside.len() as u64, &value)?;
+            let is_percent = self.percents.get(&left).is_some_and(|it| it.contains(&top));
             for row in rows {
                 for column in inside {
                     self.set((row, *column), value.clone())?;
+                    if is_percent {
+                        self.show_as_percent((row, *column));
+                    }
                 }
             }
             filled.push(MergedArea {

@@ -105,6 +105,9 @@ fn read_row(
         for row in rows.clone() {
             for column in columns.clone() {
                 grid.set((row, column), value.clone())?;
+                if element.get("value-type") == Some("percentage") {
+                    grid.show_as_percent((row, column));
+                }
                 if height > 1 || width > 1 {
                     let last = (
                         row.saturating_add(height - 1),

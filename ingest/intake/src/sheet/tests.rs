@@ -40,6 +40,11 @@ fn sheet(rows: &[&str], merged: &[&str]) -> String {
 
 /// A workbook as libraries write it. Its sheets are `s0`, `s1` and so on, each with its state.
 fn xlsx(sheets: &[(&str, String)]) -> Vec<u8> {
+    const STYLES: &str = r#"<styleSheet><numFmts>
+        <numFmt numFmtId="164" formatCode="0.0&quot;%&quot;"/>
+        <numFmt numFmtId="165" formatCode="0.0\%"/><numFmt numFmtId="166" formatCode="0.0\ %"/>
+        </numFmts><cellXfs><xf numFmtId="0"/><xf numFmtId="9"/><xf numFmtId="164"/>
+        <xf numFmtId="165"/><xf numFmtId="166"/></cellXfs></styleSheet>"#;
     const TYPES: &str = "http://schemas.openxmlformats.org/officeDocument/2006/relationships";
     let link = |id: &str, kind: &str, target: &str| {
         format!("<Relationship Id=\"{id}\" Type=\"{TYPES}/{kind}\" Target=\"{target}\"/>")
@@ -60,6 +65,7 @@ fn xlsx(sheets: &[(&str, String)]) -> Vec<u8> {
     let root = link("book", "officeDocument", "xl/workbook.xml");
     let all = |links| format!("<Relationships>{links}</Relationships>");
     parts.push(("xl/workbook.xml".into(), book));
+    parts.push(("xl/styles.xml".into(), STYLES.into()));
     parts.push(("xl/_rels/workbook.xml.rels".into(), all(links)));
     parts.push(("_rels/.rels".into(), all(root)));
     archive(&parts)
@@ -290,4 +296,45 @@ fn ods_is_read_like_xlsx() {
     assert_eq!(cells(&table), expected);
     assert_noted(&table, "the formula in D5 has no saved result");
     assert_noted(&table, "Old (hidden)");
+}
+
+#[test]
+fn a_cell_shown_as_a_percentage_has_that_number_if_its_unit_is_percent() {
+    let values = |file, rules: &str| {
+        let table = read(file).unwrap();
+        let mapping = format!("subject = 't://{{name}}'\nsource = 't'\n{rules}");
+        let mapping = crate::Mapping::from_toml(&mapping).unwrap();
+        let mut mapper = crate::RowMapper::new(&mapping, &table, |_| false).unwrap();
+        let claims = table
+            .rows()
+            .flat_map(|row| mapper.row_claims(&row.unwrap()).unwrap());
+        Vec::from_iter(
+            claims.map(|claim| claim.value().unwrap().to_string().parse::<f64>().unwrap()),
+        )
+    };
+    let book = |name: &str| {
+        let header = format!("1|name|{name}");
+        let rows = [
+            &header, "2|a|0.07", "3|b|0.2", "4|c|0.3", "5|d|0.4", "6|e|0.5", "7|f|",
+        ];
+        let styled = [("0.07", 1), ("0.2", 2), ("0.3", 3), ("0.5", 4)].into_iter();
+        let sheet = styled.fold(sheet(&rows, &["B6:B7"]), |sheet, (value, style)| {
+            sheet.replace(
+                &format!("<c><v>{value}<"),
+                &format!("<c s=\"{style}\"><v>{value}<"),
+            )
+        });
+        xlsx(&[("visible", sheet)])
+    };
+    let shown = [7.0, 0.2, 0.3, 0.4, 50.0, 50.0];
+    assert_eq!(values(book("Share (%)"), ""), shown);
+    assert_eq!(values(book("Share"), "unit = '%'"), shown);
+    assert_eq!(values(book("Share"), ""), [0.07, 0.2, 0.3, 0.4, 0.5, 0.5]);
+    let scaled = values(book("Share (%)"), "columns.'Share (%)'.scale = 100");
+    assert_eq!(scaled, [7.0, 20.0, 30.0, 40.0, 50.0, 50.0]);
+    let open = ods("<table-row><table-cell><p>name</p></table-cell>\
+        <table-cell><p>Share (% of all)</p></table-cell></table-row>\
+        <table-row><table-cell><p>a</p></table-cell>\
+        <table-cell value-type='percentage' value='0.05'/></table-row>");
+    assert_eq!(values(open, ""), [5.0]);
 }
